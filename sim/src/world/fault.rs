@@ -72,7 +72,18 @@ impl World<'_> {
             (Kind::Kill | Kind::BlankDisk | Kind::StartsLate, Ends) => self.starts(node),
             (Kind::Pause, Begins) => self.pauses(node),
             (Kind::Pause, Ends) => self.resumes(node),
-            (Kind::DiskWriteError | Kind::DiskHangs, Ends) if self.process(node).waits_for_disk => self.starts(node),
+            (Kind::DiskWriteError | Kind::DiskHangs, Ends) if self.process(node).waits_for_disk => {
+                // A start would end the pause.
+                let is_paused_for_good = self.faults.on(Kind::Pause, node)
+                    && self
+                        .plan
+                        .faults
+                        .iter()
+                        .any(|fault| fault.is_lasting() && fault.kind == FaultKind::Pause { node });
+                if !is_paused_for_good {
+                    self.starts(node);
+                }
+            }
             (Kind::SharedAddress, Begins) => self.twin_of(node).into_iter().for_each(|twin| self.starts(twin)),
             (Kind::SharedAddress, Ends) => {
                 self.twin_of(node).into_iter().for_each(|twin| self.ends(twin, End::Killed));

@@ -72,12 +72,12 @@ impl World<'_> {
         }
     }
 
-    /// Whether the core has an intact copy of an object that the catalog knows.
+    /// Whether the core has an intact copy of the current version of an object.
     fn core_can_send(&mut self, name: NameId) -> bool {
         let key = format!("o{}", name.0);
         let versions = self.kept_blobs().into_iter().filter(|held| held.path.key.as_str() == key);
-        let blobs: Vec<NameId> = versions.map(|held| self.blob_id(held.record.blob)).collect();
-        blobs.into_iter().any(|blob| self.sound_copies(blob).iter().any(|node| !self.is_outside(*node)))
+        let current = versions.max_by_key(|held| held.record.version).map(|held| self.blob_id(held.record.blob));
+        current.is_some_and(|blob| self.sound_copies(blob).iter().any(|node| !self.is_outside(*node)))
     }
 
     /// Whether an API server that sees which data servers do not work concludes that it is at fault itself.
@@ -97,22 +97,29 @@ impl World<'_> {
         })
     }
 
+    /// How many servers answer requests, but never move a body.
+    fn servers_without_bodies(&self) -> u32 {
+        let moves_no_bodies = |fault: &&Fault| fault.is_lasting() && matches!(fault.kind, FaultKind::NoBodies { .. });
+        u32::try_from(self.plan.faults.iter().filter(moves_no_bodies).count()).unwrap_or(u32::MAX)
+    }
+
     /// Time limit of a call that servers outside the core may delay.
     fn longest_core_call(&self) -> Duration {
         // A body that stands still is fetched elsewhere after two fifths of this time. The first read after the faults may
-        // meet each server that sends no bodies. If no copy can be read, all data servers are asked, and the silent ones
-        // have time to answer.
-        let sends_no_bodies = |fault: &&Fault| fault.is_lasting() && matches!(fault.kind, FaultKind::NoBodies { .. });
-        let stalls = self.plan.faults.iter().filter(sends_no_bodies).count().max(1);
-        let stall = self.api_config.short_patience * 2 / 5 * u32::try_from(stalls).unwrap_or(u32::MAX);
-        let asking = self.api_config.timing.locate_deadline();
+        // meet each server that sends no bodies, and waits up to half a second for each other one outside the core. If no
+        // copy can be read, all data servers are asked, and the silent ones have time to answer.
+        let stalls = self.servers_without_bodies();
+        let outside = u32::try_from(self.history.outside.len()).unwrap_or(u32::MAX);
+        let one_stall = self.api_config.short_patience * 2 / 5;
+        let stall = one_stall.max(one_stall * stalls + Duration::from_millis(500) * outside.saturating_sub(stalls));
+        // The question follows when the holders are found sick, which takes a second.
+        let asking = Duration::from_secs(1) + self.api_config.timing.locate_deadline();
         let promised = self.longest_calm_read() + Duration::from_micros(Demands::PROMPT_US).max(stall).max(asking);
         if self.has_catalog() {
             return promised;
         }
         // Without a catalog there is one copy, and a write goes to one server after the other. Each one that does not
         // work may take its full time. A read waits for all answers to its query.
-        let outside = u32::try_from(self.history.outside.len()).unwrap_or(u32::MAX);
         promised + self.api_config.timing.locate_deadline() + self.api_config.short_patience * outside
     }
 
