@@ -180,6 +180,7 @@ pub const ALL: &[Scenario] = &[
     lasting::SLOW_START,
     lasting::MUTE,
     lasting::NEEDED,
+    lasting::REPAIRS_GO_ON,
     lasting::SET_BACK,
     s3::TWICE,
     s3::ABORTED,

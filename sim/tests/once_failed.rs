@@ -19,9 +19,19 @@ const SEEDS: [u64; 21] = [
     20_336_944, 20_389_118, 31_088_088, 31_118_959, 50_088_949, 50_648_313, 3, 96, 969, 1_247, 3_041,
 ];
 
+/// Seeds with permanent faults, counted from the first such seed. They revealed:
+/// - One slow answer hid a hung server.
+/// - A server that took no bodies held up all repairs.
+/// - The simulator started a server that was paused for good.
+/// - The checkers left too little time for a read that meets several broken servers.
+const LASTING_SEEDS: [u64; 16] = [
+    92_358, 446_030, 471_373, 53_571, 107_503, 125_617, 157_478, 162_402, 178_642, 196_937, 286_043, 317_650, 353_428,
+    373_797, 492_219, 508_717,
+];
+
 #[test]
 fn seeds_that_once_failed_hold() {
-    for seed in SEEDS {
+    for seed in SEEDS.into_iter().chain(LASTING_SEEDS.map(|seed| 1_000_000_000_000 + seed)) {
         let violations = run::run(&draw::from_seed(seed), Keep::Nothing).violations;
         assert!(violations.is_empty(), "seed {seed}: {violations:?}");
     }

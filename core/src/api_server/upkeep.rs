@@ -3,7 +3,8 @@
 //! * An `audit` pages through the blobs of all versions and asks the servers listed in the catalog whether they hold
 //!   them.
 //! * `repairs` is the queue of blobs to repair. Blobs with the fewest undamaged copies come first.
-//! * A `repair` gives one blob the copies that it should have ([`need`]), at a limited bandwidth ([`pace`]).
+//! * A `repair` gives one blob the copies that it should have ([`need`]), at a limited bandwidth ([`pace`]). It avoids
+//!   servers on which copies time out (`backoff`).
 //! * A `sweep` pages through the blobs on the data servers and finds those that no version uses. Those of another
 //!   catalog are only counted (`foreign`).
 //! * A `collection` removes the garbage that the catalog lists.
@@ -22,6 +23,7 @@
 pub mod absence;
 mod agreement;
 mod audit;
+mod backoff;
 mod clearing;
 mod collection;
 mod context;
@@ -43,6 +45,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use self::absence::Absences;
 use self::agreement::Agreement;
 use self::audit::Audit;
+use self::backoff::Backoff;
 use self::clearing::Clearing;
 use self::collection::Collection;
 pub(super) use self::context::{UpkeepContext, UpkeepState};
@@ -133,6 +136,7 @@ impl Upkeep {
             last_commits: LastCommits::default(),
             uploaders: BTreeSet::new(),
             pace: Pace::new(upkeep.repair_bytes_per_second),
+            backoff: Backoff::default(),
             counters: UpkeepCounters::default(),
             waiting: Waiting::new(),
             config: upkeep.clone(),

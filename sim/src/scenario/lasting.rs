@@ -4,7 +4,7 @@ use super::sizes::{HELD, SMALL};
 use super::{Scenario, Seen, Story, ensure};
 use crate::coverage::Point;
 use crate::node::Node::{Api, Catalog, Data};
-use crate::plan::{CatalogSetup, Demands, FaultKind};
+use crate::plan::{CatalogSetup, Demands, FaultKind, UpkeepSetup};
 use crate::run::Run;
 
 /// Three copies on six data servers, with clients that write and read continuously from second 9 on.
@@ -23,15 +23,15 @@ fn is_served(seen: Seen<'_>, longest: f64) -> Result<(), String> {
     if Demands::MET.prompt { seen.all_within(14.0, 40.0, longest) } else { Ok(()) }
 }
 
-/// Checks that each of the ten objects that were put at second 7 has three copies on servers that work.
-fn have_three_copies(run: &Run) -> Result<(), String> {
+/// Checks that each of the ten objects that were put at second 7 has this many copies on servers that work.
+fn have_copies(run: &Run, copies: usize) -> Result<(), String> {
     let seen = Seen::of(run);
     let stored = (0..10).map(|number| 7.0 + f64::from(number) / 10.0);
-    let has_three = |put_at: f64| {
+    let has_enough = |put_at: f64| {
         let holders = seen.copies_at(put_at, 89.0).unwrap_or_default();
-        holders.iter().filter(|holder| !run.history.outside.contains(holder)).count() >= 3
+        holders.iter().filter(|holder| !run.history.outside.contains(holder)).count() >= copies
     };
-    let lacking = stored.filter(|put_at| !has_three(*put_at)).count();
+    let lacking = stored.filter(|put_at| !has_enough(*put_at)).count();
     ensure(lacking == 0, || format!("{lacking} objects have too few copies"))
 }
 
@@ -118,7 +118,7 @@ pub(super) const HOLDERS_HANG: Scenario = Scenario {
         let seen = Seen::of(run);
         seen.touched(Point::FaultDiskHangs)?;
         seen.all_served(90.0, 100.0)?;
-        have_three_copies(run)
+        have_copies(run, 3)
     },
 };
 
@@ -136,7 +136,7 @@ pub(super) const MUTE: Scenario = Scenario {
         let seen = Seen::of(run);
         seen.touched(Point::FaultStall)?;
         seen.all_served(90.0, 100.0)?;
-        have_three_copies(run)
+        have_copies(run, 3)
     },
 };
 
@@ -154,6 +154,24 @@ pub(super) const NEEDED: Scenario = Scenario {
         seen.touched(Point::FaultNoBodies)?;
         seen.refused(20.0, 503, "not_stored")?;
         seen.all_within(20.0, 21.0, 1.5)
+    },
+};
+
+pub(super) const REPAIRS_GO_ON: Scenario = Scenario {
+    name: "a-server-that-takes-no-bodies-does-not-hold-up-repairs",
+    story: "A third data server joins. It answers probes, but no body ever moves to it. Another one gets an empty disk, \
+            so ten objects are down to one copy. Their second copies do not wait while third ones time out in turn.",
+    plan: || {
+        let upkeep = Some(UpkeepSetup { max_repairs: 1, ..UpkeepSetup::usual() });
+        let story = Story::of(1, 3).with_catalog(CatalogSetup { upkeep, ..CatalogSetup::usual() });
+        let story = story.every(0.1, 7.0, 8.0, |story, number| story.put(Api(1), number, SMALL));
+        let story = story.fault(0.0, 13.0, FaultKind::StartsLate { node: Data(3) });
+        let story = story.fault_for_ever(12.0, FaultKind::NoBodies { node: Data(3) });
+        story.fault(12.0, 13.0, FaultKind::BlankDisk { node: Data(2) }).at(90.0).get(Api(1), 0).plan()
+    },
+    expect: |run| {
+        Seen::of(run).touched(Point::UpkeepTargetFailed)?;
+        have_copies(run, 2)
     },
 };
 

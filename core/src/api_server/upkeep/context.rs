@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use super::absence::Absences;
 use super::agreement::{Agreement, Word};
+use super::backoff::Backoff;
 use super::pace::Pace;
 use super::report::UpkeepCounters;
 use super::sickness::SickServers;
@@ -46,6 +47,7 @@ pub(in crate::api_server) struct UpkeepState {
     /// data servers, they are not registered.
     pub(super) uploaders: BTreeSet<Incarnation>,
     pub(super) pace: Pace,
+    pub(super) backoff: Backoff,
     pub(super) counters: UpkeepCounters,
     /// Maps each pending completion to the task that waits for it.
     pub(super) waiting: Waiting,
@@ -204,7 +206,9 @@ impl<'a> UpkeepContext<'a> {
 
     /// Chooses the most trusted holder as the source of a copy.
     pub(super) fn best_of(&self, holders: Vec<ServerAddress>) -> Option<ServerAddress> {
-        holders.into_iter().min_by_key(|holder| self.membership.trust(self.now, holder))
+        holders
+            .into_iter()
+            .min_by_key(|holder| (self.membership.trust(self.now, holder), self.state.backoff.avoids(self.now, holder)))
     }
 
     fn await_for(&mut self, task: Task) -> OperationId {

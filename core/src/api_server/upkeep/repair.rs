@@ -244,17 +244,24 @@ impl Repair {
             CopyOutcome::Copied => {
                 context.state.counters.copies_made += 1;
                 context.state.counters.bytes_copied += self.what.size_bytes;
+                context.state.backoff.stored(&to);
                 self.known.is_sound(to);
             }
             CopyOutcome::SourceMissing => {
                 self.known.has_no_sound_one(from);
                 self.fails(context);
             }
-            CopyOutcome::SourceFailed(_) => {
+            CopyOutcome::SourceFailed(failure) => {
+                if failure == TransferFailure::TimedOut {
+                    context.state.backoff.timed_out(context.now, &from);
+                }
                 self.known.cannot_be_read(from);
                 self.fails(context);
             }
-            CopyOutcome::TargetFailed(_) => {
+            CopyOutcome::TargetFailed(failure) => {
+                if failure == TransferFailure::TimedOut {
+                    context.state.backoff.timed_out(context.now, &to);
+                }
                 self.known.refuses(to);
                 self.fails(context);
             }
@@ -348,13 +355,14 @@ impl Repair {
 
     fn go_on(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
         let awaited: BTreeSet<_> = self.known.silent().filter(|server| context.awaits(server)).cloned().collect();
+        let refused = self.known.refused().iter().chain(context.state.backoff.avoided(context.now)).cloned().collect();
         let copies = BlobCopies {
             copies: context.config.copies,
             held: self.known.held(),
             awaited: &awaited,
             retired: self.known.retired(),
-            refused: self.known.refused(),
-            ranked: places(self.blob(), self.what.size_bytes, &self.known, &awaited, context),
+            refused: &refused,
+            ranked: places(self.blob(), self.what.size_bytes, &self.known, &awaited, &refused, context),
         };
         let need = copies.need();
         if self.is_stale && self.is_to_do(&need) {

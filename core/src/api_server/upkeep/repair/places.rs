@@ -22,13 +22,14 @@ pub(super) fn places<'a>(
     size_bytes: u64,
     known: &'a Known,
     awaited: &'a BTreeSet<ServerAddress>,
+    refused: &'a BTreeSet<ServerAddress>,
     context: &UpkeepContext<'a>,
 ) -> Vec<Place<'a>> {
     let (name, membership, now) = (blob.name(), context.membership, context.now);
     let key = name.as_bytes();
     let mut places = ranked(key, size_bytes, known.held().union(known.retired()), context);
     let counting = places.iter().filter(|place| known.held().contains(place.spot.address)).count();
-    let others = known.held().iter().chain(known.retired()).chain(awaited).chain(known.refused());
+    let others = known.held().iter().chain(known.retired()).chain(awaited).chain(refused);
     let mut taken: Vec<Spot<'a>> =
         others.map(|address| Spot { address, zone: membership.member(address).and_then(Member::zone) }).collect();
     let is_fine = |address: &ServerAddress| {
