@@ -52,6 +52,7 @@ mod record;
 mod request;
 mod settings;
 pub mod stale;
+pub mod tagging;
 pub mod uploads;
 mod version;
 pub mod version_listing;

@@ -18,6 +18,7 @@ mod head;
 mod keys;
 mod list;
 mod locks;
+mod notes;
 mod object_parts;
 mod objects;
 mod parts;

@@ -287,13 +287,12 @@ impl Catalog {
         if let BlobState::Kept { path, .. } = &blob.state {
             self.clearing.removed(path, record);
         }
-        let was_locked =
-            matches!(&blob.state, BlobState::Kept { path, .. } if lock::of_version(path, record).is_some());
+        let is_noted = matches!(&blob.state, BlobState::Kept { path, .. } if lock::noted_until(path, record).is_some());
         blob.state = BlobState::Garbage { was: Some(record.version), since: now };
         blob.claim = None;
         blob.holders.append(&mut blob.retired);
         let garbage = Garbage { blob: record.blob, holders: blob.holders() };
-        if was_locked {
+        if is_noted {
             self.remove_note(now, record.blob);
         }
         Some(garbage)

@@ -20,8 +20,8 @@
 //! and then accepted new writes. The versions of a key are ordered by the time when they were written, whatever their
 //! numbers are; a later one gets a higher number if necessary.
 //!
-//! If the [lock] of a version was changed after it was written, a note says so. Versions that are still locked
-//! always come back, also those of an earlier bucket: no client can have deleted it.
+//! If the [lock] or the tags of a version were changed after it was written, a note says so. Versions that are still
+//! locked always come back, also those of an earlier bucket: no client can have deleted it.
 //!
 //! Changes of access control lists are not noted. So objects come back without theirs: otherwise, what was public once could
 //! be public again.

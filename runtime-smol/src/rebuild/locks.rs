@@ -1,13 +1,14 @@
-//! Gives versions and buckets back the locks that data servers know of.
+//! Gives versions and buckets back the locks and the changed tags that data servers know of.
 
 use std::collections::BTreeMap;
 
 use lode_core::catalog::lock::{self, BucketNote, LockMode, buckets_in, noted, notes_in};
 use lode_core::catalog::{
     BlobId, Bucket, BucketRecord, BucketVersioning, CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob, Lock,
-    LockChange, LockRequest, ObjectPath, Properties, Versioning, versioning,
+    LockChange, LockRequest, ObjectPath, Properties, Versioning, tagging, versioning,
 };
 use lode_core::s3::call::BucketSetting;
+use lode_core::s3::kept::TAGGING;
 use lode_core::time::WallTime;
 
 use crate::catalog::Catalog;
@@ -77,8 +78,8 @@ async fn is_latest_of(catalog: &dyn Catalog, path: ObjectPath, written: WallTime
     Ok(!matches!(answer, CatalogAnswer::Found(Some(found)) if found.record.written > written))
 }
 
-/// Repeats the changes of locks whose notes a stale catalog lacks. A change that would weaken a lock is refused. The change
-/// from governance to compliance is not.
+/// Repeats the changes of locks and tags whose notes a stale catalog lacks. A change that would weaken a lock is refused.
+/// The change from governance to compliance is not.
 pub(super) async fn repeat_changes(catalog: &dyn Catalog, missing: &[HeldBlob]) -> Result<(), CatalogFailure> {
     // The last note about each version counts.
     let notes: BTreeMap<BlobId, (&HeldBlob, &Properties)> =
@@ -92,6 +93,10 @@ pub(super) async fn repeat_changes(catalog: &dyn Catalog, missing: &[HeldBlob]) 
         let Some(HeldBlob { path, record, .. }) = found.into_iter().find(|held| held.record.blob == blob) else {
             continue;
         };
+        if tagging::is_marked(properties) {
+            let (path, version, value) = (path.clone(), record.version, properties.get(TAGGING).map(str::to_owned));
+            catalog.ask(CatalogRequest::ChangeProperty { path, version, name: TAGGING, value }).await?;
+        }
         let now = lock::of_version(&path, &record).unwrap_or_default();
         let Lock { retention, legal_hold } = Lock::of(properties);
         let changes = [

@@ -1,11 +1,9 @@
 //! Object Lock: buckets that have locks, and the locks of versions. See [`lode_core::catalog::lock`].
 
-use lode_core::api_server::messages::versions::NewVersion;
 use lode_core::catalog::{
-    Bucket, BucketLock, BucketRecord, CatalogAnswer, CatalogRequest, Found, Lock, LockChange, LockRequest, Metadata,
-    ObjectPath, Properties, State, Version, Versioning, lock,
+    Bucket, BucketLock, CatalogAnswer, CatalogRequest, Lock, LockChange, LockRequest, Metadata, ObjectPath, Versioning,
+    lock,
 };
-use lode_core::conditions::Conditions;
 use lode_core::s3::access::{Need, RequestContext};
 use lode_core::s3::call::{BucketSetting, ObjectCall, ObjectSetting, S3Call, SettingAction, VersionId};
 use lode_core::s3::error::{ErrorCode, S3Error};
@@ -41,34 +39,6 @@ impl Service {
         }
         self.set_setting(bucket, BucketSetting::ObjectLock, Some(&lock.to_xml())).await.map_err(as_state)?;
         self.note_bucket(&self.current_settings(bucket).await?.record).await
-    }
-
-    /// Records the versioning and the locks of a bucket on the data servers, for the case that the catalog is lost.
-    pub(super) async fn note_bucket(&self, record: &BucketRecord) -> Result<(), S3Error> {
-        let path = lode_core::catalog::versioning::note_path(&record.bucket).ok_or_else(answer::unexpected)?;
-        let mut properties = Properties::default();
-        let versioning = record.versioning.map(|versioning| versioning.to_string());
-        // A property is one line.
-        let lock = record.lock.map(|lock| lock.to_xml().replace('\n', " "));
-        for (name, value) in [(Properties::BUCKET_VERSIONING, versioning), (Properties::BUCKET_LOCK, lock)] {
-            properties.change(name, value.as_deref()).map_err(|_| answer::unexpected())?;
-        }
-        self.store_note(path, properties).await
-    }
-
-    /// Stores an empty object with these properties in the bucket for notes.
-    async fn store_note(&self, path: ObjectPath, properties: Properties) -> Result<(), S3Error> {
-        let notes = path.bucket.clone();
-        let metadata = Metadata::default().with_properties(properties);
-        let (declared_bytes, conditions, content_type) = (Some(0), Conditions::default(), None);
-        let new = NewVersion { path, declared_bytes, conditions, content_type, metadata };
-        match self.store(new.clone(), Vec::new(), Vec::new()).await {
-            Err(error) if error.code() == ErrorCode::NoSuchBucket => {
-                self.ask_catalog(CatalogRequest::CreateBucket { bucket: notes }).await?;
-                self.store(new, Vec::new(), Vec::new()).await.map(drop)
-            }
-            stored => stored.map(drop),
-        }
     }
 
     /// Checks the lock that a request gives to a new object.
@@ -161,7 +131,7 @@ impl Service {
             let request = LockRequest::Change { path: path.clone(), version: head.version, change, bypasses };
             let changed = self.ask_catalog(CatalogRequest::Lock(request)).await?;
             if changed == CatalogAnswer::Done {
-                self.note_lock(path, head.version).await?;
+                self.note_version(path, head.version).await?;
                 return Ok(answer::with_version(answer::empty(200), id.as_ref()));
             }
             if changed == CatalogAnswer::TooLong {
@@ -169,26 +139,6 @@ impl Service {
                 return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
             }
             // The version was replaced or removed in the meantime.
-        }
-        Err(ErrorCode::OperationAborted.into())
-    }
-
-    /// Records the lock of a version on the data servers, for the case that the catalog is lost. If others change it at the
-    /// same time, the last note has the last lock.
-    async fn note_lock(&self, path: &ObjectPath, version: Version) -> Result<(), S3Error> {
-        let mut noted = None;
-        for _ in 0..ATTEMPTS {
-            let read = CatalogRequest::Read { path: path.clone(), version: Some(version) };
-            let CatalogAnswer::Found(found) = self.ask_catalog(read).await? else { return Err(answer::unexpected()) };
-            let Some(Found { record, .. }) = found else { return Ok(()) };
-            let State::Object(stored) = &record.state else { return Err(answer::unexpected()) };
-            let note = lock::note_of(stored.metadata.properties());
-            if noted.as_ref() == Some(&note) {
-                return Ok(());
-            }
-            let path = lock::note_path(record.blob).ok_or_else(answer::unexpected)?;
-            self.store_note(path, note.clone()).await?;
-            noted = Some(note);
         }
         Err(ErrorCode::OperationAborted.into())
     }

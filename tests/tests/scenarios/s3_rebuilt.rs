@@ -129,3 +129,29 @@ fn the_copy_of_a_large_object_is_there_again() {
     s5cmd(&store, &["cp", "s3://films/copy", &back.display().to_string()]);
     content::assert_same(&std::fs::read(&back).expect("the copy is there"), &body, "the copy");
 }
+
+/// Lifecycle rules and policies go by tags, so those of the upload must not come back.
+#[test]
+fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
+    let mut store = Store::start();
+    let run = |store: &Store, part: &str| {
+        let said = store.run(python("s3_tags.py").args([&store.endpoint(0), &store.endpoint(1), part]));
+        assert!(said.contains("\nOK"), "{said}");
+    };
+    let [backup, new] = ["backup.db", "new.db"].map(|name| store.folder.join(name));
+    let catalog = format!("sqlite:{}", store.folder.join("root/catalog.db").display());
+    run(&store, "Upload");
+    let _ = store.run(lode::command().args(["catalog", "backup", "--catalog", &catalog]).arg(&backup));
+    run(&store, "Change");
+    // Data servers learn the number of a version a moment after it was written.
+    wait::until_true(Duration::from_secs(60), "the data servers know all versions", || {
+        let _may_be_missing = std::fs::remove_file(&new);
+        !store.run(&mut rebuild(&store, &new)).contains("guesses")
+    });
+    store.restart(|root| replace_catalog(root, Some(&backup)));
+    let datas = store.dev.datas.iter().map(ToString::to_string);
+    let _ = store.run(lode::command().args(["catalog", "reconcile", "--catalog", &catalog, "--data"]).args(datas));
+    run(&store, "Check");
+    store.restart(|root| replace_catalog(root, Some(&new)));
+    run(&store, "Check");
+}

@@ -73,7 +73,7 @@ impl Catalog {
         if self.keeps_all(path) { Retention::Unlimited } else { uploads::retention_of(path, retention) }
     }
 
-    /// Removes the note about the lock of a version that was removed.
+    /// Removes the note about a version that was removed.
     pub(super) fn remove_note(&mut self, now: WallTime, blob: BlobId) {
         let Some(path) = lock::note_path(blob) else { return };
         let notes = self.keys.get(&path).into_iter().flat_map(|versions| versions.kept.keys().copied());

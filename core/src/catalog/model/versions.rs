@@ -10,6 +10,7 @@ use crate::catalog::version_listing::{
 };
 use crate::catalog::{
     Bucket, CatalogAnswer, Key, ObjectPath, Properties, State, Version, VersionRecord, VersionRules, Versioning, lock,
+    tagging,
 };
 use crate::time::WallTime;
 
@@ -97,7 +98,7 @@ impl Catalog {
             return CatalogAnswer::NoSuchVersion;
         };
         let mut properties = stored.metadata.properties().clone();
-        if properties.change(name, value).is_err() {
+        if tagging::change(&mut properties, name, value).is_err() {
             return CatalogAnswer::TooLong;
         }
         stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);

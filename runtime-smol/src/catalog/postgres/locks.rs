@@ -23,7 +23,7 @@ pub(super) const MAKE: &str = "
         END IF;
         CREATE TABLE lode.locks (
             blob TEXT COLLATE \"C\" PRIMARY KEY,
-            -- 0: the lock was removed.
+            -- 0: no lock, but maybe a note.
             until BIGINT NOT NULL
         );
         CREATE FUNCTION lode.locked_stays() RETURNS trigger LANGUAGE plpgsql AS $f$
@@ -82,6 +82,8 @@ const WRITE: &str = "
     )
     INSERT INTO lode.properties (blob, properties) VALUES ($3, $4)
     ON CONFLICT (blob) DO UPDATE SET properties = excluded.properties";
+
+const EXPECT_NOTE: &str = "INSERT INTO lode.locks (blob, until) VALUES ($1, 0) ON CONFLICT (blob) DO NOTHING";
 
 const RELEASE: &str = "UPDATE lode.locks SET until = 0 WHERE blob = $1";
 
@@ -170,10 +172,15 @@ pub(super) fn until(path: &ObjectPath, state: &State) -> (Option<i64>, Option<i6
     }
 }
 
-/// Notes the locks of restored versions.
+/// Makes sure that the note about a version goes with it, even if it was never locked.
+pub(super) async fn expect_note(session: &mut Session, blob: &str) -> Result<(), Trouble> {
+    session.rows(sqlx::query(EXPECT_NOTE).bind(blob)).await.map(drop)
+}
+
+/// Records the restored versions that have a lock or may have a note.
 pub(super) async fn restore(session: &mut Session, versions: &[&HeldBlob]) -> Result<(), Trouble> {
     let locked =
-        versions.iter().filter_map(|held| Some((held.record.blob, lock::kept_until(&held.path, &held.record)?)));
+        versions.iter().filter_map(|held| Some((held.record.blob, lock::noted_until(&held.path, &held.record)?)));
     let (blobs, until): (Vec<_>, Vec<_>) =
         locked.map(|(blob, until)| (blob.to_string(), bind::number(until.as_millis()))).unzip();
     if blobs.is_empty() {

@@ -4,7 +4,9 @@
 //! database. They write no mark.
 
 use lode_core::catalog::version_listing::VersionRow;
-use lode_core::catalog::{Bucket, CatalogAnswer, Garbage, ObjectPath, Properties, Version, VersionRules, lock};
+use lode_core::catalog::{
+    Bucket, CatalogAnswer, Garbage, ObjectPath, Properties, Version, VersionRules, lock, tagging,
+};
 use lode_core::time::WallTime;
 
 use super::row::{Reading, each};
@@ -139,11 +141,14 @@ pub(super) async fn change_property(
         return Ok(CatalogAnswer::NoSuchVersion);
     };
     let mut properties = row.properties()?;
-    if properties.change(name, value).is_err() {
+    if tagging::change(&mut properties, name, value).is_err() {
         session.roll_back().await?;
         return Ok(CatalogAnswer::TooLong);
     }
     let blob = row.blob()?.to_string();
+    if tagging::is_marked(&properties) && !path.bucket.is_hidden() {
+        locks::expect_note(session, &blob).await?;
+    }
     session.rows(sqlx::query(WRITE_PROPERTIES).bind(blob).bind(properties.to_string())).await?;
     session.commit().await?;
     Ok(CatalogAnswer::Done)

@@ -206,11 +206,11 @@ pub(super) fn becomes_garbage(
     let deleted = delete.query_row(params![bucket.id, path.key.as_str(), row::version(version)?], |row| {
         let (mut holders, mut retired): (Holders, Holders) = (value(row, 1)?, value(row, 2)?);
         holders.append(&mut retired);
-        let was_locked = row.get_ref(3)?.as_str_or_null()?.is_some_and(locks::is_in);
-        Ok((value::<BlobId>(row, 0)?, holders, was_locked))
+        let may_be_noted = row.get_ref(3)?.as_str_or_null()?.is_some_and(locks::may_be_noted);
+        Ok((value::<BlobId>(row, 0)?, holders, may_be_noted))
     });
-    let Some((blob, holders, was_locked)) = deleted.optional()? else { return Ok(None) };
-    if was_locked {
+    let Some((blob, holders, may_be_noted)) = deleted.optional()? else { return Ok(None) };
+    if may_be_noted {
         locks::forget(connection, now, blob)?;
     }
     connection.prepare_cached("DELETE FROM claims WHERE blob = ?1")?.execute([blob.to_bytes()])?;

@@ -27,7 +27,7 @@ pub(super) fn make(connection: &Connection) -> Result<()> {
         "BEGIN IMMEDIATE;
          CREATE TABLE IF NOT EXISTS locks (
              blob BLOB PRIMARY KEY,
-             until INTEGER NOT NULL          -- 0: the lock was removed
+             until INTEGER NOT NULL          -- 0: no lock, but maybe a note
          ) STRICT, WITHOUT ROWID;
          CREATE TRIGGER IF NOT EXISTS locked_stays BEFORE DELETE ON versions
              WHEN EXISTS (
@@ -101,9 +101,15 @@ fn change(
     Ok(CatalogAnswer::Done)
 }
 
-/// Notes the lock of a version that was added or changed, if it has one.
+/// Makes sure that the note about a version goes with it, even if it was never locked.
+pub(super) fn expect_note(connection: &Connection, blob: BlobId) -> Result<()> {
+    let mut insert = connection.prepare_cached("INSERT OR IGNORE INTO locks (blob, until) VALUES (?1, 0)")?;
+    insert.execute([blob.to_bytes()]).map(drop)
+}
+
+/// Records a version that was added or changed, if it has a lock or may have a note.
 pub(super) fn added(connection: &Connection, path: &ObjectPath, record: &VersionRecord) -> Result<()> {
-    lock::kept_until(path, record).map_or(Ok(()), |until| set(connection, record.blob, until))
+    lock::noted_until(path, record).map_or(Ok(()), |until| set(connection, record.blob, until))
 }
 
 fn set(connection: &Connection, blob: BlobId, until: WallTime) -> Result<()> {
@@ -111,9 +117,9 @@ fn set(connection: &Connection, blob: BlobId, until: WallTime) -> Result<()> {
     insert.execute(params![blob.to_bytes(), row::time(until)?]).map(drop)
 }
 
-/// Whether the text of a version's properties may mention a lock.
-pub(super) fn is_in(properties: &str) -> bool {
-    properties.contains(Properties::RETENTION) || properties.contains(Properties::LEGAL_HOLD)
+/// Whether the text of a version's properties may mention a lock or changed tags.
+pub(super) fn may_be_noted(properties: &str) -> bool {
+    [Properties::RETENTION, Properties::LEGAL_HOLD, Properties::RETAGGED].iter().any(|name| properties.contains(name))
 }
 
 /// Forgets the lock of a version that was removed, and removes the note about it.

@@ -8,6 +8,7 @@ use lode_core::catalog::version_listing::{
 };
 use lode_core::catalog::{
     Bucket, CatalogAnswer, Garbage, Key, ObjectPath, Properties, State, Version, VersionRecord, VersionRules, lock,
+    tagging,
 };
 use lode_core::time::WallTime;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
@@ -98,11 +99,14 @@ pub(super) fn change_property(
         return Ok(CatalogAnswer::NoSuchVersion);
     };
     let mut properties = stored.metadata.properties().clone();
-    if properties.change(name, new).is_err() {
+    if tagging::change(&mut properties, name, new).is_err() {
         return Ok(CatalogAnswer::TooLong);
     }
     let mut update = connection.prepare_cached("UPDATE versions SET properties = ?2 WHERE blob = ?1")?;
     update.execute(params![blob.to_bytes(), row::properties(&properties)])?;
+    if tagging::is_marked(&properties) && !path.bucket.is_hidden() {
+        locks::expect_note(connection, blob)?;
+    }
     Ok(CatalogAnswer::Done)
 }
 

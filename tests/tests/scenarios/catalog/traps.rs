@@ -13,7 +13,7 @@ use lode_core::id::Incarnation;
 use super::{blob, commit, object, path};
 
 /// Each sequence needs a new catalog.
-pub(crate) fn all() -> [Vec<CatalogRequest>; 11] {
+pub(crate) fn all() -> [Vec<CatalogRequest>; 12] {
     [
         numbers_of_removed_versions(),
         claims_of_others(),
@@ -23,6 +23,7 @@ pub(crate) fn all() -> [Vec<CatalogRequest>; 11] {
         copies_that_were_retired(),
         copies_that_are_found_where_one_is_retired(),
         notes_about_locks(),
+        notes_about_tags(),
         locked_versions_beyond_the_limit(),
         locks_that_may_be_missing(),
         locks_that_have_ended(),
@@ -147,6 +148,26 @@ fn notes_about_locks() -> Vec<CatalogRequest> {
         versions(),
         CatalogRequest::Garbage { after: None, limit: 10 },
         commit(&note, blob(1, 3), object(0), &[]),
+    ]
+}
+
+/// The note about changed tags stays after its version was replaced, or a change of tags lifts a lock.
+fn notes_about_tags() -> Vec<CatalogRequest> {
+    let write = |number| commit(&path("a"), blob(1, number), object(number), &[]);
+    let note = lock::note_path(blob(1, 1)).expect("a path");
+    let untag = |version| CatalogRequest::ChangeProperty { path: path("a"), version, name: "s3-tagging", value: None };
+    let (version, change) = (Version::new(2).expect("a version"), LockChange::LegalHold(true));
+    vec![
+        CatalogRequest::CreateBucket { bucket: note.bucket.clone() },
+        write(1),
+        untag(Version::FIRST),
+        commit(&note, blob(1, 2), object(0), &[]),
+        write(3),
+        CatalogRequest::Versions { path: note, before: None, limit: 10 },
+        CatalogRequest::Garbage { after: None, limit: 10 },
+        CatalogRequest::Lock(LockRequest::Change { path: path("a"), version, change, bypasses: false }),
+        untag(version),
+        remove(2),
     ]
 }
 
