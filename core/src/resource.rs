@@ -4,6 +4,7 @@ pub mod access;
 pub mod data;
 pub mod failed_logins;
 pub mod keys;
+pub mod maintenance;
 pub mod operation;
 pub mod parameters;
 pub mod s3_call;

@@ -3,12 +3,16 @@
 use lode_core::catalog::listing::{ListQuery, Listing};
 use lode_core::catalog::{Bucket, Key, MAX_KEY_BYTES, ObjectPath};
 use lode_core::resource::access::Need;
+use lode_core::resource::maintenance::MaintenanceResource;
 use lode_core::resource::operation::Operation;
 use lode_core::resource::versions::VersionResource;
 use lode_core::s3::access::Access;
 
 /// Every target that is accepted means the same when it is written in its plain form.
 pub fn version_resource(data: &[u8]) {
+    if let Some(resource) = MaintenanceResource::parse(&[b"/cluster/", data, b"/drain"].concat()) {
+        assert_eq!(MaintenanceResource::parse(resource.target().as_bytes()), Some(resource));
+    }
     for prefix in
         [&b""[..], b"/objects/", b"/versions/", b"/objects/?", b"/buckets/", b"/locate/", b"http://host/objects/"]
     {

@@ -16,6 +16,7 @@ mod heartbeats;
 mod held;
 mod keys;
 mod lifecycle;
+mod maintenance;
 mod members;
 pub(crate) mod node;
 mod objects_bucket;

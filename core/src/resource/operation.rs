@@ -3,6 +3,7 @@
 use alloc::string::{String, ToString as _};
 
 use super::keys::KeyResource;
+use super::maintenance::MaintenanceResource;
 use super::versions::VersionResource;
 use super::{Resource, path_and_query};
 use crate::catalog::Bucket;
@@ -11,9 +12,10 @@ use crate::catalog::Bucket;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation {
     /// The first part of the path, such as `objects`; `list` for a listing, and `unknown` for a path that does not exist.
+    /// Work on a data server is `drain` or `scrub`.
     pub name: &'static str,
     pub bucket: Option<Bucket>,
-    /// The name of the object, the prefix of a listing, or the id of an access key.
+    /// The name of the object, the prefix of a listing, the id of an access key, or the address of a data server.
     pub key: Option<String>,
 }
 
@@ -21,6 +23,9 @@ impl Operation {
     /// Parses a target, as far as it is valid.
     #[must_use]
     pub fn of(target: &[u8]) -> Self {
+        if let Some(MaintenanceResource { server, work }) = MaintenanceResource::parse(target) {
+            return Self { name: work.path().trim_start_matches('/'), bucket: None, key: Some(server.to_string()) };
+        }
         let (name, bucket, key) = match VersionResource::parse(target) {
             Ok(Some(resource)) => of_versions(resource),
             Ok(None) | Err(_) => match KeyResource::parse(target) {

@@ -148,9 +148,7 @@ impl Door {
             && need_of(exchange) == Need::Operator
             && (rule.is_some() || refuses_other_pages(method.as_ref(), Box::pin(self.is_closed(engine)).await))
         {
-            let message = "a web page of another origin cannot change the settings of this server; if there is a proxy in front, it \
-                           must not change the header Host";
-            return Err(Reply::error(StatusCode::Forbidden, "other_origin", message).into());
+            return Err(other_origin().into());
         }
         if self.rule.get() == Some(false) && !self.denials.are_possible() {
             return Ok(Admitted::default());
@@ -260,14 +258,23 @@ impl Door {
             return Reply::error(StatusCode::Conflict, "key_always_required", message);
         }
         // The client that closes the door must have a key that opens it again.
-        if is_required {
-            match self.log_in(engine, exchange).await {
-                Ok(login) if login.key.access == Access::FULL => {}
-                Ok(login) => return not_allowed(&login.key),
-                Err(reply) => return *reply,
-            }
+        if is_required && let Err(refused) = self.require_operator(engine, exchange).await {
+            return *refused;
         }
         self.change(engine, is_required).await
+    }
+
+    /// Checks that the client has a key that may do everything, whether the interface requires a key or not.
+    ///
+    /// # Errors
+    /// Returns the answer for the client if it has none, or if it is a web page of another origin.
+    pub(super) async fn require_operator(&self, engine: &Engine<Node>, exchange: &Exchange) -> Result<(), Box<Reply>> {
+        if refuses_other_pages(exchange.method().as_ref(), true) && is_of_another(exchange) {
+            return Err(other_origin().into());
+        }
+        let Login { key, .. } = self.log_in(engine, exchange).await?;
+        self.note_client(engine, exchange, &key);
+        if key.access == Access::FULL { Ok(()) } else { Err(not_allowed(&key).into()) }
     }
 
     async fn change(&self, engine: &Engine<Node>, is_required: bool) -> Reply {
@@ -436,6 +443,12 @@ fn claimed_id(exchange: &Exchange) -> Result<String, S3Error> {
 
 fn unauthorized(code: &'static str, message: &str) -> Reply {
     Reply::error(StatusCode::Unauthorized, code, message).header("www-authenticate", CHALLENGE)
+}
+
+fn other_origin() -> Reply {
+    let message = "a web page of another origin cannot change the settings of this server; if there is a proxy in front, it \
+                   must not change the header Host";
+    Reply::error(StatusCode::Forbidden, "other_origin", message)
 }
 
 fn not_allowed(key: &AccessKey) -> Reply {

@@ -10,6 +10,7 @@ use lode_core::locate::Collect;
 use lode_core::name::ObjectName;
 use lode_core::resource::access::{AccessResource, SANDBOX};
 use lode_core::resource::keys::KeyResource;
+use lode_core::resource::maintenance::MaintenanceResource;
 use lode_core::resource::versions::{VersionResource, VersionResourceError};
 use lode_core::resource::{self, Resource};
 use lode_core::select::ObjectHead;
@@ -21,7 +22,7 @@ use super::held::HeldBody;
 use super::node::Node;
 use super::replies::reply_of;
 use super::upload::UploadBody;
-use super::{bucket_figures, buckets, fetch, figures, keys, versions};
+use super::{bucket_figures, buckets, fetch, figures, keys, maintenance, versions};
 use crate::audit::Interface;
 use crate::engine::Engine;
 use crate::http::client::Response;
@@ -80,7 +81,7 @@ fn is_answer_to_probe(answered: &Answered<'_>) -> bool {
     let Some(noted) = answered.noted.filter(|noted| noted.client().is_none()) else { return false };
     let is_harmless =
         answered.status == Some(StatusCode::NotFound) || answered.error.is_some_and(|error| error.code == KEY_MISSING);
-    is_harmless && noted.operation().is_some_and(|operation| operation.name == PROBE)
+    is_harmless && noted.operation().is_some_and(|operation| operation.name == PROBE && operation.key.is_none())
 }
 
 /// Notes what the request asks for, and gives it an id with which the client can find it in the audit log.
@@ -144,7 +145,10 @@ impl Service {
                 request::only_get(exchange)?;
                 Ok(Asked::Page(self.page(exchange, &page).await))
             }
-            Resource::Unknown => Err(Misunderstood::Path),
+            Resource::Unknown => {
+                let resource = MaintenanceResource::parse(exchange.target().as_bytes()).ok_or(Misunderstood::Path)?;
+                Box::pin(maintenance::answer(&self.engine, &self.door, exchange, resource)).await.map(Asked::Page)
+            }
         }
     }
 

@@ -4,13 +4,16 @@ use std::time::Duration;
 
 use http_types::Method;
 use lode_core::address::ServerAddress;
+use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
 use lode_smol::cluster_key::Credentials;
 use lode_smol::http::client::{HttpClient, Request};
 use serde::de::DeserializeOwned;
 
-use super::args::CommandTlsArgs;
+use super::api_servers::ApiServers;
+use super::args::RouteArgs;
 use super::client_key::KEY_REQUIRED;
-use super::cluster::{Cluster, ask_data_server, refusal};
+use super::cluster::{Cluster, ask_data_server, refusal, small_body};
+use super::cluster_key;
 use super::failure::Failure;
 
 /// How long a data server may take to say whether it serves a command.
@@ -34,35 +37,76 @@ pub(super) async fn assert_admitted(client: &HttpClient, servers: &[ServerAddres
     Ok(())
 }
 
-/// The server at this address, which may turn out to be another kind of server.
-#[derive(Debug)]
-pub(super) struct DataServer {
-    address: ServerAddress,
-    server: Cluster,
+/// How a command reaches data servers.
+pub(super) enum Route<'a> {
+    /// With the cluster key, if there is one.
+    Direct(&'a RouteArgs, Option<Credentials>),
+    Via(ApiServers),
 }
 
-impl DataServer {
-    pub(super) fn new(address: &ServerAddress, timeout: humantime::Duration, tls: &CommandTlsArgs) -> Self {
-        let server = Cluster::new(vec![address.clone()], timeout, tls);
-        Self { address: address.clone(), server }
+impl<'a> Route<'a> {
+    /// # Errors
+    /// If the cluster key is needed and cannot be read.
+    pub(super) fn new(args: &'a RouteArgs) -> Result<Self, Failure> {
+        Ok(match args.api_servers() {
+            Some(servers) => Self::Via(ApiServers::new(&servers)),
+            None => Self::Direct(args, cluster_key::of_command(&args.cluster_key)?),
+        })
     }
 
-    /// Proves to the server that this command knows the cluster key, if there is one.
-    pub(super) fn proving(mut self, credentials: Option<Credentials>) -> Self {
-        self.server = self.server.proving(credentials);
-        self
+    /// The server at this address, which may turn out to be another kind of server.
+    pub(super) fn to(&self, address: &ServerAddress) -> DataServer<'_> {
+        let client = match self {
+            Self::Direct(args, credentials) => {
+                let server = Cluster::new(vec![address.clone()], args.timeout, &args.tls);
+                Client::Direct(Box::new(server.proving(credentials.clone())))
+            }
+            Self::Via(servers) => Client::Via(servers),
+        };
+        DataServer { address: address.clone(), client }
     }
+}
 
+/// One data server and the way to it.
+#[derive(Debug)]
+pub(super) struct DataServer<'a> {
+    address: ServerAddress,
+    client: Client<'a>,
+}
+
+#[derive(Debug)]
+enum Client<'a> {
+    Direct(Box<Cluster>),
+    Via(&'a ApiServers),
+}
+
+impl DataServer<'_> {
     pub(super) const fn address(&self) -> &ServerAddress {
         &self.address
     }
 
-    /// Sends a request that only data servers understand.
+    /// Starts or cancels work, or asks for its progress.
     ///
     /// # Errors
     /// If the server cannot be reached, refuses, gives an answer that cannot be understood, or is not a data server.
-    pub(super) async fn ask<T: DeserializeOwned>(&self, method: Method, target: &str) -> Result<T, Failure> {
-        let refused = match ask_data_server(&self.server, method, target).await {
+    pub(super) async fn ask<T: DeserializeOwned>(&self, method: Method, work: Maintenance) -> Result<T, Failure> {
+        let servers = match &self.client {
+            Client::Direct(client) => return self.ask_directly(client, method, work.path()).await,
+            Client::Via(servers) => servers,
+        };
+        let target = MaintenanceResource { server: self.address.clone(), work }.target();
+        let request = Request::new(method, &target);
+        let response = if method == Method::Get { servers.read(&request).await } else { servers.send(&request).await };
+        serde_json::from_slice(&small_body(response?).await?).map_err(|error| Failure::Nonsense(error.to_string()))
+    }
+
+    async fn ask_directly<T: DeserializeOwned>(
+        &self,
+        client: &Cluster,
+        method: Method,
+        target: &str,
+    ) -> Result<T, Failure> {
+        let refused = match ask_data_server(client, method, target).await {
             // Only API servers that require a key say this.
             Err(Failure::Refused { status: 401, code, .. }) if code == KEY_REQUIRED => {
                 return Err(Failure::IsApiServer { server: self.address.clone() });
@@ -72,7 +116,7 @@ impl DataServer {
         };
         // Only API servers know this path.
         let server = self.address.clone();
-        match self.server.send(&Request::new(Method::Head, "/cluster")).await {
+        match client.send(&Request::new(Method::Head, "/cluster")).await {
             Ok(response) if response.status() == 200 => Err(Failure::IsApiServer { server }),
             Ok(_) => Err(Failure::IsNoDataServer { server }),
             Err(_) => Err(refused),

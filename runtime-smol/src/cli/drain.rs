@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use async_io::Timer;
 use http_types::Method;
 use lode_core::address::ServerAddress;
+use lode_core::resource::maintenance::Maintenance;
 use serde::{Deserialize, Serialize};
 
 use super::args::DrainArgs;
-use super::cluster_key;
-use super::data_server::DataServer;
+use super::data_server::{DataServer, Route};
 use super::failure::Failure;
 use super::output::{Output, remark};
 use super::progress::Counting;
@@ -32,8 +32,8 @@ struct Report {
 
 /// Carries out the command.
 pub(super) async fn run(args: &DrainArgs, output: Output) -> Result<(), Failure> {
-    let credentials = cluster_key::of_command(&args.cluster_key)?;
-    let server = DataServer::new(&args.data_server, args.timeout, &args.tls).proving(credentials);
+    let route = Route::new(&args.route)?;
+    let server = route.to(&args.data_server);
     if args.cancel {
         let report = ask(&server, Method::Delete).await?;
         return output.done(&format!("{} accepts objects again\n", args.data_server), &json(&args.data_server, report));
@@ -47,7 +47,7 @@ pub(super) async fn run(args: &DrainArgs, output: Output) -> Result<(), Failure>
 }
 
 /// Starts to drain the server, and waits until it is empty.
-async fn wait(data_server: &DataServer, output: Output) -> Result<Report, Failure> {
+async fn wait(data_server: &DataServer<'_>, output: Output) -> Result<Report, Failure> {
     let server = data_server.address();
     let mut report = ask(data_server, Method::Post).await?;
     if !report.kept {
@@ -76,8 +76,8 @@ async fn wait(data_server: &DataServer, output: Output) -> Result<Report, Failur
     Ok(report)
 }
 
-async fn ask(server: &DataServer, method: Method) -> Result<Report, Failure> {
-    server.ask(method, "/drain").await
+async fn ask(server: &DataServer<'_>, method: Method) -> Result<Report, Failure> {
+    server.ask(method, Maintenance::Drain).await
 }
 
 fn json(server: &ServerAddress, report: Report) -> serde_json::Value {

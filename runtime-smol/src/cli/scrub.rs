@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use async_io::Timer;
 use http_types::Method;
+use lode_core::address::ServerAddress;
+use lode_core::resource::maintenance::Maintenance;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::args::ScrubArgs;
-use super::cluster_key;
-use super::data_server::DataServer;
+use super::data_server::{DataServer, Route};
 use super::failure::Failure;
 use super::output::Output;
 use super::progress::{Counting, size};
@@ -32,25 +33,24 @@ struct Report {
 }
 
 struct Scrubbed {
-    server: DataServer,
+    server: ServerAddress,
     report: Report,
 }
 
 /// Carries out the command.
 pub(super) async fn run(args: &ScrubArgs, output: Output) -> Result<(), Failure> {
-    let credentials = cluster_key::of_command(&args.cluster_key)?;
+    let route = Route::new(&args.route)?;
     let mut scrubbed = Vec::new();
-    for server in &args.data_servers {
-        let server = DataServer::new(server, args.timeout, &args.tls).proving(credentials.clone());
-        let report = ask(&server, Method::Post).await?;
-        scrubbed.push(Scrubbed { server, report });
+    let servers: Vec<_> = args.data_servers.iter().map(|address| route.to(address)).collect();
+    for server in &servers {
+        scrubbed.push(Scrubbed { server: server.address().clone(), report: ask(server, Method::Post).await? });
     }
     let total = scrubbed.iter().map(|scrubbed| scrubbed.report.folders).sum();
     let progress = Counting::new(output, "scrubbing", total, "folders");
     while scrubbed.iter().any(|scrubbed| scrubbed.report.running) {
         Timer::after(ASK_EVERY).await;
-        for one in scrubbed.iter_mut().filter(|scrubbed| scrubbed.report.running) {
-            one.report = ask(&one.server, Method::Get).await?;
+        for (one, server) in scrubbed.iter_mut().zip(&servers).filter(|(one, _)| one.report.running) {
+            one.report = ask(server, Method::Get).await?;
         }
         progress.done(scrubbed.iter().map(|scrubbed| scrubbed.report.done()).sum());
     }
@@ -81,7 +81,7 @@ impl Report {
 impl Scrubbed {
     fn told(&self) -> String {
         let Report { files, bytes, damaged, unreadable, found, .. } = &self.report;
-        let (server, read) = (self.server.address(), size(*bytes));
+        let (server, read) = (&self.server, size(*bytes));
         let mut text = format!("{server}: {files} files, {read}: {damaged} damaged, {unreadable} unreadable\n");
         for what in found {
             text += &format!("  {what}\n");
@@ -96,20 +96,19 @@ impl Scrubbed {
     fn to_json(&self) -> Value {
         let Report { files, bytes, damaged, unreadable, found, .. } = &self.report;
         json!({
-            "server": self.server.address().as_str(), "files": files, "bytes": bytes,
+            "server": self.server.as_str(), "files": files, "bytes": bytes,
             "damaged": damaged, "unreadable": unreadable, "found": found,
         })
     }
 }
 
-async fn ask(server: &DataServer, method: Method) -> Result<Report, Failure> {
-    server.ask(method, "/scrub").await
+async fn ask(server: &DataServer<'_>, method: Method) -> Result<Report, Failure> {
+    server.ask(method, Maintenance::Scrub).await
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::args::CommandTlsArgs;
 
     fn scrubbed(found: &[&str], damaged: u64) -> Scrubbed {
         let report = Report {
@@ -122,11 +121,7 @@ mod tests {
             unreadable: 0,
             found: found.iter().map(|what| (*what).to_owned()).collect(),
         };
-        let server = DataServer::new(
-            &"127.0.0.1:7501".parse().unwrap(),
-            Duration::from_secs(1).into(),
-            &CommandTlsArgs::default(),
-        );
+        let server = "127.0.0.1:7501".parse().unwrap();
         Scrubbed { server, report }
     }
 

@@ -52,7 +52,7 @@ impl Door {
     fn refusal(&self) -> Reply {
         let message = format!(
             "this data server serves only those who know the cluster key: use --cluster-key FILE or LODE_CLUSTER_KEY, \
-             and call the server at the address {}",
+             and call the server at the address {}. For drain and scrub, an access key and --via API-SERVER work too",
             self.address
         );
         let mut reply = Reply::error(StatusCode::Unauthorized, "cluster_key", &message);

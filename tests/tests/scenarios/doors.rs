@@ -125,6 +125,7 @@ fn every_route_opens_only_for_those_in_the_table() {
         let _ = http::put(api, target, b"bytes").expect(200);
     }
     assert!(!root.is_refused(s3, "PUT /photos/a") && !root.is_refused(s3, "PUT /photos/b"));
+    only_operators_drain_and_scrub(&cluster, &clients);
     assert!(!root.is_refused(api, "PUT /access?key=required"));
     wait::until_true(KNOWN, "the plain interface requires a key", || http::get(api, "/cluster").status() == 401);
 
@@ -132,8 +133,41 @@ fn every_route_opens_only_for_those_in_the_table() {
     check(s3, &clients, routes::expand(S3));
     // Access keys mean nothing to data servers: only who knows the cluster key is let in.
     check(cluster.datas[0].address, &clients, DATA.iter().map(|(line, who)| ((*line).to_owned(), *who)));
+    only_operators_drain_and_scrub(&cluster, &clients);
     cluster.assert_all_alive();
     nobody_else_can_read(&folder, &cluster.root(0));
+}
+
+/// Checks who can give work to a data server through an API server, without the cluster key.
+fn only_operators_drain_and_scrub(cluster: &Cluster, clients: &[Client]) {
+    let (api, data) = (cluster.apis[0].address, cluster.datas[0].address.to_string());
+    let run = |client: &Client, arguments: &[&str]| {
+        let key = client.key.iter().flat_map(|(id, secret)| [("LODE_ACCESS_KEY", id), ("LODE_SECRET_KEY", secret)]);
+        let ran = lode::command().args(arguments).args(["--json", "--via", &api.to_string()]).envs(key).output();
+        serde_json::from_slice::<serde_json::Value>(&ran.expect("lode can be started").stdout).expect("JSON")
+    };
+    for client in clients {
+        let scrubbed = run(client, &["scrub", &data]);
+        if !matches!(client.name, "operator" | "root") {
+            let code = if client.key.is_some() { "not_allowed" } else { "key_required" };
+            assert_eq!(scrubbed["error"]["code"], code, "{}: {scrubbed}", client.name);
+            continue;
+        }
+        assert_eq!(scrubbed["servers"][0]["damaged"], 0, "{scrubbed}");
+        assert_eq!(run(client, &["scrub", &api.to_string()])["error"]["code"], "no_such_server");
+        let target = format!("/cluster/{data}/drain");
+        let signature = client.signature("POST", &target);
+        let post = |origin: &str| {
+            let headers = signature.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+            let headers: Vec<_> = headers.chain([("origin", origin)]).collect();
+            let request = Request { method: "POST", target: &target, headers: &headers, body: b"" };
+            http::request(api, &request).expect("an answer").text()
+        };
+        assert!(post("http://elsewhere.test").contains("other_origin"));
+        assert!(post(&format!("http://{HOST}")).contains("\"draining\":true"));
+        assert_eq!(run(client, &["drain", &data, "--cancel"])["draining"], false);
+    }
+    wait::until_true(KNOWN, "the data server takes objects again", || http::get(api, "/readyz").status() == 200);
 }
 
 /// One client of each kind.

@@ -1,10 +1,12 @@
 //! Arguments of the commands for operators of data servers.
 
+use std::path::PathBuf;
+
 use clap::Args;
 use humantime::Duration;
 use lode_core::address::ServerAddress;
 
-use super::client::OutputArgs;
+use super::client::{ClusterArgs, OutputArgs};
 use super::cluster_key::KeyFileArgs;
 use super::tls::CommandTlsArgs;
 use super::values::server_address;
@@ -26,15 +28,8 @@ pub(in crate::cli) struct DrainArgs {
     #[arg(long)]
     pub(in crate::cli) cancel: bool,
 
-    /// Longest time to wait for an answer from the data server
-    #[arg(long, value_name = "DURATION", default_value = "60s")]
-    pub(in crate::cli) timeout: Duration,
-
     #[command(flatten)]
-    pub(in crate::cli) cluster_key: KeyFileArgs,
-
-    #[command(flatten)]
-    pub(in crate::cli) tls: CommandTlsArgs,
+    pub(in crate::cli) route: RouteArgs,
 
     #[command(flatten)]
     pub(in crate::cli) output: OutputArgs,
@@ -52,6 +47,31 @@ pub(in crate::cli) struct ScrubArgs {
     #[arg(value_name = "HOST:PORT", value_parser = server_address, required = true)]
     pub(in crate::cli) data_servers: Vec<ServerAddress>,
 
+    #[command(flatten)]
+    pub(in crate::cli) route: RouteArgs,
+
+    #[command(flatten)]
+    pub(in crate::cli) output: OutputArgs,
+}
+
+/// How a command reaches data servers.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct RouteArgs {
+    /// Go through this API server, with an access key in place of the cluster key
+    ///
+    /// The key must be the root key or one that may do everything, also if the API server requires no key otherwise. Name
+    /// data servers as `lode status` shows them.
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = server_address, conflicts_with = "cluster-key")]
+    via: Vec<ServerAddress>,
+
+    /// File with the access key for --via; LODE_ACCESS_KEY and LODE_SECRET_KEY come first
+    #[arg(long, value_name = "FILE", env = "LODE_KEY_FILE")]
+    key_file: Option<PathBuf>,
+
+    /// With --via, use the access key of this profile of aws-cli
+    #[arg(long, value_name = "NAME", requires = "via")]
+    profile: Option<String>,
+
     /// Longest time to wait for an answer from a data server
     #[arg(long, value_name = "DURATION", default_value = "60s")]
     pub(in crate::cli) timeout: Duration,
@@ -61,9 +81,19 @@ pub(in crate::cli) struct ScrubArgs {
 
     #[command(flatten)]
     pub(in crate::cli) tls: CommandTlsArgs,
+}
 
-    #[command(flatten)]
-    pub(in crate::cli) output: OutputArgs,
+impl RouteArgs {
+    /// The API servers to go through, if any.
+    pub(in crate::cli) fn api_servers(&self) -> Option<ClusterArgs> {
+        (!self.via.is_empty()).then(|| ClusterArgs {
+            servers: self.via.clone(),
+            timeout: self.timeout,
+            key_file: self.key_file.clone(),
+            profile: self.profile.clone(),
+            tls: self.tls.clone(),
+        })
+    }
 }
 
 const SCRUB_EXAMPLES: &str = "\
@@ -76,4 +106,5 @@ const DRAIN_EXAMPLES: &str = "\
 Examples:
   lode drain 10.0.0.11:7501
   lode drain 10.0.0.11:7501 --cancel
+  lode drain 10.0.0.11:7501 --via 10.0.0.1:7401 --key-file admin.key
 ";

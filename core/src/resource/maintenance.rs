@@ -1,0 +1,79 @@
+//! `/cluster/<address>/drain` and `/cluster/<address>/scrub`: requests of operators that an API server passes on to a data
+//! server.
+
+use alloc::string::String;
+
+use super::path_and_query;
+use crate::address::ServerAddress;
+use crate::name::escape::{escape_except, unescape};
+
+const PREFIX: &str = "/cluster/";
+
+/// Work that an operator starts on a data server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Maintenance {
+    /// Moving all data to other servers.
+    Drain,
+    /// Checking all data for damage.
+    Scrub,
+}
+
+impl Maintenance {
+    /// Its path on the data server.
+    #[must_use]
+    pub const fn path(self) -> &'static str {
+        match self {
+            Self::Drain => "/drain",
+            Self::Scrub => "/scrub",
+        }
+    }
+}
+
+/// The drain or the scrub of one data server, as a resource of API servers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MaintenanceResource {
+    /// The address that the data server advertises.
+    pub server: ServerAddress,
+    pub work: Maintenance,
+}
+
+impl MaintenanceResource {
+    /// Parses a raw request target. `None` if it has another path, or an invalid address.
+    #[must_use]
+    pub fn parse(target: &[u8]) -> Option<Self> {
+        let rest = path_and_query(target).0.strip_prefix(PREFIX.as_bytes())?;
+        [Maintenance::Drain, Maintenance::Scrub].into_iter().find_map(|work| {
+            let address = unescape(rest.strip_suffix(work.path().as_bytes())?).ok()?;
+            Some(Self { server: str::from_utf8(&address).ok()?.parse().ok()?, work })
+        })
+    }
+
+    /// The target that [`parse`](Self::parse) reads.
+    #[must_use]
+    pub fn target(&self) -> String {
+        let stays = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
+        [PREFIX, &escape_except(self.server.as_str().as_bytes(), stays), self.work.path()].concat()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_may_be_escaped() {
+        for address in ["10.0.0.11:7501", "[::1]:7501", "data-1.example:1"] {
+            let resource = MaintenanceResource { server: address.parse().unwrap(), work: Maintenance::Scrub };
+            for target in [resource.target(), alloc::format!("/cluster/{address}/scrub")] {
+                assert_eq!(MaintenanceResource::parse(target.as_bytes()).as_ref(), Some(&resource), "{target}");
+            }
+        }
+    }
+
+    #[test]
+    fn no_other_path_of_a_data_server_can_be_named() {
+        for target in ["/cluster/drain", "/cluster//drain", "/cluster/a:1/objects/drain", "/cluster/a:1/blobs/"] {
+            assert_eq!(MaintenanceResource::parse(target.as_bytes()), None, "{target}");
+        }
+    }
+}

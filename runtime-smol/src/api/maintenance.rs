@@ -1,0 +1,73 @@
+//! Passes `drain` and `scrub` on to data servers, so that operators need neither the cluster key nor a way through the
+//! firewall.
+
+use std::time::Duration;
+
+use http_types::{Method, StatusCode};
+use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
+use serde_json::Value;
+
+use super::door::Door;
+use super::node::Node;
+use crate::engine::Engine;
+use crate::http::client::{HttpClient, Request};
+use crate::http::server::Exchange;
+use crate::reply::{Misunderstood, Reply};
+use crate::request::{self, CommandMethod};
+
+/// A data server counts its files before it answers. `lode` waits a little longer, so it gets the reason of a failure.
+const PATIENCE: Duration = Duration::from_secs(55);
+
+/// The largest accepted answer of a data server, in bytes.
+const ANSWER_BYTES: usize = 64 * 1024;
+
+/// Answers the request.
+///
+/// # Errors
+/// If the resource does not support the method.
+pub(super) async fn answer(
+    engine: &Engine<Node>,
+    door: &Door,
+    exchange: &Exchange,
+    resource: MaintenanceResource,
+) -> Result<Reply, Misunderstood> {
+    // Also while the interface is open: it must not become a way round the cluster key.
+    if let Err(refused) = door.require_operator(engine, exchange).await {
+        return Ok(*refused);
+    }
+    let method = match (request::command_method(exchange)?, resource.work) {
+        (CommandMethod::Tell, _) => Method::Get,
+        (CommandMethod::Begin, _) => Method::Post,
+        (CommandMethod::Cancel, Maintenance::Drain) => Method::Delete,
+        (CommandMethod::Cancel, Maintenance::Scrub) => {
+            return Err(request::not_served(exchange.method(), "GET, HEAD, POST"));
+        }
+    };
+    let server = &resource.server;
+    if engine.driver.look(|machine, _| machine.membership().member(server).is_none()) {
+        let message =
+            format!("{server} is not a live data server of this cluster: `lode status` shows their addresses");
+        return Ok(Reply::error(StatusCode::NotFound, "no_such_server", &message));
+    }
+    Ok(match pass_on(&engine.own.client, method, &resource).await {
+        Ok(report) => Reply::json(StatusCode::Ok, &report),
+        Err(reason) => {
+            let message = format!("the request to the data server {server} failed: {reason}");
+            Reply::error(StatusCode::BadGateway, "data_server_failed", &message)
+        }
+    })
+}
+
+/// Returns the report of the data server, or why there is none.
+async fn pass_on(client: &HttpClient, method: Method, resource: &MaintenanceResource) -> Result<Value, String> {
+    let request = Request::new(method, resource.work.path()).head_limit(PATIENCE);
+    let response = client.send(&resource.server, &request).await.map_err(|error| error.to_string())?;
+    let status = response.status();
+    let body = response.read_whole(ANSWER_BYTES).await.map_err(|error| error.to_string())?;
+    let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
+    if status == 200 && answer.is_object() {
+        return Ok(answer);
+    }
+    let message = answer.pointer("/error/message").and_then(Value::as_str);
+    Err(message.map_or_else(|| format!("it answered with status {status}"), str::to_owned))
+}
