@@ -175,6 +175,28 @@ pub(super) const REPAIRS_GO_ON: Scenario = Scenario {
     },
 };
 
+pub(super) const ZONES_ARE_KEPT: Scenario = Scenario {
+    name: "a-failed-copy-does-not-count-for-its-zone",
+    story: "Objects have one copy in each of two zones. In one zone a data server dies, and another one takes no bodies. \
+            The lost copies go to the third server of that zone.",
+    plan: || {
+        let upkeep = Some(UpkeepSetup { zones: 2, ..UpkeepSetup::usual() });
+        let story = Story::of(1, 6).with_catalog(CatalogSetup { copies: 2, upkeep, ..CatalogSetup::usual() });
+        let story = story.every(0.125, 7.0, 11.0, |story, number| story.put(Api(1), number, SMALL));
+        let story = story.fault(0.0, 13.0, FaultKind::StartsLate { node: Data(4) });
+        let story = story.fault_for_ever(12.0, FaultKind::NoBodies { node: Data(4) });
+        story.fault_for_ever(12.0, FaultKind::Kill { node: Data(2) }).at(90.0).get(Api(1), 0).plan()
+    },
+    expect: |run| {
+        let seen = Seen::of(run);
+        seen.touched(Point::UpkeepTargetFailed)?;
+        (0..32).try_for_each(|number| {
+            let copies = seen.copies_at(7.0 + f64::from(number) / 8.0, 89.0)?;
+            ensure(copies.contains(&Data(6)), || format!("the copies of object {number} are on {copies:?}"))
+        })
+    },
+};
+
 pub(super) const SET_BACK: Scenario = Scenario {
     name: "a-catalog-that-was-set-back-removes-nothing",
     story: "The catalog is restored from a backup that lacks an object. Data servers remember that it was committed, \

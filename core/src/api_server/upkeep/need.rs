@@ -134,7 +134,8 @@ impl BlobCopies<'_> {
     /// but a new one does.
     fn retired_in_the_way(&self) -> Option<&ServerAddress> {
         let mut places = self.ranked.iter().filter(|place| place.takes_it && !self.held.is_empty());
-        places.find(|place| self.retired.contains(place.spot.address)).map(|place| place.spot.address)
+        let is_in_the_way = |server| self.retired.contains(server) && !self.refused.contains(server);
+        places.find(|place| is_in_the_way(place.spot.address)).map(|place| place.spot.address)
     }
 
     fn superfluous(&self, counting: &[Spot<'_>]) -> Option<Need> {

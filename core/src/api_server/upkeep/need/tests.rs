@@ -99,7 +99,9 @@ fn a_retired_copy_gives_way_to_one_that_counts() {
     let mut world = World::of(3, &[1, 3, 5], &[1, 2, 3]);
     world.retired = servers(&[5]);
     assert_eq!(world.need(), Need::Remove { server: server(5) });
-    world.retired = servers(&[]);
+    world.refused = servers(&[5]);
+    assert_eq!(world.need(), Need::Room, "it would not take the new copy");
+    (world.retired, world.refused) = (servers(&[]), servers(&[]));
     assert_eq!(world.need(), copy(&[1, 2, 3], 5));
     let mut world = World::of(2, &[1, 5], &[]);
     world.retired = servers(&[5]);

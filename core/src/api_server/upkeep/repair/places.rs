@@ -22,18 +22,20 @@ pub(super) fn places<'a>(
     size_bytes: u64,
     known: &'a Known,
     awaited: &'a BTreeSet<ServerAddress>,
-    refused: &'a BTreeSet<ServerAddress>,
+    refused: &BTreeSet<ServerAddress>,
     context: &UpkeepContext<'a>,
 ) -> Vec<Place<'a>> {
     let (name, membership, now) = (blob.name(), context.membership, context.now);
     let key = name.as_bytes();
     let mut places = ranked(key, size_bytes, known.held().union(known.retired()), context);
     let counting = places.iter().filter(|place| known.held().contains(place.spot.address)).count();
-    let others = known.held().iter().chain(known.retired()).chain(awaited).chain(refused);
+    let others = known.held().iter().chain(known.retired()).chain(awaited);
     let mut taken: Vec<Spot<'a>> =
         others.map(|address| Spot { address, zone: membership.member(address).and_then(Member::zone) }).collect();
     let is_fine = |address: &ServerAddress| {
-        membership.trust(now, address) == Trust::Healthy && context.takes(address, size_bytes)
+        membership.trust(now, address) == Trust::Healthy
+            && !refused.contains(address)
+            && context.takes(address, size_bytes)
     };
     for _ in counting..context.config.copies.most() {
         let Some(spot) = membership.lots().draw(key, &taken, is_fine) else {
