@@ -62,8 +62,8 @@ pub(super) fn begin(request: RequestId, operation: VersionOperation, context: &m
     }
 }
 
-/// Whether the operation creates or removes a version or a bucket, or changes the lock of a version.
-pub(super) const fn is_write(operation: &VersionOperation) -> bool {
+/// Whether the operation creates or removes a version or a bucket, or changes the lock or the tags of a version.
+pub(super) fn is_write(operation: &VersionOperation) -> bool {
     match operation {
         VersionOperation::Put(_)
         | VersionOperation::Delete { .. }
@@ -73,6 +73,7 @@ pub(super) const fn is_write(operation: &VersionOperation) -> bool {
         | VersionOperation::AskCatalog(
             CatalogRequest::CreateBucket { .. } | CatalogRequest::DeleteBucket { .. } | CatalogRequest::Lock(_),
         ) => true,
+        VersionOperation::AskCatalog(CatalogRequest::ChangeProperty { name, .. }) => *name == crate::s3::kept::TAGGING,
         VersionOperation::Get { .. }
         | VersionOperation::GetManifest { .. }
         | VersionOperation::Locate { .. }

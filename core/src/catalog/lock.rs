@@ -21,7 +21,7 @@
 //!
 //! *After the version was written*, a lock can be changed. The data servers do not change what they have stored. So each
 //! change also stores an empty object, the [note](note_path) about this version. [`apply_notes`] brings the two together when
-//! a lost catalog is rebuilt. The catalog removes the note together with the version. It also has [changed tags](tagging).
+//! a lost catalog is rebuilt. The catalog removes the note together with the version.
 //!
 //! *While a catalog may lack objects* ([`HoldPieces`](super::CatalogRequest::HoldPieces)), it may lack such notes, too. So in
 //! buckets with locks, it removes no objects at all.
@@ -330,14 +330,19 @@ pub fn kept_until(path: &ObjectPath, record: &VersionRecord) -> Option<WallTime>
     of_version(path, record).map(|lock| lock.until(record.written).unwrap_or(WallTime::EPOCH))
 }
 
-/// Like [`kept_until`], for all versions that may have a note: 1970 if only their tags were changed.
+/// Like [`kept_until`], for all versions that may have a note: 1970 if only their [tags](tagging) were changed.
 #[must_use]
 pub fn noted_until(path: &ObjectPath, record: &VersionRecord) -> Option<WallTime> {
     kept_until(path, record).or_else(|| tagging::is_noted(path, record).then_some(WallTime::EPOCH))
 }
 
-/// The object that records the lock and the tags of a version after a change. Its key contains the blob of the version.
-/// `None` never happens, because these are valid names.
+/// The notes that go when the version with this blob is removed.
+pub fn notes_about(blob: BlobId) -> impl Iterator<Item = ObjectPath> {
+    note_path(blob).into_iter().chain(tagging::note_path(blob))
+}
+
+/// The object that records the lock of a version after it was changed. Its key contains the blob of the version. `None`
+/// never happens, because these are valid names.
 #[must_use]
 pub fn note_path(blob: BlobId) -> Option<ObjectPath> {
     Some(ObjectPath { bucket: NOTES.parse().ok()?, key: alloc::format!("{NOTE}{blob}").parse().ok()? })
@@ -350,7 +355,6 @@ pub fn note_of(properties: &Properties) -> Properties {
     for name in PROPERTIES {
         let _has_room = note.change(name, properties.get(name));
     }
-    tagging::carry(properties, &mut note);
     note
 }
 
@@ -379,8 +383,8 @@ pub fn is_lost_with(held: &HeldBlob, now: WallTime) -> bool {
         || notes_in(core::slice::from_ref(held)).iter().any(|note| note.lock.is_some())
 }
 
-/// Gives versions that were found on data servers the locks and tags that were set after they were written. The versions of
-/// each note must be in their order.
+/// Gives versions that were found on data servers the locks that were set after they were written. The versions of each note
+/// must be in their order.
 pub fn apply_notes(versions: &mut [HeldBlob]) {
     let notes: BTreeMap<BlobId, Properties> =
         versions.iter().filter_map(noted).map(|(blob, properties)| (blob, note_of(properties))).collect();
@@ -390,8 +394,6 @@ pub fn apply_notes(versions: &mut [HeldBlob]) {
     for HeldBlob { record, .. } in versions {
         if let (Some(note), State::Object(stored)) = (notes.get(&record.blob), &mut record.state) {
             let mut properties = stored.metadata.properties().clone();
-            // The lock may need the room that the old tags have.
-            tagging::carry(note, &mut properties);
             let _has_room = properties.extend(note);
             stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
         }

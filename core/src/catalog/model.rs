@@ -293,7 +293,7 @@ impl Catalog {
         blob.holders.append(&mut blob.retired);
         let garbage = Garbage { blob: record.blob, holders: blob.holders() };
         if is_noted {
-            self.remove_note(now, record.blob);
+            self.remove_notes(now, record.blob);
         }
         Some(garbage)
     }

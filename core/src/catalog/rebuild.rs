@@ -35,7 +35,7 @@ use core::time::Duration;
 use super::versioning::{Versioning, versioned_bucket};
 use super::{
     BlobId, Bucket, Described, Description, HeldBlob, Metadata, ObjectPath, Retention, State, Stored, Version,
-    VersionLabel, VersionRecord, lock, uploads,
+    VersionLabel, VersionRecord, lock, tagging, uploads,
 };
 use crate::address::ServerAddress;
 use crate::checksum::Checksum;
@@ -183,6 +183,8 @@ impl Rebuild {
             let retention = if keeps_all { Retention::Unlimited } else { retention(&path.bucket) };
             rebuilt.add_key(&path, blobs, uploads::retention_of(&path, retention));
         }
+        // Tags come first, because a lock may need the room of the old ones.
+        tagging::apply_notes(&mut rebuilt.versions);
         lock::apply_notes(&mut rebuilt.versions);
         lock::apply_defaults(&mut rebuilt.versions);
         rebuilt

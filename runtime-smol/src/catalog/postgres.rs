@@ -18,7 +18,8 @@
 //!   versions are restored), then the row of one key, then rows of blobs in the order of their IDs. Only a commit locks
 //!   several blobs in a different order, and can deadlock with a request that settles the blobs that it displaces.
 //!   PostgreSQL aborts one of the two after a second, and it is retried (`ask.rs`). Forgetting garbage never waits for
-//!   a lock.
+//!   a lock. A request that removes several versions also locks the keys of their notes. It can deadlock with the commit
+//!   of such a note, with the same outcome.
 //!
 //! If a replica takes over, answered writes survive only if `synchronous_standby_names` names that replica. A pooler
 //! that reassigns connections between transactions (PgBouncer in `transaction` mode) cannot be used in between.

@@ -78,25 +78,14 @@ async fn is_latest_of(catalog: &dyn Catalog, path: ObjectPath, written: WallTime
     Ok(!matches!(answer, CatalogAnswer::Found(Some(found)) if found.record.written > written))
 }
 
-/// Repeats the changes of locks and tags whose notes a stale catalog lacks. A change that would weaken a lock is refused.
-/// The change from governance to compliance is not.
+/// Repeats the changes of locks whose notes a stale catalog lacks. A change that would weaken a lock is refused. The change
+/// from governance to compliance is not.
 pub(super) async fn repeat_changes(catalog: &dyn Catalog, missing: &[HeldBlob]) -> Result<(), CatalogFailure> {
     // The last note about each version counts.
     let notes: BTreeMap<BlobId, (&HeldBlob, &Properties)> =
         missing.iter().filter_map(|held| noted(held).map(|(blob, properties)| (blob, (held, properties)))).collect();
     for (blob, (note, properties)) in notes {
-        if !is_latest_of(catalog, note.path.clone(), note.record.written).await? {
-            continue;
-        }
-        let find = CatalogRequest::Blobs { on: None, after: blob.before(), limit: 1 };
-        let CatalogAnswer::Blobs(found) = catalog.ask(find).await? else { continue };
-        let Some(HeldBlob { path, record, .. }) = found.into_iter().find(|held| held.record.blob == blob) else {
-            continue;
-        };
-        if tagging::is_marked(properties) {
-            let (path, version, value) = (path.clone(), record.version, properties.get(TAGGING).map(str::to_owned));
-            catalog.ask(CatalogRequest::ChangeProperty { path, version, name: TAGGING, value }).await?;
-        }
+        let Some(HeldBlob { path, record, .. }) = version_to_change(catalog, note, blob).await? else { continue };
         let now = lock::of_version(&path, &record).unwrap_or_default();
         let Lock { retention, legal_hold } = Lock::of(properties);
         let changes = [
@@ -112,4 +101,29 @@ pub(super) async fn repeat_changes(catalog: &dyn Catalog, missing: &[HeldBlob]) 
         }
     }
     Ok(())
+}
+
+/// Repeats the changes of tags whose notes a stale catalog lacks.
+pub(super) async fn repeat_tagging(catalog: &dyn Catalog, missing: &[HeldBlob]) -> Result<(), CatalogFailure> {
+    let notes: BTreeMap<_, _> =
+        missing.iter().filter_map(|held| tagging::noted(held).map(|(blob, tags)| (blob, (held, tags)))).collect();
+    for (blob, (note, value)) in notes {
+        let Some(HeldBlob { path, record, .. }) = version_to_change(catalog, note, blob).await? else { continue };
+        catalog.ask(CatalogRequest::ChangeProperty { path, version: record.version, name: TAGGING, value }).await?;
+    }
+    Ok(())
+}
+
+/// The version with this blob, unless the catalog has a later note about it.
+async fn version_to_change(
+    catalog: &dyn Catalog,
+    note: &HeldBlob,
+    blob: BlobId,
+) -> Result<Option<HeldBlob>, CatalogFailure> {
+    if !is_latest_of(catalog, note.path.clone(), note.record.written).await? {
+        return Ok(None);
+    }
+    let find = CatalogRequest::Blobs { on: None, after: blob.before(), limit: 1 };
+    let CatalogAnswer::Blobs(found) = catalog.ask(find).await? else { return Ok(None) };
+    Ok(found.into_iter().find(|held| held.record.blob == blob))
 }

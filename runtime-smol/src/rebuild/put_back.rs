@@ -76,6 +76,8 @@ pub async fn put_back(
         do_it(catalog, request).await?;
     }
     for bucket in buckets_to_restore(versions).into_keys().chain([Bucket::objects()]) {
+        // Otherwise each change of tags would leave a note.
+        let retention = if bucket.as_str() == versioning::NOTES { Retention::Old(0) } else { retention };
         do_it(catalog, CatalogRequest::SetBucket { bucket, retention }).await?;
     }
     restore_versioning(catalog, versions).await?;

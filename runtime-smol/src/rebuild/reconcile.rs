@@ -149,6 +149,7 @@ pub async fn reconcile(
     for request in locks::of_buckets(catalog, &lost).await? {
         do_it(catalog, request).await?;
     }
+    locks::repeat_tagging(catalog, &lost).await?;
     locks::repeat_changes(catalog, &lost).await?;
     for page in lost.chunks(PAGE) {
         do_it(catalog, CatalogRequest::Restore { versions: page.to_vec() }).await?;

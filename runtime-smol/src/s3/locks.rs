@@ -131,7 +131,7 @@ impl Service {
             let request = LockRequest::Change { path: path.clone(), version: head.version, change, bypasses };
             let changed = self.ask_catalog(CatalogRequest::Lock(request)).await?;
             if changed == CatalogAnswer::Done {
-                self.note_version(path, head.version).await?;
+                self.note_lock(path, head.version).await?;
                 return Ok(answer::with_version(answer::empty(200), id.as_ref()));
             }
             if changed == CatalogAnswer::TooLong {

@@ -3,7 +3,8 @@
 
 use lode_core::api_server::messages::versions::NewVersion;
 use lode_core::catalog::{
-    BucketRecord, CatalogAnswer, CatalogRequest, Metadata, ObjectPath, Properties, State, Version, VersionRecord, lock,
+    BlobId, BucketRecord, CatalogAnswer, CatalogRequest, Metadata, ObjectPath, Properties, State, Version,
+    VersionRecord, lock, tagging,
 };
 use lode_core::conditions::Conditions;
 use lode_core::s3::error::{ErrorCode, S3Error};
@@ -43,16 +44,31 @@ impl Service {
         }
     }
 
-    /// Records the lock and the changed tags of a version. If others change them at the same time, the last note has the
-    /// last change.
-    pub(super) async fn note_version(&self, path: &ObjectPath, version: Version) -> Result<(), S3Error> {
+    /// Records the changed lock of a version.
+    pub(super) async fn note_lock(&self, path: &ObjectPath, version: Version) -> Result<(), S3Error> {
+        self.note_version(path, version, lock::note_path, lock::note_of).await
+    }
+
+    /// Records the changed tags of a version.
+    pub(super) async fn note_tags(&self, path: &ObjectPath, version: Version) -> Result<(), S3Error> {
+        self.note_version(path, version, tagging::note_path, tagging::note_of).await
+    }
+
+    /// If others change the version at the same time, the last note has the last change.
+    async fn note_version(
+        &self,
+        path: &ObjectPath,
+        version: Version,
+        note_path: fn(BlobId) -> Option<ObjectPath>,
+        note_of: fn(&Properties) -> Properties,
+    ) -> Result<(), S3Error> {
         let Some(mut record) = self.read_record(path, Some(version)).await? else { return Ok(()) };
-        let note = lock::note_path(record.blob).ok_or_else(answer::unexpected)?;
+        let note = note_path(record.blob).ok_or_else(answer::unexpected)?;
         for _ in 0..ATTEMPTS {
-            let noted = note_of(&record)?;
+            let noted = note_of(properties_of(&record)?);
             self.store_note(note.clone(), noted.clone()).await?;
             match self.read_record(path, Some(version)).await? {
-                Some(now) if note_of(&now)? == noted => return Ok(()),
+                Some(now) if note_of(properties_of(&now)?) == noted => return Ok(()),
                 Some(now) => record = now,
                 // The catalog removes a note with its version, but this one may have come too late for that.
                 None => return self.remove_note(note).await,
@@ -73,7 +89,7 @@ impl Service {
     }
 }
 
-fn note_of(record: &VersionRecord) -> Result<Properties, S3Error> {
+fn properties_of(record: &VersionRecord) -> Result<&Properties, S3Error> {
     let State::Object(stored) = &record.state else { return Err(answer::unexpected()) };
-    Ok(lock::note_of(stored.metadata.properties()))
+    Ok(stored.metadata.properties())
 }

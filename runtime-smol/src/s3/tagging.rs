@@ -46,7 +46,7 @@ impl Service {
             };
             let changed = self.ask_catalog(change).await?;
             if changed == CatalogAnswer::Done {
-                self.note_version(path, head.version).await?;
+                self.note_tags(path, head.version).await?;
                 return Ok(answer::with_version(reply, id.as_ref()));
             }
             if changed == CatalogAnswer::TooLong {

@@ -73,12 +73,13 @@ impl Catalog {
         if self.keeps_all(path) { Retention::Unlimited } else { uploads::retention_of(path, retention) }
     }
 
-    /// Removes the note about a version that was removed.
-    pub(super) fn remove_note(&mut self, now: WallTime, blob: BlobId) {
-        let Some(path) = lock::note_path(blob) else { return };
-        let notes = self.keys.get(&path).into_iter().flat_map(|versions| versions.kept.keys().copied());
-        for version in notes.collect::<Vec<_>>() {
-            let _collected_later = self.remove_version(now, &path, version);
+    /// Removes the notes about a version that was removed.
+    pub(super) fn remove_notes(&mut self, now: WallTime, blob: BlobId) {
+        for path in lock::notes_about(blob) {
+            let notes = self.keys.get(&path).into_iter().flat_map(|versions| versions.kept.keys().copied());
+            for version in notes.collect::<Vec<_>>() {
+                let _collected_later = self.remove_version(now, &path, version);
+            }
         }
     }
 }

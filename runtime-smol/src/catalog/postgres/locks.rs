@@ -15,18 +15,20 @@ use super::session::Session;
 use super::trouble::Trouble;
 use super::{bind, remove};
 
-/// Runs when the catalog is opened, which servers do one at a time. The note about a version goes with it.
+/// Runs when the catalog is opened, which servers do one at a time. The notes about a version go with it. A function
+/// that does not know the notes about tags is replaced.
 pub(super) const MAKE: &str = "
     DO $$ BEGIN
-        IF EXISTS (SELECT FROM pg_trigger WHERE tgname = 'locked_stays' AND tgrelid = 'lode.versions'::regclass) THEN
+        IF EXISTS (SELECT FROM pg_trigger t JOIN pg_proc p ON p.oid = t.tgfoid
+                   WHERE tgname = 'locked_stays' AND tgrelid = 'lode.versions'::regclass AND prosrc LIKE '%tags/%') THEN
             RETURN;
         END IF;
-        CREATE TABLE lode.locks (
+        CREATE TABLE IF NOT EXISTS lode.locks (
             blob TEXT COLLATE \"C\" PRIMARY KEY,
             -- 0: no lock, but maybe a note.
             until BIGINT NOT NULL
         );
-        CREATE FUNCTION lode.locked_stays() RETURNS trigger LANGUAGE plpgsql AS $f$
+        CREATE OR REPLACE FUNCTION lode.locked_stays() RETURNS trigger LANGUAGE plpgsql AS $f$
         DECLARE
             kept BIGINT;
         BEGIN
@@ -39,7 +41,7 @@ pub(super) const MAKE: &str = "
             END IF;
             WITH note AS (
                 UPDATE lode.keys SET revision = revision + 1, is_listed = FALSE, current = NULL
-                WHERE bucket = 'lode.buckets' AND key = 'lock/' || OLD.blob RETURNING id
+                WHERE bucket = 'lode.buckets' AND key IN ('lock/' || OLD.blob, 'tags/' || OLD.blob) RETURNING id
             ), removed AS (
                 DELETE FROM lode.versions v USING note WHERE v.key_id = note.id RETURNING v.blob
             )
@@ -48,7 +50,9 @@ pub(super) const MAKE: &str = "
             FROM removed WHERE l.blob = removed.blob;
             RETURN OLD;
         END $f$;
-        CREATE TRIGGER locked_stays BEFORE DELETE ON lode.versions FOR EACH ROW EXECUTE FUNCTION lode.locked_stays();
+        IF NOT EXISTS (SELECT FROM pg_trigger WHERE tgname = 'locked_stays' AND tgrelid = 'lode.versions'::regclass) THEN
+            CREATE TRIGGER locked_stays BEFORE DELETE ON lode.versions FOR EACH ROW EXECUTE FUNCTION lode.locked_stays();
+        END IF;
     END $$;
     DO $$ BEGIN
         IF EXISTS (SELECT FROM pg_trigger WHERE tgname = 'locks_need_versions' AND tgrelid = 'lode.buckets'::regclass) THEN

@@ -122,18 +122,19 @@ pub(super) fn may_be_noted(properties: &str) -> bool {
     [Properties::RETENTION, Properties::LEGAL_HOLD, Properties::RETAGGED].iter().any(|name| properties.contains(name))
 }
 
-/// Forgets the lock of a version that was removed, and removes the note about it.
+/// Forgets the lock of a version that was removed, and removes the notes about it.
 pub(super) fn forget(connection: &Connection, now: WallTime, blob: BlobId) -> Result<()> {
     if connection.prepare_cached("DELETE FROM locks WHERE blob = ?1")?.execute([blob.to_bytes()])? == 0 {
         return Ok(());
     }
-    let Some(path) = lock::note_path(blob) else { return Ok(()) };
     let mut select = connection.prepare_cached(
         "SELECT version FROM versions WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND key = ?2",
     )?;
-    let rows = select.query_map([path.bucket.as_str(), path.key.as_str()], |row| value(row, 0))?;
-    for version in rows.collect::<Result<Vec<Version>>>()? {
-        commit::remove_version(connection, now, &path, version)?;
+    for path in lock::notes_about(blob) {
+        let rows = select.query_map([path.bucket.as_str(), path.key.as_str()], |row| value(row, 0))?;
+        for version in rows.collect::<Result<Vec<Version>>>()? {
+            commit::remove_version(connection, now, &path, version)?;
+        }
     }
     Ok(())
 }

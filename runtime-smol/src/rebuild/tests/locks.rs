@@ -1,7 +1,7 @@
 //! What a catalog from a backup learns about locks that were set since.
 
 use lode_core::catalog::lock::{BucketLock, DefaultRetention, LockMode, LockPeriod, note_path};
-use lode_core::catalog::{BucketRecord, Versioning, versioning};
+use lode_core::catalog::{BucketRecord, Versioning, tagging, versioning};
 
 use super::*;
 
@@ -98,4 +98,27 @@ fn governance_that_became_compliance_after_the_backup_is_compliance() {
     reconciled(&catalog, vec![note]);
     let remove = lode_core::catalog::LockRequest::Remove { path, version: Version::FIRST };
     assert_eq!(ask(&catalog, CatalogRequest::Lock(remove)), CatalogAnswer::Locked, "also with the right to bypass");
+}
+
+/// The tags were changed in the restored catalog, which did not know the legal hold.
+#[test]
+fn a_later_change_of_tags_hides_no_lock() {
+    let catalog = backup(Versioning::Enabled, Some(BucketLock::default()));
+    let path = ObjectPath { bucket: photos(), key: "a".parse().unwrap() };
+    let photo = held(path.clone(), 1, WallTime::from_millis(1), Properties::default());
+    let blob = photo.record.blob;
+    let tags = held(tagging::note_path(blob).unwrap(), 3, LATER, tagging::note_of(&Properties::default()));
+    reconciled(&catalog, vec![photo, tags]);
+    let hold = held(note_path(blob).unwrap(), 2, WallTime::from_millis(2), "s3-legal-hold=ON".parse().unwrap());
+    reconciled(&catalog, vec![hold]);
+    assert_eq!(ask(&catalog, CatalogRequest::RemoveVersion { path, version: Version::FIRST }), CatalogAnswer::Locked);
+}
+
+#[test]
+fn a_rebuilt_catalog_keeps_no_old_notes() {
+    let (catalog, note) = (MemoryCatalog::new(), note_about_photos(1, LATER, "Enabled", None));
+    let bucket = Some(note.path.bucket.clone());
+    smol::block_on(put_back(&catalog, Retention::Unlimited, &[note], Scope::Whole, drop)).unwrap();
+    let described = ask(&catalog, CatalogRequest::DescribeBuckets { bucket });
+    assert!(matches!(described, CatalogAnswer::BucketRecords(records) if records[0].retention == Retention::Old(0)));
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::{
     BlobId, Bucket, BucketLock, CatalogRequest, LifecycleRequest, LockChange, LockRequest, Retention, Version,
-    Versioning, lock,
+    Versioning, lock, tagging,
 };
 use lode_core::id::Incarnation;
 
@@ -154,7 +154,7 @@ fn notes_about_locks() -> Vec<CatalogRequest> {
 /// The note about changed tags stays after its version was replaced, or a change of tags lifts a lock.
 fn notes_about_tags() -> Vec<CatalogRequest> {
     let write = |number| commit(&path("a"), blob(1, number), object(number), &[]);
-    let note = lock::note_path(blob(1, 1)).expect("a path");
+    let note = tagging::note_path(blob(1, 1)).expect("a path");
     let untag = |version| CatalogRequest::ChangeProperty { path: path("a"), version, name: "s3-tagging", value: None };
     let (version, change) = (Version::new(2).expect("a version"), LockChange::LegalHold(true));
     vec![
