@@ -148,9 +148,10 @@ fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
         let _may_be_missing = std::fs::remove_file(&new);
         !store.run(&mut rebuild(&store, &new)).contains("guesses")
     });
-    store.restart(|root| replace_catalog(root, Some(&backup)));
+    let stale = format!("sqlite:{}", backup.display());
     let datas = store.dev.datas.iter().map(ToString::to_string);
-    let _ = store.run(lode::command().args(["catalog", "reconcile", "--catalog", &catalog, "--data"]).args(datas));
+    let _ = store.run(lode::command().args(["catalog", "reconcile", "--catalog", &stale, "--data"]).args(datas));
+    store.restart(|root| replace_catalog(root, Some(&backup)));
     run(&store, "Check");
     store.restart(|root| replace_catalog(root, Some(&new)));
     run(&store, "Check");

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lode_core::catalog::{Bucket, BucketSize, CatalogAnswer, CatalogRequest, LockChange, LockRequest, Version};
+use lode_core::catalog::{
+    Bucket, BucketSize, CatalogAnswer, CatalogRequest, LockChange, LockRequest, Version, tagging,
+};
 use lode_smol::catalog::{Catalog, PostgresCatalog};
 use lode_tests::extent::some_or_all;
 use lode_tests::postgres::Postgres;
@@ -94,6 +96,25 @@ fn an_earlier_release_cannot_remove_what_is_locked() {
         Postgres::shared().sql(&database, remove);
         assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.versions"), left);
     }
+}
+
+/// Puts a trigger function without notes about tags in place, and opens the catalog again.
+#[test]
+fn the_trigger_of_an_earlier_release_learns_to_remove_notes_about_tags() {
+    let database = Postgres::shared().database();
+    drop(open(&database));
+    let earlier =
+        "CREATE OR REPLACE FUNCTION lode.locked_stays() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END'";
+    Postgres::shared().sql(&database, earlier);
+    let (catalog, note, version) = (open(&database), tagging::note_path(blob(1, 1)).expect("a path"), Version::FIRST);
+    let versions = || Postgres::shared().sql(&database, "SELECT count(*) FROM lode.versions");
+    ask(&catalog, CatalogRequest::CreateBucket { bucket: note.bucket.clone() });
+    ask(&catalog, commit(&path("a"), blob(1, 1), object(1), &[]));
+    ask(&catalog, CatalogRequest::ChangeProperty { path: path("a"), version, name: "s3-tagging", value: None });
+    ask(&catalog, commit(&note, blob(1, 2), object(0), &[]));
+    assert_eq!(versions(), "2");
+    ask(&catalog, CatalogRequest::RemoveVersion { path: path("a"), version });
+    assert_eq!(versions(), "0");
 }
 
 #[test]
