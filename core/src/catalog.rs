@@ -14,7 +14,8 @@
 //!    [`CatalogRequest::Settle`].
 //! 3. **Versions count up.** The versions of a key are numbered 1, 2, 3 … in the order in which they were written. A
 //!    DELETE ([`State::Tombstone`]) gets a number too. A number is never used twice, even after its version was removed
-//!    for good. In a bucket that is created after another one was deleted, versions begin with higher numbers.
+//!    for good. In a bucket that is created after another one was deleted, versions begin with higher numbers. Where
+//!    [`tombstones`] expire, numbers are skipped.
 //! 4. **Conditions are checked inside the transaction.** Of any number of concurrent writers with `If-None-Match: *`,
 //!    exactly one wins.
 //! 5. **A blob belongs to one version.** Its id is never reused. When its version is removed, the blob becomes
@@ -53,6 +54,7 @@ mod request;
 mod settings;
 pub mod stale;
 pub mod tagging;
+pub mod tombstones;
 pub mod uploads;
 mod version;
 pub mod version_listing;

@@ -182,6 +182,7 @@ points! {
         S3PartStoredAgain = "a part that refers too far stored after all",
         S3CopySourceGone = "the source of a copy replaced meanwhile",
         S3PartsCleared = "a part of a dead upload removed",
+        S3TombstoneExpired = "a tombstone expired",
     }
     "api input": {
         ApiDeadline = "deadline reached",

@@ -270,6 +270,7 @@ impl Tasks {
             // A catalog that was set back may lack objects that need the parts.
             if self.staleness.was_compared() {
                 self.clearing.wake(context);
+                self.audit.expire_tombstones(context);
             }
             self.lifecycles.wake(context);
         }

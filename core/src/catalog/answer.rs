@@ -44,7 +44,7 @@ pub enum CatalogAnswer {
     Blobs(Vec<HeldBlob>),
     /// Garbage.
     Garbage(Vec<Garbage>),
-    /// How many garbage blobs were forgotten.
+    /// How many garbage blobs, or keys, were forgotten.
     Forgotten(usize),
     /// Whether the copy is retired, by this request or an earlier one.
     Retired(bool),

@@ -8,6 +8,7 @@ mod lifecycle;
 mod locks;
 mod restore;
 mod sick_reports;
+mod tombstones;
 mod versions;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -178,6 +179,7 @@ impl Catalog {
                 CatalogAnswer::Done
             }
             CatalogRequest::Lifecycle(request) => self.lifecycle(now, request),
+            CatalogRequest::ExpireTombstones { paths, age } => self.expire_tombstones(now, paths, *age),
         }
     }
 

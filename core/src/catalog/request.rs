@@ -169,8 +169,9 @@ pub enum CatalogRequest {
         id: CatalogId,
     },
     /// Checks whether these versions, which were found on a data server, prove that this catalog lacks something. A
-    /// version proves it if the catalog has never given its number, or a higher one, to its key. Then the catalog is
-    /// stale from then on. A version is ignored if its uploader is neither registered nor has a version here, because
+    /// version proves it if the catalog has never given its number, or a higher one, to its key, and the number is
+    /// above the floor of the bucket. Then the catalog is stale from then on.
+    /// A version is ignored if its uploader is neither registered nor has a version here, because
     /// then it belongs to another catalog. Answered by `Compared`.
     CompareVersions {
         /// Versions found on a data server.
@@ -308,6 +309,13 @@ pub enum CatalogRequest {
     Lifecycle(LifecycleRequest),
     /// A request about locked versions.
     Lock(LockRequest),
+    /// Forgets those of these keys that have nothing but a [tombstone](super::tombstones) that is no longer needed. Its
+    /// blob becomes garbage. Answered by `Forgotten`.
+    ExpireTombstones {
+        paths: Vec<ObjectPath>,
+        /// Only tombstones that were written at least this long ago, by the clock of the catalog.
+        age: Duration,
+    },
 }
 
 /// Maximum number of keys that one transaction removes while a bucket is being deleted. Other writers have to wait for

@@ -57,6 +57,13 @@ impl UpkeepConfig {
         Self { lifecycle_every: hour, lifecycle_day: day, ..self }
     }
 
+    /// How long [tombstones](crate::catalog::tombstones) stay at least. Old blobs of their keys may be set aside when a data
+    /// server comes back. After that, a sweep has to find them, and a collection to remove them.
+    #[must_use]
+    pub const fn tombstone_age(&self) -> Duration {
+        self.set_aside_for.saturating_add(self.garbage_age.saturating_mul(2))
+    }
+
     /// Checks the settings.
     ///
     /// # Errors

@@ -49,6 +49,7 @@ mod settings;
 mod settle;
 mod sick_reports;
 mod sizes;
+mod tombstones;
 mod trouble;
 mod turns;
 mod uploads;

@@ -41,6 +41,7 @@ mod row;
 mod settings;
 mod sick_reports;
 mod sizes;
+mod tombstones;
 mod unfinished;
 mod versioning;
 mod writer;

@@ -1,5 +1,7 @@
 //! Uploads in parts through S3. The rules `s3_writes` and `s3_bodies` judge what became of them.
 
+use std::collections::BTreeSet;
+
 use super::{Scenario, Seen, Story, ensure};
 use crate::coverage::Point;
 use crate::history::s3::{S3Answer, S3Asked};
@@ -113,5 +115,27 @@ pub(super) const PARTS_COPIED: Scenario = Scenario {
         seen.touched(Point::S3PartsCleared)?;
         let completed = completed(run);
         ensure(completed > 150, || format!("{completed} of 200 uploads were completed"))
+    },
+};
+
+pub(super) const TOMBSTONES_EXPIRE: Scenario = Scenario {
+    name: "tombstones-expire-while-their-keys-are-written",
+    story: "Clients delete objects while a data server is down. The tombstones expire, and other clients store the \
+            objects again before, during and after that. No new object is lost, and no version number is used twice.",
+    plan: || {
+        Story::of(2, 3)
+            .with_catalog(CatalogSetup::kept_up())
+            .fault(7.9, 20.0, FaultKind::Kill { node: Data(1) })
+            .every(0.01, 7.0, 7.5, |story, number| {
+                let story = story.s3(Api(1), number, S3Action::Put).at(9.0).s3(Api(2), number, S3Action::Delete);
+                story.at(40.0 + f64::from(number)).s3(Api(1), number, S3Action::Put)
+            })
+            .plan()
+    },
+    expect: |run| {
+        Seen::of(run).touched(Point::S3TombstoneExpired)?;
+        let versions = &run.history.s3.versions;
+        let numbers: BTreeSet<_> = versions.iter().map(|version| (version.key, version.version)).collect();
+        ensure(numbers.len() == 150, || format!("150 writes have {} different numbers", numbers.len()))
     },
 };

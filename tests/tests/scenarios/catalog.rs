@@ -11,6 +11,7 @@ mod requests;
 mod sequences;
 mod setback;
 mod sqlite;
+mod tombstones;
 mod traps;
 mod uploads;
 

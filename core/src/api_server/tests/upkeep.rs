@@ -6,3 +6,4 @@ mod lifecycle;
 mod random;
 mod scheduling;
 mod stories;
+mod tombstones;

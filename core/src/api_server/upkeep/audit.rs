@@ -12,12 +12,15 @@
 //! `agenda.rs` decides what to check, and in which order. `page.rs` counts the copies of one page; for a blob that
 //! needs nothing this takes a single comparison. All other blobs are queued for repair. If the queue is full, the audit
 //! continues anyway, so that it soon finds blobs with only one copy left, and comes back to the others later.
+//!
+//! A count of all blobs meets every tombstone, so it also offers these to the catalog, which lets old ones expire.
 
 mod agenda;
 mod page;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::agenda::{Agenda, Scope};
@@ -27,7 +30,7 @@ use super::context::UpkeepContext;
 use super::repairs::Repairs;
 use super::report::{Audited, Tally};
 use crate::address::ServerAddress;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath};
 use crate::id::OperationId;
 use crate::time::{Instant, earliest};
 use crate::transfer::TransferFailure;
@@ -47,6 +50,8 @@ pub(super) struct Audit {
     last: Option<Audited>,
     /// Data servers that have just expired, and when to count again unless all of them are back.
     silent: Option<(BTreeSet<ServerAddress>, Instant)>,
+    /// The keys with tombstones on the page that was counted last.
+    tombstones: Vec<ObjectPath>,
 }
 
 #[derive(Debug, Clone)]
@@ -73,6 +78,7 @@ impl Audit {
             count: None,
             last: None,
             silent: None,
+            tombstones: Vec::new(),
         }
     }
 
@@ -167,6 +173,14 @@ impl Audit {
         self.step = Step::Listing(scope);
     }
 
+    /// Lets the tombstones of the last page expire if they are no longer needed. If this fails, the next count repeats it.
+    pub(super) fn expire_tombstones(&mut self, context: &mut UpkeepContext<'_>) {
+        if !self.tombstones.is_empty() {
+            let (paths, age) = (core::mem::take(&mut self.tombstones), context.state.config.tombstone_age());
+            context.tell_catalog(CatalogRequest::ExpireTombstones { paths, age });
+        }
+    }
+
     /// The catalog has returned a page.
     pub(super) fn listed(
         &mut self,
@@ -193,7 +207,7 @@ impl Audit {
     pub(super) fn held(
         &mut self,
         ask: OperationId,
-        outcome: Result<alloc::vec::Vec<BlobId>, TransferFailure>,
+        outcome: Result<Vec<BlobId>, TransferFailure>,
         repairs: &mut Repairs,
         context: &mut UpkeepContext<'_>,
     ) {
@@ -209,6 +223,9 @@ impl Audit {
         }
         let until = context.now + context.state.config.page_pause;
         let Step::Asking(scope, page) = core::mem::replace(&mut self.step, Step::Resting { until }) else { return };
+        if scope.is_all() {
+            self.tombstones = page.tombstones();
+        }
         let (tally, jobs) = page.count(context);
         if let Some(count) = self.count.as_mut().filter(|_| scope.is_all()) {
             count.tally.add(tally);

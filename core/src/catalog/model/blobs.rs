@@ -129,6 +129,12 @@ impl Blobs {
         CatalogAnswer::Garbage(noted.take(limit).collect())
     }
 
+    /// Whether a copy is recorded of a blob that was garbage at this time already.
+    pub(super) fn has_garbage_copies(&self, at: WallTime) -> bool {
+        let was_garbage = |blob: &&Blob| matches!(blob.state, BlobState::Garbage { since, .. } if since <= at);
+        self.by_id.values().filter(was_garbage).any(|blob| !blob.holders.is_empty())
+    }
+
     pub(super) fn note_removed(&mut self, server: &ServerAddress, blobs: &[BlobId]) -> CatalogAnswer {
         for blob in blobs {
             if let Some(Blob { state: BlobState::Garbage { .. }, holders, .. }) = self.by_id.get_mut(blob) {

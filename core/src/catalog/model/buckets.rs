@@ -8,7 +8,7 @@ use super::Catalog;
 use crate::catalog::{
     Bucket, BucketLock, BucketRecord, BucketSettings, BucketSize, BucketVersioning, CatalogAnswer,
     KEYS_CLEARED_AT_A_TIME, ObjectPath, QUOTA, Retention, SettingName, SettingValue, State, Version, VersionRecord,
-    VersionRules, lock,
+    VersionRules, lock, tombstones,
 };
 use crate::s3::call::BucketSetting;
 use crate::time::WallTime;
@@ -82,6 +82,13 @@ impl Buckets {
         let Some(kept) = self.by_name.get_mut(bucket) else { return CatalogAnswer::NoSuchBucket };
         kept.retention = retention;
         CatalogAnswer::Done
+    }
+
+    /// Keys with numbers up to `last` were forgotten.
+    pub(super) fn raise_floor(&mut self, bucket: &Bucket, last: Version) {
+        if let Some(kept) = self.by_name.get_mut(bucket) {
+            kept.floor = Some(tombstones::raised_floor(kept.floor, last));
+        }
     }
 
     /// Changes how a bucket treats versions.

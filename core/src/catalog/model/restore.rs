@@ -38,7 +38,8 @@ impl Catalog {
             };
             self.uploaders.contains(&uploader) || self.blobs.by_id.iter().any(has_version)
         };
-        let was_given = self.keys.get(&held.path).is_some_and(|of_key| of_key.last >= held.version);
+        let floor = self.buckets.get(&held.path.bucket).and_then(|bucket| bucket.floor);
+        let was_given = self.keys.get(&held.path).map(|of_key| of_key.last).max(floor) >= Some(held.version);
         !was_given && !self.is_part_of_the_dead(&held.path) && is_ours()
     }
 

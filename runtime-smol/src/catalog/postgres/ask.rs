@@ -25,7 +25,7 @@ use super::session::Session;
 use super::trouble::Trouble;
 use super::{
     access_keys, bucket, clearing, commit, copies, garbage, identity, lifecycle, locks, read, remove, restore,
-    settings, settle, sick_reports, sizes, versioning, versions,
+    settings, settle, sick_reports, sizes, tombstones, versioning, versions,
 };
 
 /// What has happened in the attempts so far.
@@ -162,6 +162,7 @@ async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool
         CatalogRequest::HoldPieces { hold } => clearing::hold_pieces(session, *hold).await,
         CatalogRequest::Lifecycle(request) => lifecycle::answer(session, request, locked).await,
         CatalogRequest::Lock(request) => locks::answer(session, request).await,
+        CatalogRequest::ExpireTombstones { paths, age } => tombstones::expire(session, paths, *age).await,
     }
 }
 
@@ -192,6 +193,7 @@ const fn can_be_made_again(request: &CatalogRequest) -> bool {
         | CatalogRequest::Retire { .. }
         | CatalogRequest::NoteRemoved { .. }
         | CatalogRequest::ForgetGarbage { .. }
+        | CatalogRequest::ExpireTombstones { .. }
         | CatalogRequest::ClaimRepair { .. }
         | CatalogRequest::ReleaseRepair { .. }
         | CatalogRequest::SetBucket { .. }

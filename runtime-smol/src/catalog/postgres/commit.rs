@@ -5,7 +5,7 @@
 //!
 //! - The key must have the same revision, which every change of the key or of its versions increments.
 //! - The bucket must be the same, and have the same retention and the same setting for locks. All of this stays fixed during
-//!   the write (see [`super::bucket`]).
+//!   the write (see [`super::bucket`]). Its floor must be the same when the statement begins.
 //! - The blob must still be unknown, which its unique ID ensures.
 //!
 //! The upsert waits for a concurrent write of the same key and checks the revision that it left. So if several writers
@@ -71,7 +71,8 @@ const WRITE: &str = "
             SET last = excluded.last, revision = k.revision + 1, is_listed = excluded.is_listed,
                 current = excluded.current, size_bytes = excluded.size_bytes, checksum = excluded.checksum,
                 written = excluded.written, s3_tag = excluded.s3_tag, tagged = excluded.tagged
-            WHERE k.revision = $6
+            -- A key that was forgotten and written again can have this revision, but not such a low number.
+            WHERE k.revision = $6 AND k.last < excluded.last
         RETURNING id
     ), surplus AS (
         DELETE FROM lode.versions v USING (

@@ -48,14 +48,16 @@ const COMPARE: &str = "
         )
     ) AS lacks_one FROM lode.identity";
 
-/// A key remembers the highest version number that it has used, so a key that has never reached this number lacks the
-/// version. Versions of unknown uploaders belong to another catalog. In a blob ID the uploader is followed by a hyphen.
+/// A key remembers the highest version number that it has used, or else the floor of its bucket does. If neither
+/// has reached this number, the version is missing. Versions of unknown uploaders belong to another catalog. In a blob ID the uploader is followed by a hyphen.
 /// The next character in sort order is a point, so it ends the range of the uploader's blobs.
 const COMPARE_VERSIONS: &str = "
     SELECT id, is_stale, EXISTS (
         SELECT FROM unnest($1::text[], $2::text[], $3::bigint[], $4::text[]) AS held (bucket, key, version, uploader)
         WHERE NOT EXISTS (
             SELECT FROM lode.keys k WHERE k.bucket = held.bucket AND k.key = held.key AND k.last >= held.version
+        ) AND NOT EXISTS (
+            SELECT FROM lode.bucket_creations c WHERE c.bucket = held.bucket AND c.floor >= held.version
         ) AND (
             EXISTS (SELECT FROM lode.uploaders u WHERE u.uploader = ('x' || held.uploader)::bit(64)::bigint)
             OR EXISTS (

@@ -94,7 +94,8 @@ pub(super) fn restore_bucket(
     Ok(CatalogAnswer::Done)
 }
 
-fn note(connection: &Connection, BucketRow { id, created, floor, .. }: BucketRow) -> Result<()> {
+/// Records the creation time and the floor.
+pub(super) fn note(connection: &Connection, BucketRow { id, created, floor, .. }: BucketRow) -> Result<()> {
     let mut insert = connection
         .prepare_cached("INSERT OR REPLACE INTO bucket_creations (bucket, created, floor) VALUES (?1, ?2, ?3)")?;
     insert.execute(params![id, created.map(row::time).transpose()?, floor.map(row::version).transpose()?]).map(drop)

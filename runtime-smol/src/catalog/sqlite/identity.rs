@@ -160,7 +160,7 @@ fn was_committed(connection: &Connection, blob: BlobId) -> Result<bool> {
     }
 }
 
-/// Whether the key has never reached this version number, although the version belongs to this catalog.
+/// Whether neither the key nor the floor of its bucket has reached this version number, although the version belongs to this catalog.
 fn lacks(connection: &Connection, held: &HeldVersion) -> Result<bool> {
     let mut select = connection.prepare_cached(
         "SELECT NOT EXISTS (
@@ -169,6 +169,8 @@ fn lacks(connection: &Connection, held: &HeldVersion) -> Result<bool> {
          ) AND NOT EXISTS (
              SELECT 1 FROM removed
              WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND key = ?2 AND version >= ?3
+         ) AND NOT EXISTS (
+             SELECT 1 FROM bucket_creations WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND floor >= ?3
          ) AND (
              EXISTS (SELECT 1 FROM uploaders WHERE uploader = ?4)
              OR EXISTS (SELECT 1 FROM versions WHERE blob BETWEEN ?5 AND ?6)

@@ -9,7 +9,7 @@ use rusqlite::Connection;
 
 use super::{
     access_keys, bucket, clearing, commit, copies, garbage, identity, lifecycle, locks, read, restore, settings,
-    sick_reports, sizes, versioning,
+    sick_reports, sizes, tombstones, versioning,
 };
 
 /// Where a request is run.
@@ -81,6 +81,7 @@ pub(super) const fn way_of(request: &CatalogRequest) -> Way {
         | CatalogRequest::ClearLater { .. }
         | CatalogRequest::Lifecycle(_)
         | CatalogRequest::Lock(_)
+        | CatalogRequest::ExpireTombstones { .. }
         | CatalogRequest::HoldPieces { .. } => Way::InTurn,
     }
 }
@@ -94,6 +95,7 @@ pub(super) fn rows_of(write: &CatalogRequest) -> usize {
         | CatalogRequest::Clear { limit }
         | CatalogRequest::ClearLater { limit, .. } => (*limit).max(1),
         CatalogRequest::CompareVersions { versions } => versions.len().max(1),
+        CatalogRequest::ExpireTombstones { paths, .. } => paths.len().max(1),
         CatalogRequest::DeleteBucket { .. } => KEYS_CLEARED_AT_A_TIME,
         CatalogRequest::Commit(_)
         | CatalogRequest::CommitMarker(_)
@@ -215,5 +217,6 @@ pub(super) fn carry_out(
         CatalogRequest::BucketSizes => sizes::sizes(connection),
         CatalogRequest::HoldPieces { hold } => clearing::hold_pieces(connection, *hold),
         CatalogRequest::Lifecycle(request) => lifecycle::answer(connection, now, request),
+        CatalogRequest::ExpireTombstones { paths, age } => tombstones::expire(connection, now, paths, *age),
     }
 }

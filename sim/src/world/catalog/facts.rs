@@ -94,6 +94,7 @@ impl World<'_> {
                 | CatalogRequest::ClearLater { .. }
                 | CatalogRequest::BucketSizes
                 | CatalogRequest::HoldPieces { .. }
+                | CatalogRequest::ExpireTombstones { .. }
                 | CatalogRequest::Lifecycle(_)
                 | CatalogRequest::Lock(_)
                 | CatalogRequest::Renew { .. },

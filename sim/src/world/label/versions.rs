@@ -87,6 +87,7 @@ pub(crate) fn catalog_request(request: &CatalogRequest) -> String {
         CatalogRequest::ClearLater { limit, parts_after } => {
             format!("clear up to {limit} versions, and parts after {parts_after:?}")
         }
+        CatalogRequest::ExpireTombstones { paths, .. } => format!("let up to {} tombstones expire", paths.len()),
         CatalogRequest::HoldPieces { hold } => format!("hold pieces: {hold}"),
         CatalogRequest::Lock(LockRequest::Change { path, version, .. }) => {
             format!("change the lock of version {version} of {}", path.key)

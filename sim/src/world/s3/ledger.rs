@@ -31,7 +31,8 @@ impl World<'_> {
             let left: BTreeSet<BlobId> = kept.iter().map(|held| held.record.blob).collect();
             for HeldBlob { record, holders, .. } in before {
                 if !left.contains(&record.blob) {
-                    self.hit(Point::S3PartsCleared);
+                    let is_tombstone = record.state == State::Tombstone;
+                    self.hit(if is_tombstone { Point::S3TombstoneExpired } else { Point::S3PartsCleared });
                     self.note_gone(&Garbage { blob: record.blob, holders });
                 }
             }
@@ -103,5 +104,5 @@ impl World<'_> {
 }
 
 const fn clears(what: &CatalogRequest) -> bool {
-    matches!(what, CatalogRequest::Clear { .. } | CatalogRequest::ClearLater { .. })
+    matches!(what, CatalogRequest::Clear { .. } | CatalogRequest::ClearLater { .. } | CatalogRequest::ExpireTombstones { .. })
 }

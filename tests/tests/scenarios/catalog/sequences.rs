@@ -7,10 +7,11 @@ use lode_core::catalog::model::Catalog as Model;
 use lode_core::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogRequest, KeyAnswer, ObjectPath, Version};
 use lode_core::time::WallTime;
 use lode_smol::catalog::Catalog;
+use proptest::strategy::Strategy as _;
 use proptest::test_runner::{Config, TestCaseError, TestRunner};
 
 use super::requests::{all_that_is_there, sequence};
-use super::{traps, uploads};
+use super::{tombstones, traps, uploads};
 
 /// Every version that is committed here is written later than this time.
 const OUR_DAYS_MILLIS: u64 = 1_600_000_000_000;
@@ -32,10 +33,9 @@ pub(crate) fn agree_with_the_model(cases: u32, new_and_empty: impl Fn() -> Box<d
     };
     traps::all().into_iter().chain(uploads::traps()).try_for_each(agree).unwrap_or_else(|error| panic!("{error}"));
     let config = Config { cases, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };
-    let told = TestRunner::new(config.clone()).run(&sequence(), agree);
-    told.unwrap_or_else(|error| panic!("{error}"));
-    let told = TestRunner::new(config).run(&uploads::sequence(), agree);
-    told.unwrap_or_else(|error| panic!("{error}"));
+    for sequences in [sequence().boxed(), uploads::sequence().boxed(), tombstones::sequence().boxed()] {
+        TestRunner::new(config.clone()).run(&sequences, agree).unwrap_or_else(|error| panic!("{error}"));
+    }
 }
 
 /// A catalog and the model to compare it with.

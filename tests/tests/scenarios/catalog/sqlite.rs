@@ -8,7 +8,7 @@ use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_tests::extent::some_or_all;
 use lode_tests::scratch::Scratch;
 
-use super::{buckets, crashes, garbage, races, sequences, setback, uploads};
+use super::{buckets, crashes, garbage, races, sequences, setback, tombstones, uploads};
 
 #[test]
 fn answers_are_those_of_the_model() {
@@ -42,6 +42,11 @@ fn commits_and_settlements_agree() {
 #[test]
 fn of_two_copies_that_keep_each_other_one_stays() {
     races::one_copy_stays(&two_handles(&Scratch::new()), some_or_all(50, 200));
+}
+
+#[test]
+fn a_key_is_written_while_it_is_forgotten() {
+    tombstones::a_key_is_written_while_it_is_forgotten(&two_handles(&Scratch::new()), some_or_all(50, 500));
 }
 
 #[test]

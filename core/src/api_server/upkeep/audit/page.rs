@@ -9,7 +9,7 @@ use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::need::CopyCounts;
 use crate::api_server::upkeep::repairs::{RepairJob, committed, size_of};
 use crate::api_server::upkeep::report::Tally;
-use crate::catalog::{BlobId, CatalogRequest, HeldBlob};
+use crate::catalog::{BlobId, CatalogRequest, HeldBlob, ObjectPath, tombstones};
 use crate::id::OperationId;
 use crate::transfer::TransferFailure;
 
@@ -155,6 +155,12 @@ impl Page {
         // A server that was given up because it is sick may have the last copy.
         let may_answer = |server: &&ServerAddress| context.is_asked(server) || context.state.sick.has_given_up(server);
         context.membership.members().map(|(server, _)| server).filter(may_answer).cloned().collect()
+    }
+
+    /// The keys whose tombstones may expire.
+    pub(super) fn tombstones(&self) -> Vec<ObjectPath> {
+        let all = self.blobs.iter().map(|blob| &blob.held);
+        all.filter(|held| tombstones::may_expire(held)).map(|held| held.path.clone()).collect()
     }
 
     /// Returns the tally of the page, and the blobs to repair.
