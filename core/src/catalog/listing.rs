@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use core::ops::Bound;
 
 use super::key::after_all_with;
+use super::version_listing::ListedContent;
 use super::{Bucket, Key, Version};
 use crate::checksum::Checksum;
 use crate::s3::etag::S3ETag;
@@ -43,12 +44,23 @@ pub struct Page {
     pub next: Option<String>,
 }
 
-/// One page of a listing, with S3 tags.
+/// One page of a listing, with what S3 tells about each object.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TaggedPage {
     pub page: Page,
     /// The S3 tag of each object on the page, in the same order.
     pub s3_tags: Vec<S3ETag>,
+    /// The storage class of each object, in the same order.
+    pub storage_classes: Vec<&'static str>,
+}
+
+/// An object with what the catalog has stored for S3 listings.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaggedRow {
+    pub listed: Listed,
+    /// `None` if the tag is made of the checksum.
+    pub s3_tag: Option<S3ETag>,
+    pub storage_class: &'static str,
 }
 
 /// One object on a page.
@@ -59,6 +71,16 @@ pub struct Listed {
     pub size_bytes: u64,
     pub checksum: Checksum,
     pub written: WallTime,
+}
+
+impl TaggedPage {
+    /// What S3 tells about each object, in order.
+    pub fn contents(&self) -> impl Iterator<Item = (&Listed, ListedContent)> {
+        let of_s3 = self.s3_tags.iter().zip(&self.storage_classes);
+        self.page.objects.iter().zip(of_s3).map(|(listed, (&s3_tag, &storage_class))| {
+            (listed, ListedContent { size_bytes: listed.size_bytes, s3_tag, storage_class })
+        })
+    }
 }
 
 /// A range of keys to read, in order. Only keys whose current version is an object belong to it.
@@ -76,8 +98,8 @@ pub struct Scan {
 pub struct Listing<'a> {
     query: &'a ListQuery,
     page: Page,
-    /// The S3 tags of the objects on the page, if they were read.
-    s3_tags: Vec<S3ETag>,
+    /// The S3 tags and storage classes of the objects on the page, if they were read.
+    s3_tags: Vec<(S3ETag, &'static str)>,
     /// The last key or prefix on the page.
     last: Option<String>,
     /// Where to continue reading; `None` when the page is complete.
@@ -118,17 +140,17 @@ impl<'a> Listing<'a> {
         self.read_rows(scan, rows.into_iter().map(|row| (row, None)));
     }
 
-    /// Like [`read`](Self::read), but with the S3 tag of each object, if one is stored. Needed for
+    /// Like [`read`](Self::read), but with what is stored for S3. Needed for
     /// [`tagged_page`](Self::tagged_page).
-    pub fn read_tagged(&mut self, scan: &Scan, rows: Vec<(Listed, Option<S3ETag>)>) {
-        let tagged = |(row, tag): (Listed, Option<S3ETag>)| {
-            let tag = tag.unwrap_or(S3ETag::Checksum(row.checksum));
-            (row, Some(tag))
+    pub fn read_tagged(&mut self, scan: &Scan, rows: Vec<TaggedRow>) {
+        let tagged = |TaggedRow { listed, s3_tag, storage_class }| {
+            let tag = s3_tag.unwrap_or(S3ETag::Checksum(listed.checksum));
+            (listed, Some((tag, storage_class)))
         };
         self.read_rows(scan, rows.into_iter().map(tagged));
     }
 
-    fn read_rows(&mut self, scan: &Scan, rows: impl ExactSizeIterator<Item = (Listed, Option<S3ETag>)>) {
+    fn read_rows(&mut self, scan: &Scan, rows: impl ExactSizeIterator<Item = (Listed, Option<(S3ETag, &'static str)>)>) {
         let is_all = rows.len() < scan.most;
         let mut folded_away = 0;
         for (row, tag) in rows {
@@ -160,10 +182,11 @@ impl<'a> Listing<'a> {
     #[must_use]
     pub fn tagged_page(self) -> TaggedPage {
         assert_eq!(self.s3_tags.len(), self.page.objects.len(), "each object was read with its tag");
-        TaggedPage { page: self.page, s3_tags: self.s3_tags }
+        let (s3_tags, storage_classes) = self.s3_tags.into_iter().unzip();
+        TaggedPage { page: self.page, s3_tags, storage_classes }
     }
 
-    fn add(&mut self, row: Listed, tag: Option<S3ETag>) {
+    fn add(&mut self, row: Listed, tag: Option<(S3ETag, &'static str)>) {
         let folded = self.query.fold(row.key.as_str());
         if let Some(prefix) = folded {
             let prefix = String::from(prefix);

@@ -22,7 +22,8 @@ use self::buckets::{Buckets, Kept};
 use self::clearing::Clearing;
 use self::locks::is_locked;
 use self::sick_reports::SickReports;
-use super::listing::{ListQuery, Listed, Listing, Scan, TaggedPage};
+use super::listing::{ListQuery, Listed, Listing, Scan, TaggedPage, TaggedRow};
+use super::pieces::ID_BYTES;
 use super::stale::{CatalogId, CatalogStanding, Reading};
 use super::write::{self, Before};
 use super::{
@@ -31,7 +32,7 @@ use super::{
 };
 use crate::address::ServerAddress;
 use crate::id::Incarnation;
-use crate::s3::etag::S3ETag;
+use crate::s3::kept::storage_class;
 use crate::time::WallTime;
 
 /// A catalog in memory.
@@ -90,8 +91,12 @@ impl Catalog {
             CatalogRequest::RemoveVersion { path, version } => self.remove_unless_locked(now, path, *version, false),
             CatalogRequest::Read { path, version } => CatalogAnswer::Found(self.read(path, *version)),
             CatalogRequest::Versions { path, before, limit } => self.versions(path, *before, *limit),
-            CatalogRequest::List(query) => CatalogAnswer::Listed(self.list(query).map(|listed| listed.page)),
-            CatalogRequest::ListTagged(query) => CatalogAnswer::ListedTagged(self.list(query)),
+            CatalogRequest::List(query) => CatalogAnswer::Listed(self.list(query, |_| true).map(|listed| listed.page)),
+            CatalogRequest::ListTagged(query) => CatalogAnswer::ListedTagged(self.list(query, |_| true)),
+            CatalogRequest::ListUploads { after, limit } => {
+                let query = uploads::query_of_uploads(after.as_deref(), *limit);
+                CatalogAnswer::Listed(self.list(&query, |key| key.as_str().len() == ID_BYTES).map(|listed| listed.page))
+            }
             CatalogRequest::Settle { blobs, held_on } => {
                 let settled = blobs.iter().map(|blob| (*blob, self.blobs.settle(now, *blob, held_on.as_ref())));
                 CatalogAnswer::Settled(settled.collect())
@@ -248,24 +253,24 @@ impl Catalog {
         CatalogAnswer::Versions(wanted.take(limit).cloned().collect())
     }
 
-    fn list(&self, query: &ListQuery) -> Option<TaggedPage> {
+    fn list(&self, query: &ListQuery, counts: fn(&Key) -> bool) -> Option<TaggedPage> {
         self.buckets.get(&query.bucket)?;
         let mut listing = Listing::new(query);
         while let Some(scan) = listing.scan() {
-            let rows = self.scan(&query.bucket, &scan);
+            let rows = self.scan(&query.bucket, &scan, counts);
             listing.read_tagged(&scan, rows);
         }
         Some(listing.tagged_page())
     }
 
-    fn scan(&self, bucket: &Bucket, scan: &Scan) -> Vec<(Listed, Option<S3ETag>)> {
+    fn scan(&self, bucket: &Bucket, scan: &Scan, counts: fn(&Key) -> bool) -> Vec<TaggedRow> {
         let lies_behind = |key: &Key| match &scan.from {
             Bound::Included(from) => key.as_str() >= from.as_str(),
             Bound::Excluded(from) => key.as_str() > from.as_str(),
             Bound::Unbounded => true,
         };
         let lies_before = |key: &Key| scan.until.as_ref().is_none_or(|until| key.as_str() < until.as_str());
-        let in_bucket = self.keys.iter().filter(|(path, _)| path.bucket == *bucket);
+        let in_bucket = self.keys.iter().filter(|(path, _)| path.bucket == *bucket && counts(&path.key));
         let in_range = in_bucket.filter(|(path, _)| lies_behind(&path.key) && lies_before(&path.key));
         in_range.filter_map(|(path, versions)| listed(&path.key, versions.current()?)).take(scan.most).collect()
     }
@@ -325,7 +330,7 @@ impl Versions {
     }
 }
 
-fn listed(key: &Key, current: &VersionRecord) -> Option<(Listed, Option<S3ETag>)> {
+fn listed(key: &Key, current: &VersionRecord) -> Option<TaggedRow> {
     let State::Object(stored) = &current.state else { return None };
     let listed = Listed {
         key: key.clone(),
@@ -334,7 +339,7 @@ fn listed(key: &Key, current: &VersionRecord) -> Option<(Listed, Option<S3ETag>)
         checksum: stored.checksum,
         written: current.written,
     };
-    Some((listed, Some(stored.s3_tag())))
+    Some(TaggedRow { listed, s3_tag: Some(stored.s3_tag()), storage_class: storage_class(stored.metadata.properties()) })
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use crate::s3::call::UploadId;
 pub const MAX_PIECE_UPLOADS: usize = 16;
 
 /// Length of the ID of an upload: 32 random digits, and 16 of a hash of the object's path.
-const ID_BYTES: usize = 48;
+pub(super) const ID_BYTES: usize = 48;
 
 /// What is known of an object with pieces besides its manifest.
 ///

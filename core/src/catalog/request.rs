@@ -316,6 +316,14 @@ pub enum CatalogRequest {
         /// Only tombstones that were written at least this long ago, by the clock of the catalog.
         age: Duration,
     },
+    /// Lists the objects that represent [uploads](super::uploads), ordered by their IDs. The time for this does not depend on
+    /// the number of parts, which stay as long as the finished objects. Answered by `Listed`.
+    ListUploads {
+        /// Only IDs after this one.
+        after: Option<String>,
+        /// Maximum number of uploads; see [`ListQuery::limit`].
+        limit: usize,
+    },
 }
 
 /// Maximum number of keys that one transaction removes while a bucket is being deleted. Other writers have to wait for

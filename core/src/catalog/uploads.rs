@@ -25,6 +25,7 @@ pub mod waiting;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::listing::ListQuery;
 use super::pieces::is_upload_id;
 use super::{Bucket, ObjectPath, Retention, State};
 use crate::s3::call::UploadId;
@@ -49,6 +50,12 @@ impl Bucket {
 #[must_use]
 pub fn upload_path(upload: &UploadId) -> Option<ObjectPath> {
     Some(ObjectPath { bucket: Bucket::uploads(), key: upload.as_str().parse().ok()? })
+}
+
+/// The listing that [`ListUploads`](super::CatalogRequest::ListUploads) makes of the keys that are as long as an ID.
+#[must_use]
+pub fn query_of_uploads(after: Option<&str>, limit: usize) -> ListQuery {
+    ListQuery { bucket: Bucket::uploads(), prefix: String::new(), delimiter: None, after: after.map(Into::into), limit }
 }
 
 /// What an object in [`Bucket::uploads`] is.

@@ -13,6 +13,7 @@ use super::versioning::{VersionRules, Versioning};
 use super::{Bucket, Key, Properties, Version};
 use crate::checksum::Checksum;
 use crate::s3::etag::S3ETag;
+use crate::s3::kept::storage_class;
 use crate::time::WallTime;
 
 /// Which versions to list.
@@ -68,6 +69,7 @@ pub struct ListedVersion {
 pub struct ListedContent {
     pub size_bytes: u64,
     pub s3_tag: S3ETag,
+    pub storage_class: &'static str,
 }
 
 /// A version as the catalog has stored it.
@@ -145,6 +147,7 @@ impl VersionRow {
         let content = content.map(|(size_bytes, checksum)| ListedContent {
             size_bytes,
             s3_tag: properties.s3_tag().unwrap_or(S3ETag::Checksum(checksum)),
+            storage_class: storage_class(properties),
         });
         Self { key, version, written, mark: properties.versioning(), is_latest: false, content }
     }

@@ -29,7 +29,7 @@ use super::error::{ErrorCode, S3Error};
 use super::etag::S3ETag;
 use super::request::RequestHead;
 use super::tags::Tags;
-use super::upload::{DEFAULT_STORAGE_CLASS, UploadHeaders};
+use super::upload::{UploadHeaders, storage_class_named};
 use crate::catalog::pieces::Pieces;
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::catalog::{ContentType, Metadata, Properties, PropertiesError};
@@ -41,7 +41,8 @@ const CHECKSUM: &str = "s3-checksum";
 pub const TAGGING: &str = "s3-tagging";
 /// The access control list of an object, as text.
 pub const ACL: &str = "s3-acl";
-const STORAGE_CLASS: &str = "s3-storage-class";
+/// The property with the storage class, unless that is the default.
+pub const STORAGE_CLASS: &str = "s3-storage-class";
 const UPLOAD: &str = "s3-upload";
 /// API servers of earlier releases remove the parts of an upload when they find its id in [`UPLOAD`]. So an object that
 /// needs the parts must not have that property.
@@ -297,8 +298,8 @@ pub fn acl(properties: &Properties) -> Acl {
 
 /// The storage class that the client chose for an object.
 #[must_use]
-pub fn storage_class(properties: &Properties) -> &str {
-    properties.get(STORAGE_CLASS).unwrap_or(DEFAULT_STORAGE_CLASS)
+pub fn storage_class(properties: &Properties) -> &'static str {
+    storage_class_named(properties.get(STORAGE_CLASS))
 }
 
 fn too_much(error: PropertiesError) -> S3Error {

@@ -114,6 +114,12 @@ pub fn replaces(head: &RequestHead<'_>, directive: &'static str) -> Result<bool,
     }
 }
 
+/// The storage class that is stored under this name; the default one if there is none, or if only a later release knows it.
+#[must_use]
+pub fn storage_class_named(name: Option<&str>) -> &'static str {
+    name.and_then(|name| STORAGE_CLASSES.into_iter().find(|class| *class == name)).unwrap_or(DEFAULT_STORAGE_CLASS)
+}
+
 fn storage_class(head: &RequestHead<'_>) -> Result<Option<&'static str>, S3Error> {
     match head.field("x-amz-storage-class")?.as_deref() {
         None | Some("" | DEFAULT_STORAGE_CLASS) => Ok(None),

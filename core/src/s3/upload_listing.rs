@@ -17,6 +17,7 @@ pub struct OpenUpload {
     pub id: UploadId,
     pub initiated: WallTime,
     pub by: Owner,
+    pub storage_class: &'static str,
 }
 
 /// Collects a page. It holds at most one entry more than that, however many uploads there are.
@@ -59,8 +60,8 @@ impl<'a> UploadListing<'a> {
         for ((name, id), upload) in self.entries.iter().take(self.list.max_uploads) {
             last = Some((name.as_str(), id.as_ref()));
             match upload {
-                Some(OpenUpload { id, initiated, by, .. }) => {
-                    entries.push(ListedUpload { key: name, upload: id, initiated: *initiated, by });
+                Some(OpenUpload { id, initiated, by, storage_class, .. }) => {
+                    entries.push(ListedUpload { key: name, upload: id, initiated: *initiated, by, storage_class });
                 }
                 None => prefixes.push(name.clone()),
             }

@@ -43,6 +43,7 @@ mod sick_reports;
 mod sizes;
 mod tombstones;
 mod unfinished;
+mod uploads;
 mod versioning;
 mod writer;
 

@@ -5,7 +5,6 @@ use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest};
 use lode_core::s3::answer::{ListedObject, Page};
 use lode_core::s3::call::ListObjects;
 use lode_core::s3::error::S3Error;
-use lode_core::s3::upload::DEFAULT_STORAGE_CLASS;
 
 use super::answer;
 use super::buckets::no_such_bucket;
@@ -20,22 +19,20 @@ impl Service {
             let page = Page { entries: &[], prefixes: &[], next: None };
             return Ok(answer::xml(list.answer(bucket, &self.owner, &page)));
         };
-        let TaggedPage { page, s3_tags } = self.list(query).await?.ok_or_else(|| no_such_bucket(bucket))?;
+        let tagged = self.list(query).await?.ok_or_else(|| no_such_bucket(bucket))?;
         let now = time_of_day();
-        let entries: Vec<_> = page
-            .objects
-            .iter()
-            .zip(s3_tags)
-            .map(|(object, etag)| ListedObject {
+        let entries: Vec<_> = tagged
+            .contents()
+            .map(|(object, content)| ListedObject {
                 key: object.key.as_str(),
                 last_modified: object.written.min(now),
-                etag,
+                etag: content.s3_tag,
                 size_bytes: object.size_bytes,
                 checksum: None,
-                storage_class: DEFAULT_STORAGE_CLASS,
+                storage_class: content.storage_class,
             })
             .collect();
-        let page = Page { entries: &entries, prefixes: &page.prefixes, next: page.next.as_deref() };
+        let page = Page { entries: &entries, prefixes: &tagged.page.prefixes, next: tagged.page.next.as_deref() };
         Ok(answer::xml(list.answer(bucket, &self.owner, &page)))
     }
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use futures::future::try_join_all;
 use lode_core::api_server::messages::versions::{NewVersion, VersionResponse};
-use lode_core::catalog::listing::{MAX_PAGE, TaggedPage};
+use lode_core::catalog::listing::{ListQuery, MAX_PAGE, TaggedPage};
 use lode_core::catalog::pieces::parts_prefix;
 use lode_core::catalog::{Bucket, Metadata, ObjectPath, Version};
 use lode_core::conditions::Conditions;
@@ -232,7 +232,7 @@ impl Service {
             }));
         }
         let page = ObjectPartsPage { parts: &parts, marker, max_parts, is_truncated };
-        Ok(answer::xml(documents::parts(path, upload, &by, &page)))
+        Ok(answer::xml(documents::parts(path, upload, &by, kept::storage_class(begun.metadata.properties()), &page)))
     }
 
     async fn checksum_of_part(&self, part: &StoredPart) -> Result<Option<S3Checksum>, S3Error> {
@@ -258,8 +258,9 @@ impl Service {
         let mut parts: Vec<StoredPart> = Vec::new();
         let mut numbers = 0;
         while let Some(after) = next {
-            let TaggedPage { page, s3_tags } =
-                self.list_uploads_bucket(prefix.clone(), None, Some(after), MAX_PAGE).await?;
+            let (bucket, after) = (Bucket::uploads(), Some(after));
+            let query = ListQuery { bucket, prefix: prefix.clone(), delimiter: None, after, limit: MAX_PAGE };
+            let TaggedPage { page, s3_tags, .. } = self.list(query).await?.unwrap_or_default();
             for (listed, etag) in page.objects.into_iter().zip(s3_tags) {
                 let name = listed.key.as_str().strip_prefix(&prefix).unwrap_or_default();
                 let stored = name.parse::<PartName>().ok();

@@ -18,12 +18,11 @@
 
 use futures::future::try_join_all;
 use lode_core::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation, VersionResponse};
-use lode_core::catalog::listing::{ListQuery, Listed, MAX_PAGE, TaggedPage};
+use lode_core::catalog::listing::{Listed, MAX_PAGE};
 use lode_core::catalog::pieces::upload_path;
 use lode_core::catalog::uploads::of_bucket::BucketOfUpload;
-use lode_core::catalog::uploads::single::SINGLE;
 use lode_core::catalog::versioning::NOTES;
-use lode_core::catalog::{Bucket, BucketRecord, CatalogRequest, ObjectPath, Version};
+use lode_core::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogRequest, ObjectPath, Version};
 use lode_core::conditions::Conditions;
 use lode_core::s3::acl::Acl;
 use lode_core::s3::answer as documents;
@@ -197,31 +196,21 @@ impl Service {
         }
     }
 
-    pub(super) async fn list_uploads_bucket(
-        &self,
-        prefix: String,
-        delimiter: Option<String>,
-        after: Option<String>,
-        limit: usize,
-    ) -> Result<TaggedPage, S3Error> {
-        let query = ListQuery { bucket: Bucket::uploads(), prefix, delimiter, after, limit };
-        // The bucket is created with the first upload.
-        Ok(self.list(query).await?.unwrap_or_default())
-    }
-
     /// Lists the unfinished uploads to a bucket.
     pub(super) async fn list_uploads(&self, bucket: &Bucket, list: &ListUploads) -> Result<Reply, S3Error> {
         let record = self.bucket_record(bucket).await?;
         let mut listing = UploadListing::new(list);
         let mut after = None;
         loop {
-            let TaggedPage { page, .. } =
-                self.list_uploads_bucket(String::new(), Some("/".to_owned()), after, MAX_PAGE).await?;
+            let answered = self.ask_catalog(CatalogRequest::ListUploads { after, limit: MAX_PAGE }).await?;
+            let CatalogAnswer::Listed(page) = answered else { return Err(answer::unexpected()) };
+            // The bucket is created with the first upload.
+            let page = page.unwrap_or_default();
             for some in page.objects.chunks(AT_A_TIME) {
                 let uploads = try_join_all(some.iter().map(|object| self.upload_in(object, &record))).await?;
                 uploads.into_iter().flatten().for_each(|upload| listing.add(upload));
             }
-            after = page.next.filter(|next| next.as_str() < SINGLE);
+            after = page.next;
             if after.is_none() {
                 return Ok(answer::xml(listing.answer(bucket)));
             }
@@ -254,7 +243,8 @@ impl Service {
             let target = str::from_utf8(&content).ok().and_then(|target| target.split_once('/'));
             let key = target.filter(|(name, _)| *name == bucket.bucket.as_str()).and_then(|(_, key)| key.parse().ok());
             let (id, by) = (UploadId::read(listed.key.as_str()).ok(), kept::acl(properties).owner.shown(&self.owner));
-            return Ok(key.zip(id).map(|(key, id)| OpenUpload { key, id, initiated: listed.written, by }));
+            let storage_class = kept::storage_class(properties);
+            return Ok(key.zip(id).map(|(key, id)| OpenUpload { key, id, initiated: listed.written, by, storage_class }));
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Versions as S3 clients see them: their ids, delete markers, and listings.
 
 use lode_core::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation};
-use lode_core::catalog::listing::{ListQuery, TaggedPage};
+use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::version_listing::{
-    ListedContent, ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion,
+    ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion,
 };
 use lode_core::catalog::versioning::note_path;
 use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, Key, ObjectPath, Version, VersionRules, Versioning};
@@ -136,7 +136,7 @@ impl Service {
                 version: id,
                 is_latest: listed.is_latest,
                 last_modified: listed.written.min(now),
-                content: listed.content.map(|content| (content.s3_tag, content.size_bytes)),
+                content: listed.content,
             })
             .collect();
         // The number, even for the version `null`: that one may have been replaced when the next page is requested.
@@ -181,22 +181,23 @@ impl Service {
             after: list.key_marker.clone(),
             limit: list.max_keys,
         };
-        let TaggedPage { page, s3_tags } = self.list(query).await?.ok_or_else(|| no_such_bucket(bucket))?;
+        let tagged = self.list(query).await?.ok_or_else(|| no_such_bucket(bucket))?;
+        let versions = tagged.contents().map(|(object, content)| ListedVersion {
+            key: object.key.clone(),
+            version: object.version,
+            is_null: true,
+            is_latest: true,
+            written: object.written,
+            content: Some(content),
+        });
+        let (versions, page) = (versions.collect(), tagged.page);
         // Some clients fail without the id of the last version, although it makes no difference here.
         let last = page.objects.last().map(|last| (last.key.as_str().to_owned(), last.version));
         let next = page.next.map(|key| {
             let version = last.filter(|(last, _)| *last == key).map(|(_, version)| version);
             VersionMarker { key, version }
         });
-        let versions = page.objects.into_iter().zip(s3_tags).map(|(object, s3_tag)| ListedVersion {
-            key: object.key,
-            version: object.version,
-            is_null: true,
-            is_latest: true,
-            written: object.written,
-            content: Some(ListedContent { size_bytes: object.size_bytes, s3_tag }),
-        });
-        Ok(VersionPage { versions: versions.collect(), prefixes: page.prefixes, next })
+        Ok(VersionPage { versions, prefixes: page.prefixes, next })
     }
 }
 

@@ -37,7 +37,7 @@ use super::context::UpkeepContext;
 use super::report::LifecyclePass;
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
-use crate::catalog::listing::{ListQuery, Page};
+use crate::catalog::listing::Page;
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::catalog::{
     Bucket, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Found, LifecycleRequest, LifecycleTurn,
@@ -334,12 +334,7 @@ impl Pass {
                     Some(bucket) => return Some(CatalogRequest::BucketSettings { bucket }),
                     None => Place::Uploads(None),
                 },
-                Place::Uploads(after) => {
-                    // The parts of an upload are folded into one entry.
-                    let (prefix, delimiter, after) = (String::new(), Some("/".into()), after.clone());
-                    let query = ListQuery { bucket: Bucket::uploads(), prefix, delimiter, after, limit };
-                    return Some(CatalogRequest::List(query));
-                }
+                Place::Uploads(after) => return Some(CatalogRequest::ListUploads { after: after.clone(), limit }),
                 Place::End => return None,
             };
         }

@@ -13,7 +13,7 @@ use crate::s3::checksum::ChecksumAlgorithm;
 use crate::s3::etag::S3ETag;
 use crate::s3::request::is_unreserved;
 use crate::s3::time::XmlTime;
-use crate::s3::upload::DEFAULT_STORAGE_CLASS;
+use crate::catalog::version_listing::ListedContent;
 use crate::s3::xml::{Element, NAMESPACE};
 use crate::time::WallTime;
 
@@ -53,8 +53,8 @@ pub struct ListedVersion<'a> {
     pub version: &'a VersionId,
     pub is_latest: bool,
     pub last_modified: WallTime,
-    /// The entity tag and size; `None` for a delete marker.
-    pub content: Option<(S3ETag, u64)>,
+    /// `None` for a delete marker.
+    pub content: Option<ListedContent>,
 }
 
 /// The position where the next page of versions continues.
@@ -72,6 +72,7 @@ pub struct ListedUpload<'a> {
     pub initiated: WallTime,
     /// Who has begun it, and will own the object.
     pub by: &'a Owner,
+    pub storage_class: &'a str,
 }
 
 impl ListBuckets {
@@ -166,10 +167,10 @@ impl ListVersions {
                     element.text("VersionId", version.version.as_str());
                     element.shown("IsLatest", version.is_latest);
                     element.shown("LastModified", XmlTime(version.last_modified));
-                    if let Some((etag, size_bytes)) = version.content {
-                        element.shown("ETag", etag);
-                        element.shown("Size", size_bytes);
-                        element.text("StorageClass", DEFAULT_STORAGE_CLASS);
+                    if let Some(content) = version.content {
+                        element.shown("ETag", content.s3_tag);
+                        element.shown("Size", content.size_bytes);
+                        element.text("StorageClass", content.storage_class);
                     }
                     element.owner("Owner", by);
                 });
@@ -201,7 +202,7 @@ impl ListUploads {
                     element.text("UploadId", upload.upload.as_str());
                     element.owner("Initiator", upload.by);
                     element.owner("Owner", upload.by);
-                    element.text("StorageClass", DEFAULT_STORAGE_CLASS);
+                    element.text("StorageClass", upload.storage_class);
                     element.shown("Initiated", XmlTime(upload.initiated));
                 });
             }

@@ -99,7 +99,7 @@ fn versions_and_markers_stand_in_one_order() {
 fn uploads_are_told() {
     let BucketCall::ListUploads(list) = call("/objects?uploads&max-uploads=1") else { panic!() };
     let upload = UploadId::read("u").unwrap();
-    let entries = [ListedUpload { key: "a", upload: &upload, initiated: at(), by: &me() }];
+    let entries = [ListedUpload { key: "a", upload: &upload, initiated: at(), by: &me(), storage_class: DEFAULT_STORAGE_CLASS }];
     let listed = list.answer(&Bucket::objects(), &Page { entries: &entries, prefixes: &[], next: Some(("a", None)) });
     assert_eq!(
         (inner(&listed, "MaxUploads"), inner(&listed, "Initiated")),

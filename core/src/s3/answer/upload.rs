@@ -9,7 +9,6 @@ use crate::s3::error::S3Error;
 use crate::s3::etag::S3ETag;
 use crate::s3::request::RequestHead;
 use crate::s3::time::XmlTime;
-use crate::s3::upload::DEFAULT_STORAGE_CLASS;
 use crate::s3::xml::{Element, NAMESPACE};
 use crate::time::WallTime;
 
@@ -73,14 +72,14 @@ pub fn upload_completed(location: &str, path: &ObjectPath, etag: &S3ETag, checks
 
 /// The parts that an upload has so far.
 #[must_use]
-pub fn parts(path: &ObjectPath, upload: &UploadId, by: &Owner, page: &ObjectPartsPage<'_>) -> String {
+pub fn parts(path: &ObjectPath, upload: &UploadId, by: &Owner, storage_class: &str, page: &ObjectPartsPage<'_>) -> String {
     Element::document("ListPartsResult", Some(NAMESPACE), |root| {
         root.text("Bucket", path.bucket.as_str());
         root.text("Key", path.key.as_str());
         root.text("UploadId", upload.as_str());
         root.owner("Initiator", by);
         root.owner("Owner", by);
-        root.text("StorageClass", DEFAULT_STORAGE_CLASS);
+        root.text("StorageClass", storage_class);
         page.write_place(root);
         for part in page.parts {
             root.nested("Part", |element| {

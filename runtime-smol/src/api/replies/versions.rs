@@ -109,7 +109,7 @@ struct ObjectRow<'a> {
 }
 
 impl<'a> PageRow<'a> {
-    fn of(TaggedPage { page, s3_tags }: &'a TaggedPage) -> Self {
+    fn of(TaggedPage { page, s3_tags, .. }: &'a TaggedPage) -> Self {
         let objects = page.objects.iter().zip(s3_tags).map(|(listed, tag)| ObjectRow::of(listed, *tag)).collect();
         Self { objects, prefixes: &page.prefixes, next: page.next.as_deref() }
     }

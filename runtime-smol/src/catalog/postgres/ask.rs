@@ -17,10 +17,12 @@
 
 use std::time::{Duration, Instant};
 
+use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
 use super::limits::{OVERTAKEN_LIMIT, PAUSE, REQUEST_LIMIT};
 use super::pool::Pool;
+use super::read::Listed;
 use super::session::Session;
 use super::trouble::Trouble;
 use super::{
@@ -108,8 +110,9 @@ async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool
         }
         CatalogRequest::Read { path, version } => read::read(session, path, *version).await,
         CatalogRequest::Versions { path, before, limit } => read::versions(session, path, *before, *limit).await,
-        CatalogRequest::List(query) => read::list(session, query, false).await,
-        CatalogRequest::ListTagged(query) => read::list(session, query, true).await,
+        CatalogRequest::List(query) => read::list(session, query, Listed::Plain).await,
+        CatalogRequest::ListTagged(query) => read::list(session, query, Listed::Tagged).await,
+        CatalogRequest::ListUploads { after, limit } => read::list(session, &query_of_uploads(after.as_deref(), *limit), Listed::Uploads).await,
         CatalogRequest::Settle { blobs, held_on } => settle::settle(session, blobs, held_on.as_ref()).await,
         CatalogRequest::Register { uploader } => identity::register(session, *uploader).await,
         CatalogRequest::NoteHolders { blob, held, gone } => copies::note_holders(session, *blob, held, gone).await,
@@ -208,6 +211,7 @@ const fn can_be_made_again(request: &CatalogRequest) -> bool {
         | CatalogRequest::Versions { .. }
         | CatalogRequest::List(_)
         | CatalogRequest::ListTagged(_)
+        | CatalogRequest::ListUploads { .. }
         | CatalogRequest::Blobs { .. }
         | CatalogRequest::Garbage { .. }
         | CatalogRequest::Reading

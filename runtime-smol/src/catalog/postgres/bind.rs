@@ -6,6 +6,7 @@ use std::time::Duration;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::listing::Scan;
 use lode_core::catalog::{BlobId, Metadata, Properties, Retention, State, Version};
+use lode_core::s3::kept::STORAGE_CLASS;
 use lode_core::id::Incarnation;
 
 /// Converts a number for a signed column. Sizes and versions stay below 2^63 (see `Stored` and `Version`).
@@ -64,6 +65,7 @@ pub(super) struct StateColumns<'a> {
     pub(super) properties: Option<String>,
     /// The ETag that listings show to S3 clients, if one is recorded.
     pub(super) s3_tag: Option<&'a str>,
+    pub(super) storage_class: Option<&'a str>,
 }
 
 impl<'a> From<&'a State> for StateColumns<'a> {
@@ -77,6 +79,7 @@ impl<'a> From<&'a State> for StateColumns<'a> {
             metadata_names: Some(names),
             metadata_values: Some(values),
             s3_tag: stored.metadata.properties().get(Properties::S3_TAG),
+            storage_class: stored.metadata.properties().get(STORAGE_CLASS),
             properties: Some(stored.metadata.properties()).filter(|all| !all.is_empty()).map(ToString::to_string),
         }
     }

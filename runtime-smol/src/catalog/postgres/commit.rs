@@ -60,8 +60,8 @@ const WRITE: &str = "
         SELECT lode.now_millis() AS millis, greatest(lode.now_millis(), $16::bigint) AS written
     ), key AS (
         INSERT INTO lode.keys AS k (bucket, key, last, revision, is_listed, current, size_bytes, checksum, written,
-                                    s3_tag, tagged)
-        SELECT $1, $2, $3, 1, $4, $3, $10, $11, now.written, $20, CASE WHEN $20::text IS NOT NULL THEN $3 END
+                                    s3_tag, storage_class, tagged)
+        SELECT $1, $2, $3, 1, $4, $3, $10, $11, now.written, $20, $24, $3
         FROM now, lode.buckets b LEFT JOIN lode.bucket_creations c USING (bucket)
         LEFT JOIN lode.bucket_settings s ON s.bucket = b.bucket AND s.name = 'object-lock'
         WHERE b.bucket = $1 AND b.retention IS NOT DISTINCT FROM $5 AND s.value IS NOT DISTINCT FROM $23
@@ -70,7 +70,8 @@ const WRITE: &str = "
         ON CONFLICT (bucket, key) DO UPDATE
             SET last = excluded.last, revision = k.revision + 1, is_listed = excluded.is_listed,
                 current = excluded.current, size_bytes = excluded.size_bytes, checksum = excluded.checksum,
-                written = excluded.written, s3_tag = excluded.s3_tag, tagged = excluded.tagged
+                written = excluded.written, s3_tag = excluded.s3_tag, storage_class = excluded.storage_class,
+                tagged = excluded.tagged
             -- A key that was forgotten and written again can have this revision, but not such a low number.
             WHERE k.revision = $6 AND k.last < excluded.last
         RETURNING id
@@ -247,7 +248,8 @@ async fn write(session: &mut Session, commit: &Commit, found: &Found, version: V
         .bind(columns.s3_tag)
         .bind(locked_until)
         .bind(locked_for)
-        .bind(&found.lock);
+        .bind(&found.lock)
+        .bind(columns.storage_class);
     let rows = session.write(statement).await?;
     let Some(row) = rows.first() else {
         return Err(Trouble::Overtaken(format!("too many requests write {} at the same time", commit.path)));

@@ -33,9 +33,26 @@ const SCAN: &str = "
     WHERE bucket = $1 AND is_listed AND key >= $2 AND key < $3 ORDER BY key LIMIT $4";
 
 const SCAN_TAGGED: &str = "
-    SELECT key, current AS version, size_bytes, checksum, written, CASE WHEN tagged = current THEN s3_tag END AS s3_tag
+    SELECT key, current AS version, size_bytes, checksum, written, CASE WHEN tagged = current THEN s3_tag END AS s3_tag,
+           CASE WHEN tagged = current THEN storage_class END AS storage_class
     FROM lode.keys
     WHERE bucket = $1 AND is_listed AND key >= $2 AND key < $3 ORDER BY key LIMIT $4";
+
+/// Repeats the condition of the index `keys_of_uploads`.
+const SCAN_UPLOADS: &str = "
+    SELECT key, current AS version, size_bytes, checksum, written FROM lode.keys
+    WHERE bucket = $1 AND is_listed AND bucket = 'lode.uploads' AND length(key) = 48 AND key >= $2 AND key < $3
+    ORDER BY key LIMIT $4";
+
+/// What a listing shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Listed {
+    Plain,
+    /// Also what S3 tells about each object.
+    Tagged,
+    /// Only the objects that represent uploads.
+    Uploads,
+}
 
 /// Selects the page of blobs first, and then the details of each.
 ///
@@ -88,8 +105,13 @@ pub(super) async fn versions(
     Ok(CatalogAnswer::Versions(each(&rows, |row| row.record())?))
 }
 
-/// Returns a page of a listing, with S3 tags if `tagged` is set.
-pub(super) async fn list(session: &mut Session, query: &ListQuery, tagged: bool) -> Result<CatalogAnswer, Trouble> {
+/// Returns a page of a listing.
+pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Listed) -> Result<CatalogAnswer, Trouble> {
+    let (select, tagged) = match listed {
+        Listed::Plain => (SCAN, false),
+        Listed::Tagged => (SCAN_TAGGED, true),
+        Listed::Uploads => (SCAN_UPLOADS, false),
+    };
     session.begin_reading().await?;
     let bucket = query.bucket.as_str();
     if session.rows(sqlx::query(BUCKET).bind(bucket)).await?.is_empty() {
@@ -99,14 +121,14 @@ pub(super) async fn list(session: &mut Session, query: &ListQuery, tagged: bool)
     let mut listing = Listing::new(query);
     while let Some(scan) = listing.scan() {
         let (from, until) = bind::range(&scan);
-        let statement = sqlx::query(if tagged { SCAN_TAGGED } else { SCAN })
+        let statement = sqlx::query(select)
             .bind(bucket)
             .bind(from)
             .bind(until)
             .bind(bind::limit(scan.most));
         let rows = session.rows(statement).await?;
         if tagged {
-            listing.read_tagged(&scan, each(&rows, |row| Ok((row.listed()?, row.s3_tag()?)))?);
+            listing.read_tagged(&scan, each(&rows, |row| row.tagged())?);
         } else {
             listing.read(&scan, each(&rows, |row| row.listed())?);
         }

@@ -69,12 +69,13 @@ const PUT_BACK: &str = "
     SELECT given.blob, key.id, given.version, string_to_array(given.holders, ' ')
     FROM given JOIN key USING (bucket, key) ORDER BY given.blob COLLATE \"C\"";
 
-/// Sets the S3 tags that listings show for the restored keys. This is a separate step because only now is it known
+/// Sets the S3 tags and storage classes that listings show for these keys. This is a separate step because only now is it known
 /// which version is the latest.
 const TAG: &str = "
-    UPDATE lode.keys k SET s3_tag = substring(p.properties FROM '(?:^| )s3-etag=([^ ]+)'), tagged = k.current
-    FROM unnest($1::text[], $2::text[]) AS given (bucket, key), lode.versions v, lode.properties p
-    WHERE k.bucket = given.bucket AND k.key = given.key AND v.key_id = k.id AND v.version = k.current AND p.blob = v.blob";
+    UPDATE lode.keys k SET s3_tag = substring(p.properties FROM '(?:^| )s3-etag=([^ ]+)'), tagged = k.current,
+                           storage_class = substring(p.properties FROM '(?:^| )s3-storage-class=([^ ]+)')
+    FROM unnest($1::text[], $2::text[]) AS given (bucket, key), lode.versions v LEFT JOIN lode.properties p USING (blob)
+    WHERE k.bucket = given.bucket AND k.key = given.key AND v.key_id = k.id AND v.version = k.current";
 
 const REFER: &str = "
     INSERT INTO lode.piece_references (upload, blob) SELECT * FROM unnest($1::text[], $2::text[])";
@@ -123,6 +124,7 @@ pub(super) async fn renumber(
         for blob in each(&session.rows(renumber).await?, |row| row.blob())? {
             session.rows(sqlx::query(RENUMBER_BLOB).bind(blob.to_string()).bind(bind::version(number))).await?;
             session.rows(sqlx::query(LIST_LATEST).bind(key).bind(bind::version(number))).await?;
+            session.rows(sqlx::query(TAG).bind(vec![path.bucket.as_str()]).bind(vec![path.key.as_str()])).await?;
         }
     }
     session.commit().await?;

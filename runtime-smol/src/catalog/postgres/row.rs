@@ -5,14 +5,14 @@ use std::fmt;
 use std::str::FromStr;
 
 use lode_core::address::ServerAddress;
-use lode_core::catalog::listing::Listed;
+use lode_core::catalog::listing::{Listed, TaggedRow};
 use lode_core::catalog::version_listing::VersionRow;
 use lode_core::catalog::{
     BlobId, BucketVersioning, Fate, Garbage, HeldBlob, Metadata, NotedCopies, ObjectPath, Properties, Retention, State,
     Stored, Version, VersionRecord,
 };
 use lode_core::checksum::Checksum;
-use lode_core::s3::etag::S3ETag;
+use lode_core::s3::upload::storage_class_named;
 use lode_core::time::WallTime;
 use sqlx::postgres::{PgRow, Postgres};
 use sqlx::{Decode, Row as _, Type};
@@ -121,10 +121,11 @@ impl<'r> Reading<'r> {
         })
     }
 
-    /// Reads the S3 tag of a listed object, if one is recorded.
-    pub(super) fn s3_tag(&self) -> Result<Option<S3ETag>, Trouble> {
+    /// Reads a listed object with what is recorded for S3.
+    pub(super) fn tagged(&self) -> Result<TaggedRow, Trouble> {
         let tag: Option<&str> = self.get("s3_tag")?;
-        tag.map(str::parse).transpose().map_err(|error| damaged("s3_tag", &error))
+        let s3_tag = tag.map(str::parse).transpose().map_err(|error| damaged("s3_tag", &error))?;
+        Ok(TaggedRow { listed: self.listed()?, s3_tag, storage_class: storage_class_named(self.get("storage_class")?) })
     }
 
     /// Reads the state of a blob from its row in `blobs`. `None` if there is no row.

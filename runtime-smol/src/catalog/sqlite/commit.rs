@@ -7,6 +7,7 @@ use lode_core::catalog::{
     BlobId, CatalogAnswer, Commit, Garbage, ObjectPath, Properties, Retention, State, Version, VersionRecord, Written,
     lock,
 };
+use lode_core::s3::kept::STORAGE_CLASS;
 use lode_core::time::WallTime;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
@@ -130,8 +131,8 @@ pub(super) fn list(
         return delete.execute(params![bucket.id, path.key.as_str()]).map(drop);
     };
     let mut insert = connection.prepare_cached(
-        "INSERT OR REPLACE INTO listed (bucket, key, version, size, checksum, written, s3_tag)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+        "INSERT OR REPLACE INTO listed (bucket, key, version, size, checksum, written, s3_tag, storage_class)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
     )?;
     insert.execute(params![
         bucket.id,
@@ -141,6 +142,7 @@ pub(super) fn list(
         stored.checksum.as_bytes(),
         row::time(*written)?,
         stored.metadata.properties().get(Properties::S3_TAG),
+        stored.metadata.properties().get(STORAGE_CLASS),
     ])?;
     Ok(())
 }

@@ -130,6 +130,7 @@ fn try_for_writing(path: &Path) -> Result<Connection, Trouble> {
     sizes::make(&connection)?;
     lifecycle::make(&connection)?;
     locks::make(&connection)?;
+    super::uploads::make(&connection)?;
     Ok(connection)
 }
 

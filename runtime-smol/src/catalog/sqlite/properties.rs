@@ -1,11 +1,11 @@
-//! The columns for the properties of objects, and for their S3 tags in listings.
+//! The columns for the properties of objects, and for their S3 tags and storage classes in listings.
 //!
 //! The columns were added without a new schema number, so that servers of the previous release can use the same file.
 //! Those servers name the columns that they read and write, and leave the new ones empty.
 
 use rusqlite::Connection;
 
-const COLUMNS: [(&str, &str); 2] = [("versions", "properties"), ("listed", "s3_tag")];
+const COLUMNS: [(&str, &str); 3] = [("versions", "properties"), ("listed", "s3_tag"), ("listed", "storage_class")];
 
 /// Adds the columns if they do not exist.
 pub(super) fn make(connection: &Connection) -> Result<(), rusqlite::Error> {

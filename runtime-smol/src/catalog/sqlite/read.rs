@@ -3,11 +3,12 @@
 use std::ops::Bound;
 
 use lode_core::address::ServerAddress;
-use lode_core::catalog::listing::{ListQuery, Listed, Listing, Page, Scan, TaggedPage};
+use lode_core::catalog::listing::{ListQuery, Listed, Listing, Page, Scan, TaggedPage, TaggedRow};
 use lode_core::catalog::{
     BlobId, Bucket, BucketLock, BucketVersioning, CatalogAnswer, Fate, Found, HeldBlob, ObjectPath, Retention, Version,
     VersionRules,
 };
+use lode_core::s3::upload::storage_class_named;
 use lode_core::time::WallTime;
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
@@ -119,8 +120,13 @@ pub(super) fn versions(
 
 /// A page of a listing.
 pub(super) fn page(connection: &Connection, query: &ListQuery) -> Result<Option<Page>> {
+    page_of(connection, query, SCAN)
+}
+
+/// A page of a listing of the rows that this statement selects.
+pub(super) fn page_of(connection: &Connection, query: &ListQuery, select: &str) -> Result<Option<Page>> {
     let listing = read_all(connection, query, |transaction, bucket, scan, listing| {
-        let rows = scanned(transaction, SCAN, bucket, scan, listed)?;
+        let rows = scanned(transaction, select, bucket, scan, listed)?;
         listing.read(scan, rows);
         Ok(())
     })?;
@@ -130,7 +136,10 @@ pub(super) fn page(connection: &Connection, query: &ListQuery) -> Result<Option<
 /// A page of a listing with the objects' S3 tags.
 pub(super) fn tagged_page(connection: &Connection, query: &ListQuery) -> Result<Option<TaggedPage>> {
     let listing = read_all(connection, query, |transaction, bucket, scan, listing| {
-        let rows = scanned(transaction, SCAN_TAGGED, bucket, scan, |row| Ok((listed(row)?, optional(row, 5)?)))?;
+        let rows = scanned(transaction, SCAN_TAGGED, bucket, scan, |row| {
+            let storage_class = storage_class_named(row.get_ref(6)?.as_str_or_null()?);
+            Ok(TaggedRow { listed: listed(row)?, s3_tag: optional(row, 5)?, storage_class })
+        })?;
         listing.read_tagged(scan, rows);
         Ok(())
     })?;
@@ -155,7 +164,7 @@ fn read_all<'a>(
 const SCAN: &str = "SELECT key, version, size, checksum, written FROM listed
                     WHERE bucket = ?1 AND key >= ?2 AND key < ?3 ORDER BY key LIMIT ?4";
 
-const SCAN_TAGGED: &str = "SELECT key, version, size, checksum, written, s3_tag FROM listed
+const SCAN_TAGGED: &str = "SELECT key, version, size, checksum, written, s3_tag, storage_class FROM listed
                            WHERE bucket = ?1 AND key >= ?2 AND key < ?3 ORDER BY key LIMIT ?4";
 
 fn scanned<T>(

@@ -9,7 +9,7 @@ use rusqlite::Connection;
 
 use super::{
     access_keys, bucket, clearing, commit, copies, garbage, identity, lifecycle, locks, read, restore, settings,
-    sick_reports, sizes, tombstones, versioning,
+    sick_reports, sizes, tombstones, uploads, versioning,
 };
 
 /// Where a request is run.
@@ -31,6 +31,7 @@ pub(super) const fn way_of(request: &CatalogRequest) -> Way {
         CatalogRequest::Read { .. } => Way::AtOnce,
         CatalogRequest::Versions { limit, .. }
         | CatalogRequest::Blobs { on: None, limit, .. }
+        | CatalogRequest::ListUploads { limit, .. }
         | CatalogRequest::Garbage { limit, .. } => page_of(*limit),
         // Skips garbage on that server, which may take a while.
         CatalogRequest::Blobs { on: Some(_), .. } => Way::Apart,
@@ -131,6 +132,7 @@ pub(super) fn rows_of(write: &CatalogRequest) -> usize {
         | CatalogRequest::Versions { .. }
         | CatalogRequest::List(_)
         | CatalogRequest::ListTagged(_)
+        | CatalogRequest::ListUploads { .. }
         | CatalogRequest::Blobs { .. }
         | CatalogRequest::Garbage { .. }
         | CatalogRequest::Buckets
@@ -166,6 +168,7 @@ pub(super) fn carry_out(
         CatalogRequest::Versions { path, before, limit } => read::versions(connection, path, *before, *limit),
         CatalogRequest::List(query) => read::page(connection, query).map(CatalogAnswer::Listed),
         CatalogRequest::ListTagged(query) => read::tagged_page(connection, query).map(CatalogAnswer::ListedTagged),
+        CatalogRequest::ListUploads { after, limit } => uploads::list(connection, after.as_deref(), *limit),
         CatalogRequest::Settle { blobs, held_on } => garbage::settle(connection, now, blobs, held_on.as_ref()),
         CatalogRequest::Register { uploader } => identity::register(connection, *uploader),
         CatalogRequest::NoteHolders { blob, held, gone } => copies::note_holders(connection, *blob, held, gone),

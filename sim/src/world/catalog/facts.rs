@@ -57,6 +57,7 @@ impl World<'_> {
                 | CatalogRequest::Versions { .. }
                 | CatalogRequest::List(_)
                 | CatalogRequest::ListTagged(_)
+                | CatalogRequest::ListUploads { .. }
                 | CatalogRequest::Settle { .. }
                 | CatalogRequest::Register { .. }
                 | CatalogRequest::Retire { .. }

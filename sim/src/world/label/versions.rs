@@ -88,6 +88,7 @@ pub(crate) fn catalog_request(request: &CatalogRequest) -> String {
             format!("clear up to {limit} versions, and parts after {parts_after:?}")
         }
         CatalogRequest::ExpireTombstones { paths, .. } => format!("let up to {} tombstones expire", paths.len()),
+        CatalogRequest::ListUploads { .. } => "list uploads".to_owned(),
         CatalogRequest::HoldPieces { hold } => format!("hold pieces: {hold}"),
         CatalogRequest::Lock(LockRequest::Change { path, version, .. }) => {
             format!("change the lock of version {version} of {}", path.key)

@@ -259,7 +259,7 @@ fn metadata() -> impl Strategy<Value = Metadata> {
         "",
         "",
         tagged,
-        "a=b s3-etag=d41d8cd98f00b204e9800998ecf8427e-2",
+        "a=b s3-etag=d41d8cd98f00b204e9800998ecf8427e-2 s3-storage-class=GLACIER_IR",
         "content-encoding=gzip",
         "s3-retention=GOVERNANCE%207258118400",
         "s3-legal-hold=ON s3-retention=COMPLIANCE%20+3000000000",

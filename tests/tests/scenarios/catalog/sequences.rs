@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use lode_core::catalog::model::Catalog as Model;
+use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogRequest, KeyAnswer, ObjectPath, Version};
 use lode_core::time::WallTime;
 use lode_smol::catalog::Catalog;
@@ -123,7 +124,9 @@ fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_
             on(&path, listed.version, &mut listed.written)?;
         }
     }
+    let uploads = query_of_uploads(None, 1);
     let listed = match (request, answer) {
+        (CatalogRequest::ListUploads { .. }, CatalogAnswer::Listed(Some(page))) => Some((&uploads, page)),
         (CatalogRequest::List(query), CatalogAnswer::Listed(Some(page))) => Some((query, page)),
         (CatalogRequest::ListTagged(query), CatalogAnswer::ListedTagged(Some(tagged))) => {
             Some((query, &mut tagged.page))

@@ -92,7 +92,8 @@ pub(crate) fn all_that_is_there() -> Vec<CatalogRequest> {
         limit: 1000,
     };
     let list = [Bucket::uploads(), Bucket::objects()].map(|bucket| CatalogRequest::List(query(bucket)));
-    paths().into_iter().map(versions).chain(list).collect()
+    let uploads = [1, 1000].map(|limit| CatalogRequest::ListUploads { after: None, limit });
+    paths().into_iter().map(versions).chain(list).chain(uploads).collect()
 }
 
 fn write() -> impl Strategy<Value = CatalogRequest> {

@@ -111,13 +111,13 @@ impl Visit {
     }
 
     /// Reads a page of a bucket that keeps no versions.
-    pub(super) fn objects(&mut self, TaggedPage { page, s3_tags }: TaggedPage) -> Vec<Candidate> {
-        self.goes_on_after(page.next.map(|key| VersionMarker { key, version: None }));
-        let objects = page.objects.into_iter().zip(s3_tags).map(|(listed, s3_tag)| Candidate {
-            path: self.path(listed.key),
+    pub(super) fn objects(&mut self, mut tagged: TaggedPage) -> Vec<Candidate> {
+        self.goes_on_after(tagged.page.next.take().map(|key| VersionMarker { key, version: None }));
+        let objects = tagged.contents().map(|(listed, content)| Candidate {
+            path: self.path(listed.key.clone()),
             version: listed.version,
             written: listed.written,
-            content: Some(ListedContent { size_bytes: listed.size_bytes, s3_tag }),
+            content: Some(content),
             standing: Standing::Current,
         });
         objects.collect()
@@ -177,7 +177,7 @@ mod tests {
         let mut visit = Visit::begin(Lifecycle::read(document.as_bytes()).unwrap(), record).unwrap();
         let listed = |at: usize| {
             let (key, number, is_object) = versions[at];
-            let content = ListedContent { size_bytes: 1, s3_tag: S3ETag::Checksum(Checksum::new([1; 32])) };
+            let content = ListedContent { size_bytes: 1, s3_tag: S3ETag::Checksum(Checksum::new([1; 32])), storage_class: "STANDARD" };
             ListedVersion {
                 key: key.parse().unwrap(),
                 version: Version::new(number).unwrap(),

@@ -69,7 +69,7 @@ impl Endpoint {
         let CatalogAnswer::ListedTagged(listed) = self.catalog(CatalogRequest::ListTagged(query)).await? else {
             return Err(BROKEN);
         };
-        let TaggedPage { page, s3_tags } = listed.unwrap_or_default();
+        let TaggedPage { page, s3_tags, .. } = listed.unwrap_or_default();
         let part = page.objects.into_iter().zip(s3_tags).filter_map(|(listed, tag)| {
             let name = listed.key.as_str().strip_prefix(&prefix)?.parse().ok()?;
             let path = ObjectPath { bucket: Bucket::uploads(), key: listed.key };
