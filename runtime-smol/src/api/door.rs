@@ -113,16 +113,16 @@ impl Door {
         Self { keys: Keys::new(root), nobody: nobody(), rule, denials: Denials::default() }
     }
 
-    /// Asks the catalog again and again whether a key is required. Says once if the interface is open to other machines.
-    /// Never returns.
+    /// Asks the catalog again and again whether a key is required. Warns whenever the interface becomes open to other
+    /// machines. Never returns.
     pub(super) async fn watch(&self, engine: &Engine<Node>, address: SocketAddr) {
         if engine.own.catalog.is_none() {
             return std::future::pending().await;
         }
-        let mut is_said = address.ip().to_canonical().is_loopback();
+        let (is_local, mut was_open) = (address.ip().to_canonical().is_loopback(), false);
         loop {
-            let is_required = self.ask_catalog(engine).await;
-            if is_required.is_some() && !std::mem::replace(&mut is_said, true) && is_required == Some(false) {
+            let is_open = self.ask_catalog(engine).await.map_or(was_open, |is_required| !is_required);
+            if !std::mem::replace(&mut was_open, is_open) && is_open && !is_local {
                 tracing::warn!(
                     %address,
                     "the plain interface asks for no key: everybody who can reach this address can read, write and delete every \
@@ -329,6 +329,8 @@ impl Door {
             Some(question) => match self.keys.ask(engine, question).await {
                 // The catalog may have a key with the id of the root key, which does not count.
                 Ok(key) => Some(key).filter(|_| !self.keys.is_root(&id)),
+                // Where the catalog cannot know better, a wrong secret must count as a failed login.
+                Err(_) if engine.own.catalog.is_none() || self.keys.is_root(&id) => None,
                 Err(error) if error.code() == ErrorCode::ServiceUnavailable => {
                     let reason = "it has the access keys and does not answer".to_owned();
                     return Err(Reply::refusal(&Refusal::CatalogUnavailable { reason }).into());

@@ -22,6 +22,8 @@ struct Current<T> {
     made: Arc<T>,
     /// The files that were last read, even if they could not be used.
     stamps: Vec<Option<Stamp>>,
+    /// Whether they could not be used. They are tried again, because a certificate can become valid.
+    is_refused: bool,
     looked: Instant,
 }
 
@@ -33,7 +35,7 @@ impl<T> Reread<T> {
     /// Makes it for the first time.
     pub(super) fn new<E>(files: Vec<PathBuf>, make: impl FnOnce() -> Result<Arc<T>, E>) -> Result<Self, E> {
         let stamps = stamps(&files);
-        let current = Mutex::new(Current { made: make()?, stamps, looked: Instant::now() });
+        let current = Mutex::new(Current { made: make()?, stamps, is_refused: false, looked: Instant::now() });
         Ok(Self { files, current })
     }
 
@@ -57,18 +59,24 @@ impl<T> Reread<T> {
 
     fn look<E: Display>(&self, current: &mut Current<T>, make: impl FnOnce() -> Result<Arc<T>, E>) {
         let stamps = stamps(&self.files);
-        if stamps == current.stamps {
+        let has_changed = stamps != current.stamps;
+        if !has_changed && !current.is_refused {
             return;
         }
         current.stamps = stamps;
         let file = self.files.first().map(|file| file.display().to_string()).unwrap_or_default();
-        match make() {
+        let made = make();
+        current.is_refused = made.is_err();
+        match made {
             Ok(made) => {
                 current.made = made;
                 tracing::info!(file, "new connections use the changed certificate");
             }
             // Perhaps only one of the files has been replaced so far.
-            Err(error) => tracing::warn!(%error, "the certificate has changed; the one from before is still used"),
+            Err(error) if has_changed => {
+                tracing::warn!(%error, "the certificate has changed; the one from before is still used");
+            }
+            Err(_) => {}
         }
     }
 }
@@ -80,4 +88,20 @@ fn stamps(files: &[PathBuf]) -> Vec<Option<Stamp>> {
 fn stamp(file: &Path) -> Option<Stamp> {
     let known = fs::metadata(file).ok()?;
     Some((known.ctime(), known.ctime_nsec()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_was_refused_is_tried_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("certificate");
+        let reread = Reread::new(vec![file.clone()], || Ok::<_, &str>(Arc::new(1))).unwrap();
+        fs::write(&file, "valid from tomorrow").unwrap();
+        assert_eq!(*reread.look_now(|| Err("too early")), 1);
+        assert_eq!(*reread.look_now(|| Ok::<_, &str>(Arc::new(2))), 2);
+        assert_eq!(*reread.look_now(|| Ok::<_, &str>(Arc::new(3))), 2, "the file has not changed");
+    }
 }

@@ -1,6 +1,7 @@
 //! The certificates in the folder `tests` are valid until 2120, except for `expired.pem`:
 //!
 //! - `server.pem` is for localhost and 127.0.0.1, and has signed itself. The tests of whole clusters use it, too.
+//! - `early.pem` is the same, but not valid before 2110.
 //! - `ca.pem` is a CA without its key. It has signed `node.pem` and `expired.pem`, for the same addresses, and
 //!   `elsewhere.pem`, for elsewhere.example.
 
@@ -81,7 +82,7 @@ fn a_certificate_that_clients_refuse_does_not_replace_a_good_one() {
     files.set_host("127.0.0.1");
     assert_eq!(files.flaw(), None);
     let first = files.config_now();
-    for refused in ["expired.pem", "elsewhere.pem"] {
+    for refused in ["expired.pem", "elsewhere.pem", "early.pem"] {
         change_to(refused);
         assert!(Arc::ptr_eq(&first, &files.config_now()), "{refused}");
     }

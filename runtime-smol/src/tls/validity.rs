@@ -15,6 +15,9 @@ pub(super) fn flaw(certificate: &CertificateDer<'_>, host: Option<&str>) -> Opti
     if let Some(expiry) = expiry(certificate).filter(|expiry| *expiry < UnixTime::now()) {
         return Some(format!("it has expired on {}", date(expiry)));
     }
+    if let Some(begin) = begin(certificate).filter(|begin| *begin > UnixTime::now()) {
+        return Some(format!("it is not valid before {}", date(begin)));
+    }
     let host = host?;
     let name = ServerName::try_from(host).ok()?;
     let parsed = ParsedCertificate::try_from(certificate).ok()?;

@@ -3,7 +3,8 @@
 //! | age of what is known | what happens |
 //! |---|---|
 //! | up to 4 s | the key is used |
-//! | above | one request asks the catalog; for 3 s, the others use the key meanwhile |
+//! | up to 7 s | one request asks the catalog, and the others use the key meanwhile |
+//! | above | all requests ask the catalog, unless it has just failed to answer |
 //! | up to 5 min | the key is used if the catalog does not answer |
 //! | above | the key is forgotten |
 //!
@@ -39,6 +40,8 @@ struct Known {
     since: Instant,
     /// When the last question was sent.
     asked: Instant,
+    /// When the last question was sent that has ended, with or without an answer.
+    tried: Instant,
 }
 
 impl KnownKeys {
@@ -49,7 +52,8 @@ impl KnownKeys {
     /// [`learned`](Self::learned) or [`unanswered`](Self::unanswered) with the same `now`.
     pub fn look(&mut self, now: Instant, id: &KeyId) -> Option<Arc<AccessKey>> {
         let known = self.0.get_mut(id)?;
-        if now - known.since >= FRESH && now - known.asked >= ASKING {
+        let is_being_renewed = now - known.asked < ASKING && now - known.tried < FRESH + ASKING;
+        if now - known.since >= FRESH && !is_being_renewed {
             known.asked = now;
             return None;
         }
@@ -63,7 +67,7 @@ impl KnownKeys {
             self.0.remove(id);
             if let Some(key) = key {
                 self.make_room();
-                self.0.insert(id.clone(), Known { key: Arc::new(key), since: asked, asked });
+                self.0.insert(id.clone(), Known { key: Arc::new(key), since: asked, asked, tried: asked });
             }
         }
         self.0.get(id).map(|known| Arc::clone(&known.key))
@@ -72,8 +76,9 @@ impl KnownKeys {
     /// The catalog has not answered a question that was sent at `asked`. Returns the key if it is known from before and
     /// may still be used.
     pub fn unanswered(&mut self, asked: Instant, id: &KeyId) -> Option<Arc<AccessKey>> {
-        let known = self.0.get(id)?;
+        let known = self.0.get_mut(id)?;
         if asked - known.since < LASTING {
+            known.tried = known.tried.max(asked);
             return Some(Arc::clone(&known.key));
         }
         self.0.remove(id);
@@ -119,6 +124,15 @@ mod tests {
         assert!(!late.unwrap().is_enabled, "an earlier answer that comes late changes nothing");
         assert_eq!(known.learned(at(11), &id, None), None);
         assert_eq!(known.look(at(11), &id), None);
+    }
+
+    #[test]
+    fn after_a_pause_nobody_gets_in_before_the_catalog_has_answered() {
+        let (mut known, id) = (KnownKeys::default(), "lode".parse().unwrap());
+        known.learned(at(0), &id, Some(key("lode", true)));
+        assert_eq!([known.look(at(100), &id), known.look(at(100), &id)], [None, None]);
+        assert!(known.unanswered(at(100), &id).is_some());
+        assert!(known.look(at(102), &id).is_some(), "not every request waits for a catalog that hangs");
     }
 
     #[test]
