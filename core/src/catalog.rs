@@ -52,6 +52,7 @@ pub mod rebuild;
 mod record;
 mod request;
 mod settings;
+pub mod settings_copy;
 pub mod stale;
 pub mod tagging;
 pub mod tombstones;

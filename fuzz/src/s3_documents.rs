@@ -3,12 +3,12 @@
 use lode_core::catalog::{BucketLock, Lock, LockChange, Properties};
 use lode_core::s3::acl::{Acl, User};
 use lode_core::s3::body::{CompleteUpload, CreateBucket, DeleteObjects, MAX_DELETED_KEYS, Versioning};
-use lode_core::s3::call::Owner;
+use lode_core::s3::call::{BucketSetting, Owner};
 use lode_core::s3::cors::{CorsRules, CrossOrigin, MAX_CORS_RULES};
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::tags::Tags;
 
-/// Accepted documents keep within S3's limits, and tags and rules that we write are read back unchanged.
+/// Accepted documents keep within S3's limits, and tags, rules and settings that we write are read back unchanged.
 pub fn s3_documents(data: &[u8]) {
     if let Ok(delete) = DeleteObjects::read(data) {
         assert!((1..=MAX_DELETED_KEYS).contains(&delete.objects.len()));
@@ -29,6 +29,11 @@ pub fn s3_documents(data: &[u8]) {
     }
     for change in [LockChange::read_retention(data), LockChange::read_legal_hold(data)].into_iter().flatten() {
         check_lock(change);
+    }
+    for setting in BucketSetting::ALL {
+        if let Ok(Some(kept)) = setting.accept(data) {
+            assert_eq!(setting.accept(kept.as_bytes()), Ok(Some(kept)), "{setting:?}");
+        }
     }
     let owner = Owner { id: "a".to_owned(), display_name: String::new() };
     let _parsed_or_refused =

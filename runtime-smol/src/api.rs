@@ -24,12 +24,14 @@ mod quotas;
 mod relay;
 mod replies;
 mod serve;
+mod settings_copy;
 mod upkeep;
 mod upload;
 mod versions;
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use async_io::Timer;
@@ -111,6 +113,7 @@ pub struct ApiServer {
     address: SocketAddr,
     s3: Option<(Async<TcpListener>, S3Endpoint)>,
     door: Arc<Door>,
+    root: Option<RootKey>,
     tls: Option<ServerTls>,
     limits: Limits,
     executor: Arc<Executor<'static>>,
@@ -218,7 +221,7 @@ impl ApiServerBuilder {
 
     /// Sets a key that may do everything on the plain interface, if this [requires a key](lode_core::resource::access). By
     /// default it is that of the [S3 endpoint](Self::s3), and there is none without an endpoint. Further keys are in the
-    /// catalog.
+    /// catalog. Their [copy on the data servers](lode_core::catalog::settings_copy) is encrypted with this one.
     #[must_use]
     pub fn root_key(mut self, key: RootKey) -> Self {
         self.root = Some(key);
@@ -276,15 +279,27 @@ impl ApiServerBuilder {
         let (held, manifests) = (HeldMemory::new(self.held_memory_bytes), Manifests::default());
         let (quotas, bucket_figures) = (Quotas::new(), BucketFigures::default());
         let (catalog, audit, encryption) = (self.catalog, self.audit, self.encryption);
-        let objects = ObjectsBucket::default();
-        let node = Node { client, catalog, held, manifests, quotas, objects, bucket_figures, audit, encryption };
+        let (objects, settings_have_changed) = (ObjectsBucket::default(), AtomicBool::new(false));
+        let node = Node {
+            client,
+            catalog,
+            held,
+            manifests,
+            quotas,
+            objects,
+            bucket_figures,
+            audit,
+            encryption,
+            settings_have_changed,
+        };
         let (engine, bus_work) = Engine::new(machine, node, Arc::clone(&self.executor), &*self.bus);
         Ok(ApiServer {
             engine,
             listener,
             address,
             s3,
-            door: Arc::new(Door::new(root, self.is_key_required)),
+            door: Arc::new(Door::new(root.clone(), self.is_key_required)),
+            root,
             tls: self.tls,
             limits: self.limits,
             executor: self.executor,
@@ -340,7 +355,7 @@ impl ApiServer {
     /// Serves requests until the shutdown. Then it accepts no more connections, completes the current requests, waits
     /// up to a few seconds for copies that are still being sent, and disconnects from the bus.
     pub async fn run(self, shutdown: Shutdown) {
-        let Self { engine, listener, address, s3, door, tls, limits, executor, workers, bus_work } = self;
+        let Self { engine, listener, address, s3, door, root, tls, limits, executor, workers, bus_work } = self;
         let service = Service { engine: Arc::clone(&engine), address: address.to_string(), door: Arc::clone(&door) };
         // The task is cancelled when this is dropped at the end of the function.
         let _sweeper = executor.spawn(sweep(engine.own.client.clone()));
@@ -359,6 +374,7 @@ impl ApiServer {
             let beside = smol::future::or(members::watch(&engine), heartbeats::ask_when_none_come(&engine));
             let beside = smol::future::or(beside, lifecycle::watch(&engine));
             let beside = smol::future::or(beside, door.watch(&engine, address));
+            let beside = smol::future::or(beside, settings_copy::keep_up(&engine, root.as_ref()));
             smol::future::or(served, beside).await;
             tie_up(&engine).await;
         };

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use serde::Serialize;
 
-use crate::http::server::{Answered, Noted};
+use crate::http::server::{Answered, NamedObject, Noted, Outcome};
 
 /// The most lines that wait for the disk.
 const MOST_WAITING: usize = 16 * 1024;
@@ -69,6 +69,12 @@ struct Line<'a> {
     operation: Option<&'a str>,
     bucket: Option<&'a str>,
     key: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    parameters: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    source: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    objects: Option<&'a [NamedObject]>,
     /// The id of the access key, `root`, or nothing.
     client: Option<&'a str>,
     from: String,
@@ -130,6 +136,11 @@ impl AuditLog {
     pub(crate) fn note(&self, interface: Interface, answered: &Answered<'_>) {
         let noted = answered.noted;
         let operation = noted.and_then(Noted::operation);
+        let (objects, late_error) = match noted.and_then(Noted::outcome) {
+            Some(Outcome::Objects(objects)) => (Some(&objects[..]), None),
+            Some(Outcome::LateError(code)) => (None, Some(*code)),
+            None => (None, None),
+        };
         let line = Line {
             time: humantime::format_rfc3339_millis(SystemTime::now()).to_string(),
             interface,
@@ -138,10 +149,13 @@ impl AuditLog {
             operation: operation.map(|operation| &*operation.name),
             bucket: operation.and_then(|operation| operation.bucket.as_deref()),
             key: operation.and_then(|operation| operation.key.as_deref()),
+            parameters: operation.and_then(|operation| operation.parameters.as_deref()),
+            source: operation.and_then(|operation| operation.source.as_deref()),
+            objects,
             client: noted.and_then(Noted::client),
             from: answered.peer.to_string(),
             status: answered.status.map_or(0, u16::from),
-            error: answered.error.map(|error| &*error.code),
+            error: answered.error.map(|error| &*error.code).or(late_error),
             received_bytes: answered.received_bytes,
             sent_bytes: answered.sent_bytes,
             complete: answered.status.is_some() && answered.is_complete,
@@ -260,6 +274,7 @@ mod tests {
             name: "objects".into(),
             bucket: Some("objects".into()),
             key: Some(key.into()),
+            ..Operation::default()
         });
         noted.note_client("LODE1");
         let error = ErrorSaid { code: "not_found".into(), message: "secret".to_owned() };

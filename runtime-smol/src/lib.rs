@@ -59,6 +59,7 @@ mod reply;
 mod request;
 pub mod s3;
 mod served;
+pub mod settings;
 pub mod shutdown;
 #[cfg(test)]
 mod small_disk;

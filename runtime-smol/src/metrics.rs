@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use lode_core::address::ServerAddress;
 use lode_core::catalog::{Bucket, BucketSize};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric as _};
@@ -61,6 +62,15 @@ pub(crate) struct Figures {
     figures: Vec<Figure>,
     requests: Option<Requests>,
     buckets: Option<Arc<BucketMetrics>>,
+    troubles: Vec<Trouble>,
+}
+
+/// A data server that is not healthy.
+#[derive(Debug)]
+pub(crate) struct Trouble {
+    pub(crate) server: ServerAddress,
+    pub(crate) health: &'static str,
+    pub(crate) cause: &'static str,
 }
 
 /// The encoded metrics of all buckets. Both formats have the same text for them.
@@ -97,6 +107,11 @@ impl Figures {
     pub(crate) fn of_requests(mut self, requests: &Requests) -> Self {
         self.requests = Some(requests.clone());
         self
+    }
+
+    /// Adds a series for each data server that is not healthy.
+    pub(crate) fn of_troubles(self, troubles: Vec<Trouble>) -> Self {
+        Self { troubles, ..self }
     }
 
     /// Adds the metrics of the buckets, if they are known.
@@ -209,6 +224,14 @@ impl Collector for Figures {
                     let gauge = ConstGauge::new(value);
                     gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)?;
                 }
+            }
+        }
+        if !self.troubles.is_empty() {
+            let help = "1 for each data server that is not healthy.";
+            let mut family = encoder.encode_descriptor("lode_data_server_trouble", help, None, MetricType::Gauge)?;
+            for Trouble { server, health, cause } in &self.troubles {
+                let labels = [("server", server.as_str()), ("health", health), ("cause", cause)];
+                ConstGauge::new(1_u64).encode(family.encode_family(&labels)?)?;
             }
         }
         Ok(())

@@ -4,7 +4,8 @@
 //! There are three steps, which can also be used separately. [`find`] reads what all data servers hold. The core turns
 //! that into versions ([`Rebuild::finish`](lode_core::catalog::rebuild::Rebuild::finish)). [`put_back`] writes the
 //! versions to a new catalog. Nothing may be written to the cluster in the meantime, so stop its API servers first.
-//! Everything found is kept in memory, which takes some 500 bytes per blob.
+//! Everything found is kept in memory, which takes some 500 bytes per blob. [`read_settings`] reads the access keys and the
+//! settings of buckets, which can then be [imported](crate::settings::import).
 //!
 //! If a catalog exists but is stale, because it was restored from a backup, it is brought up to date instead:
 //! [`compare`] determines what it lacks, and [`reconcile`] restores that.
@@ -22,6 +23,7 @@ mod find;
 mod locks;
 mod put_back;
 mod reconcile;
+mod settings;
 #[cfg(test)]
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test names the one answer that it expects")]
 mod tests;
@@ -34,3 +36,4 @@ pub use self::reconcile::{
     accept, declare_stale, former_ids, hold_pieces, is_any_unread, known_servers, memory, memory_of_some, note_reading,
     reconcile, standing,
 };
+pub use self::settings::{ReadSettingsError, read_settings};

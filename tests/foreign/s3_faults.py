@@ -120,6 +120,51 @@ class Faults(unittest.TestCase):
         self.s3.complete_multipart_upload(MultipartUpload={"Parts": [part]}, **upload)
         self.assertEqual(self.body("parts"), content)
 
+    def test_part_one_of_a_plain_object_tells_its_size(self):
+        stored = self.put("a")
+        got = self.other.get_object(Bucket=self.bucket, Key="a", PartNumber=1, ChecksumMode="ENABLED")
+        self.assertEqual((got["ContentRange"], got["Body"].read()), ("bytes 0-4/5", b"hello"))
+        sums = lambda answer: {name: value for name, value in answer.items() if name.startswith("ChecksumCRC")}
+        self.assertEqual(sums(got), sums(stored))
+        self.put("empty", b"")
+        self.assertEqual(self.body("empty", PartNumber=1), b"")
+
+    def test_terraform_gets_the_header_of_lifecycle_rules(self):
+        rules = {"Rules": [{"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 9}}]}
+        a, name = {"Bucket": self.bucket, "LifecycleConfiguration": rules}, "TransitionDefaultMinimumObjectSize"
+        self.s3.put_bucket_lifecycle_configuration(**a, **{name: "all_storage_classes_128K"})
+        self.assertEqual(self.other.get_bucket_lifecycle_configuration(Bucket=self.bucket)[name], "all_storage_classes_128K")
+        self.refused("NotImplemented", self.s3.put_bucket_lifecycle_configuration, **a, **{name: "varies_by_storage_class"})
+
+    def test_a_second_completion_with_other_parts_is_refused(self):
+        upload = self.begin_upload("a")
+        etags = [self.s3.upload_part(**upload, PartNumber=number, Body=bytes(5 << 20))["ETag"] for number in (1, 2)]
+        parts = [{"PartNumber": number, "ETag": etag} for number, etag in enumerate(etags, 1)]
+        self.s3.complete_multipart_upload(MultipartUpload={"Parts": parts[:1]}, **upload)
+        self.refused("NoSuchUpload", self.other.complete_multipart_upload, MultipartUpload={"Parts": parts}, **upload)
+        self.other.complete_multipart_upload(MultipartUpload={"Parts": parts[:1]}, **upload)
+
+    def test_a_part_gets_the_checksum_of_its_upload(self):
+        a = {"Bucket": self.bucket, "Key": "a"}
+        upload = a | {"UploadId": self.s3.create_multipart_upload(**a, ChecksumAlgorithm="SHA256")["UploadId"]}
+        part = {"PartNumber": 1, "ETag": self.s3.upload_part(**upload, PartNumber=1, Body=b"a", ChecksumAlgorithm="CRC32")["ETag"]}
+        wrong = part | {"ChecksumSHA256": base64.b64encode(bytes(32)).decode()}
+        self.refused("InvalidPart", self.s3.complete_multipart_upload, MultipartUpload={"Parts": [wrong]}, **upload)
+        self.assertIn("ChecksumSHA256", self.s3.complete_multipart_upload(MultipartUpload={"Parts": [part]}, **upload))
+
+    def test_listings_tell_the_storage_class(self):
+        a = {"Bucket": self.bucket, "Key": "a"}
+        upload = self.s3.create_multipart_upload(**a, StorageClass="ONEZONE_IA")["UploadId"]
+        self.assertEqual(self.other.list_multipart_uploads(Bucket=self.bucket)["Uploads"][0]["StorageClass"], "ONEZONE_IA")
+        self.assertEqual(self.other.list_parts(**a, UploadId=upload)["StorageClass"], "ONEZONE_IA")
+        classes = lambda: [[row["StorageClass"] for row in rows] for rows in (
+            self.other.list_objects_v2(Bucket=self.bucket)["Contents"], self.other.list_object_versions(Bucket=self.bucket)["Versions"])]
+        self.put("a", StorageClass="STANDARD_IA")
+        self.assertEqual(classes(), [["STANDARD_IA"], ["STANDARD_IA"]])
+        self.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": "Enabled"})
+        self.assertEqual(self.s3.copy_object(**a, CopySource=a, StorageClass="STANDARD")["CopySourceVersionId"], "null")
+        self.assertEqual(classes(), [["STANDARD"], ["STANDARD", "STANDARD_IA"]])
+
     def test_an_empty_list_of_tags_is_accepted(self):
         self.put("source", Tagging="a=b")
         replaced = {"x-amz-copy-source": f"{self.bucket}/source", "x-amz-tagging-directive": "REPLACE"}

@@ -150,7 +150,11 @@ impl<'a> Listing<'a> {
         self.read_rows(scan, rows.into_iter().map(tagged));
     }
 
-    fn read_rows(&mut self, scan: &Scan, rows: impl ExactSizeIterator<Item = (Listed, Option<(S3ETag, &'static str)>)>) {
+    fn read_rows(
+        &mut self,
+        scan: &Scan,
+        rows: impl ExactSizeIterator<Item = (Listed, Option<(S3ETag, &'static str)>)>,
+    ) {
         let is_all = rows.len() < scan.most;
         let mut folded_away = 0;
         for (row, tag) in rows {

@@ -339,7 +339,11 @@ fn listed(key: &Key, current: &VersionRecord) -> Option<TaggedRow> {
         checksum: stored.checksum,
         written: current.written,
     };
-    Some(TaggedRow { listed, s3_tag: Some(stored.s3_tag()), storage_class: storage_class(stored.metadata.properties()) })
+    Some(TaggedRow {
+        listed,
+        s3_tag: Some(stored.s3_tag()),
+        storage_class: storage_class(stored.metadata.properties()),
+    })
 }
 
 #[cfg(test)]

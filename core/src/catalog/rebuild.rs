@@ -32,6 +32,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::settings_copy::{self, FoundSettings, Series};
 use super::versioning::{Versioning, versioned_bucket};
 use super::{
     BlobId, Bucket, Described, Description, HeldBlob, Metadata, ObjectPath, Retention, State, Stored, Version,
@@ -145,6 +146,24 @@ impl Rebuild {
             *earlier.entry(found.description.path.bucket.clone()).or_default() += 1;
         }
         earlier
+    }
+
+    /// The latest [copy of the settings](settings_copy) of each series, oldest first.
+    #[must_use]
+    pub fn settings(&self) -> Vec<FoundSettings> {
+        let path = settings_copy::path();
+        let copies =
+            self.blobs.iter().filter(|(_, found)| found.description.path == path).filter_map(|(blob, found)| {
+                let Described::Object { metadata, .. } = &found.description.what else { return None };
+                let holders = found.contents.values().flatten().cloned().collect();
+                Some(FoundSettings { series: Series::of(metadata)?, blob: *blob, written: found.noted_at(), holders })
+            });
+        let mut copies: Vec<FoundSettings> = copies.collect();
+        copies.sort_by_key(|copy| core::cmp::Reverse((copy.written, copy.blob)));
+        let mut seen = BTreeSet::new();
+        copies.retain(|copy| seen.insert(copy.series));
+        copies.reverse();
+        copies
     }
 
     /// Treats a bucket that was created again as the same one, so that the objects of the earlier one come back, too.

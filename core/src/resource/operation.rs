@@ -1,6 +1,7 @@
 //! What requests to the plain interface are about, for logs.
 
 use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
 
 use super::keys::KeyResource;
 use super::maintenance::MaintenanceResource;
@@ -37,6 +38,19 @@ impl Operation {
     }
 }
 
+/// The query parameters of both interfaces that say which version is meant, or what is changed. Others may contain secrets.
+const LOGGED: [&str; 10] =
+    ["version", "versionId", "key", "enabled", "rights", "bucket", "prefix", "public", "quota", "old_versions"];
+
+/// The parameters of this target that belong in a log, as they were sent. `None` if it has none.
+#[must_use]
+pub fn logged_parameters(target: &[u8]) -> Option<String> {
+    let query = String::from_utf8_lossy(path_and_query(target).1);
+    let is_logged = |parameter: &&str| parameter.split_once('=').is_some_and(|(name, _)| LOGGED.contains(&name));
+    let logged: Vec<&str> = query.split('&').filter(is_logged).collect();
+    (!logged.is_empty()).then(|| logged.join("&"))
+}
+
 fn of_versions(resource: VersionResource) -> (&'static str, Option<Bucket>, Option<String>) {
     let of_object = |name, path: crate::catalog::ObjectPath| (name, Some(path.bucket), Some(path.key.to_string()));
     match resource {
@@ -67,6 +81,13 @@ fn of_path(target: &[u8]) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn signatures_are_not_logged() {
+        assert_eq!(logged_parameters(b"/access?key=none").as_deref(), Some("key=none"));
+        assert_eq!(logged_parameters(b"/b/k?X-Amz-Signature=1f&versionId=7&secret=a").as_deref(), Some("versionId=7"));
+        assert_eq!(logged_parameters(b"/b/k?Signature=1f&acl"), None);
+    }
 
     #[test]
     fn a_request_is_about_something() {

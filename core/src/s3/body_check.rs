@@ -25,7 +25,7 @@ pub struct BodyCheck {
 pub struct BodySums {
     /// For the entity tag, if requested.
     pub md5: Option<[u8; 16]>,
-    /// The checksum that the client sent, or the [default](BodyCheck::default_to). It is stored with the object and repeated in the response.
+    /// The checksum that the client sent, unless another one is to be [kept](BodyCheck::keep). It is stored with the object and repeated in the response.
     pub checksum: Option<S3Checksum>,
 }
 
@@ -55,10 +55,11 @@ impl BodyCheck {
         Ok(check)
     }
 
-    /// Computes this checksum if the client sends none. Call it before the first [`update`](Self::update).
-    pub fn default_to(&mut self, algorithm: ChecksumAlgorithm) {
-        let kept = *self.kept.get_or_insert(algorithm);
-        self.compute(kept);
+    /// Keeps this checksum, even if the client sends another one, which is still checked. Call it before the first
+    /// [`update`](Self::update).
+    pub fn keep(&mut self, algorithm: ChecksumAlgorithm) {
+        self.kept = Some(algorithm);
+        self.compute(algorithm);
     }
 
     /// Adds the next piece of content.

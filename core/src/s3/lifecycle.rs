@@ -12,10 +12,30 @@ use alloc::vec::Vec;
 
 pub use self::calendar::Calendar;
 use self::filter::Filter;
+use super::error::{ErrorCode, S3Error};
+use super::request::RequestHead;
 use super::request::is_unreserved;
 use super::tags::Tags;
 use crate::name::escape::escape_except;
 use crate::time::WallTime;
+
+/// The header with the least size of objects that rules move to other storage classes, and its default. It has no effect here,
+/// but Terraform waits until it is reported.
+pub const TRANSITION_MINIMUM: (&str, &str) =
+    ("x-amz-transition-default-minimum-object-size", "all_storage_classes_128K");
+
+/// Checks the header [`TRANSITION_MINIMUM`] of a request that sets rules.
+///
+/// # Errors
+/// `NotImplemented` if it has another value than the default.
+pub fn check_transition_minimum(head: &RequestHead<'_>) -> Result<(), S3Error> {
+    let (name, default) = TRANSITION_MINIMUM;
+    if head.field(name)?.is_none_or(|value| value == default) {
+        return Ok(());
+    }
+    let message = alloc::format!("Lode does not move objects between storage classes: {name} must be {default}.");
+    Err(S3Error::new(ErrorCode::NotImplemented).with_message(message))
+}
 
 /// The most rules that a bucket can have.
 pub const MAX_RULES: usize = 1000;

@@ -1,9 +1,12 @@
 //! Carries out the effects that an API server's state machine requests.
 
+use std::sync::atomic::Ordering;
+
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput};
 use lode_core::api_server::messages::{ApiEffect, ApiInput};
 use lode_core::bus::BusEvent;
+use lode_core::catalog::settings_copy;
 
 use super::node::Node;
 use super::versions::store_marker;
@@ -54,11 +57,16 @@ impl Kind for Node {
         let ApiEffect::Version(VersionEffect::AskCatalog { ask, what }) = effect else {
             unreachable!("only effects of the catalog are handed back");
         };
-        if let Some(outcome) = engine.own.catalog.as_ref().and_then(|catalog| catalog.ask_at_once(&what)) {
+        let changes_settings = settings_copy::is_outdated_by(&what);
+        let catalog = engine.own.catalog.as_ref().filter(|_| !changes_settings);
+        if let Some(outcome) = catalog.and_then(|catalog| catalog.ask_at_once(&what)) {
             return Some(VersionInput::Catalogued { ask, outcome }.into());
         }
         engine.spawn(move |engine| async move {
             let outcome = engine.own.ask_catalog(what).await;
+            if changes_settings {
+                engine.own.settings_have_changed.store(true, Ordering::Release);
+            }
             engine.feed(VersionInput::Catalogued { ask, outcome }.into());
         });
         None

@@ -2,11 +2,17 @@
 
 use lode_core::api_server::Strangers;
 use lode_core::api_server::upkeep::report::UpkeepReport;
-use lode_core::membership::Trust;
+use lode_core::health::Symptom;
+use lode_core::membership::{Membership, Trust};
+use lode_core::time::Instant;
+use lode_core::wire::DiskTrouble;
 
 use super::node::Node;
 use crate::engine::Engine;
-use crate::metrics::Figures;
+use crate::metrics::{Figures, Trouble};
+
+const DOUBTED: &str = "doubted";
+const SICK: &str = "sick";
 
 /// Collects the metrics of this API server.
 pub(super) fn of(engine: &Engine<Node>) -> Figures {
@@ -16,13 +22,11 @@ pub(super) fn of(engine: &Engine<Node>) -> Figures {
         let under_way = (machine.requests_under_way(), machine.queries_under_way());
         (machine.counters(), membership.len(), under_way.0, under_way.1, membership.is_bus_up())
     });
-    let (doubted, sick) = engine.driver.look(|machine, now| {
-        let membership = machine.membership();
-        let count =
-            |wanted| membership.members().filter(|(_, member)| membership.trust_in(now, member) == wanted).count();
-        (count(Trust::Doubted), count(Trust::Sick))
-    });
+    let troubles = engine.driver.look(|machine, now| troubles(machine.membership(), now));
+    let count = |health| troubles.iter().filter(|trouble| trouble.health == health).count();
+    let (doubted, sick) = (count(DOUBTED), count(SICK));
     let figures = Figures::default()
+        .of_troubles(troubles)
         .of_requests(engine.served.requests())
         .gauge("lode_bus_up", "Whether the message bus is connected.", u64::from(bus_up))
         .gauge("lode_data_servers", "Number of known data servers.", members as u64)
@@ -88,6 +92,25 @@ pub(super) fn of(engine: &Engine<Node>) -> Figures {
         Some(report) => with_upkeep(figures, &report),
         None => figures,
     }
+}
+
+fn troubles(membership: &Membership, now: Instant) -> Vec<Trouble> {
+    let troubles = membership.members().filter_map(|(server, member)| {
+        let health = match membership.trust_in(now, member) {
+            Trust::Healthy => return None,
+            Trust::Doubted => DOUBTED,
+            Trust::Sick => SICK,
+        };
+        let cause = match member.health().ailment(now).map(|ailment| &ailment.symptom) {
+            Some(Symptom::Fails(_)) | None => "fails",
+            Some(Symptom::StandsStill) => "no_progress",
+            Some(Symptom::Slow) => "slow",
+            Some(Symptom::Says(DiskTrouble::Stuck)) => "disk_hangs",
+            Some(Symptom::Says(DiskTrouble::Broken)) => "disk_broken",
+        };
+        Some(Trouble { server: server.clone(), health, cause })
+    });
+    troubles.collect()
 }
 
 fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {

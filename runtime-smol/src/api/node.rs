@@ -1,6 +1,7 @@
 //! What an API server needs besides its state machine.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
@@ -33,6 +34,8 @@ pub(crate) struct Node {
     pub(crate) audit: Option<Arc<AuditLog>>,
     /// The operator's keys for objects, if this server has any.
     pub(crate) encryption: Option<Arc<OperatorKeys>>,
+    /// Whether this server has changed keys or settings of buckets since it last compared their copy.
+    pub(super) settings_have_changed: AtomicBool,
 }
 
 /// The state of a catalog.

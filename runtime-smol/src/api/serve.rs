@@ -90,7 +90,8 @@ fn note(exchange: &mut Exchange) {
         resource::operation::Operation::of(exchange.target().as_bytes());
     let name = if is_probe(exchange) { PROBE } else { name };
     let bucket = bucket.map(|bucket| bucket.to_string());
-    exchange.noted().note_operation(Operation { name: name.into(), bucket, key });
+    let parameters = resource::operation::logged_parameters(exchange.target().as_bytes());
+    exchange.noted().note_operation(Operation { name: name.into(), bucket, key, parameters, source: None });
     let id = format!("{:016X}", fastrand::u64(..));
     exchange.add_to_answer(ResponseHead::new(StatusCode::Ok).header(REQUEST_ID, &id));
 }

@@ -1,6 +1,7 @@
 //! `lode rebuild-catalog`: rebuilds a lost catalog from what the data servers hold.
 
 mod new_catalog;
+mod settings;
 
 use std::collections::BTreeSet;
 
@@ -11,6 +12,7 @@ use lode_core::catalog::stale::CatalogId;
 use lode_smol::catalog::Catalog;
 use lode_smol::http::client::{ClientLimits, HttpClient};
 use lode_smol::rebuild::{self, Found, Scope};
+use lode_smol::settings::{Settings, Surplus, import};
 use serde_json::{Value, json};
 
 use self::new_catalog::NewCatalog;
@@ -21,6 +23,7 @@ use super::data_server::assert_admitted;
 use super::failure::Failure;
 use super::output::{Output, remark};
 use super::progress::Counting;
+use super::root_key;
 use super::tls::with_tls;
 
 /// The data servers to read, and those to leave out.
@@ -36,11 +39,14 @@ struct Told<'a> {
     copies: u64,
     blobs: usize,
     rebuilt: &'a Rebuilt,
+    /// The settings that came back, and when they were copied.
+    settings: Option<&'a (Settings, String)>,
 }
 
 /// Carries out the command.
 pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
     let servers = Servers::of(&args.data_servers, &args.without)?;
+    let root = root_key::given(args.root_key_file.as_deref())?;
     // An existing catalog is refused first, before hours are spent on reading.
     let catalog = if args.dry_run { None } else { Some(NewCatalog::open(&args.catalog)?) };
     let limits = ClientLimits { head: *args.timeout, stall: *args.timeout, ..ClientLimits::default() };
@@ -51,12 +57,18 @@ pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
     let found = smol::block_on(find(&client, &servers.asked, output))?;
     let (copies, blobs) = (found.copies, found.rebuild.blobs());
     let rebuild = with_earlier_buckets(found.rebuild, args.earlier_buckets)?;
-    let rebuilt = rebuild.finish(args.old_versions, *args.believed_for);
+    let settings = smol::block_on(settings::read(&client, &rebuild.settings(), args.settings, root.as_ref()))?;
+    let copied = |bucket: &_| settings.as_ref().and_then(|(settings, _)| settings.retention_of(bucket));
+    let retention = |bucket: &_| copied(bucket).unwrap_or_default().max(args.old_versions);
+    let rebuilt = rebuild.finish_each(retention, *args.believed_for);
     if let Some(catalog) = catalog {
         smol::block_on(put_back(args, catalog.catalog(), &rebuilt, &servers, output))?;
+        if let Some((settings, _)) = &settings {
+            smol::block_on(import(catalog.catalog(), settings, Surplus::Stays))?;
+        }
         catalog.finish()?;
     }
-    let told = Told { args, servers: &servers, copies, blobs, rebuilt: &rebuilt };
+    let told = Told { args, servers: &servers, copies, blobs, rebuilt: &rebuilt, settings: settings.as_ref() };
     if !servers.without.is_empty() {
         remark(&told.warning());
     }
@@ -159,7 +171,7 @@ impl Told<'_> {
     }
 
     fn to_text(&self) -> String {
-        let Self { args, servers, copies, blobs, rebuilt } = self;
+        let Self { args, servers, copies, blobs, rebuilt, settings } = self;
         let (versions, tombstones, left_out) = (rebuilt.versions.len(), self.tombstones(), rebuilt.left_out.len());
         let servers = servers.asked.len();
         let done = if args.dry_run { "would be put" } else { "were put" };
@@ -178,7 +190,12 @@ impl Told<'_> {
         if left_out > 0 {
             text += &format!("blobs left out, because they are not versions: {left_out} (--json lists them)\n");
         }
-        if !args.dry_run {
+        if let Some((settings, time)) = settings {
+            let (keys, buckets) = (settings.keys.len(), settings.buckets.len());
+            text += &format!(
+                "{keys} access keys and the settings of {buckets} buckets {done} there, as they were at {time}\n"
+            );
+        } else if !args.dry_run {
             text += "S3 keys and settings of buckets are still missing. A file from `lode catalog export-settings` brings \
                      them back:\n";
             text += &format!("  lode catalog import-settings FILE --catalog {} --lower-old-versions\n", args.catalog);
@@ -192,7 +209,7 @@ impl Told<'_> {
     }
 
     fn to_json(&self) -> Value {
-        let Self { args, servers, copies, blobs, rebuilt } = self;
+        let Self { args, servers, copies, blobs, rebuilt, settings } = self;
         let texts = |servers: &[ServerAddress]| -> Vec<String> { servers.iter().map(ToString::to_string).collect() };
         let left_out: Vec<String> = rebuilt.left_out.iter().map(ToString::to_string).collect();
         json!({
@@ -207,6 +224,9 @@ impl Told<'_> {
             "tombstones": self.tombstones(),
             "assumed": rebuilt.assumed,
             "left_out": left_out,
+            "settings": settings.map(|(settings, time)| {
+                json!({ "keys": settings.keys.len(), "buckets": settings.buckets.len(), "copied": time })
+            }),
         })
     }
 
@@ -238,7 +258,7 @@ mod tests {
 
     fn told(args: &RebuildArgs, rebuilt: &Rebuilt) -> (String, Value) {
         let servers = Servers::of(&args.data_servers, &args.without).unwrap();
-        let told = Told { args, servers: &servers, copies: 9, blobs: 3, rebuilt };
+        let told = Told { args, servers: &servers, copies: 9, blobs: 3, rebuilt, settings: None };
         (told.to_text(), told.to_json())
     }
 

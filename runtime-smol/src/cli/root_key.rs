@@ -25,14 +25,22 @@ const NAMES: [[&str; 2]; 3] = [client_key::LINES, LINES, key::LINES];
 /// # Errors
 /// If there is no key, or it is invalid.
 pub(super) fn required(file: Option<&Path>) -> Result<RootKey, Failure> {
-    if let Some(key) = of_environment()? {
-        return Ok(key);
+    given(file)?
+        .ok_or_else(|| Failure::Usage(format!("--s3 needs a key: set {KEY} and {SECRET}, or use --s3-key-file")))
+}
+
+/// Returns the key from the environment, or else from this file, if there is one.
+///
+/// # Errors
+/// If the key is invalid, or the file cannot be read.
+pub(super) fn given(file: Option<&Path>) -> Result<Option<RootKey>, Failure> {
+    match (of_environment()?, file) {
+        (None, Some(file)) => {
+            let text = fs::read_to_string(file).map_err(local("read the key in", file))?;
+            of_text(&text, &file.display().to_string(), LINES).map(Some)
+        }
+        (key, _) => Ok(key),
     }
-    let Some(file) = file else {
-        return Err(Failure::Usage(format!("--s3 needs a key: set {KEY} and {SECRET}, or use --s3-key-file")));
-    };
-    let text = fs::read_to_string(file).map_err(local("read the key in", file))?;
-    of_text(&text, &file.display().to_string(), LINES)
 }
 
 /// Returns the key from the environment, or else from this file. Creates the file if it does not exist.

@@ -32,7 +32,7 @@ mod writer;
 pub use accept::serve;
 pub(crate) use accept::serve_tls;
 pub use answered::{Answered, ErrorSaid};
-pub(crate) use answered::{Noted, Operation};
+pub(crate) use answered::{NamedObject, Noted, Operation, Outcome};
 pub use exchange::Exchange;
 pub use limits::Limits;
 pub use request::RequestHead;

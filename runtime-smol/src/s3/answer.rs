@@ -13,7 +13,7 @@ use super::encryption::{EncryptionHeaders, told as told_encryption};
 use super::expiration::EXPIRATION;
 use crate::api::told;
 use crate::clock::within;
-use crate::http::server::{ErrorSaid, Exchange, ResponseHead};
+use crate::http::server::{ErrorSaid, Exchange, Outcome, ResponseHead};
 use crate::reply::Reply;
 use crate::request;
 
@@ -45,6 +45,8 @@ pub(super) fn with_status(head: ResponseHead, status: u16) -> ResponseHead {
 pub(super) struct Document {
     xml: String,
     version: Option<VersionId>,
+    /// The version that was copied.
+    source: Option<VersionId>,
     /// The header that says when a lifecycle rule deletes the object.
     expiration: Option<String>,
     encryption: EncryptionHeaders,
@@ -52,7 +54,7 @@ pub(super) struct Document {
 
 impl Document {
     pub(super) const fn new(xml: String, version: Option<VersionId>) -> Self {
-        Self { xml, version, expiration: None, encryption: Vec::new() }
+        Self { xml, version, source: None, expiration: None, encryption: Vec::new() }
     }
 
     /// Adds the header [`EXPIRATION`], if it has a value.
@@ -65,12 +67,16 @@ impl Document {
         Self { encryption, ..self }
     }
 
+    /// Adds the id of the version that was copied, if it has one.
+    pub(super) fn copied_from(self, source: Option<VersionId>) -> Self {
+        Self { source, ..self }
+    }
+
     fn into_reply(self) -> Reply {
         let reply = told_encryption(with_version(xml(self.xml), self.version.as_ref()), &self.encryption);
-        match &self.expiration {
-            Some(expiration) => reply.header(EXPIRATION, expiration),
-            None => reply,
-        }
+        let source = self.source.as_ref().map(|source| ("x-amz-copy-source-version-id", source.as_str()));
+        let expiration = self.expiration.as_deref().map(|expiration| (EXPIRATION, expiration));
+        source.into_iter().chain(expiration).fold(reply, |reply, (name, value)| reply.header(name, value))
     }
 }
 
@@ -130,6 +136,9 @@ pub(super) async fn respond_in_time<T: Into<Document>>(
                 None => writer.write_all(b" ").await?,
             }
         };
+        if let Err(error) = &outcome {
+            writer.noted().note_outcome(Outcome::LateError(error.code().as_str()));
+        }
         let document =
             outcome.map_or_else(|error| error.to_xml(&resource, &request_id()), |document| document.into().xml);
         // The declaration was sent first, since no white space may precede it.

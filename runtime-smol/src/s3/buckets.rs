@@ -10,6 +10,7 @@ use lode_core::s3::answer::{self as documents, ListedBucket};
 use lode_core::s3::body::{CreateBucket, MAX_XML_BYTES, Versioning};
 use lode_core::s3::call::{BucketSetting, ListBuckets, SettingAction};
 use lode_core::s3::error::{ErrorCode, S3Error};
+use lode_core::s3::lifecycle;
 use lode_core::s3::signature::Payload;
 use lode_core::time::WallTime;
 
@@ -174,10 +175,13 @@ impl Service {
             }
             (_, SettingAction::Get) => {
                 if let Some(kept) = settings.get(setting.name()) {
-                    return Ok(answer::xml(kept.to_owned()));
+                    return Ok(with_headers_of(setting, answer::xml(kept.to_owned())));
                 }
             }
             (_, SettingAction::Put) => {
+                if setting == BucketSetting::Lifecycle {
+                    with_head(exchange, lifecycle::check_transition_minimum)?;
+                }
                 let kept = setting.accept(&document(exchange, payload).await?)?;
                 if setting == BucketSetting::Encryption {
                     self.require_operator_key()?;
@@ -193,7 +197,7 @@ impl Service {
                     }
                 }
                 self.set_setting(bucket, setting, kept.as_deref()).await?;
-                return Ok(answer::empty(200));
+                return Ok(with_headers_of(setting, answer::empty(200)));
             }
             (_, SettingAction::Delete) if settings.get(setting.name()).is_some() => {
                 self.set_setting(bucket, setting, None).await?;
@@ -203,6 +207,12 @@ impl Service {
         let status = if action == SettingAction::Delete { 204 } else { 200 };
         Ok(setting.when_unset(action, &self.owner)?.map_or_else(|| answer::empty(status), answer::xml))
     }
+}
+
+/// Adds the headers that S3 sends with this setting.
+fn with_headers_of(setting: BucketSetting, reply: Reply) -> Reply {
+    let (name, value) = lifecycle::TRANSITION_MINIMUM;
+    if setting == BucketSetting::Lifecycle { reply.header(name, value) } else { reply }
 }
 
 /// What may be left to do after a request to create a bucket with locks has failed.

@@ -124,6 +124,10 @@ impl Service {
                 }
             };
             if let Some(Finished { version, etag, checksum, encryption }) = finished {
+                if etag != S3ETag::of_parts(wanted.parts.iter().filter_map(|part| md5_of(part.etag.as_ref()?))) {
+                    let message = "The upload has been completed with another list of parts.";
+                    return Err(S3Error::new(ErrorCode::NoSuchUpload).with_message(message));
+                }
                 let location = self.url_of(&completion.host, &path);
                 let document = documents::upload_completed(&location, &path, &etag, checksum.as_ref());
                 let encryption = encryption.map(|encryption| encryption.headers(completion.key.as_ref()).collect());

@@ -8,7 +8,7 @@ use lode_core::conditions::Conditions;
 use lode_core::s3::acl::Acl;
 use lode_core::s3::answer as documents;
 use lode_core::s3::body_check::BodySums;
-use lode_core::s3::call::CopySource;
+use lode_core::s3::call::{CopySource, VersionId};
 use lode_core::s3::checksum::{ChecksumAlgorithm, ObjectChecksum};
 use lode_core::s3::completion::unchanged;
 use lode_core::s3::conditions::{conditions, need_an_object, source_conditions};
@@ -31,6 +31,7 @@ use super::parts::{COPY_ATTEMPTS, source_replaced};
 use super::policy::{Judged, replaced};
 use super::service::Service;
 use super::single_part::is_large;
+use super::versions::id_of;
 use crate::api::{CopiesBody, Source, StoredBody, ask};
 use crate::clock::time_of_day;
 use crate::encryption::Sealing;
@@ -40,6 +41,8 @@ pub(super) struct CopyTerms {
     conditions: Conditions,
     source_conditions: Conditions,
     upload: UploadHeaders,
+    /// Whether the request names a storage class, even the default one.
+    names_class: bool,
     directives: Directives,
     checksum: Option<ChecksumAlgorithm>,
     encryption: Requested,
@@ -55,6 +58,7 @@ impl CopyTerms {
             conditions: conditions(head)?,
             source_conditions: source_conditions(head)?,
             upload: UploadHeaders::read(head)?,
+            names_class: head.field("x-amz-storage-class")?.is_some(),
             directives: Directives {
                 replaces_metadata: replaces(head, "x-amz-metadata-directive")?,
                 replaces_tags: replaces(head, "x-amz-tagging-directive")?,
@@ -119,10 +123,8 @@ impl Service {
             return Err(ErrorCode::PreconditionFailed.into());
         }
         let opened = self.open(from.metadata.properties(), source_key.as_ref())?;
-        let changes_something = directives.replaces_metadata
-            || directives.replaces_tags
-            || upload.storage_class.is_some()
-            || encryption.is_explicit();
+        let changes_something =
+            directives.replaces_metadata || directives.replaces_tags || terms.names_class || encryption.is_explicit();
         if source.path == *path && source.version.is_none() && !changes_something {
             let message = "This copy request is illegal because it is trying to copy an object to itself without changing the \
                            object's metadata, storage class, website redirect location or encryption attributes.";
@@ -139,11 +141,11 @@ impl Service {
         let manifest = self.manifest(&source.path, &from).await?;
         let kept_sum = kept::checksum(from.metadata.properties());
         let kept_algorithm = kept_sum.map(|sum| sum.checksum.algorithm());
-        match manifest {
+        let copied = match manifest {
             // A checksum that the source does not have requires reading the data.
             Some(manifest) if can_refer && checksum.is_none_or(|wanted| Some(wanted) == kept_algorithm) => {
                 let headers = sharing.map(|encrypting| encrypting.headers).unwrap_or_default();
-                Ok(self.refer_to_source(new, &from, &manifest).await?.encrypted(headers))
+                self.refer_to_source(new, &from, &manifest).await?.encrypted(headers)
             }
             manifest => {
                 let length_bytes = size_of(&from.object.content);
@@ -154,14 +156,22 @@ impl Service {
                 };
                 let algorithms = [ChecksumAlgorithm::Md5].into_iter().chain(checksum.or(kept_algorithm)).collect();
                 let new = NewVersion { declared_bytes: Some(length_bytes), ..new };
-                let Some(key) = new_key else { return self.copy_data(new, sources, algorithms, None).await };
-                let encrypting = lock(key, encryption.client())?;
-                let metadata = with_encryption(new.metadata, &encrypting.encryption)?;
-                let new = NewVersion { metadata, ..new };
-                let copied = self.copy_data(new, sources, algorithms, Some(&encrypting)).await?;
-                Ok(copied.encrypted(encrypting.headers))
+                match new_key.map(|key| lock(key, encryption.client())).transpose()? {
+                    None => self.copy_data(new, sources, algorithms, None).await?,
+                    Some(encrypting) => {
+                        let new =
+                            NewVersion { metadata: with_encryption(new.metadata, &encrypting.encryption)?, ..new };
+                        self.copy_data(new, sources, algorithms, Some(&encrypting)).await?.encrypted(encrypting.headers)
+                    }
+                }
             }
-        }
+        };
+        Ok(copied.copied_from(self.id_of_source(source, &from).await))
+    }
+
+    /// The id of the version that was copied, for the response. `None` if its bucket never kept versions.
+    pub(super) async fn id_of_source(&self, source: &CopySource, from: &VersionHead) -> Option<VersionId> {
+        id_of(from, self.settings(&source.path.bucket).await.ok()?.record.rules())
     }
 
     /// Reads the properties of the source of a copy.

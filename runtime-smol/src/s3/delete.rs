@@ -17,7 +17,7 @@ use super::buckets::document;
 use super::policy::Details;
 use super::service::Service;
 use crate::api::ask;
-use crate::http::server::Exchange;
+use crate::http::server::{Exchange, NamedObject};
 use crate::reply::Reply;
 
 /// How many objects of one request are deleted concurrently.
@@ -160,6 +160,7 @@ impl Service {
             });
             outcomes.extend(join_all(deleted).await);
         }
+        self.note_objects(exchange, request.objects.iter().zip(&outcomes).map(named));
         let outcomes = request.objects.iter().map(|object| &object.key).zip(outcomes);
         Ok(answer::xml(documents::deleted(&request, outcomes)))
     }
@@ -185,6 +186,15 @@ impl Service {
             Err(error) => Deletion::Failed { version: object.version.clone(), error },
         }
     }
+}
+
+/// What the audit log says about one object of a request.
+fn named((object, outcome): (&ObjectToDelete, &Deletion)) -> NamedObject {
+    let error = match outcome {
+        Deletion::Deleted { .. } => None,
+        Deletion::Failed { error, .. } => Some(error.code().as_str()),
+    };
+    NamedObject { key: object.key.to_string(), version: object.version.as_ref().map(|id| id.as_str().into()), error }
 }
 
 /// Lets other tasks go first so many times.

@@ -29,7 +29,7 @@ use crate::reply::Reply;
 /// The part of an object that a client has asked for.
 pub(super) struct SelectedPart {
     pub(super) version: Version,
-    /// `None` for the whole object, and for an empty part.
+    /// `None` for an empty object or part.
     pub(super) range: Option<ByteRange>,
     pub(super) is_empty: bool,
     /// How many parts the object has, if it was uploaded in parts.
@@ -53,7 +53,16 @@ impl Service {
                 return Err(ErrorCode::InvalidPartNumber.into());
             }
             let count = matches!(etag(&head), S3ETag::Parts { count: 1, .. }).then_some(1);
-            return Ok(SelectedPart { version, range: None, is_empty: false, count, checksum: None });
+            // Clients that download by parts learn the size of the object from `Content-Range`.
+            let range = size_of(&head.object.content).checked_sub(1).and_then(|last| ByteRange::between(0, last));
+            let checksum = kept::checksum(head.metadata.properties()).filter(|sum| sum.parts.is_none());
+            return Ok(SelectedPart {
+                version,
+                range,
+                is_empty: false,
+                count,
+                checksum: checksum.map(|sum| sum.checksum),
+            });
         };
         let (first, length_bytes) = manifest.part(part).ok_or(ErrorCode::InvalidPartNumber)?;
         let is_empty = length_bytes == 0;

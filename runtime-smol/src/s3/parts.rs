@@ -95,7 +95,7 @@ impl Service {
             let (mut body, client) = read?;
             let begun = self.find_upload(&upload, &path).await?;
             if let Some(chosen) = kept::upload_checksum(begun.metadata.properties()) {
-                body.default_to(chosen.algorithm);
+                body.keep(chosen.algorithm);
             }
             self.check_quota(&path.bucket, body.declared_bytes()).await?;
             let encrypting = self.encrypting_part(&begun, client.as_ref())?;
@@ -134,7 +134,7 @@ impl Service {
                 Err(error) if error.code() == ErrorCode::NoSuchUpload => {}
                 copied => {
                     let headers = encrypting.map(|encrypting| encrypting.headers).unwrap_or_default();
-                    return copied.map(|xml| Document::from(xml).encrypted(headers));
+                    return copied.map(|copied| copied.encrypted(headers));
                 }
             }
         }
@@ -156,7 +156,7 @@ impl Service {
         terms: &PartCopyTerms,
         chosen: Option<ChecksumAlgorithm>,
         encrypting: Option<&Encrypting>,
-    ) -> Result<String, S3Error> {
+    ) -> Result<Document, S3Error> {
         let selection = Selection { conditions: terms.conditions.clone(), range: None, head_only: true };
         let from = self.look_at_source(source, terms.judged, selection).await?;
         let opened = self.open(from.metadata.properties(), terms.source_key.as_ref())?;
@@ -165,12 +165,14 @@ impl Service {
         };
         let (first, length_bytes) = source.extent(size_bytes)?;
         self.check_quota(bucket, Some(length_bytes)).await?;
+        let id = self.id_of_source(source, &from).await;
+        let copied = |etag, sum| Document::from(documents::copied(true, &etag, time_of_day(), sum)).copied_from(id);
         let manifest = self.manifest(&source.path, &from).await?;
         let can_refer = length_bytes > MAX_COPIED_BYTES && opened.is_none() && encrypting.is_none();
         if let Some(manifest) = manifest.as_ref().filter(|_| can_refer) {
             let manifest = manifest.of_copy(part, first, length_bytes).map_err(|_| answer::unexpected())?;
             let etag = self.refer_from_part(to, &manifest).await?;
-            return Ok(documents::copied(true, &etag, time_of_day(), None));
+            return Ok(copied(etag, None));
         }
         let algorithm = kept::checksum(from.metadata.properties()).map(|sum| sum.checksum.algorithm());
         let algorithms = [ChecksumAlgorithm::Md5].into_iter().chain(chosen.or(algorithm)).collect();
@@ -188,7 +190,7 @@ impl Service {
         let VersionResponse::Written { checksum, .. } = written else { return Err(answer::unexpected()) };
         let etag = sums.as_ref().and_then(BodySums::etag).unwrap_or(S3ETag::Checksum(checksum));
         let sum = sums.and_then(|sums| sums.object_checksum());
-        Ok(documents::copied(true, &etag, time_of_day(), sum.as_ref()))
+        Ok(copied(etag, sum.as_ref()))
     }
 
     /// Stores a part that refers to the pieces of other uploads. Returns its entity tag.

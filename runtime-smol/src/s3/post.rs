@@ -23,7 +23,7 @@ use super::policy::Details;
 use super::received_body::{ReceivedBody, read};
 use super::service::Service;
 use crate::clock::time_of_day;
-use crate::http::server::Exchange;
+use crate::http::server::{Exchange, NamedObject};
 use crate::reply::Reply;
 
 impl Service {
@@ -32,6 +32,7 @@ impl Service {
         let begun = async {
             let (form, file) = read_fields(&mut exchange).await?;
             let key = form.key()?;
+            self.note_objects(&exchange, [NamedObject { key: key.to_string(), version: None, error: None }]);
             let path = ObjectPath { bucket, key };
             let (lengths, acl) = self.allow(&exchange, &form, &path).await?;
             let (new, body, encryption) = new_version(&form, file, lengths, path, acl)?;

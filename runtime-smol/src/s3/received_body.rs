@@ -84,10 +84,10 @@ impl ReceivedBody {
         Ok(Self { declared_bytes: None, taken_bytes: 0, chunks: None, form, state })
     }
 
-    /// See [`BodyCheck::default_to`].
-    pub(super) fn default_to(&mut self, algorithm: ChecksumAlgorithm) {
+    /// See [`BodyCheck::keep`].
+    pub(super) fn keep(&mut self, algorithm: ChecksumAlgorithm) {
         if let State::Coming(check) = &mut self.state {
-            check.default_to(algorithm);
+            check.keep(algorithm);
         }
     }
 

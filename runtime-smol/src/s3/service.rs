@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use http_types::Method;
 use lode_core::catalog::ObjectPath;
+use lode_core::resource::operation::logged_parameters;
 use lode_core::s3::access::AccessKey;
 use lode_core::s3::acl::CannedAcl;
 use lode_core::s3::call::{
@@ -26,7 +27,7 @@ use crate::api::node::Node;
 use crate::api::readyz;
 use crate::audit::Interface;
 use crate::engine::Engine;
-use crate::http::server::{Answered, Exchange, Handler, Operation};
+use crate::http::server::{Answered, Exchange, Handler, NamedObject, Operation, Outcome};
 use crate::reply::Reply;
 use crate::request;
 
@@ -118,18 +119,35 @@ impl Service {
         let domains: Vec<&str> = self.domains.iter().map(String::as_str).collect();
         let operation = with_head(exchange, |head| match S3Call::read(head, &domains) {
             Ok(call) => {
-                let key = match &call {
-                    S3Call::Object { path, .. } => Some(path.key.to_string()),
-                    S3Call::Bucket { .. } | S3Call::ListBuckets(_) => None,
+                let (key, source) = match &call {
+                    S3Call::Object {
+                        path,
+                        call: ObjectCall::Copy(source) | ObjectCall::CopyPart { source, .. },
+                        ..
+                    } => (Some(path.key.to_string()), Some(source.path.to_string())),
+                    S3Call::Object { path, .. } => (Some(path.key.to_string()), None),
+                    S3Call::Bucket { .. } | S3Call::ListBuckets(_) => (None, None),
                 };
-                Operation { name: call.operation(), bucket: call.bucket().map(ToString::to_string), key }
+                let (bucket, parameters) = (call.bucket().map(ToString::to_string), logged_parameters(head.target));
+                Operation { name: call.operation(), bucket, key, parameters, source }
             }
             Err(_) => {
                 let bucket = S3Call::bucket_named_in(head, &domains).ok().flatten();
-                Operation { name: "unknown".into(), bucket: bucket.map(|bucket| bucket.to_string()), key: None }
+                Operation {
+                    name: "unknown".into(),
+                    bucket: bucket.map(|bucket| bucket.to_string()),
+                    ..Operation::default()
+                }
             }
         });
         exchange.noted().note_operation(operation);
+    }
+
+    /// Notes the objects that the body of the request names, for the audit log.
+    pub(super) fn note_objects(&self, exchange: &Exchange, objects: impl IntoIterator<Item = NamedObject>) {
+        if self.engine.own.audit.is_some() {
+            exchange.noted().note_outcome(Outcome::Objects(objects.into_iter().collect()));
+        }
     }
 
     /// Notes whose key has signed the request, for the audit log.

@@ -244,7 +244,13 @@ impl Service {
             let key = target.filter(|(name, _)| *name == bucket.bucket.as_str()).and_then(|(_, key)| key.parse().ok());
             let (id, by) = (UploadId::read(listed.key.as_str()).ok(), kept::acl(properties).owner.shown(&self.owner));
             let storage_class = kept::storage_class(properties);
-            return Ok(key.zip(id).map(|(key, id)| OpenUpload { key, id, initiated: listed.written, by, storage_class }));
+            return Ok(key.zip(id).map(|(key, id)| OpenUpload {
+                key,
+                id,
+                initiated: listed.written,
+                by,
+                storage_class,
+            }));
         }
     }
 }

@@ -2,9 +2,7 @@
 
 use lode_core::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation};
 use lode_core::catalog::listing::ListQuery;
-use lode_core::catalog::version_listing::{
-    ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion,
-};
+use lode_core::catalog::version_listing::{ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion};
 use lode_core::catalog::versioning::note_path;
 use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, Key, ObjectPath, Version, VersionRules, Versioning};
 use lode_core::conditions::Conditions;

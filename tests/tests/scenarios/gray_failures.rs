@@ -98,6 +98,9 @@ pub(super) fn disk_hangs(demands: &Demands) {
     wait::until_true(Duration::from_secs(10), "the server says that its disk is stuck", || {
         trouble(api, &sick).is_some_and(|trouble| trouble.contains("its disk does not respond"))
     });
+    let metrics = String::from_utf8_lossy(&http::get(api, "/metrics").expect(200).body).into_owned();
+    let series = format!("lode_data_server_trouble{{server=\"{sick}\",health=\"sick\",cause=\"disk_hangs\"}} 1");
+    assert!(metrics.contains(&series), "{metrics}");
     thread::sleep(demands.lasts.saturating_sub(load.elapsed() - hung_at));
     let records = load.stop();
     let ended = records.0.last().map_or(hung_at, |last| last.began);

@@ -283,6 +283,9 @@ fn without_a_catalog_a_signed_body_is_checked_too() {
     let refused = Curl::run(&[&put[..], &SIGNED[..3], &[&other_body]].concat()).expect(400);
     assert_eq!(refused.json()["error"]["code"], "digest_mismatch");
     let _ = Curl::run(&[&put[..], &SIGNED].concat()).expect(200);
+    for wrong in ["tester:wrong-secret", "nobody:tester-secret"] {
+        assert_eq!(Curl::run(&["--user", wrong, &url]).expect(401).json()["error"]["code"], "key_refused");
+    }
 }
 
 #[test]
@@ -481,6 +484,15 @@ fn each_request_is_in_the_audit_log() {
     let refused = Curl::run(&[&wrong[..], &[&format!("http://{s3}/objects/a%22b")]].concat()).expect(403);
     let line = find(&log, refused.header("x-amz-request-id").expect("an id"));
     assert_eq!((&line["error"], line["client"].is_null()), (&"SignatureDoesNotMatch".into(), true), "{line}");
+    let send = |arguments: &[&str], target: &str| {
+        let done = Curl::run(&[&signed[..], arguments, &[&format!("http://{s3}{target}")]].concat()).expect(200);
+        find(&log, done.header("x-amz-request-id").expect("an id"))
+    };
+    let line = send(&["--request", "PUT", "--header", "x-amz-copy-source: objects/a%22b"], "/objects/copy");
+    assert_eq!(line["source"], "objects/a\"b", "{line}");
+    assert_eq!(send(&[], "/objects/copy?versionId=null")["parameters"], "versionId=null");
+    let line = send(&["--data-binary", "<Delete><Object><Key>copy</Key></Object></Delete>"], "/objects?delete=");
+    assert_eq!(line["objects"], serde_json::json!([{ "key": "copy" }]), "{line}");
     let text = std::fs::read_to_string(&log).expect("the log") + &std::fs::read_to_string(&old).expect("the old log");
     assert!(!text.contains("Signature=") && !text.contains("-secret"), "{text}");
 }

@@ -15,6 +15,7 @@ use lode_tests::lode;
 use lode_tests::python::python;
 
 use crate::s3_clients::Store;
+use crate::s3_rebuilt::rebuild;
 
 /// Afterwards, the catalog is rebuilt, and gets back what only it has known.
 #[test]
@@ -38,9 +39,7 @@ fn pages_and_quotas_keep_to_the_rules_of_a_bucket() {
     };
     let exported = catalog("export-settings", &old, "old.json");
     assert!(exported.contains("\"quota\": \"1073741824\"") && exported.contains("s3:GetObject"), "{exported}");
-    let mut rebuild = lode::command();
-    rebuild.args(["rebuild-catalog", "--old-versions", "0", "--catalog", &format!("sqlite:{}", new.display())]);
-    store.run(rebuild.arg("--data").args(store.dev.datas.iter().map(ToString::to_string)));
+    store.run(&mut rebuild(&store, &new));
     assert_ne!(catalog("export-settings", &new, "rebuilt.json"), exported);
     catalog("import-settings", &new, "old.json");
     assert_eq!(catalog("export-settings", &new, "new.json"), exported);

@@ -1,15 +1,13 @@
 //! S3 Object Lock: no request removes a locked version, and locks survive the loss of the catalog.
 
-use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use lode_tests::http::{self, Request};
-use lode_tests::lode;
 use lode_tests::python::python;
 use lode_tests::wait;
 
 use crate::s3_clients::Store;
+use crate::s3_rebuilt::{rebuild, replace_catalog};
 
 fn run(store: &Store, part: &str) {
     let said = store.run(python("s3_object_lock.py").args([&store.endpoint(0), &store.endpoint(1), part]));
@@ -48,13 +46,6 @@ fn the_plain_interface_gets_no_way_round_locks() {
     assert_eq!(send("GET", "/objects/a?version=1").0, 200);
 }
 
-fn rebuild(store: &Store, new: &Path) -> Command {
-    let mut command = lode::command();
-    command.args(["rebuild-catalog", "--old-versions", "0", "--catalog", &format!("sqlite:{}", new.display())]);
-    command.arg("--data").args(store.dev.datas.iter().map(ToString::to_string));
-    command
-}
-
 #[test]
 fn a_rebuilt_catalog_has_the_locks() {
     let mut store = Store::start();
@@ -67,11 +58,6 @@ fn a_rebuilt_catalog_has_the_locks() {
         !store.run(&mut rebuild(&store, &new)).contains("guesses")
     });
     let new = store.folder.join(&format!("new-{attempts}.db"));
-    store.restart(|root| {
-        for ending in ["", "-wal", "-shm"] {
-            let _may_be_missing = std::fs::remove_file(root.join(format!("catalog.db{ending}")));
-        }
-        std::fs::rename(&new, root.join("catalog.db")).expect("the catalog can be replaced");
-    });
+    store.restart(|root| replace_catalog(root, Some(&new)));
     run(&store, "AfterTheLoss");
 }

@@ -56,17 +56,20 @@ fn versions_their_ids_and_versioning_are_the_same() {
     wait::until_true(Duration::from_secs(60), "the data servers know all versions", || {
         attempts += 1;
         let new = store.folder.join(&format!("new-{attempts}.db"));
-        let mut command = lode::command();
-        command.args(["rebuild-catalog", "--old-versions", "0", "--catalog", &format!("sqlite:{}", new.display())]);
         // Clients have deleted buckets and created them again.
-        command.args(["--earlier-buckets", "drop"]);
-        command.arg("--data").args(store.dev.datas.iter().map(ToString::to_string));
-        let said = store.run(&mut command);
+        let said = store.run(rebuild(&store, &new).args(["--earlier-buckets", "drop"]));
         !said.contains("guesses") && read(&new) == (buckets.clone(), listed.clone())
     });
 }
 
+/// Rebuilds the catalog from what objects and notes say, without the copy of the settings.
 pub(crate) fn rebuild(store: &Store, new: &Path) -> Command {
+    let mut command = rebuild_all(store, new);
+    command.args(["--settings", "none"]);
+    command
+}
+
+fn rebuild_all(store: &Store, new: &Path) -> Command {
     let mut command = lode::command();
     command.args(["rebuild-catalog", "--old-versions", "0", "--catalog", &format!("sqlite:{}", new.display())]);
     command.arg("--data").args(store.dev.datas.iter().map(ToString::to_string));
@@ -155,4 +158,90 @@ fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
     run(&store, "Check");
     store.restart(|root| replace_catalog(root, Some(&new)));
     run(&store, "Check");
+}
+
+/// The servers start with an empty catalog before anybody notices the loss.
+#[test]
+fn keys_and_settings_of_buckets_come_back() {
+    let mut store = Store::start();
+    let change = |store: &Store, arguments: &[&str]| {
+        store.run(lode::command().args(arguments).args(["--server", &store.dev.apis[1].to_string()]))
+    };
+    let created = change(&store, &["key", "create", "revoked"]);
+    let revoked = created.lines().find_map(|line| line.strip_prefix("AWS_ACCESS_KEY_ID=")).expect("an id");
+    change(&store, &["key", "create", "web", "--bucket", "photos"]);
+    change(&store, &["bucket", "set", "photos", "--quota", "1GiB", "--public", "read", "--old-versions", "2"]);
+    for _ in 0..3 {
+        let file = store.folder.join("root/s3-root-key").display().to_string();
+        store.run(installed("s5cmd").args(["--endpoint-url", &store.endpoint(0), "cp", &file, "s3://photos/a"]));
+    }
+    let [old, new, key, file] =
+        ["root/catalog.db", "new.db", "root/s3-root-key", "file"].map(|name| store.folder.join(name));
+    let exported = |store: &Store, catalog: &Path| {
+        let url = format!("sqlite:{}", catalog.display());
+        store.run(lode::command().args(["catalog", "export-settings", "--replace", "--catalog", &url]).arg(&file));
+        std::fs::read_to_string(&file).expect("the file is there")
+    };
+    let with_key = |store: &Store, key: &Path| {
+        let _may_be_missing = std::fs::remove_file(&new);
+        let mut command = rebuild_all(store, &new);
+        command.arg("--s3-key-file").arg(key);
+        command
+    };
+    let is_copied = |store: &Store| {
+        let settings = exported(store, &old);
+        wait::until_true(Duration::from_secs(60), "the data servers have the settings", || {
+            with_key(store, &key).output().is_ok_and(|ran| ran.status.success()) && exported(store, &new) == settings
+        });
+        settings
+    };
+    assert!(is_copied(&store).contains(revoked));
+    change(&store, &["key", "delete", revoked]);
+    let settings = is_copied(&store);
+    assert!(settings.contains("1073741824") && !settings.contains(revoked), "{settings}");
+
+    let refusal = |mut command: Command| {
+        let ran = command.output().expect("lode can be started");
+        if ran.status.success() { String::new() } else { String::from_utf8_lossy(&ran.stderr).into_owned() }
+    };
+    std::fs::write(&file, "LODE_ROOT_KEY=root\nLODE_ROOT_SECRET=another-secret").expect("a file can be written");
+    assert!(refusal(with_key(&store, &file)).contains("another root key") && !new.exists());
+    assert!(refusal(rebuild_all(&store, &new)).contains("--s3-key-file"));
+
+    store.restart_with(|root| replace_catalog(root, None), &["--buckets", "meanwhile"]);
+    let choices = wait::until(Duration::from_secs(60), "the empty catalog has a copy of its own", || {
+        Some(refusal(with_key(&store, &key))).filter(|said| said.contains("several catalogs"))
+    });
+    let earliest = choices.split("--settings ").nth(1).and_then(|rest| rest.split(' ').next()).expect("an id");
+    let said = store.run(with_key(&store, &key).args(["--settings", earliest]));
+    assert!(said.contains("1 access keys and the settings of 3 buckets"), "{said}");
+    assert_eq!(exported(&store, &new), settings);
+    store.restart(|root| replace_catalog(root, Some(&new)));
+    let listed = store.run(installed("s5cmd").args([
+        "--endpoint-url",
+        &store.endpoint(0),
+        "ls",
+        "--all-versions",
+        "s3://photos/a",
+    ]));
+    assert_eq!(listed.lines().count(), 3, "{listed}");
+}
+
+/// Catalog and disks keep nothing of objects that were deleted some time ago.
+#[test]
+fn deleted_objects_leave_nothing_behind() {
+    let store = Store::start_with(&["--garbage-age", "5s", "--set-aside-for", "1s", "--audit-every", "2s"]);
+    let s5cmd =
+        |arguments: &[&str]| store.run(installed("s5cmd").args(["--endpoint-url", &store.endpoint(0)]).args(arguments));
+    let file = store.folder.join("root/s3-root-key").display().to_string();
+    for name in ["gone", "again"] {
+        s5cmd(&["cp", &file, &format!("s3://photos/{name}")]);
+    }
+    s5cmd(&["rm", "s3://photos/*"]);
+    let found = || store.run(rebuild(&store, &store.folder.join("new.db")).arg("--dry-run"));
+    assert!(found().contains(" 2 of them tombstones"), "{}", found());
+    wait::until_true(Duration::from_secs(120), "the tombstones are gone", || found().contains(" 0 of them tombstones"));
+    s5cmd(&["cp", &file, "s3://photos/again"]);
+    let listed = s5cmd(&["ls", "s3://photos/"]);
+    assert!(listed.contains("again") && !listed.contains("gone"), "{listed}");
 }

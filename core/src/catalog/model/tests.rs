@@ -7,6 +7,7 @@ use crate::checksum::Checksum;
 use crate::conditions::Conditions;
 use crate::etag::ETag;
 use crate::id::OperationIds;
+use crate::s3::etag::S3ETag;
 use alloc::string::ToString as _;
 use alloc::vec;
 use proptest::collection::vec as vec_of;

@@ -27,7 +27,11 @@ fn rows(versions: &Versions) -> impl Iterator<Item = VersionRow> {
             written: WallTime::from_millis(*number),
             mark: None,
             is_latest: Some(*number) == latest,
-            content: (!is_tombstone).then_some(ListedContent { size_bytes: *number, s3_tag: S3ETag::Content([7; 16]), storage_class: "STANDARD" }),
+            content: (!is_tombstone).then_some(ListedContent {
+                size_bytes: *number,
+                s3_tag: S3ETag::Content([7; 16]),
+                storage_class: "STANDARD",
+            }),
         })
     })
 }

@@ -5,6 +5,7 @@ use alloc::string::String;
 
 use super::owner;
 use crate::catalog::Bucket;
+use crate::catalog::version_listing::ListedContent;
 use crate::name::escape::escape_except;
 use crate::s3::call::{
     ListBuckets, ListObjects, ListStart, ListUploads, ListVersions, Owner, UploadId, VersionId, continuation_token,
@@ -13,7 +14,6 @@ use crate::s3::checksum::ChecksumAlgorithm;
 use crate::s3::etag::S3ETag;
 use crate::s3::request::is_unreserved;
 use crate::s3::time::XmlTime;
-use crate::catalog::version_listing::ListedContent;
 use crate::s3::xml::{Element, NAMESPACE};
 use crate::time::WallTime;
 

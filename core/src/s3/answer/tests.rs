@@ -4,6 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::catalog::Bucket;
+use crate::catalog::version_listing::ListedContent;
 use crate::s3::call::{BucketCall, S3Call, UploadId};
 use crate::s3::error::ErrorCode;
 use crate::s3::request::RequestHead;
@@ -88,7 +89,8 @@ fn the_prefix_of_a_first_listing_can_be_read_with_and_without_unescaping() {
 fn versions_and_markers_stand_in_one_order() {
     let BucketCall::ListVersions(list) = call("/objects?versions") else { panic!() };
     let version = |content| ListedVersion { key: "a", version: NULL, is_latest: true, last_modified: at(), content };
-    let entries = [version(None), version(Some((MD5.parse().unwrap(), 5)))];
+    let content = ListedContent { size_bytes: 5, s3_tag: MD5.parse().unwrap(), storage_class: DEFAULT_STORAGE_CLASS };
+    let entries = [version(None), version(Some(content))];
     let next = Some(NextVersions { key: "a", version: Some(NULL) });
     let listed = list.answer(&Bucket::objects(), &me(), &Page { entries: &entries, prefixes: &[], next });
     assert!(listed.find("<DeleteMarker>").unwrap() < listed.find("<Version>").unwrap());
@@ -99,7 +101,8 @@ fn versions_and_markers_stand_in_one_order() {
 fn uploads_are_told() {
     let BucketCall::ListUploads(list) = call("/objects?uploads&max-uploads=1") else { panic!() };
     let upload = UploadId::read("u").unwrap();
-    let entries = [ListedUpload { key: "a", upload: &upload, initiated: at(), by: &me(), storage_class: DEFAULT_STORAGE_CLASS }];
+    let entries =
+        [ListedUpload { key: "a", upload: &upload, initiated: at(), by: &me(), storage_class: DEFAULT_STORAGE_CLASS }];
     let listed = list.answer(&Bucket::objects(), &Page { entries: &entries, prefixes: &[], next: Some(("a", None)) });
     assert_eq!(
         (inner(&listed, "MaxUploads"), inner(&listed, "Initiated")),

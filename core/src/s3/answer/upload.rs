@@ -72,7 +72,13 @@ pub fn upload_completed(location: &str, path: &ObjectPath, etag: &S3ETag, checks
 
 /// The parts that an upload has so far.
 #[must_use]
-pub fn parts(path: &ObjectPath, upload: &UploadId, by: &Owner, storage_class: &str, page: &ObjectPartsPage<'_>) -> String {
+pub fn parts(
+    path: &ObjectPath,
+    upload: &UploadId,
+    by: &Owner,
+    storage_class: &str,
+    page: &ObjectPartsPage<'_>,
+) -> String {
     Element::document("ListPartsResult", Some(NAMESPACE), |root| {
         root.text("Bucket", path.bucket.as_str());
         root.text("Key", path.key.as_str());

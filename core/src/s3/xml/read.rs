@@ -12,6 +12,9 @@ pub const MAX_XML_BYTES: usize = 2 * 1024 * 1024;
 /// The maximum number of nodes in a document. 10,000 parts with checksums and indentation have 100,000.
 const MAX_NODES: u32 = 300_000;
 
+/// The most levels of elements in a document. The deepest documents of S3 have that many.
+const MAX_DEPTH: usize = 8;
+
 /// An element of a received document.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::s3) struct Received<'a, 'b>(Node<'a, 'b>);
@@ -33,6 +36,11 @@ pub(in crate::s3) fn document<T>(
         let message = alloc::format!("The XML you provided was not well-formed or did not validate: {error}");
         S3Error::new(ErrorCode::MalformedXML).with_message(message)
     })?;
+    // The ancestors include the element itself and the document.
+    if document.descendants().any(|node| node.is_element() && node.ancestors().nth(MAX_DEPTH + 1).is_some()) {
+        let message = alloc::format!("The XML you provided has more than {MAX_DEPTH} levels of elements.");
+        return Err(malformed().with_message(message));
+    }
     let element = document.root_element();
     if element.tag_name().name() == root { read(Received(element)) } else { Err(malformed()) }
 }
@@ -89,8 +97,8 @@ mod tests {
         assert_eq!(count(b"\xef\xbb\xbf \n<?xml version='1.0'?><x:a xmlns:x='y'><b/> <!-- c --><x:c/></x:a>"), Ok(2));
         assert_eq!(count(&alloc::vec![b' '; MAX_XML_BYTES + 1]), Err(ErrorCode::MaxMessageLengthExceeded));
         assert_eq!(count("<a>".repeat(MAX_XML_BYTES / 3).as_bytes()), Err(ErrorCode::MalformedXML));
-        let deep = "<a>".repeat(200_000) + &"</a>".repeat(200_000);
-        assert_eq!(count(deep.as_bytes()), Ok(1));
+        let deep = |levels| count(("<a>".repeat(levels) + &"</a>".repeat(levels)).as_bytes());
+        assert_eq!([8, 9, 200_000].map(deep), [Ok(1), Err(ErrorCode::MalformedXML), Err(ErrorCode::MalformedXML)]);
         let many = alloc::format!("<a>{}</a>", "<b/>".repeat(300_000));
         assert_eq!(count(many.as_bytes()), Err(ErrorCode::MalformedXML));
         for text in ["", "a", "<b/>", "<a>", "<a/><a/>", "<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>", "<x:a/>"] {

@@ -112,7 +112,9 @@ async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool
         CatalogRequest::Versions { path, before, limit } => read::versions(session, path, *before, *limit).await,
         CatalogRequest::List(query) => read::list(session, query, Listed::Plain).await,
         CatalogRequest::ListTagged(query) => read::list(session, query, Listed::Tagged).await,
-        CatalogRequest::ListUploads { after, limit } => read::list(session, &query_of_uploads(after.as_deref(), *limit), Listed::Uploads).await,
+        CatalogRequest::ListUploads { after, limit } => {
+            read::list(session, &query_of_uploads(after.as_deref(), *limit), Listed::Uploads).await
+        }
         CatalogRequest::Settle { blobs, held_on } => settle::settle(session, blobs, held_on.as_ref()).await,
         CatalogRequest::Register { uploader } => identity::register(session, *uploader).await,
         CatalogRequest::NoteHolders { blob, held, gone } => copies::note_holders(session, *blob, held, gone).await,

@@ -6,8 +6,8 @@ use std::time::Duration;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::listing::Scan;
 use lode_core::catalog::{BlobId, Metadata, Properties, Retention, State, Version};
-use lode_core::s3::kept::STORAGE_CLASS;
 use lode_core::id::Incarnation;
+use lode_core::s3::kept::STORAGE_CLASS;
 
 /// Converts a number for a signed column. Sizes and versions stay below 2^63 (see `Stored` and `Version`).
 pub(super) fn number(number: u64) -> i64 {

@@ -121,11 +121,7 @@ pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Liste
     let mut listing = Listing::new(query);
     while let Some(scan) = listing.scan() {
         let (from, until) = bind::range(&scan);
-        let statement = sqlx::query(select)
-            .bind(bucket)
-            .bind(from)
-            .bind(until)
-            .bind(bind::limit(scan.most));
+        let statement = sqlx::query(select).bind(bucket).bind(from).bind(until).bind(bind::limit(scan.most));
         let rows = session.rows(statement).await?;
         if tagged {
             listing.read_tagged(&scan, each(&rows, |row| row.tagged())?);

@@ -69,7 +69,8 @@ pub(super) async fn expire(
     if ids.is_empty() {
         return Ok(CatalogAnswer::Forgotten(0));
     }
-    let rows = session.write(sqlx::query(FORGET).bind(ids).bind(revisions).bind(bind::number(cutoff.as_millis()))).await?;
+    let rows =
+        session.write(sqlx::query(FORGET).bind(ids).bind(revisions).bind(bind::number(cutoff.as_millis()))).await?;
     let counts = each(&rows, |row| row.count()).map_err(Trouble::behind_the_write)?;
     Ok(CatalogAnswer::Forgotten(counts.into_iter().sum()))
 }

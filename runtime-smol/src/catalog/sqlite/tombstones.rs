@@ -28,7 +28,8 @@ pub(super) fn expire(
         return Ok(CatalogAnswer::Forgotten(0));
     }
     let mut highest = BTreeMap::<&Bucket, (BucketRow, Version)>::new();
-    let mut forget = connection.prepare_cached("DELETE FROM removed WHERE bucket = ?1 AND key = ?2 RETURNING version")?;
+    let mut forget =
+        connection.prepare_cached("DELETE FROM removed WHERE bucket = ?1 AND key = ?2 RETURNING version")?;
     for (path, &(row, version)) in &due {
         commit::becomes_garbage(connection, now, row, path, version)?;
         let removed = forget.query_row(params![row.id, path.key.as_str()], |row| value(row, 0)).optional()?;

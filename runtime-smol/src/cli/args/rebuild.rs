@@ -1,9 +1,13 @@
 //! Arguments of `lode rebuild-catalog`.
 
+use std::path::PathBuf;
+use std::str::FromStr;
+
 use clap::{Args, ValueEnum};
 use humantime::Duration;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::Retention;
+use lode_core::catalog::settings_copy::Series;
 use lode_smol::catalog::CatalogUrl;
 
 use super::client::OutputArgs;
@@ -16,6 +20,9 @@ use crate::cli::exit::EXIT_STATUS_HELP;
 ///
 /// Each copy on a data server contains the name and version of its object. This command reads them all and writes a new
 /// catalog. Stop all API servers first, and start them with the new catalog afterwards.
+///
+/// If the API servers have a root key, the data servers also have an encrypted copy of the access keys and the settings of
+/// buckets. Give this command the same root key, and they come back, too.
 ///
 /// The new catalog can differ from the lost one in two ways. Versions that were deleted shortly before the loss can
 /// come back, if a data server still holds them. And if all versions of an object had been deleted for good, its
@@ -41,9 +48,9 @@ pub(in crate::cli) struct RebuildArgs {
 
     /// Number of old versions to keep of each object, or unlimited: the setting of the lost catalog
     ///
-    /// The new catalog has the same setting. Older versions are left out, and their data is deleted later. If the
-    /// number differed from bucket to bucket, use `unlimited`, and set it for each bucket afterwards: the command ends
-    /// with how to do that.
+    /// The new catalog has the same setting. Older versions are left out, and their data is deleted later. Buckets
+    /// keep more if the copy of their settings says so. If there is no such copy and the number differed from bucket to
+    /// bucket, use `unlimited`, and set it for each bucket afterwards: the command ends with how to do that.
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(in crate::cli) old_versions: Retention,
 
@@ -62,6 +69,18 @@ pub(in crate::cli) struct RebuildArgs {
     /// option, the command stops if there are such objects.
     #[arg(long, value_name = "WHAT", value_enum)]
     pub(in crate::cli) earlier_buckets: Option<EarlierBuckets>,
+
+    /// File with the root key of the API servers, which decrypts the copy of the access keys and the settings of buckets
+    ///
+    /// The environment variables LODE_ROOT_KEY and LODE_ROOT_SECRET take precedence.
+    #[arg(long = "s3-key-file", value_name = "FILE")]
+    pub(in crate::cli) root_key_file: Option<PathBuf>,
+
+    /// Which copy of the access keys and the settings of buckets to use, or none [default: the only one]
+    ///
+    /// There are several if another catalog was used with the same data servers. The command then stops and lists them.
+    #[arg(long, value_name = "ID")]
+    pub(in crate::cli) settings: Option<WhichSettings>,
 
     /// Show what would be done, but write no catalog
     #[arg(long)]
@@ -88,6 +107,24 @@ pub(in crate::cli) enum EarlierBuckets {
     Keep,
 }
 
+/// Which copy of the settings to use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::cli) enum WhichSettings {
+    None,
+    Of(Series),
+}
+
+impl FromStr for WhichSettings {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        if text == "none" {
+            return Ok(Self::None);
+        }
+        text.parse().map(Self::Of).map_err(|_| "use none, or one of the ids that the command lists without this option")
+    }
+}
+
 const EXAMPLES: &str = "\
 Examples:
   lode rebuild-catalog --catalog sqlite:/var/lib/lode/new.db --old-versions 0 \\
@@ -99,5 +136,5 @@ Examples:
 
   The catalog of `lode dev`, while `lode dev --catalog none` runs in another terminal:
     lode rebuild-catalog --catalog sqlite:lode-data/catalog.db --old-versions 0 \\
-        --data 127.0.0.1:750{1..6}
+        --s3-key-file lode-data/s3-root-key --data 127.0.0.1:750{1..6}
 ";

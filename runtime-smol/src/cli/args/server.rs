@@ -245,6 +245,8 @@ pub(in crate::cli) struct UpkeepArgs {
     /// This data comes from uploads that failed, or was stored before the catalog was replaced by an older one without
     /// anybody noticing. `lode catalog reconcile --set-aside` can bring it back. If --garbage-age is longer than this,
     /// that applies; it also applies on disks with less than 5 % of free space.
+    ///
+    /// The tombstones of objects that S3 clients have deleted expire after this time, too, plus twice --garbage-age.
     #[arg(long, value_name = "DURATION", default_value = "7days")]
     pub(in crate::cli) set_aside_for: Duration,
 

@@ -38,15 +38,40 @@ pub(crate) struct Noted {
     operation: OnceLock<Box<Operation>>,
     client: OnceLock<Box<str>>,
     request_id: OnceLock<Box<str>>,
+    outcome: OnceLock<Box<Outcome>>,
 }
 
 /// What a request asks for.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Operation {
     pub(crate) name: Cow<'static, str>,
     pub(crate) bucket: Option<String>,
     /// The name of an object.
     pub(crate) key: Option<String>,
+    /// The query parameters that say which version is meant, or what is changed.
+    pub(crate) parameters: Option<String>,
+    /// What is copied: `BUCKET/KEY`.
+    pub(crate) source: Option<String>,
+}
+
+/// What neither the head of the request nor that of the answer tells.
+#[derive(Debug)]
+pub(crate) enum Outcome {
+    /// The body of the request has named these objects.
+    Objects(Vec<NamedObject>),
+    /// The body of the answer reports the error with this code.
+    LateError(&'static str),
+}
+
+/// An object that the body of a request names.
+#[derive(Debug, serde::Serialize)]
+pub(crate) struct NamedObject {
+    pub(crate) key: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) version: Option<String>,
+    /// Why this object alone was refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) error: Option<&'static str>,
 }
 
 impl Noted {
@@ -61,6 +86,14 @@ impl Noted {
 
     pub(super) fn note_request_id(&self, id: &str) {
         self.request_id.get_or_init(|| id.into());
+    }
+
+    pub(crate) fn note_outcome(&self, outcome: Outcome) {
+        self.outcome.get_or_init(|| Box::new(outcome));
+    }
+
+    pub(crate) fn outcome(&self) -> Option<&Outcome> {
+        self.outcome.get().map(|outcome| &**outcome)
     }
 
     pub(crate) fn operation(&self) -> Option<&Operation> {

@@ -6,6 +6,7 @@ use std::os::fd::BorrowedFd;
 
 use smol::lock::MutexGuardArc;
 
+use super::answered::Noted;
 use super::connection::Connection;
 use super::respond_error::RespondError;
 use super::response::Announced;
@@ -58,6 +59,11 @@ impl BodyWriter {
             connection.gather(true);
         }
         Self { connection, head, coding, is_writing: false }
+    }
+
+    /// What is noted about the request.
+    pub(crate) fn noted(&self) -> &Noted {
+        &self.connection.turn.noted
     }
 
     /// Sends the next piece of the body. Returns when the kernel has accepted all of it. If the answer has no body

@@ -104,5 +104,8 @@ impl World<'_> {
 }
 
 const fn clears(what: &CatalogRequest) -> bool {
-    matches!(what, CatalogRequest::Clear { .. } | CatalogRequest::ClearLater { .. } | CatalogRequest::ExpireTombstones { .. })
+    matches!(
+        what,
+        CatalogRequest::Clear { .. } | CatalogRequest::ClearLater { .. } | CatalogRequest::ExpireTombstones { .. }
+    )
 }

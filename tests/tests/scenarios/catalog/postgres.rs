@@ -11,7 +11,9 @@ use lode_tests::extent::some_or_all;
 use lode_tests::postgres::Postgres;
 use lode_tests::wait;
 
-use super::{ask, blob, buckets, commit, crashes, garbage, object, path, races, sequences, setback, tombstones, uploads};
+use super::{
+    ask, blob, buckets, commit, crashes, garbage, object, path, races, sequences, setback, tombstones, uploads,
+};
 
 #[test]
 fn answers_are_those_of_the_model() {

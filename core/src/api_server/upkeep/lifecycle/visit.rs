@@ -177,7 +177,11 @@ mod tests {
         let mut visit = Visit::begin(Lifecycle::read(document.as_bytes()).unwrap(), record).unwrap();
         let listed = |at: usize| {
             let (key, number, is_object) = versions[at];
-            let content = ListedContent { size_bytes: 1, s3_tag: S3ETag::Checksum(Checksum::new([1; 32])), storage_class: "STANDARD" };
+            let content = ListedContent {
+                size_bytes: 1,
+                s3_tag: S3ETag::Checksum(Checksum::new([1; 32])),
+                storage_class: "STANDARD",
+            };
             ListedVersion {
                 key: key.parse().unwrap(),
                 version: Version::new(number).unwrap(),

@@ -1,0 +1,92 @@
+//! The copy of the access keys and the settings of buckets on the data servers. Only a rebuild reads it.
+//!
+//! The copy is one encrypted object in the bucket for notes. API servers replace it after each change. All copies of one
+//! catalog belong to the same *series*: the first one draws a random id, and each later one takes that of the copy that it
+//! replaces. So a rebuild can tell the copies of a lost catalog from those of an empty one that was used in its place.
+
+use alloc::string::ToString as _;
+use alloc::vec::Vec;
+use core::fmt;
+use core::str::FromStr;
+
+use super::versioning::NOTES;
+use super::{BlobId, CatalogRequest, Metadata, ObjectPath};
+use crate::address::ServerAddress;
+use crate::id::{Incarnation, ParseIdError};
+use crate::time::WallTime;
+
+/// The entry of the object's metadata that has the id of the series.
+const SERIES: &str = "series";
+
+/// The id of a series of copies: 16 hexadecimal digits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Series(Incarnation);
+
+/// A copy that was found on data servers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FoundSettings {
+    pub series: Series,
+    pub blob: BlobId,
+    pub written: WallTime,
+    pub holders: Vec<ServerAddress>,
+}
+
+/// The object that is the copy. Its key is not the name of a bucket, so it is no note about one.
+#[must_use]
+pub fn path() -> ObjectPath {
+    let (Ok(bucket), Ok(key)) = (NOTES.parse(), "all/settings".parse()) else { unreachable!("both names are valid") };
+    ObjectPath { bucket, key }
+}
+
+/// Whether the copy may be out of date after this request.
+#[must_use]
+pub const fn is_outdated_by(request: &CatalogRequest) -> bool {
+    if let CatalogRequest::AccessKeys(request) = request {
+        return request.writes();
+    }
+    matches!(
+        request,
+        CatalogRequest::CreateBucket { .. }
+            | CatalogRequest::DeleteBucket { .. }
+            | CatalogRequest::SetBucket { .. }
+            | CatalogRequest::SetRetention { .. }
+            | CatalogRequest::SetVersioning { .. }
+            | CatalogRequest::SetBucketSetting { .. }
+    )
+}
+
+impl Series {
+    /// The series with this random number.
+    #[must_use]
+    pub const fn new(number: u64) -> Self {
+        Self(Incarnation::new(number))
+    }
+
+    /// The series of the copy with this metadata.
+    #[must_use]
+    pub fn of(metadata: &Metadata) -> Option<Self> {
+        metadata.iter().find(|(name, _)| *name == SERIES)?.1.parse().ok()
+    }
+
+    /// The metadata of a copy of this series.
+    #[must_use]
+    pub fn metadata(self) -> Metadata {
+        let mut metadata = Metadata::default();
+        assert!(metadata.insert(SERIES, &self.to_string()).is_ok(), "an id is valid metadata");
+        metadata
+    }
+}
+
+impl fmt::Display for Series {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(&self.0, f)
+    }
+}
+
+impl FromStr for Series {
+    type Err = ParseIdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseIdError> {
+        text.parse().map(Self)
+    }
+}

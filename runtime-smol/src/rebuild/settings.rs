@@ -1,0 +1,58 @@
+//! Reads a [copy of the settings](lode_core::catalog::settings_copy) from the data servers.
+
+use http_types::Method;
+use lode_core::address::ServerAddress;
+use lode_core::catalog::settings_copy::FoundSettings;
+
+use super::AskError;
+use crate::http::client::{HttpClient, Request};
+use crate::s3::RootKey;
+use crate::settings::{SealingKey, Settings};
+
+/// The longest copy that is read, in bytes. 10,000 buckets with policies of 20 KiB need a fifth of that.
+const MOST_BYTES: usize = 1 << 30;
+
+/// Why a copy of the settings cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum ReadSettingsError {
+    /// No data server has sent it. Contains a message for each.
+    #[error("it cannot be read from {}", .0.join(", nor from "))]
+    Unreadable(Vec<String>),
+    /// It cannot be decrypted.
+    #[error("it was encrypted with the secret of another root key")]
+    OtherKey,
+    /// Its content cannot be imported.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+/// Reads the copy, and decrypts it with the root key of the API server that has written it.
+///
+/// # Errors
+/// If no holder sends it, or the key is another one.
+pub async fn read_settings(
+    client: &HttpClient,
+    found: &FoundSettings,
+    root: &RootKey,
+) -> Result<Settings, ReadSettingsError> {
+    let mut failures = Vec::new();
+    for holder in &found.holders {
+        match read(client, holder, found).await {
+            Ok(sealed) => {
+                let text = SealingKey::derive(root, found.series).open(&sealed).ok_or(ReadSettingsError::OtherKey)?;
+                return Settings::of_text(&text).map_err(ReadSettingsError::Invalid);
+            }
+            Err(error) => failures.push(format!("{holder} ({error})")),
+        }
+    }
+    Err(ReadSettingsError::Unreadable(failures))
+}
+
+async fn read(client: &HttpClient, holder: &ServerAddress, found: &FoundSettings) -> Result<Vec<u8>, AskError> {
+    let target = ["/objects/", found.blob.name().as_str()].concat();
+    let response = client.send(holder, &Request::new(Method::Get, &target)).await?;
+    match response.status() {
+        200 => Ok(response.read_whole(MOST_BYTES).await?),
+        status => Err(AskError::Refused { status }),
+    }
+}

@@ -1,0 +1,75 @@
+//! Access keys and the settings of buckets: what a catalog has besides objects. They can be read from one catalog, written as
+//! a text, and added to another catalog.
+
+mod import;
+mod sealed;
+mod text;
+
+use lode_core::catalog::{
+    Bucket, BucketRecord, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, KeyRequest,
+    Retention,
+};
+use lode_core::s3::access::AccessKey;
+
+pub use self::import::{Imported, Surplus, import};
+pub(crate) use self::sealed::SealingKey;
+use crate::catalog::Catalog;
+
+/// All access keys with their secrets, and all buckets of clients with their settings.
+#[derive(Debug)]
+pub struct Settings {
+    pub keys: Vec<AccessKey>,
+    /// Ordered by name.
+    pub buckets: Vec<BucketSettings>,
+}
+
+/// Why settings were not read or added completely. It is safe to try again.
+#[derive(Debug, thiserror::Error)]
+pub enum SettingsError {
+    #[error(transparent)]
+    Catalog(#[from] CatalogFailure),
+    #[error("the catalog was changed at the same time")]
+    Changed,
+}
+
+impl Settings {
+    /// Reads them from a catalog, with one request for each bucket.
+    ///
+    /// # Errors
+    /// If the catalog fails.
+    pub async fn read(catalog: &dyn Catalog) -> Result<Self, SettingsError> {
+        let described = catalog.ask(CatalogRequest::DescribeBuckets { bucket: None }).await?;
+        let CatalogAnswer::BucketRecords(records) = described else { return Err(SettingsError::Changed) };
+        let mut buckets = Vec::with_capacity(records.len());
+        // Hidden buckets have no settings, and are created when they are needed.
+        for BucketRecord { bucket, .. } in records.iter().filter(|record| !record.bucket.is_hidden()) {
+            buckets.extend(settings_of(catalog, bucket).await?);
+            // A catalog may answer without ever waiting, and must not keep the tasks of a server from running.
+            smol::future::yield_now().await;
+        }
+        Ok(Self { keys: keys(catalog, KeyRequest::Read { only: None }).await?, buckets })
+    }
+
+    /// How many old versions this bucket keeps, if there is such a bucket.
+    #[must_use]
+    pub fn retention_of(&self, bucket: &Bucket) -> Option<Retention> {
+        let at = self.buckets.binary_search_by(|settings| settings.record.bucket.cmp(bucket)).ok()?;
+        self.buckets.get(at).map(|settings| settings.record.retention)
+    }
+
+    /// Whether there is only the bucket of the plain interface, with nothing but its number of old versions.
+    pub(crate) fn are_plain(&self) -> bool {
+        let is_plain = |bucket: &BucketSettings| bucket.record.bucket == Bucket::objects() && bucket.values.is_empty();
+        self.keys.is_empty() && self.buckets.iter().all(is_plain)
+    }
+}
+
+async fn keys(catalog: &dyn Catalog, request: KeyRequest) -> Result<Vec<AccessKey>, SettingsError> {
+    let answer = catalog.ask(CatalogRequest::AccessKeys(request)).await?;
+    if let CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) = answer { Ok(keys) } else { Err(SettingsError::Changed) }
+}
+
+async fn settings_of(catalog: &dyn Catalog, bucket: &Bucket) -> Result<Option<BucketSettings>, SettingsError> {
+    let answer = catalog.ask(CatalogRequest::BucketSettings { bucket: bucket.clone() }).await?;
+    if let CatalogAnswer::BucketSettings(settings) = answer { Ok(settings) } else { Err(SettingsError::Changed) }
+}

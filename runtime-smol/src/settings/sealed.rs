@@ -1,0 +1,75 @@
+//! Encrypts the [copy of the settings](lode_core::catalog::settings_copy), because it has the secrets of access keys.
+//!
+//! *Format*: the line `lode-settings 1`, a nonce of 12 bytes, and the [text](super::Settings::to_text) encrypted with
+//! AES-256-GCM, followed by its tag. PBKDF2-HMAC-SHA256 makes 64 bytes of the secret of the root key, with the line and the id
+//! of the series as its salt. The first half is the key. The nonce is the beginning of an HMAC-SHA256 of the text with the
+//! second half. So the same text always gives the same bytes, and a checksum tells whether a copy is up to date.
+
+use std::num::NonZeroU32;
+
+use lode_core::catalog::settings_copy::Series;
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::{hmac, pbkdf2};
+
+use crate::s3::RootKey;
+
+const FIRST_LINE: &[u8] = b"lode-settings 1\n";
+
+/// People choose the secret, so each guess must be expensive. This is the number that OWASP recommends.
+const ROUNDS: NonZeroU32 = NonZeroU32::new(600_000).expect("it is not zero");
+
+/// The key for the copies of one series.
+pub(crate) struct SealingKey {
+    cipher: LessSafeKey,
+    of_nonces: hmac::Key,
+}
+
+impl SealingKey {
+    /// Takes about a tenth of a second.
+    pub(crate) fn derive(root: &RootKey, series: Series) -> Self {
+        let (salt, mut derived) = ([FIRST_LINE, series.to_string().as_bytes()].concat(), [0; 64]);
+        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, ROUNDS, &salt, root.secret().expose().as_bytes(), &mut derived);
+        let (cipher, of_nonces) = derived.split_at(32);
+        let Ok(cipher) = UnboundKey::new(&AES_256_GCM, cipher) else { unreachable!("a key for AES-256 has 32 bytes") };
+        Self { cipher: LessSafeKey::new(cipher), of_nonces: hmac::Key::new(hmac::HMAC_SHA256, of_nonces) }
+    }
+
+    pub(crate) fn seal(&self, text: String) -> Vec<u8> {
+        let mut content = text.into_bytes();
+        let code = hmac::sign(&self.of_nonces, &content);
+        let Some(nonce) = code.as_ref().first_chunk::<NONCE_LEN>() else { unreachable!("an HMAC is longer") };
+        let sealed =
+            self.cipher.seal_in_place_append_tag(Nonce::assume_unique_for_key(*nonce), Aad::empty(), &mut content);
+        assert!(sealed.is_ok(), "settings are shorter than the 64 GiB that GCM allows");
+        [FIRST_LINE, nonce, &content].concat()
+    }
+
+    /// `None` if the bytes were sealed with another key, or changed.
+    pub(crate) fn open(&self, sealed: &[u8]) -> Option<String> {
+        let (nonce, content) = sealed.strip_prefix(FIRST_LINE)?.split_first_chunk::<NONCE_LEN>()?;
+        let mut content = content.to_vec();
+        let text = self.cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), &mut content).ok()?;
+        String::from_utf8(text.to_vec()).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_same_secret_opens_what_is_unchanged() {
+        let key =
+            |secret: &str| SealingKey::derive(&RootKey::new("root".into(), secret.into()).unwrap(), Series::new(7));
+        let (right, wrong) = (key("the-secret"), key("another-secret"));
+        let sealed = right.seal("secrets of keys".to_owned());
+        assert_eq!(right.open(&sealed).as_deref(), Some("secrets of keys"));
+        assert_eq!(right.seal("secrets of keys".to_owned()), sealed);
+        assert!(!sealed.windows(7).any(|window| window == b"secrets") && wrong.open(&sealed).is_none());
+        for at in 0..sealed.len() {
+            let mut changed = sealed.clone();
+            changed[at] ^= 1;
+            assert_eq!((right.open(&changed), right.open(&sealed[..at])), (None, None), "{at}");
+        }
+    }
+}
