@@ -126,6 +126,7 @@ impl Cluster {
             ApiEffect::Remove { removal, .. } => ApiInput::Removed { removal, outcome: RemoveOutcome::Removed },
             ApiEffect::Bus(_) => return,
             ApiEffect::AskDirectly { .. }
+            | ApiEffect::Challenge { .. }
             | ApiEffect::Upload { .. }
             | ApiEffect::Fetch { .. }
             | ApiEffect::Relay { .. }

@@ -303,9 +303,6 @@ impl ApiServer {
         effects: &mut Effects<ApiEffect>,
     ) {
         self.pending.ends(now, ask, answer.verdict(), &mut self.membership);
-        if self.sender_answered(now, ask, &answer, effects) {
-            return;
-        }
         let of_upkeep = self.keep_up(now, effects, |upkeep, context| upkeep.answered_directly(ask, &answer, context));
         if of_upkeep != Some(true) {
             self.locate_queries.answered_directly(ask, answer);
@@ -447,6 +444,7 @@ impl Machine for ApiServer {
             ApiInput::Request { request, operation } => self.requested(now, request, *operation, effects),
             ApiInput::RequestGone { request } => self.request_gone(request, effects),
             ApiInput::AnsweredDirectly { ask, answer } => self.answered_directly(now, ask, answer, effects),
+            ApiInput::Challenged { challenge, outcome } => self.challenged(now, challenge, outcome, effects),
             ApiInput::BodyHeld { request } => {
                 self.goes_on(request, now, effects, |request, context| {
                     request.body_held(context);

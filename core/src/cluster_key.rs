@@ -19,7 +19,7 @@
 //! | takes over the address of a data server | is not sent any request, because it cannot prove that it knows the key |
 //! | does so, and can reach the real server | **without TLS, can use the connection**: it passes on the handshake, and then the requests |
 //! | records a handshake, and repeats it later | is refused: each connection has its own challenge |
-//! | repeats an old heartbeat | is ignored: its number does not grow, or the server does not answer over HTTP |
+//! | repeats an old heartbeat | is ignored: its number does not grow, or the server does not confirm that run over HTTP |
 //! | reads the network | **without TLS, sees everything** |
 //! | changes packets between two servers | **without TLS, can use their connection**: the key protects only its start |
 //! | reads the broker | **sees everything there**, such as the names of objects |
@@ -28,11 +28,8 @@
 //! itself, only encryption helps. With TLS, the key also protects from somebody who has a certificate that the servers
 //! accept: see [`Channel`](handshake::Channel).
 //!
-//! Two limits remain on the bus. Somebody who can read and write there can repeat a question and have the answer sent
-//! to himself: he learns whether the object, whose name he has already seen, exists. And he can repeat the heartbeats
-//! that an earlier run of a live data server has sent. API servers then take the server for restarted, until the next real
-//! heartbeat and once more with that one: they use the old figures (free space, draining), forget what they know about its
-//! health, and look at all its blobs again.
+//! One limit remains on the bus. Somebody who can read and write there can repeat a question and have the answer sent
+//! to himself: he learns whether the object, whose name he has already seen, exists.
 //!
 //! A proxy that shares one connection to a data server among several clients must not stand between the servers: one
 //! client with the key would open the door for all of them. Proxies that pass on TCP connections are fine.

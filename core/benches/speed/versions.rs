@@ -92,6 +92,7 @@ impl Cluster {
             }
             ApiEffect::Bus(_) | ApiEffect::Respond { .. } => {}
             ApiEffect::AskDirectly { .. }
+            | ApiEffect::Challenge { .. }
             | ApiEffect::Upload { .. }
             | ApiEffect::Fetch { .. }
             | ApiEffect::Relay { .. }

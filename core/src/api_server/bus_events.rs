@@ -3,18 +3,16 @@
 use alloc::sync::Arc;
 
 use super::ApiServer;
-use super::gate::{Reply, Verdict};
+use super::gate::Verdict;
 use super::locate_queries::Answered;
 use super::messages::ApiEffect;
 use crate::address::ServerAddress;
 use crate::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
-use crate::catalog::BlobId;
 use crate::id::OperationId;
-use crate::locate::Probe;
 use crate::machine::Effects;
 use crate::membership::Heard;
 use crate::time::Instant;
-use crate::transfer::DirectAnswer;
+use crate::transfer::TransferFailure;
 use crate::wire::seal::Sealed;
 use crate::wire::{DiskTrouble, Heartbeat, Hello};
 
@@ -52,41 +50,32 @@ impl ApiServer {
         match self.gate.judge(now, message, &heartbeat) {
             Verdict::Use => self.take_in(now, heartbeat, message, effects),
             Verdict::Ignore => {}
-            Verdict::AskSender => {
-                let effect = self.ask_sender(message, &heartbeat);
-                effects.push(effect);
+            Verdict::Challenge => {
+                let (challenge, server, patience) = (self.ids.fresh(), heartbeat.address, self.config.short_patience);
+                self.gate.challenges(challenge, server.clone());
+                effects.push(ApiEffect::Challenge { challenge, server, patience });
             }
         }
     }
 
-    /// Asks the sender of a heartbeat over HTTP for a blob that no server has. The driver only sends the question if
-    /// the server proves that it knows the cluster key.
-    fn ask_sender(&mut self, message: &Arc<BusMessage>, heartbeat: &Heartbeat) -> ApiEffect {
-        let (ask, name) = (self.ids.fresh(), BlobId::of_upload(self.ids.fresh()).name());
-        self.gate.asked(ask, Arc::clone(message), heartbeat);
-        let (server, patience) = (heartbeat.address.clone(), self.config.short_patience);
-        ApiEffect::AskDirectly { ask, server, name, probe: Probe::Head, patience }
-    }
-
-    /// Uses the heartbeat whose sender has answered this question. Returns whether the question was about a heartbeat.
-    pub(super) fn sender_answered(
+    /// A data server has returned its heartbeat over HTTP, or has not.
+    pub(super) fn challenged(
         &mut self,
         now: Instant,
-        ask: OperationId,
-        answer: &DirectAnswer,
+        challenge: OperationId,
+        outcome: Result<Arc<BusMessage>, TransferFailure>,
         effects: &mut Effects<ApiEffect>,
-    ) -> bool {
-        match self.gate.answered(ask, answer) {
-            Reply::Unrelated => return false,
-            Reply::Ignore => {}
-            Reply::TurnAway(server, failure) => self.membership.turn_away(now, server, failure),
-            Reply::Use(message) => {
-                if let Ok(heartbeat) = Heartbeat::parse(&message) {
+    ) {
+        let Some(server) = self.gate.challenge_ends(challenge) else { return };
+        match outcome {
+            Ok(message) => {
+                if let Some(heartbeat) = self.gate.confirm(&server, &message) {
                     self.take_in(now, heartbeat, &message, effects);
                 }
             }
+            Err(failure) if failure.is_distrust() => self.membership.turn_away(now, server, failure),
+            Err(_) => {}
         }
-        true
     }
 
     /// Uses a heartbeat.

@@ -5,15 +5,14 @@
 //! | without a valid code | ignore it, and note a stranger |
 //! | of a run that is known, with a higher number than before | use it |
 //! | of a run that is known, with the same or a lower number | ignore it: somebody repeats it |
-//! | of a run that is not known | ask the server over HTTP; use the heartbeat if it answers |
+//! | of a run that is not known | challenge the server over HTTP, and use the heartbeat that it returns there |
 //!
-//! The last rule keeps recorded heartbeats of a dead server from bringing it back: over HTTP, the server must prove on
-//! the spot that it knows the key. A run is forgotten when the server is, so the rule applies again when it returns. A
-//! server whose disk hangs cannot answer, so it joins only when its disk works again. One that cannot be asked because of
-//! TLS or the key is reported ([`Membership::turned_away`](crate::membership::Membership::turned_away)).
+//! The last rule makes recorded heartbeats of an earlier run useless, whether the server is dead or was restarted: over HTTP,
+//! it must prove on the spot that it knows the key, and says which run it is. A run is forgotten when the server is, so the
+//! rule applies again when it returns. A server that cannot be asked because of TLS or the key is reported
+//! ([`Membership::turned_away`](crate::membership::Membership::turned_away)).
 
-use alloc::collections::BTreeMap;
-use alloc::sync::Arc;
+use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 
 use super::ApiServer;
@@ -22,7 +21,6 @@ use crate::bus::BusMessage;
 use crate::cluster_key::ClusterGuard;
 use crate::id::{Incarnation, OperationId};
 use crate::time::Instant;
-use crate::transfer::{DirectAnswer, TransferFailure};
 use crate::wire::Heartbeat;
 use crate::wire::seal::{Sealed, beat_of};
 
@@ -101,42 +99,22 @@ struct Run {
     beat: u64,
 }
 
-/// A heartbeat whose sender is being asked over HTTP.
-#[derive(Debug, Clone)]
-struct Unconfirmed {
-    server: ServerAddress,
-    run: Run,
-    heartbeat: Arc<BusMessage>,
-}
-
 /// What to do with a heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Use,
     Ignore,
-    /// Ask its sender over HTTP, and report that with [`Gate::asked`].
-    AskSender,
-}
-
-/// The reply to a question over HTTP.
-#[derive(Debug, Clone)]
-pub(super) enum Reply {
-    /// The question was not about a heartbeat.
-    Unrelated,
-    /// Use this heartbeat.
-    Use(Arc<BusMessage>),
-    Ignore,
-    /// This server and the sender do not accept each other.
-    TurnAway(ServerAddress, TransferFailure),
+    /// Challenge its sender, and report that with [`Gate::challenges`].
+    Challenge,
 }
 
 #[derive(Debug, Clone)]
 pub(super) struct Gate {
     guard: Option<ClusterGuard>,
     known: BTreeMap<ServerAddress, Run>,
-    asked: BTreeMap<OperationId, Unconfirmed>,
-    /// The servers in `asked`.
-    being_asked: BTreeMap<ServerAddress, OperationId>,
+    challenges: BTreeMap<OperationId, ServerAddress>,
+    /// The servers in `challenges`.
+    being_asked: BTreeSet<ServerAddress>,
     max_asked: usize,
     strangers: Strangers,
 }
@@ -147,8 +125,8 @@ impl Gate {
         Self {
             guard: None,
             known: BTreeMap::new(),
-            asked: BTreeMap::new(),
-            being_asked: BTreeMap::new(),
+            challenges: BTreeMap::new(),
+            being_asked: BTreeSet::new(),
             max_asked,
             strangers: Strangers::default(),
         }
@@ -184,43 +162,33 @@ impl Gate {
             return Verdict::Use;
         }
         // If too many are being asked, the next heartbeat gets another chance.
-        let may_ask = self.asked.len() < self.max_asked && !self.being_asked.contains_key(&parsed.address);
-        if may_ask { Verdict::AskSender } else { Verdict::Ignore }
+        let may_ask = self.challenges.len() < self.max_asked && !self.being_asked.contains(&parsed.address);
+        if may_ask { Verdict::Challenge } else { Verdict::Ignore }
     }
 
-    /// The sender of this heartbeat is being asked whether it is alive.
-    pub(super) fn asked(&mut self, ask: OperationId, heartbeat: Arc<BusMessage>, parsed: &Heartbeat) {
-        if let Some(run) = run_of(&heartbeat, parsed) {
-            let server = parsed.address.clone();
-            self.being_asked.insert(server.clone(), ask);
-            self.asked.insert(ask, Unconfirmed { server, run, heartbeat });
-        }
+    /// This server is being challenged.
+    pub(super) fn challenges(&mut self, challenge: OperationId, server: ServerAddress) {
+        self.being_asked.insert(server.clone());
+        self.challenges.insert(challenge, server);
     }
 
-    /// A data server has answered over HTTP, or has not.
-    pub(super) fn answered(&mut self, ask: OperationId, answer: &DirectAnswer) -> Reply {
-        let Some(Unconfirmed { server, run, heartbeat }) = self.asked.remove(&ask) else { return Reply::Unrelated };
-        self.being_asked.remove(&server);
-        let is_alive = match answer {
-            // The driver talks only to servers that have proven that they know the key.
-            DirectAnswer::Held { .. } | DirectAnswer::NotHeld => true,
-            DirectAnswer::Failed(TransferFailure::Refused { .. } | TransferFailure::Full) => true,
-            DirectAnswer::Failed(failure @ TransferFailure::Distrusted { .. }) => {
-                return Reply::TurnAway(server, failure.clone());
-            }
-            DirectAnswer::Failed(
-                TransferFailure::Unreachable { .. }
-                | TransferFailure::BrokenOff { .. }
-                | TransferFailure::TimedOut
-                | TransferFailure::GivenUp,
-            ) => false,
-        };
-        if !is_alive {
-            return Reply::Ignore;
+    /// Returns the server that was challenged, unless the challenge has ended before.
+    pub(super) fn challenge_ends(&mut self, challenge: OperationId) -> Option<ServerAddress> {
+        self.challenges.remove(&challenge).inspect(|server| _ = self.being_asked.remove(server))
+    }
+
+    /// The server has answered a challenge with this message. Returns its content if it is the server's own heartbeat, and of
+    /// a run that was not known.
+    pub(super) fn confirm(&mut self, server: &ServerAddress, message: &BusMessage) -> Option<Heartbeat> {
+        let heartbeat = Heartbeat::parse(message).ok().filter(|heartbeat| heartbeat.address == *server)?;
+        let run = run_of(message, &heartbeat)?;
+        if self.known.get(server).is_some_and(|known| known.incarnation == run.incarnation) {
+            self.strangers.repeated += 1;
+            return None;
         }
-        self.strangers.servers.remove(&server);
-        self.known.insert(server, run);
-        Reply::Use(heartbeat)
+        self.strangers.servers.remove(server);
+        self.known.insert(server.clone(), run);
+        Some(heartbeat)
     }
 
     /// The server is no longer a member.

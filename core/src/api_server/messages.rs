@@ -5,6 +5,7 @@ pub mod upkeep;
 pub mod versions;
 
 use alloc::boxed::Box;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -12,14 +13,14 @@ pub use self::bodies::{RelayBody, RelayFailure, UploadTerms};
 use self::upkeep::{UpkeepEffect, UpkeepInput};
 use self::versions::{VersionEffect, VersionInput, VersionOperation, VersionResponse};
 use crate::address::ServerAddress;
-use crate::bus::{BusCommand, BusEvent};
+use crate::bus::{BusCommand, BusEvent, BusMessage};
 use crate::checksum::Checksum;
 use crate::id::{OperationId, RequestId};
 use crate::locate::{Collect, Holder, Probe};
 use crate::name::ObjectName;
 use crate::refusal::Refusal;
 use crate::select::{ObjectHead, Selection};
-use crate::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, UploadOutcome};
+use crate::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
 
 /// An event that the driver passes to an API server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -85,6 +86,13 @@ pub enum ApiInput {
     /// The process is about to stop. All requests are answered, and delayed work now starts at once. Keep the server
     /// running until it has no [`loose_ends`](crate::api_server::ApiServer::loose_ends).
     Ending,
+    /// Completes [`ApiEffect::Challenge`].
+    Challenged {
+        /// Links the effect to its completion.
+        challenge: OperationId,
+        /// The heartbeat that the data server has returned.
+        outcome: Result<Arc<BusMessage>, TransferFailure>,
+    },
 }
 
 /// Inputs are moved several times per step, so large and rare variants belong in a box.
@@ -183,6 +191,15 @@ pub enum ApiEffect {
         /// As numbered by the driver in [`ApiInput::Request`].
         request: RequestId,
         response: ApiResponse,
+    },
+    /// Request the [heartbeat](crate::heartbeat::HEARTBEAT_TARGET) of this data server over HTTP, on a connection on which it
+    /// has proven that it knows the cluster key. Only a server [with that key](super::ApiServer::guarded) asks for this.
+    /// Completed by [`ApiInput::Challenged`].
+    Challenge {
+        challenge: OperationId,
+        server: ServerAddress,
+        /// The timeout for the answer.
+        patience: Duration,
     },
 }
 

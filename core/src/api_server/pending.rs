@@ -219,6 +219,7 @@ impl Pending {
                 UpkeepEffect::Request { .. } | UpkeepEffect::ReadUpload { .. } => {}
             },
             ApiEffect::Bus(_)
+            | ApiEffect::Challenge { .. }
             | ApiEffect::Relay { .. }
             | ApiEffect::Respond { .. }
             | ApiEffect::Version(

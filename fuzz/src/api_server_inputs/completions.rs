@@ -98,7 +98,11 @@ pub(super) fn completion(effect: &ApiEffect, reader: &mut Reader<'_>) -> ApiInpu
                 _ => RemoveOutcome::CannotDelete,
             },
         },
-        ApiEffect::Bus(_) | ApiEffect::Respond { .. } | ApiEffect::Version(_) | ApiEffect::Upkeep(_) => {
+        ApiEffect::Bus(_)
+        | ApiEffect::Respond { .. }
+        | ApiEffect::Challenge { .. }
+        | ApiEffect::Version(_)
+        | ApiEffect::Upkeep(_) => {
             panic!("nothing completes {effect:?}")
         }
     }

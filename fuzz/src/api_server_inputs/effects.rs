@@ -20,6 +20,7 @@ pub(super) const fn request_of(effect: &ApiEffect) -> Option<RequestId> {
         | ApiEffect::Respond { request, .. } => Some(*request),
         ApiEffect::Bus(_)
         | ApiEffect::AskDirectly { .. }
+        | ApiEffect::Challenge { .. }
         | ApiEffect::Remove { .. }
         | ApiEffect::Version(_)
         | ApiEffect::Upkeep(_) => None,
@@ -34,6 +35,7 @@ impl Driver {
         match &effect {
             ApiEffect::Bus(command) => return self.publish(command),
             ApiEffect::Version(_) | ApiEffect::Upkeep(_) => panic!("nothing about versions was asked: {effect:?}"),
+            ApiEffect::Challenge { .. } => panic!("there is no cluster key: {effect:?}"),
             ApiEffect::Respond { request, response } => {
                 let client = self.clients.remove(request).expect("each request is answered once");
                 return client.check_response(response);

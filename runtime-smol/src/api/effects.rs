@@ -10,7 +10,7 @@ use lode_core::catalog::settings_copy;
 
 use super::node::Node;
 use super::versions::store_marker;
-use super::{ask, upkeep};
+use super::{ask, heartbeats, upkeep};
 use crate::bus::Role;
 use crate::engine::{Engine, Kind};
 
@@ -30,6 +30,10 @@ impl Kind for Node {
             ApiEffect::AskDirectly { ask, server, name, probe, patience } => engine.spawn(move |engine| async move {
                 let answer = ask::ask_directly(&engine.own.client, &server, &name, probe, patience).await;
                 engine.feed(ApiInput::AnsweredDirectly { ask, answer });
+            }),
+            ApiEffect::Challenge { challenge, server, patience } => engine.spawn(move |engine| async move {
+                let outcome = heartbeats::fetch(&engine.own.client, &server, patience).await.map(Into::into);
+                engine.feed(ApiInput::Challenged { challenge, outcome });
             }),
             ApiEffect::Remove { removal, server, name, patience } => engine.spawn(move |engine| async move {
                 let outcome = ask::remove(&engine.own.client, &server, &name, patience).await;

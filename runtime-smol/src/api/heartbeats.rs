@@ -24,8 +24,10 @@ use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest};
 use lode_core::heartbeat::HEARTBEAT_TARGET;
 use lode_core::inventory::MAX_BLOBS_AT_A_TIME;
 use lode_core::time::Instant;
+use lode_core::transfer::TransferFailure;
 use lode_core::wire::Heartbeat;
 
+use super::failure::transfer_failure;
 use super::node::Node;
 use crate::clock::within;
 use crate::engine::Engine;
@@ -99,14 +101,31 @@ async fn noted_servers(engine: &Engine<Node>, after: &mut Option<BlobId>) -> BTr
 /// Requests a heartbeat from the data server. Returns `None` if it does not answer, if it runs an earlier release, or
 /// if it reports a different address.
 async fn ask(client: &HttpClient, server: &ServerAddress) -> Option<BusMessage> {
+    let message = fetch(client, server, PATIENCE).await.ok()?;
+    Heartbeat::parse(&message).is_ok_and(|heartbeat| heartbeat.address == *server).then_some(message)
+}
+
+/// Requests the heartbeat of a data server.
+///
+/// # Errors
+/// If it does not send one in time.
+pub(super) async fn fetch(
+    client: &HttpClient,
+    server: &ServerAddress,
+    patience: Duration,
+) -> Result<BusMessage, TransferFailure> {
     let answer = async {
-        let response = client.send(server, &Request::new(Method::Get, HEARTBEAT_TARGET)).await.ok()?;
-        let is_heartbeat = response.status() == 200;
+        let failed = |error| transfer_failure(&error);
+        let response = client.send(server, &Request::new(Method::Get, HEARTBEAT_TARGET)).await.map_err(failed)?;
+        let status = response.status();
         let headers = response.headers().iter().filter(|(name, _)| name.starts_with("lode-"));
         let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let body = response.read_whole(BODY_BYTES).await.ok().filter(|_| is_heartbeat)?;
-        Some(BusMessage { headers, body, ..BusMessage::default() })
+        let body = response.read_whole(BODY_BYTES).await.map_err(failed)?;
+        if status == 200 {
+            Ok(BusMessage { headers, body, ..BusMessage::default() })
+        } else {
+            Err(TransferFailure::Refused { status })
+        }
     };
-    let message = within(PATIENCE, answer).await??;
-    Heartbeat::parse(&message).is_ok_and(|heartbeat| heartbeat.address == *server).then_some(message)
+    within(patience, answer).await.unwrap_or(Err(TransferFailure::TimedOut))
 }

@@ -247,6 +247,7 @@ impl RequestTask<'_> {
                 }
                 ApiEffect::Bus(_)
                 | ApiEffect::AskDirectly { .. }
+                | ApiEffect::Challenge { .. }
                 | ApiEffect::Remove { .. }
                 | ApiEffect::Upkeep(_)
                 | ApiEffect::Version(_) => {

@@ -226,6 +226,7 @@ impl<'a> VersionTask<'a> {
                 }
                 ApiEffect::Bus(_)
                 | ApiEffect::AskDirectly { .. }
+                | ApiEffect::Challenge { .. }
                 | ApiEffect::Remove { .. }
                 | ApiEffect::Fetch { .. }
                 | ApiEffect::Relay { .. }

@@ -35,6 +35,7 @@ impl World<'_> {
             ApiInput::Bus(BusEvent::Answer { route: ReplyRoute::Private(_), .. }) => Point::ApiAnswerPrivate,
             ApiInput::BodyHeld { .. } => Point::BodyHeld,
             ApiInput::RequestGone { .. } => Point::ApiRequestGone,
+            ApiInput::Challenged { .. } => unreachable!("there is no cluster key here"),
             ApiInput::Ending => Point::ApiEnding,
             ApiInput::AnsweredDirectly { answer, .. } => match answer {
                 DirectAnswer::Held { .. } => Point::ApiAskedHeld,
@@ -78,7 +79,7 @@ impl World<'_> {
             ApiEffect::Bus(BusCommand::Query { .. } | BusCommand::Heartbeat(_) | BusCommand::Answer { .. }) => {
                 Point::ApiQueryShared
             }
-            ApiEffect::AskDirectly { .. } => Point::ApiAskDirectly,
+            ApiEffect::AskDirectly { .. } | ApiEffect::Challenge { .. } => Point::ApiAskDirectly,
             ApiEffect::Upload { .. } => Point::ApiUpload,
             ApiEffect::Fetch { .. } => Point::ApiFetch,
             ApiEffect::Relay { body: RelayBody::All, .. } => Point::ApiRelayAll,

@@ -86,6 +86,7 @@ pub(crate) fn api_input(input: &ApiInput) -> String {
         ApiInput::Request { request, operation } => format!("request {}: {}", request.0, api_operation(operation)),
         ApiInput::RequestGone { request } => format!("the client of request {} has disconnected", request.0),
         ApiInput::BodyHeld { request } => format!("the body of request {} is held in memory", request.0),
+        ApiInput::Challenged { .. } => "challenged".to_owned(),
         ApiInput::Ending => "shut down".to_owned(),
         ApiInput::AnsweredDirectly { answer, .. } => match answer {
             DirectAnswer::Held { .. } => "asked directly: held".to_owned(),
@@ -153,6 +154,7 @@ pub(crate) fn api_effect(effect: &ApiEffect) -> String {
         ApiEffect::Bus(command) => bus_command(command),
         ApiEffect::Version(effect) => versions::effect(effect),
         ApiEffect::Upkeep(effect) => upkeep::effect(effect),
+        ApiEffect::Challenge { server, .. } => format!("challenge {server}"),
         ApiEffect::AskDirectly { server, name, .. } => format!("ask {server} directly for {name}"),
         ApiEffect::Upload { server, name, .. } => format!("upload {name} to {server}"),
         ApiEffect::Fetch { server, name, .. } => format!("fetch {name} from {server}"),

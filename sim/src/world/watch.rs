@@ -105,6 +105,7 @@ impl Noticed {
             | ApiInput::Relayed { .. }
             | ApiInput::Removed { .. }
             | ApiInput::Upkeep(_)
+            | ApiInput::Challenged { .. }
             | ApiInput::Ending => Self::Nothing,
         }
     }
@@ -256,7 +257,7 @@ impl World<'_> {
                 watch.direct_asks += 1;
                 self.watch_room(local, watch);
             }
-            ApiEffect::Bus(_) | ApiEffect::Remove { .. } => {}
+            ApiEffect::Bus(_) | ApiEffect::Remove { .. } | ApiEffect::Challenge { .. } => {}
         }
     }
 

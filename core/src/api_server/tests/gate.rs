@@ -4,15 +4,16 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::bench::{Bench, YES, address, direct_asks, name, of_ours, of_the_seed, query, upload};
+use super::bench::{Bench, YES, address, name, of_ours, of_the_seed, query, upload};
+use crate::address::ServerAddress;
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse};
 use crate::bus::{BusCommand, BusEvent, BusMessage, ReplyTo};
 use crate::cluster_key::tests::guard;
 use crate::cluster_key::{ClusterGuard, KeyMode};
-use crate::id::Incarnation;
+use crate::id::{Incarnation, OperationId};
 use crate::locate::Collect;
 use crate::refusal::Refusal;
-use crate::transfer::{DirectAnswer, TransferFailure};
+use crate::transfer::TransferFailure;
 use crate::wire::seal::Sealed;
 use crate::wire::{Answerer, Held, ReceivedQuery};
 
@@ -41,10 +42,34 @@ fn hear(bench: &mut Bench, heartbeat: &BusMessage) -> Vec<ApiEffect> {
 
 /// A data server joins: its heartbeat arrives, and it answers over HTTP.
 fn join(bench: &mut Bench, number: u8, beat: u64) {
-    let asks = direct_asks(&hear(bench, &sealed(number, beat, &ours())));
+    let asks = challenges(&hear(bench, &sealed(number, beat, &ours())));
     let [(ask, server)] = asks.as_slice() else { panic!("{asks:?}") };
     assert_eq!(*server, address(number));
-    bench.feed(ApiInput::AnsweredDirectly { ask: *ask, answer: DirectAnswer::NotHeld });
+    bench.feed(ApiInput::Challenged { challenge: *ask, outcome: Ok(sealed(number, beat, &ours()).into()) });
+}
+
+fn challenges(effects: &[ApiEffect]) -> Vec<(OperationId, ServerAddress)> {
+    let challenge = |effect: &ApiEffect| {
+        let ApiEffect::Challenge { challenge, server, .. } = effect else { return None };
+        Some((*challenge, server.clone()))
+    };
+    effects.iter().filter_map(challenge).collect()
+}
+
+#[test]
+fn heartbeats_of_an_earlier_run_change_nothing() {
+    let mut bench = bench_with(ours());
+    join(&mut bench, 1, 1);
+    let mut earlier = of_ours(1);
+    let details = earlier.details.as_mut().unwrap();
+    (details.incarnation, details.draining) = (Incarnation::new(u64::MAX), true);
+    let mut recorded = earlier.to_message();
+    ours().seal_heartbeat(&mut recorded, 900);
+    let asks = challenges(&hear(&mut bench, &recorded));
+    let [(ask, _)] = asks.as_slice() else { panic!("{asks:?}") };
+    bench.feed(ApiInput::Challenged { challenge: *ask, outcome: Ok(sealed(1, 1, &ours()).into()) });
+    assert!(!bench.server.membership().member(&address(1)).unwrap().is_draining());
+    assert_eq!((bench.server.counters().heartbeats, bench.server.strangers().unwrap().repeated()), (1, 1));
 }
 
 #[test]
@@ -94,12 +119,11 @@ fn recorded_heartbeats_do_not_bring_a_dead_server_back() {
     bench.pass(Duration::from_secs(10));
     assert!(!bench.expires_in(1));
     for beat in 2..5 {
-        let asks = direct_asks(&hear(&mut bench, &sealed(1, beat, &ours())));
+        let asks = challenges(&hear(&mut bench, &sealed(1, beat, &ours())));
         let [(ask, _)] = asks.as_slice() else { panic!("{asks:?}") };
         assert_eq!(hear(&mut bench, &sealed(1, beat, &ours())), [], "it is being asked");
         let reason = "connection refused".into();
-        let answer = DirectAnswer::Failed(TransferFailure::Unreachable { reason });
-        bench.feed(ApiInput::AnsweredDirectly { ask: *ask, answer });
+        bench.feed(ApiInput::Challenged { challenge: *ask, outcome: Err(TransferFailure::Unreachable { reason }) });
         assert!(!bench.expires_in(1));
     }
     join(&mut bench, 1, 5);
@@ -110,9 +134,9 @@ fn recorded_heartbeats_do_not_bring_a_dead_server_back() {
 fn a_server_that_is_not_accepted_does_not_disappear() {
     let mut bench = bench_with(ours());
     let failure = TransferFailure::Distrusted { reason: "its certificate has expired".into() };
-    let asks = direct_asks(&hear(&mut bench, &sealed(1, 1, &ours())));
+    let asks = challenges(&hear(&mut bench, &sealed(1, 1, &ours())));
     let [(ask, _)] = asks.as_slice() else { panic!("{asks:?}") };
-    bench.feed(ApiInput::AnsweredDirectly { ask: *ask, answer: DirectAnswer::Failed(failure.clone()) });
+    bench.feed(ApiInput::Challenged { challenge: *ask, outcome: Err(failure.clone()) });
     assert!(bench.server.membership().is_empty());
     let servers = vec![(address(1), failure)];
     assert_eq!(bench.server.obstacle(bench.now), Some(Refusal::Distrusted { servers }));

@@ -182,6 +182,7 @@ impl Reading {
             }
             ApiEffect::Bus(_)
             | ApiEffect::AskDirectly { .. }
+            | ApiEffect::Challenge { .. }
             | ApiEffect::Remove { .. }
             | ApiEffect::Upload { .. }
             | ApiEffect::Fetch { .. }
