@@ -60,6 +60,7 @@ use self::node::Node;
 use self::objects_bucket::ObjectsBucket;
 use self::quotas::Quotas;
 use self::serve::Service;
+use self::settings_copy::Copier;
 use self::versions::Manifests;
 use crate::audit::AuditLog;
 use crate::bus::Bus;
@@ -374,8 +375,15 @@ impl ApiServer {
             let beside = smol::future::or(members::watch(&engine), heartbeats::ask_when_none_come(&engine));
             let beside = smol::future::or(beside, lifecycle::watch(&engine));
             let beside = smol::future::or(beside, door.watch(&engine, address));
-            let beside = smol::future::or(beside, settings_copy::keep_up(&engine, root.as_ref()));
-            smol::future::or(served, beside).await;
+            let mut copier = Copier::new(&engine, root.as_ref());
+            let copying = async {
+                let Some(copier) = &mut copier else { return std::future::pending().await };
+                copier.keep_up().await;
+            };
+            smol::future::or(served, smol::future::or(beside, copying)).await;
+            if let Some(copier) = copier {
+                copier.finish().await;
+            }
             tie_up(&engine).await;
         };
         tracing::info!(%address, "the API server is listening");

@@ -38,6 +38,7 @@ mod scheduling;
 mod scrub;
 mod secret_file;
 mod serve;
+mod settings_copy;
 mod settings_file;
 mod signals;
 mod sink;

@@ -7,11 +7,11 @@ mod text;
 
 use lode_core::catalog::{
     Bucket, BucketRecord, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, KeyRequest,
-    Retention,
+    Retention, VersionRecord, settings_copy,
 };
 use lode_core::s3::access::AccessKey;
 
-pub use self::import::{Imported, Surplus, import};
+pub use self::import::{Imported, Surplus, import, replace};
 pub(crate) use self::sealed::SealingKey;
 use crate::catalog::Catalog;
 
@@ -61,6 +61,16 @@ impl Settings {
     pub(crate) fn are_plain(&self) -> bool {
         let is_plain = |bucket: &BucketSettings| bucket.record.bucket == Bucket::objects() && bucket.values.is_empty();
         self.keys.is_empty() && self.buckets.iter().all(is_plain)
+    }
+}
+
+/// The [copy on the data servers](settings_copy) that this catalog knows.
+pub(crate) async fn known_copy(catalog: &dyn Catalog) -> Result<Option<VersionRecord>, SettingsError> {
+    let found = catalog.ask(CatalogRequest::Read { path: settings_copy::path(), version: None }).await?;
+    if let CatalogAnswer::Found(found) = found {
+        Ok(found.map(|found| found.record))
+    } else {
+        Err(SettingsError::Changed)
     }
 }
 

@@ -135,14 +135,15 @@ impl Rebuild {
         self.newest = self.blobs.values().map(FoundBlob::noted_at).max();
     }
 
-    /// The buckets that were created again under their names, with the number of blobs from the earlier ones. Normally a
+    /// The buckets that were created again under their names, with the number of objects from the earlier ones. Normally a
     /// client had deleted the earlier bucket, and a data server still has some of its data. But if the catalog was lost
     /// and an empty one was used for a while, these are objects that nobody has deleted.
     #[must_use]
     pub fn earlier_buckets(&self) -> BTreeMap<Bucket, usize> {
         let created = self.buckets_created();
         let mut earlier = BTreeMap::new();
-        for found in self.blobs.values().filter(|found| !found.is_of_newest(&created)) {
+        let objects = self.blobs.values().filter(|found| found.description.what != Described::Tombstone);
+        for found in objects.filter(|found| !found.is_of_newest(&created)) {
             *earlier.entry(found.description.path.bucket.clone()).or_default() += 1;
         }
         earlier
@@ -151,19 +152,21 @@ impl Rebuild {
     /// The latest [copy of the settings](settings_copy) of each series, oldest first.
     #[must_use]
     pub fn settings(&self) -> Vec<FoundSettings> {
-        let path = settings_copy::path();
-        let copies =
-            self.blobs.iter().filter(|(_, found)| found.description.path == path).filter_map(|(blob, found)| {
-                let Described::Object { metadata, .. } = &found.description.what else { return None };
-                let holders = found.contents.values().flatten().cloned().collect();
-                Some(FoundSettings { series: Series::of(metadata)?, blob: *blob, written: found.noted_at(), holders })
-            });
+        let copies = self.blobs.iter().filter_map(|(blob, found)| {
+            let (series, holders) = (found.series()?, found.contents.values().flatten().cloned().collect());
+            Some(FoundSettings { series, blob: *blob, written: found.noted_at(), holders })
+        });
         let mut copies: Vec<FoundSettings> = copies.collect();
         copies.sort_by_key(|copy| core::cmp::Reverse((copy.written, copy.blob)));
         let mut seen = BTreeSet::new();
         copies.retain(|copy| seen.insert(copy.series));
         copies.reverse();
         copies
+    }
+
+    /// Forgets the copies of the settings of all other series, so that the catalog continues this one, or begins a new one.
+    pub fn keep_settings(&mut self, series: Option<Series>) {
+        self.blobs.retain(|_, found| found.series().is_none_or(|found| Some(found) == series));
     }
 
     /// Treats a bucket that was created again as the same one, so that the objects of the earlier one come back, too.
@@ -293,6 +296,12 @@ impl FoundBlob {
     /// When the version was written; when the blob was stored, if that is not known.
     fn noted_at(&self) -> WallTime {
         self.label.map_or(self.stored, |label| label.written)
+    }
+
+    /// The series, if this is a copy of the settings.
+    fn series(&self) -> Option<Series> {
+        let Described::Object { metadata, .. } = &self.description.what else { return None };
+        Series::of(metadata).filter(|_| self.description.path == settings_copy::path())
     }
 
     /// Whether it was written to the newest bucket of its name.

@@ -1,4 +1,5 @@
-//! The copy of the access keys and the settings of buckets on the data servers. Only a rebuild reads it.
+//! The copy of the access keys and the settings of buckets on the data servers. It is read only when a catalog is
+//! rebuilt or reconciled.
 //!
 //! The copy is one encrypted object in the bucket for notes. API servers replace it after each change. All copies of one
 //! catalog belong to the same *series*: the first one draws a random id, and each later one takes that of the copy that it
@@ -10,7 +11,7 @@ use core::fmt;
 use core::str::FromStr;
 
 use super::versioning::NOTES;
-use super::{BlobId, CatalogRequest, Metadata, ObjectPath};
+use super::{BlobId, CatalogRequest, Metadata, ObjectPath, State, VersionRecord};
 use crate::address::ServerAddress;
 use crate::id::{Incarnation, ParseIdError};
 use crate::time::WallTime;
@@ -66,6 +67,13 @@ impl Series {
     #[must_use]
     pub fn of(metadata: &Metadata) -> Option<Self> {
         metadata.iter().find(|(name, _)| *name == SERIES)?.1.parse().ok()
+    }
+
+    /// The series of the copy that is this version.
+    #[must_use]
+    pub fn of_version(record: &VersionRecord) -> Option<Self> {
+        let State::Object(stored) = &record.state else { return None };
+        Self::of(&stored.metadata)
     }
 
     /// The metadata of a copy of this series.

@@ -11,33 +11,45 @@ use async_io::Timer;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::catalog::settings_copy::{self, Series};
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, State, Stored};
+use lode_core::catalog::{CatalogRequest, State, VersionRecord};
 use lode_core::refusal::Refusal;
 use lode_core::s3::completion::unchanged;
 
 use super::node::Node;
 use super::{CopiesBody, Source, StoredBody, ask};
 use crate::catalog::Catalog;
+use crate::clock::within;
 use crate::engine::Engine;
 use crate::s3::RootKey;
-use crate::settings::{SealingKey, Settings, SettingsError};
+use crate::settings::{SealingKey, Settings, SettingsError, known_copy};
 
 /// The shortest and the longest pause between two comparisons. It doubles with each failure.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
-/// With many buckets, the pause is this many times as long as the comparison.
+/// With many buckets, the pause is this many times as long as it takes to read their settings.
 const TIMES_AS_LONG: u32 = 10;
 
 /// How often to compare if nothing has changed here.
 const PERIOD: Duration = Duration::from_secs(3600);
 
+/// How long a server that stops waits for its last copy.
+const LAST_CHANCE: Duration = Duration::from_secs(3);
+
+const NOT_COPIED: &str =
+    "keys and settings are not copied to the data servers yet: a rebuilt catalog would get older ones";
+
 /// Writes the copies of one API server.
-struct Copier<'a> {
+pub(super) struct Copier<'a> {
     engine: &'a Arc<Engine<Node>>,
     catalog: &'a dyn Catalog,
     root: &'a RootKey,
     /// The key that was derived last.
     key: Option<(Series, SealingKey)>,
+    /// Whether a change that this server has made may not be in the copy.
+    owes_copy: bool,
+    /// When the copy was last found to be up to date; `None` after one was written.
+    up_to_date_at: Option<Instant>,
+    reading_took: Duration,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -48,63 +60,83 @@ enum CopyError {
     Refused(Refusal),
 }
 
-/// Does nothing without a catalog or a root key. Never returns.
-pub(super) async fn keep_up(engine: &Arc<Engine<Node>>, root: Option<&RootKey>) {
-    let (Some(catalog), Some(root)) = (engine.own.catalog.as_deref(), root) else {
-        return std::future::pending().await;
-    };
-    let mut copier = Copier { engine, catalog, root, key: None };
-    let (mut pause, mut up_to_date_at, mut is_logged) = (PAUSE.0, None::<Instant>, false);
-    loop {
-        // Servers that were started together should not write at the same moment.
-        Timer::after(pause.mul_f32(0.5 + fastrand::f32())).await;
-        let has_changed = engine.own.settings_have_changed.swap(false, Ordering::AcqRel);
-        if !has_changed && up_to_date_at.is_some_and(|at| at.elapsed() < PERIOD) {
-            pause = PAUSE.0;
-            continue;
-        }
-        let began = Instant::now();
-        let compared = copier.compare().await;
-        // A copy that was just written is compared again: another server may have undone a change meanwhile, and found the
-        // old copy up to date.
-        up_to_date_at = matches!(compared, Ok(true)).then_some(began);
-        let Err(error) = compared else {
-            (pause, is_logged) = ((began.elapsed() * TIMES_AS_LONG).clamp(PAUSE.0, PAUSE.1), false);
-            continue;
-        };
-        pause = (pause * 2).min(PAUSE.1);
-        if pause == PAUSE.1 && !std::mem::replace(&mut is_logged, true) {
-            tracing::warn!(%error, "keys and settings cannot be copied to the data servers yet: a rebuilt catalog may get older ones");
+impl<'a> Copier<'a> {
+    /// `None` without a catalog or a root key.
+    pub(super) fn new(engine: &'a Arc<Engine<Node>>, root: Option<&'a RootKey>) -> Option<Self> {
+        let catalog = engine.own.catalog.as_deref()?;
+        Some(Self {
+            engine,
+            catalog,
+            root: root?,
+            key: None,
+            owes_copy: false,
+            up_to_date_at: None,
+            reading_took: Duration::ZERO,
+        })
+    }
+
+    /// Never returns.
+    pub(super) async fn keep_up(&mut self) {
+        let (mut pause, mut is_logged) = (PAUSE.0, false);
+        loop {
+            // Servers that were started together should not write at the same moment.
+            Timer::after(pause.mul_f32(0.5 + fastrand::f32())).await;
+            let Err(error) = self.catch_up().await else {
+                let reading_took = std::mem::take(&mut self.reading_took);
+                (pause, is_logged) = ((reading_took * TIMES_AS_LONG).clamp(PAUSE.0, PAUSE.1), false);
+                continue;
+            };
+            pause = (pause * 2).min(PAUSE.1);
+            if pause == PAUSE.1 && !std::mem::replace(&mut is_logged, true) {
+                tracing::warn!(%error, "{NOT_COPIED}");
+            }
         }
     }
-}
 
-impl Copier<'_> {
+    /// Copies the last changes before the server stops.
+    pub(super) async fn finish(mut self) {
+        let has_changed = self.engine.own.settings_have_changed.load(Ordering::Acquire);
+        if (has_changed || self.owes_copy) && !matches!(within(LAST_CHANCE, self.catch_up()).await, Some(Ok(()))) {
+            tracing::warn!("{NOT_COPIED}");
+        }
+    }
+
+    async fn catch_up(&mut self) -> Result<(), CopyError> {
+        self.owes_copy |= self.engine.own.settings_have_changed.swap(false, Ordering::AcqRel);
+        if self.owes_copy || self.up_to_date_at.is_none_or(|at| at.elapsed() >= PERIOD) {
+            // A copy that was just written is compared again: another server may have undone a change meanwhile, and found
+            // the old copy up to date.
+            self.up_to_date_at = self.compare().await?.then(Instant::now);
+            self.owes_copy = false;
+        }
+        Ok(())
+    }
+
     /// Returns whether the copy is up to date, and writes a new one if not.
     async fn compare(&mut self) -> Result<bool, CopyError> {
-        let path = settings_copy::path();
         // The copy is read first, so that the condition of the write fails if another server has seen later settings.
-        let found = self.ask_catalog(CatalogRequest::Read { path: path.clone(), version: None }).await?;
-        let CatalogAnswer::Found(found) = found else { return Err(SettingsError::Changed.into()) };
-        let current = found.map(|found| found.record);
-        let stored: Option<&Stored> = current
-            .as_ref()
-            .and_then(|record| if let State::Object(stored) = &record.state { Some(stored) } else { None });
-        let settings = Settings::read(self.catalog).await?;
-        if stored.is_none() {
-            if settings.are_plain() {
+        let (catalog, path) = (self.catalog, settings_copy::path());
+        let known = known_copy(catalog).await?;
+        if known.is_none() {
+            if Settings::read(catalog).await?.are_plain() {
                 return Ok(true);
             }
-            self.ask_catalog(CatalogRequest::CreateBucket { bucket: path.bucket.clone() }).await?;
+            catalog
+                .ask(CatalogRequest::CreateBucket { bucket: path.bucket.clone() })
+                .await
+                .map_err(SettingsError::from)?;
         }
-        let series = stored.and_then(|stored| Series::of(&stored.metadata));
-        let (series, key) = self.key_of(series).await;
-        let sealed = key.seal(settings.to_text());
-        if stored.is_some_and(|stored| stored.checksum.as_bytes() == blake3::hash(&sealed).as_bytes()) {
+        let (series, key) = self.key_of(known.as_ref().and_then(Series::of_version)).await;
+        let began = Instant::now();
+        let (metadata, sealed) = (series.metadata(), key.seal(Settings::read(catalog).await?.to_text()));
+        self.reading_took = began.elapsed();
+        if let Some(VersionRecord { state: State::Object(stored), .. }) = &known
+            && stored.checksum.as_bytes() == blake3::hash(&sealed).as_bytes()
+        {
             return Ok(true);
         }
-        let (declared_bytes, conditions) = (Some(sealed.len() as u64), unchanged(current.as_ref()));
-        let new = NewVersion { path, declared_bytes, conditions, content_type: None, metadata: series.metadata() };
+        let (declared_bytes, conditions) = (Some(sealed.len() as u64), unchanged(known.as_ref()));
+        let new = NewVersion { path, declared_bytes, conditions, content_type: None, metadata };
         let body = StoredBody::new(Arc::clone(self.engine), vec![Source::Bytes(sealed)], Vec::new());
         let written = ask(self.engine, VersionOperation::Put(new), Some(&mut CopiesBody::of_stored(body))).await;
         if let ApiResponse::Refused(refusal) = written { Err(CopyError::Refused(refusal)) } else { Ok(false) }
@@ -120,9 +152,5 @@ impl Copier<'_> {
             }
         };
         self.key.insert(key)
-    }
-
-    async fn ask_catalog(&self, request: CatalogRequest) -> Result<CatalogAnswer, SettingsError> {
-        Ok(self.catalog.ask(request).await?)
     }
 }

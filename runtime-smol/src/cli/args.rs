@@ -32,7 +32,7 @@ pub(super) use self::encryption_key::EncryptionKeyArgs;
 pub(super) use self::key::{CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
 pub(super) use self::list::{ListArgs, VersionsArgs};
 pub(super) use self::operate::{DrainArgs, RouteArgs, ScrubArgs};
-pub(super) use self::rebuild::{EarlierBuckets, RebuildArgs, WhichSettings};
+pub(super) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
 pub(super) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
 pub(super) use self::tls::{CommandTlsArgs, Interfaces};
 pub(super) use self::values::{ListenAddress, ObjectsUrl};

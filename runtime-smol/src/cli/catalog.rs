@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use lode_core::address::ServerAddress;
-use lode_core::catalog::rebuild::Rebuilt;
+use lode_core::catalog::rebuild::Rebuild;
 use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, CatalogRequest, ObjectPath, Retention, Version, lock};
 use lode_core::time::WallTime;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::catalog::{Catalog, CatalogUrl};
 use lode_smol::http::client::{ClientLimits, HttpClient};
 use lode_smol::rebuild::{self, Difference, Found, ReconcileError};
+use lode_smol::settings;
 use serde_json::json;
 
 use super::args::{AcceptArgs, CatalogAction, CatalogArgs, ReconcileArgs, SaveArgs};
@@ -24,6 +25,7 @@ use super::open_catalog;
 use super::output::{Output, remark};
 use super::progress::Counting;
 use super::rebuild::Servers;
+use super::settings_copy::{Copied, SettingsReader};
 use super::settings_file;
 use super::tls::with_tls;
 
@@ -76,7 +78,7 @@ fn backup(args: &SaveArgs, output: Output) -> Result<(), Failure> {
 
 async fn reconcile(args: &ReconcileArgs, output: Output) -> Result<(), Failure> {
     let catalog = open(&args.place.catalog)?;
-    let servers = Servers::of(&args.data_servers, &args.without)?;
+    let (servers, reader) = (Servers::of(&args.data_servers, &args.without)?, SettingsReader::new(&args.settings)?);
     let limits = ClientLimits { head: *args.timeout, stall: *args.timeout, ..ClientLimits::default() };
     let client = with_tls(HttpClient::new(limits), &args.tls);
     let client = proving(client, cluster_key::of_command(&args.cluster_key)?);
@@ -85,13 +87,20 @@ async fn reconcile(args: &ReconcileArgs, output: Output) -> Result<(), Failure> 
         Some(commits) => commits,
         None => {
             let told = format!("{} is up to date: nothing to do\n", args.place.catalog);
-            return output.done(&told, &as_json(&Difference::default(), args.dry_run));
+            return output.done(&told, &as_json(&Difference::default(), None, args.dry_run));
         }
     };
     let believed_for = if args.set_aside { SET_ASIDE_FOR } else { BELIEVED_FOR };
     let found = find(&client, &servers.asked, output).await.map_err(Failure::ServersMissed)?;
-    let difference = compare(&*catalog, found, believed_for, &commits, &servers.asked).await?;
+    let mut own = own_blobs(&*catalog, found, &commits).await?;
+    let copied = reader.choose(&client, &rebuild::later_settings(&*catalog, &mut own).await?).await?;
+    let copied = copied.as_ref();
+    let difference = compare(&*catalog, own, copied, believed_for, &commits, &servers.asked).await?;
     if !args.dry_run {
+        // This comes first: once the catalog is up to date, its old lifecycle rules would delete new objects.
+        if let Some(copied) = copied {
+            settings::replace(&*catalog, &copied.settings).await?;
+        }
         rebuild::hold_pieces(&*catalog, !servers.without.is_empty()).await?;
         rebuild::reconcile(&*catalog, &difference, &commits, &servers.asked).await?;
         catalog.close();
@@ -119,7 +128,7 @@ async fn reconcile(args: &ReconcileArgs, output: Output) -> Result<(), Failure> 
             named(&difference.without_copy)
         ));
     }
-    output.done(&text(&difference, args.dry_run), &as_json(&difference, args.dry_run))
+    output.done(&text(&difference, copied, args.dry_run), &as_json(&difference, copied, args.dry_run))
 }
 
 async fn accept(args: &AcceptArgs, output: Output) -> Result<(), Failure> {
@@ -140,7 +149,8 @@ async fn accept(args: &AcceptArgs, output: Output) -> Result<(), Failure> {
     let loss = if rebuild::standing(&*catalog, Some(id), &commits).await?.is_stale {
         match find(&client, &servers, output).await {
             Ok(found) if not_named.is_empty() => {
-                Loss::of(compare(&*catalog, found, BELIEVED_FOR, &commits, &servers).await?)
+                let own = own_blobs(&*catalog, found, &commits).await?;
+                Loss::of(compare(&*catalog, own, None, BELIEVED_FOR, &commits, &servers).await?)
             }
             Ok(_) => Loss::Unknown(not_named),
             Err(missed) => Loss::Unknown(missed.into_iter().chain(not_named).collect()),
@@ -259,20 +269,26 @@ async fn find(client: &HttpClient, servers: &[ServerAddress], output: Output) ->
     Err(found.failed.iter().map(|(server, error)| format!("{server}: {error}")).collect())
 }
 
-/// Compares the catalog with what was found on these data servers.
+/// The blobs of this catalog. Another one may have buckets of the same names, which were created at other times.
+async fn own_blobs(catalog: &dyn Catalog, mut found: Found, commits: &[BlobId]) -> Result<Rebuild, Failure> {
+    found.rebuild.keep_only(&rebuild::uploaders(catalog, commits).await?);
+    Ok(found.rebuild)
+}
+
+/// Compares the catalog with its blobs on these data servers. `copied` has settings that are later than the catalog's.
 async fn compare(
     catalog: &dyn Catalog,
-    mut found: Found,
+    own: Rebuild,
+    copied: Option<&Copied>,
     believed_for: Duration,
     commits: &[BlobId],
     servers: &[ServerAddress],
 ) -> Result<Difference, Failure> {
-    // Another catalog may have buckets of the same names, which were created at other times.
-    found.rebuild.keep_only(&rebuild::uploaders(catalog, commits).await?);
     let kept = retention(catalog).await?;
     // For a bucket that the catalog does not know, all versions are restored.
-    let of_bucket = |bucket: &Bucket| kept.get(bucket).copied().unwrap_or(Retention::Unlimited);
-    let found: Rebuilt = found.rebuild.finish_each(of_bucket, believed_for);
+    let of_bucket =
+        |bucket: &Bucket| Copied::retention(copied, bucket, kept.get(bucket).copied().unwrap_or(Retention::Unlimited));
+    let found = own.finish_each(of_bucket, believed_for);
     Ok(rebuild::compare(catalog, &found, commits, &servers.iter().cloned().collect()).await?)
 }
 
@@ -334,7 +350,7 @@ async fn retention(catalog: &dyn Catalog) -> Result<BTreeMap<Bucket, Retention>,
     Ok(buckets.into_iter().collect())
 }
 
-fn text(difference: &Difference, dry_run: bool) -> String {
+fn text(difference: &Difference, copied: Option<&Copied>, dry_run: bool) -> String {
     let Difference { missing, overtaken, .. } = difference;
     let (back, gone) = if dry_run { ("would be added", "would be removed") } else { ("added", "removed") };
     let mut text = format!(
@@ -342,30 +358,34 @@ fn text(difference: &Difference, dry_run: bool) -> String {
         versions(missing.len()),
         versions(overtaken.len())
     );
+    if let Some(copied) = copied {
+        text += &format!("{}: {copied}\n", if dry_run { "would be brought up to date" } else { "brought up to date" });
+    }
     if !dry_run {
         text += "API servers accept writes again within ten seconds\n";
     }
     text
 }
 
-fn as_json(difference: &Difference, dry_run: bool) -> serde_json::Value {
+fn as_json(difference: &Difference, copied: Option<&Copied>, dry_run: bool) -> serde_json::Value {
     let missing = difference.missing.iter().map(|held| (held.path.clone(), held.record.version));
     json!({
         "dry_run": dry_run,
         "brought_back": list(&missing.collect::<Vec<_>>()),
         "renumbered": difference.renumbered.iter().map(|moved| json!({
+            "bucket": moved.path.bucket.as_str(),
             "name": moved.path.key.as_str(),
             "from": moved.from.number(),
             "to": moved.to.number(),
         })).collect::<Vec<_>>(),
+        "settings": copied.map(Copied::to_json),
         "removed": list(&difference.overtaken),
         "without_copy": list(&difference.without_copy),
     })
 }
 
 fn list(versions: &[(ObjectPath, Version)]) -> Vec<serde_json::Value> {
-    let row =
-        |(path, version): &(ObjectPath, Version)| json!({ "name": path.key.as_str(), "version": version.number() });
+    let row = |(path, version): &(ObjectPath, Version)| json!({ "bucket": path.bucket.as_str(), "name": path.key.as_str(), "version": version.number() });
     versions.iter().map(row).collect()
 }
 
@@ -380,7 +400,10 @@ fn versions(count: usize) -> String {
 }
 
 fn named(versions: &[(ObjectPath, Version)]) -> String {
-    let some = versions.iter().take(NAMED).map(|(path, version)| format!("{:?} version {version}", path.key.as_str()));
+    let some = versions.iter().take(NAMED).map(|(path, version)| {
+        let place = if path.bucket == Bucket::objects() { String::new() } else { format!(" in {}", path.bucket) };
+        format!("{:?} version {version}{place}", path.key.as_str())
+    });
     let more = if versions.len() > NAMED { ", … (--json lists all)" } else { "" };
     some.collect::<Vec<_>>().join(", ") + more
 }

@@ -1,7 +1,6 @@
 //! `lode rebuild-catalog`: rebuilds a lost catalog from what the data servers hold.
 
 mod new_catalog;
-mod settings;
 
 use std::collections::BTreeSet;
 
@@ -12,7 +11,7 @@ use lode_core::catalog::stale::CatalogId;
 use lode_smol::catalog::Catalog;
 use lode_smol::http::client::{ClientLimits, HttpClient};
 use lode_smol::rebuild::{self, Found, Scope};
-use lode_smol::settings::{Settings, Surplus, import};
+use lode_smol::settings::{Surplus, import};
 use serde_json::{Value, json};
 
 use self::new_catalog::NewCatalog;
@@ -23,7 +22,7 @@ use super::data_server::assert_admitted;
 use super::failure::Failure;
 use super::output::{Output, remark};
 use super::progress::Counting;
-use super::root_key;
+use super::settings_copy::{Copied, SettingsReader};
 use super::tls::with_tls;
 
 /// The data servers to read, and those to leave out.
@@ -39,14 +38,13 @@ struct Told<'a> {
     copies: u64,
     blobs: usize,
     rebuilt: &'a Rebuilt,
-    /// The settings that came back, and when they were copied.
-    settings: Option<&'a (Settings, String)>,
+    settings: Option<&'a Copied>,
 }
 
 /// Carries out the command.
 pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
     let servers = Servers::of(&args.data_servers, &args.without)?;
-    let root = root_key::given(args.root_key_file.as_deref())?;
+    let reader = SettingsReader::new(&args.settings)?;
     // An existing catalog is refused first, before hours are spent on reading.
     let catalog = if args.dry_run { None } else { Some(NewCatalog::open(&args.catalog)?) };
     let limits = ClientLimits { head: *args.timeout, stall: *args.timeout, ..ClientLimits::default() };
@@ -56,14 +54,14 @@ pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
     smol::block_on(assert_all_known_are_named(&client, &servers))?;
     let found = smol::block_on(find(&client, &servers.asked, output))?;
     let (copies, blobs) = (found.copies, found.rebuild.blobs());
-    let rebuild = with_earlier_buckets(found.rebuild, args.earlier_buckets)?;
-    let settings = smol::block_on(settings::read(&client, &rebuild.settings(), args.settings, root.as_ref()))?;
-    let copied = |bucket: &_| settings.as_ref().and_then(|(settings, _)| settings.retention_of(bucket));
-    let retention = |bucket: &_| copied(bucket).unwrap_or_default().max(args.old_versions);
+    let mut rebuild = with_earlier_buckets(found.rebuild, args.earlier_buckets)?;
+    let settings = smol::block_on(reader.choose(&client, &rebuild.settings()))?;
+    rebuild.keep_settings(settings.as_ref().map(|copied| copied.series));
+    let retention = |bucket: &_| Copied::retention(settings.as_ref(), bucket, args.old_versions);
     let rebuilt = rebuild.finish_each(retention, *args.believed_for);
     if let Some(catalog) = catalog {
         smol::block_on(put_back(args, catalog.catalog(), &rebuilt, &servers, output))?;
-        if let Some((settings, _)) = &settings {
+        if let Some(Copied { settings, .. }) = &settings {
             smol::block_on(import(catalog.catalog(), settings, Surplus::Stays))?;
         }
         catalog.finish()?;
@@ -190,11 +188,8 @@ impl Told<'_> {
         if left_out > 0 {
             text += &format!("blobs left out, because they are not versions: {left_out} (--json lists them)\n");
         }
-        if let Some((settings, time)) = settings {
-            let (keys, buckets) = (settings.keys.len(), settings.buckets.len());
-            text += &format!(
-                "{keys} access keys and the settings of {buckets} buckets {done} there, as they were at {time}\n"
-            );
+        if let Some(settings) = settings {
+            text += &format!("{settings}, {done} there\n");
         } else if !args.dry_run {
             text += "S3 keys and settings of buckets are still missing. A file from `lode catalog export-settings` brings \
                      them back:\n";
@@ -224,9 +219,7 @@ impl Told<'_> {
             "tombstones": self.tombstones(),
             "assumed": rebuilt.assumed,
             "left_out": left_out,
-            "settings": settings.map(|(settings, time)| {
-                json!({ "keys": settings.keys.len(), "buckets": settings.buckets.len(), "copied": time })
-            }),
+            "settings": settings.map(Copied::to_json),
         })
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lode_core::address::ServerAddress;
 use lode_core::catalog::rebuild::Rebuilt;
-use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Version};
+use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Version, tombstones};
 use lode_core::id::Incarnation;
 use lode_core::time::WallTime;
 
@@ -47,6 +47,8 @@ struct Kept {
     noted_on: BTreeSet<ServerAddress>,
     /// Whether its bucket was deleted and created again since.
     is_of_deleted: bool,
+    /// Whether it is a tombstone that may have expired since.
+    may_expire: bool,
 }
 
 /// Compares a catalog with everything that was read from these data servers.
@@ -61,10 +63,11 @@ pub async fn compare(
 ) -> Result<Difference, ReconcileError> {
     let mut kept = BTreeMap::new();
     for_each_version(catalog, |held| {
+        let may_expire = tombstones::may_expire(&held);
         let HeldBlob { path, record, holders, retired } = held;
         let noted_on = holders.into_iter().chain(retired).collect();
         let (version, written, meant) = (record.version, record.written, record.bucket_created());
-        kept.insert(record.blob, Kept { path, version, written, meant, noted_on, is_of_deleted: false });
+        kept.insert(record.blob, Kept { path, version, written, meant, noted_on, is_of_deleted: false, may_expire });
     })
     .await?;
     // The data servers may also hold blobs of other catalogs.
@@ -87,8 +90,9 @@ pub async fn compare(
         |(blob, kept): &(&BlobId, &Kept)| kept.is_of_deleted || !there.contains(blob) && kept.noted_on.is_subset(read);
     let is_overtaken =
         |kept: &&Kept| kept.is_of_deleted || latest.get(&kept.path).is_some_and(|latest| *latest > kept.version);
-    let (overtaken, without_copy): (Vec<_>, Vec<_>) =
+    let (overtaken, mut without_copy): (Vec<_>, Vec<_>) =
         kept.iter().filter(is_gone).map(|(_, kept)| kept).partition(is_overtaken);
+    without_copy.retain(|kept| !kept.may_expire);
     let [overtaken, without_copy] =
         [overtaken, without_copy].map(|gone| gone.into_iter().map(|kept| (kept.path.clone(), kept.version)).collect());
     Ok(Difference { missing, renumbered, overtaken, without_copy })

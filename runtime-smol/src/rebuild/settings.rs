@@ -2,12 +2,14 @@
 
 use http_types::Method;
 use lode_core::address::ServerAddress;
-use lode_core::catalog::settings_copy::FoundSettings;
+use lode_core::catalog::rebuild::Rebuild;
+use lode_core::catalog::settings_copy::{FoundSettings, Series};
 
 use super::AskError;
+use crate::catalog::Catalog;
 use crate::http::client::{HttpClient, Request};
 use crate::s3::RootKey;
-use crate::settings::{SealingKey, Settings};
+use crate::settings::{SealingKey, Settings, SettingsError, known_copy};
 
 /// The longest copy that is read, in bytes. 10,000 buckets with policies of 20 KiB need a fifth of that.
 const MOST_BYTES: usize = 1 << 30;
@@ -24,6 +26,21 @@ pub enum ReadSettingsError {
     /// Its content cannot be imported.
     #[error("{0}")]
     Invalid(String),
+}
+
+/// The copies among these blobs of a stale catalog that are later than the one that the catalog knows. Those of other series
+/// are forgotten.
+///
+/// # Errors
+/// If the catalog fails.
+pub async fn later_settings(catalog: &dyn Catalog, blobs: &mut Rebuild) -> Result<Vec<FoundSettings>, SettingsError> {
+    let Some(known) = known_copy(catalog).await? else { return Ok(blobs.settings()) };
+    blobs.keep_settings(Series::of_version(&known));
+    Ok(blobs
+        .settings()
+        .into_iter()
+        .filter(|found| found.blob != known.blob && found.written >= known.written)
+        .collect())
 }
 
 /// Reads the copy, and decrypts it with the root key of the API server that has written it.

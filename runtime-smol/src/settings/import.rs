@@ -1,4 +1,6 @@
-//! Adds settings to a catalog.
+//! Adds settings to a catalog, or replaces its own.
+
+use std::collections::BTreeMap;
 
 use lode_core::catalog::{BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
 
@@ -70,6 +72,35 @@ pub async fn import(catalog: &dyn Catalog, settings: &Settings, surplus: Surplus
         imported.buckets += usize::from(before != after);
     }
     Ok(imported)
+}
+
+/// Gives a catalog that was restored from a backup these later settings: its other keys, and other settings of these buckets,
+/// are removed. No bucket is deleted, none keeps fewer old versions, and none loses its locks.
+///
+/// # Errors
+/// If the catalog fails.
+pub async fn replace(catalog: &dyn Catalog, settings: &Settings) -> Result<(), SettingsError> {
+    let wanted: BTreeMap<_, _> = settings.keys.iter().map(|key| (&key.id, key)).collect();
+    for key in keys(catalog, KeyRequest::Read { only: None }).await? {
+        let request = match wanted.get(&key.id).filter(|wanted| wanted.is_same(&key)) {
+            Some(wanted) if wanted.is_enabled == key.is_enabled => continue,
+            Some(wanted) => KeyRequest::Enable { id: key.id, is_enabled: wanted.is_enabled },
+            None => KeyRequest::Remove { id: key.id },
+        };
+        change(catalog, CatalogRequest::AccessKeys(request)).await?;
+    }
+    for BucketSettings { record, values, .. } in &settings.buckets {
+        let Some(there) = settings_of(catalog, &record.bucket).await? else { continue };
+        let mode = |record: &BucketRecord| record.versioning.map(|versioning| versioning.mode);
+        if let Some((_, versioning)) = mode(&there.record).zip(mode(record)).filter(|(there, wanted)| there != wanted) {
+            change_bucket(catalog, CatalogRequest::SetVersioning { bucket: record.bucket.clone(), versioning }).await?;
+        }
+        for (name, _) in there.values.iter().filter(|(name, value)| values.get(*name) != Some(*value)) {
+            let (bucket, name, value) = (record.bucket.clone(), name.clone(), values.get(name).cloned());
+            change_bucket(catalog, CatalogRequest::SetBucketSetting { bucket, name, value }).await?;
+        }
+    }
+    import(catalog, settings, Surplus::Stays).await.map(drop)
 }
 
 /// Adds what the bucket lacks. `keeps_surplus` says whether it goes on to keep more old versions than wanted.
@@ -164,6 +195,36 @@ mod tests {
         assert_eq!(back.buckets, settings.buckets);
         assert!(back.keys.len() == 1 && back.keys[0].is_same(&settings.keys[0]) && !back.keys[0].is_enabled);
         assert_eq!(add(), Imported::default(), "nothing is missing any more");
+    }
+
+    #[test]
+    fn later_settings_replace_those_of_a_backup() {
+        let (backup, later) = (full(), full());
+        let key = |id: &str| {
+            let (secret, access) = (SecretKey::new("a-secret".into()), "rights=read-write".parse().unwrap());
+            CatalogRequest::AccessKeys(KeyRequest::Add(
+                AccessKey::new(id.parse().unwrap(), secret, "".into(), access).unwrap(),
+            ))
+        };
+        set(&backup, vec![key("REVOKED"), setting("lifecycle", "<a/>")]);
+        let enable = KeyRequest::Enable { id: "LODE1".parse().unwrap(), is_enabled: true };
+        let versioning = CatalogRequest::SetVersioning { bucket: photos(), versioning: Versioning::Enabled };
+        let retention = CatalogRequest::SetRetention { bucket: photos(), retention: Retention::Old(9) };
+        set(&later, vec![key("NEW"), CatalogRequest::AccessKeys(enable), setting("quota", "7"), versioning, retention]);
+        let mut settings = smol::block_on(Settings::read(&later)).unwrap();
+        // The clock has run between the two catalogs.
+        for (wanted, there) in settings.buckets.iter_mut().zip(smol::block_on(Settings::read(&backup)).unwrap().buckets)
+        {
+            wanted.record.created = there.record.created;
+            wanted
+                .record
+                .versioning
+                .iter_mut()
+                .zip(there.record.versioning)
+                .for_each(|(one, other)| one.since = other.since);
+        }
+        smol::block_on(replace(&backup, &settings)).unwrap();
+        assert_eq!(smol::block_on(Settings::read(&backup)).unwrap().to_text(), settings.to_text());
     }
 
     #[test]

@@ -245,7 +245,10 @@ fn a_stale_catalog_can_be_taken_as_it_is() {
     let shown = catalog(&[&["accept", "--dry-run", "--json", "--data"], &datas[..]].concat(), &url);
     assert_done(&shown);
     let shown: serde_json::Value = serde_json::from_slice(&shown.stdout).expect("it tells JSON");
-    assert_eq!(shown["without_copy"], serde_json::json!([{ "name": "overwritten", "version": 1 }]));
+    assert_eq!(
+        shown["without_copy"],
+        serde_json::json!([{ "bucket": "objects", "name": "overwritten", "version": 1 }])
+    );
     assert_eq!(shown["given_up"].as_array().map(Vec::len), Some(2), "{shown}");
     assert!(!is_ready(cluster.apis[0].address), "nothing was changed");
     let accepted = settle("accept", &cluster, &url);

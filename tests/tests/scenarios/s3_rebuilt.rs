@@ -8,10 +8,15 @@ use lode_core::catalog::version_listing::{VersionPage, VersionQuery};
 use lode_core::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogRequest};
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
+use lode_tests::broker::Broker;
+use lode_tests::cluster::Cluster;
+use lode_tests::curl::Curl;
 use lode_tests::python::python;
+use lode_tests::scratch::Scratch;
 use lode_tests::wait;
 use lode_tests::{content, lode};
 
+use crate::plain_keys::SIGNED;
 use crate::s3_clients::{Store, installed};
 
 /// The versions in a catalog: bucket, key, number, whether it is `null`, the latest, and an object.
@@ -153,7 +158,9 @@ fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
     });
     let stale = format!("sqlite:{}", backup.display());
     let datas = store.dev.datas.iter().map(ToString::to_string);
-    let _ = store.run(lode::command().args(["catalog", "reconcile", "--catalog", &stale, "--data"]).args(datas));
+    let _ = store.run(
+        lode::command().args(["catalog", "reconcile", "--settings", "none", "--catalog", &stale, "--data"]).args(datas),
+    );
     store.restart(|root| replace_catalog(root, Some(&backup)));
     run(&store, "Check");
     store.restart(|root| replace_catalog(root, Some(&new)));
@@ -227,21 +234,78 @@ fn keys_and_settings_of_buckets_come_back() {
     assert_eq!(listed.lines().count(), 3, "{listed}");
 }
 
+/// The rules of the backup could delete what was stored since, and its keys may have been revoked.
+#[test]
+fn a_restored_backup_gets_the_later_keys_and_settings() {
+    let mut store = Store::start();
+    let run = |store: &Store, arguments: &[&str]| {
+        store.run(lode::command().args(arguments).env("LODE_SERVER", store.dev.apis[0].to_string()))
+    };
+    let [backup, key] = ["backup.db", "root/s3-root-key"].map(|name| store.folder.join(name));
+    let catalog = format!("sqlite:{}", store.folder.join("root/catalog.db").display());
+    let created = run(&store, &["key", "create", "revoked"]);
+    let revoked = created.lines().find_map(|line| line.strip_prefix("AWS_ACCESS_KEY_ID=")).expect("an id");
+    run(&store, &["bucket", "set", "photos", "--public", "read"]);
+    run(&store, &["catalog", "backup", "--catalog", &catalog, &backup.display().to_string()]);
+    run(&store, &["key", "delete", revoked]);
+    run(&store, &["bucket", "set", "photos", "--public", "none", "--old-versions", "5"]);
+    let state = |store: &Store| (run(store, &["key", "list"]), run(store, &["bucket", "list", "--json"]));
+    // The servers stop at once, and so have to copy these changes while they do.
+    store.restart(|root| replace_catalog(root, Some(&backup)));
+    let (keys, buckets) = state(&store);
+    assert!(keys.contains(revoked) && buckets.contains("\"public\":true"), "{keys} {buckets}");
+    let mut reconcile = lode::command();
+    reconcile.args(["catalog", "reconcile", "--catalog", &catalog, "--s3-key-file"]).arg(&key);
+    let said = store.run(reconcile.arg("--data").args(store.dev.datas.iter().map(ToString::to_string)));
+    assert!(said.contains("brought up to date: 0 access keys"), "{said}");
+    let (keys, buckets) = state(&store);
+    assert!(!keys.contains(revoked) && !buckets.contains("\"public\":true"), "{keys} {buckets}");
+    assert!(buckets.contains("\"old_versions\":5"), "{buckets}");
+}
+
 /// Catalog and disks keep nothing of objects that were deleted some time ago.
 #[test]
 fn deleted_objects_leave_nothing_behind() {
-    let store = Store::start_with(&["--garbage-age", "5s", "--set-aside-for", "1s", "--audit-every", "2s"]);
-    let s5cmd =
-        |arguments: &[&str]| store.run(installed("s5cmd").args(["--endpoint-url", &store.endpoint(0)]).args(arguments));
-    let file = store.folder.join("root/s3-root-key").display().to_string();
-    for name in ["gone", "again"] {
-        s5cmd(&["cp", &file, &format!("s3://photos/{name}")]);
+    let (mut cluster, folder) = (Cluster::empty(&Broker::shared().vhost()), Scratch::new());
+    let key = folder.join("key").display().to_string();
+    std::fs::write(&key, "LODE_ROOT_KEY=tester\nLODE_ROOT_SECRET=tester-secret\n").expect("a file can be written");
+    let mut s3 = cluster.claim.api_address(0);
+    s3.set_port(s3.port() + 200);
+    let arguments =
+        ["--catalog", &cluster.catalog(), "--s3", &s3.to_string(), "--s3-key-file", &key].map(str::to_owned);
+    let periods = ["--garbage-age", "5s", "--set-aside-for", "1s", "--audit-every", "2s"].map(str::to_owned);
+    cluster.add_data();
+    cluster.add_api_with(&[arguments, periods].concat());
+    cluster.wait_until_ready();
+    let send = |method: &str, path: &str, status| {
+        let url = format!("http://{s3}{path}");
+        let _ = Curl::run(&[&SIGNED[..], &["--user", "tester:tester-secret", "--request", method, &url]].concat())
+            .expect(status);
+    };
+    send("PUT", "/photos", 200);
+    for path in ["/photos/gone", "/photos/again", "/objects/stays"] {
+        send("PUT", path, 200);
+        send("DELETE", path, 204);
     }
-    s5cmd(&["rm", "s3://photos/*"]);
-    let found = || store.run(rebuild(&store, &store.folder.join("new.db")).arg("--dry-run"));
-    assert!(found().contains(" 2 of them tombstones"), "{}", found());
-    wait::until_true(Duration::from_secs(120), "the tombstones are gone", || found().contains(" 0 of them tombstones"));
-    s5cmd(&["cp", &file, "s3://photos/again"]);
-    let listed = s5cmd(&["ls", "s3://photos/"]);
-    assert!(listed.contains("again") && !listed.contains("gone"), "{listed}");
+    let are_on_the_disk = |tombstones: usize| {
+        let mut command = lode::command();
+        command.args([
+            "rebuild-catalog",
+            "--dry-run",
+            "--old-versions",
+            "0",
+            "--settings",
+            "none",
+            "--catalog",
+            "sqlite:new.db",
+        ]);
+        let ran =
+            command.args(["--data", &cluster.datas[0].address.to_string()]).output().expect("lode can be started");
+        String::from_utf8_lossy(&ran.stdout).contains(&format!(" {tombstones} of them tombstones"))
+    };
+    assert!(are_on_the_disk(3));
+    wait::until_true(Duration::from_secs(120), "only the tombstone in `objects` is left", || are_on_the_disk(1));
+    send("PUT", "/photos/again", 200);
+    send("GET", "/photos/again", 200);
+    send("GET", "/photos/gone", 404);
 }

@@ -9,6 +9,7 @@ use lode_smol::catalog::CatalogUrl;
 
 use super::client::OutputArgs;
 use super::cluster_key::KeyFileArgs;
+use super::rebuild::SettingsArgs;
 use super::tls::CommandTlsArgs;
 use super::values::{CatalogParser, server_address};
 use crate::cli::exit::EXIT_STATUS_HELP;
@@ -31,7 +32,8 @@ pub(in crate::cli) enum CatalogAction {
     ///
     /// Objects that were written since the backup come back, and versions that were overwritten since then go. The
     /// command learns this from the data servers and changes nothing on them. API servers can keep running; they refuse
-    /// writes until the command has finished.
+    /// writes until the command has finished. If access keys or settings of buckets were changed since the backup, the
+    /// command needs the root key to bring them up to date, too.
     Reconcile(ReconcileArgs),
     /// Use a restored catalog as it is, and give up what was written since its backup
     ///
@@ -41,7 +43,7 @@ pub(in crate::cli) enum CatalogAction {
     Accept(AcceptArgs),
     /// Write the S3 keys and the settings of all buckets to a file
     ///
-    /// A lost catalog can be rebuilt from the data servers, but without these. Export them after each change. The file contains
+    /// A lost catalog can be rebuilt from the data servers, but these come back only with the root key. The file contains
     /// the secrets of the keys, and only its owner can read it. A backup of the catalog has them too.
     ExportSettings(SaveArgs),
     /// Add S3 keys and settings of buckets from such a file to a catalog
@@ -137,6 +139,9 @@ pub(in crate::cli) struct ReconcileArgs {
     /// noticing. Look at it with --dry-run first. API servers refuse writes until the command has finished.
     #[arg(long)]
     pub(in crate::cli) set_aside: bool,
+
+    #[command(flatten)]
+    pub(in crate::cli) settings: SettingsArgs,
 
     /// Show what would be done, but change nothing
     #[arg(long)]

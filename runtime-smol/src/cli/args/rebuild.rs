@@ -70,17 +70,8 @@ pub(in crate::cli) struct RebuildArgs {
     #[arg(long, value_name = "WHAT", value_enum)]
     pub(in crate::cli) earlier_buckets: Option<EarlierBuckets>,
 
-    /// File with the root key of the API servers, which decrypts the copy of the access keys and the settings of buckets
-    ///
-    /// The environment variables LODE_ROOT_KEY and LODE_ROOT_SECRET take precedence.
-    #[arg(long = "s3-key-file", value_name = "FILE")]
-    pub(in crate::cli) root_key_file: Option<PathBuf>,
-
-    /// Which copy of the access keys and the settings of buckets to use, or none [default: the only one]
-    ///
-    /// There are several if another catalog was used with the same data servers. The command then stops and lists them.
-    #[arg(long, value_name = "ID")]
-    pub(in crate::cli) settings: Option<WhichSettings>,
+    #[command(flatten)]
+    pub(in crate::cli) settings: SettingsArgs,
 
     /// Show what would be done, but write no catalog
     #[arg(long)]
@@ -105,6 +96,23 @@ pub(in crate::cli) struct RebuildArgs {
 pub(in crate::cli) enum EarlierBuckets {
     Drop,
     Keep,
+}
+
+/// The copy of the access keys and the settings of buckets on the data servers.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct SettingsArgs {
+    /// File with the root key of the API servers, which decrypts the copy of the access keys and the settings of buckets
+    ///
+    /// The environment variables LODE_ROOT_KEY and LODE_ROOT_SECRET take precedence.
+    #[arg(long = "s3-key-file", value_name = "FILE")]
+    pub(in crate::cli) root_key_file: Option<PathBuf>,
+
+    /// Which copy of the access keys and the settings of buckets to use, or none [default: the only one]
+    ///
+    /// There are several if another catalog was used with the same data servers. The command then stops and lists them. Copies
+    /// that are not used are given up for good.
+    #[arg(long = "settings", value_name = "ID")]
+    pub(in crate::cli) which: Option<WhichSettings>,
 }
 
 /// Which copy of the settings to use.
