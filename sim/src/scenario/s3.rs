@@ -133,7 +133,9 @@ pub(super) const TOMBSTONES_EXPIRE: Scenario = Scenario {
             .plan()
     },
     expect: |run| {
-        Seen::of(run).touched(Point::S3TombstoneExpired)?;
+        let seen = Seen::of(run);
+        seen.touched(Point::FaultKill)?;
+        seen.touched(Point::S3TombstoneExpired)?;
         let versions = &run.history.s3.versions;
         let numbers: BTreeSet<_> = versions.iter().map(|version| (version.key, version.version)).collect();
         ensure(numbers.len() == 150, || format!("150 writes have {} different numbers", numbers.len()))

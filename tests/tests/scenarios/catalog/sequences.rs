@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use lode_core::catalog::model::Catalog as Model;
+use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogRequest, KeyAnswer, ObjectPath, Version};
 use lode_core::time::WallTime;
@@ -142,7 +143,8 @@ fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_
     Ok(())
 }
 
-/// The clock of the catalog runs and the model's does not, so we compare only whether the time is known.
+/// The clock of the catalog runs and the model's does not, so we compare only whether the time is known. The id of
+/// a catalog is random.
 fn forget_creations(answer: &mut CatalogAnswer) {
     let forget = |record: &mut BucketRecord| {
         if let Some(created) = &mut record.created {
@@ -160,6 +162,8 @@ fn forget_creations(answer: &mut CatalogAnswer) {
         keys.iter_mut().for_each(|key| key.created = WallTime::EPOCH);
     } else if let CatalogAnswer::LifecycleTurn(Some(turn)) = answer {
         turn.now = WallTime::EPOCH;
+    } else if let CatalogAnswer::Compared(standing) = answer {
+        standing.id = CatalogId::new(0);
     }
 }
 

@@ -123,6 +123,8 @@ fn what_can_be_neither_written_nor_overwritten_is_not_known_until_it_is_settled(
         );
     };
     let (file, filler) = (root.join("catalog"), root.join("filler"));
+    // The pages of the new tables must not be in the journal: they would cause a checkpoint, which makes room there.
+    open(&file).close();
     let catalog = open(&file);
     assert!(is_written(&ask(&catalog, commit("a", 0, 1))));
     fs::File::options().write(true).open(root.join("catalog-wal")).unwrap().set_len(6 << 20).unwrap();
