@@ -11,6 +11,7 @@ use async_io::Timer;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::catalog::settings_copy::{self, Series};
+use lode_core::catalog::stale::CatalogStanding;
 use lode_core::catalog::{CatalogRequest, State, VersionRecord};
 use lode_core::refusal::Refusal;
 use lode_core::s3::completion::unchanged;
@@ -49,6 +50,8 @@ pub(super) struct Copier<'a> {
     owes_copy: bool,
     /// When the copy was last found to be up to date; `None` after one was written.
     up_to_date_at: Option<Instant>,
+    /// Changes when a restored catalog is reconciled or accepted.
+    standing: Option<CatalogStanding>,
     reading_took: Duration,
 }
 
@@ -70,6 +73,7 @@ impl<'a> Copier<'a> {
             root: root?,
             key: None,
             owes_copy: false,
+            standing: None,
             up_to_date_at: None,
             reading_took: Duration::ZERO,
         })
@@ -103,6 +107,10 @@ impl<'a> Copier<'a> {
 
     async fn catch_up(&mut self) -> Result<(), CopyError> {
         self.owes_copy |= self.engine.own.settings_have_changed.swap(false, Ordering::AcqRel);
+        let standing = self.engine.driver.look(|machine, _| machine.catalog_standing());
+        if std::mem::replace(&mut self.standing, standing) != standing {
+            self.up_to_date_at = None;
+        }
         if self.owes_copy || self.up_to_date_at.is_none_or(|at| at.elapsed() >= PERIOD) {
             // A copy that was just written is compared again: another server may have undone a change meanwhile, and found
             // the old copy up to date.

@@ -360,6 +360,7 @@ fn text(difference: &Difference, copied: Option<&Copied>, dry_run: bool) -> Stri
     );
     if let Some(copied) = copied {
         text += &format!("{}: {copied}\n", if dry_run { "would be brought up to date" } else { "brought up to date" });
+        text += "This undoes changes of keys and settings since the restore: repeat them afterwards\n";
     }
     if !dry_run {
         text += "API servers accept writes again within ten seconds\n";

@@ -114,11 +114,16 @@ impl Cluster {
         let Self { apis, datas } = self;
         let readiness: Vec<Readiness> = apis.iter().map(ApiServer::readiness).collect();
         let count = datas.len();
-        let apis = join_all(apis.into_iter().map(|api| api.run(shutdown.clone())));
+        // Data servers stop last: API servers need them to complete their requests and to copy the settings.
+        let (stop_datas, apis_have_stopped) = Shutdown::new();
+        let apis = async {
+            join_all(apis.into_iter().map(|api| api.run(shutdown.clone()))).await;
+            stop_datas.request();
+        };
         let rest = async {
             // Otherwise an API server could miss the first heartbeats, and the next ones come five seconds later.
             or(until(&readiness, Some(PATIENCE), Readiness::bus_is_up), shutdown.requested()).await;
-            let datas = join_all(datas.into_iter().map(|data| data.run(shutdown.clone())));
+            let datas = join_all(datas.into_iter().map(|data| data.run(apis_have_stopped.clone())));
             let announced = or(announce(&readiness, count), async {
                 shutdown.requested().await;
                 Ok(())

@@ -62,7 +62,13 @@ pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
     if let Some(catalog) = catalog {
         smol::block_on(put_back(args, catalog.catalog(), &rebuilt, &servers, output))?;
         if let Some(Copied { settings, .. }) = &settings {
-            smol::block_on(import(catalog.catalog(), settings, Surplus::Stays))?;
+            let keep_more = smol::block_on(import(catalog.catalog(), settings, Surplus::Stays))?.keep_more;
+            if !keep_more.is_empty() {
+                remark(&format!(
+                    "warning: these buckets keep more old versions than before, until you run `lode bucket set NAME --old-versions N`: {}",
+                    keep_more.join(", ")
+                ));
+            }
         }
         catalog.finish()?;
     }

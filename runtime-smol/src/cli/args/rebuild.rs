@@ -48,8 +48,8 @@ pub(in crate::cli) struct RebuildArgs {
 
     /// Number of old versions to keep of each object, or unlimited: the setting of the lost catalog
     ///
-    /// The new catalog has the same setting. Older versions are left out, and their data is deleted later. Buckets
-    /// keep more if the copy of their settings says so. If there is no such copy and the number differed from bucket to
+    /// The new catalog has the same setting. Older versions are left out, and their data is deleted later. If the
+    /// settings of buckets come back, use 0: each keeps as many as before. If they do not and the number differed from bucket to
     /// bucket, use `unlimited`, and set it for each bucket afterwards: the command ends with how to do that.
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     pub(in crate::cli) old_versions: Retention,
