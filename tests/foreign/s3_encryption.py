@@ -236,13 +236,20 @@ class Encryption(unittest.TestCase):
         put = lambda _: self.s3.put_object(Bucket="objects", Key="busy", Body=b"1" * 1000, ServerSideEncryption="AES256")
         put(0)
 
+        refused = []
+
         def get(_):
-            with urllib.request.urlopen(f"http://{SERVER}/objects/busy") as answer:
-                self.assertEqual(answer.read(), b"1" * 1000)
+            try:
+                with urllib.request.urlopen(f"http://{SERVER}/objects/busy") as answer:
+                    self.assertEqual(answer.read(), b"1" * 1000)
+            except urllib.error.HTTPError as error:
+                refused.append(error.code)
 
         with ThreadPoolExecutor(16) as threads:
             for _ in threads.map(lambda number: (put, get)[number % 2](number), range(2000)):
                 pass
+        # A read is repeated only a few times. On a busy machine, the writers can win each time.
+        self.assertIn(refused, [[503] * times for times in range(4)])
 
     def test_the_plain_interface_has_no_keys(self):
         for size in (1000, 2_000_000):

@@ -229,7 +229,9 @@ impl Broker {
     }
 
     fn command(&self, program: &str) -> Command {
-        let mut command = Command::new(format!("{PROGRAMS}/{program}"));
+        // Linux shares the processors among sessions. In the session of the tests, a start can take minutes on a busy machine.
+        let mut command = Command::new("setsid");
+        command.arg(format!("{PROGRAMS}/{program}"));
         let folder = |name: &str| self.folder.join(name);
         command
             .env("HOME", self.folder.path())

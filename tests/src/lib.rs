@@ -27,5 +27,6 @@ pub mod process;
 pub mod proxy;
 pub mod python;
 pub mod scratch;
+mod stop;
 pub mod upkeep;
 pub mod wait;

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -11,6 +10,7 @@ use crate::cluster::Cluster;
 use crate::content;
 use crate::extent::some_or_all;
 use crate::http::{Connection, DEFAULT_LIMIT, Failure, Reply, Request};
+use crate::stop::Stop;
 
 /// How many of its latest objects each client remembers and reads again. Older ones are forgotten to save memory.
 const REMEMBERED: usize = 500;
@@ -34,7 +34,7 @@ pub struct Plan {
 /// A running load.
 #[derive(Debug)]
 pub struct Load {
-    stop: Arc<AtomicBool>,
+    stop: Arc<Stop>,
     started: Instant,
     clients: Vec<JoinHandle<Vec<Record>>>,
 }
@@ -101,7 +101,7 @@ impl Load {
     /// Starts a load.
     #[must_use]
     pub fn start(plan: &Plan) -> Self {
-        let (stop, started) = (Arc::new(AtomicBool::new(false)), Instant::now());
+        let (stop, started) = (Arc::new(Stop::default()), Instant::now());
         let client = |number| {
             let client = Client { number, plan: plan.clone(), stop: Arc::clone(&stop), started, records: Vec::new() };
             std::thread::spawn(move || client.run())
@@ -119,10 +119,19 @@ impl Load {
     /// Stops the load after the current requests have finished.
     ///
     /// # Panics
-    /// If a client has panicked.
+    /// As [`Self::stop_after`].
     #[must_use]
     pub fn stop(self) -> Records {
-        self.stop.store(true, Ordering::Relaxed);
+        self.stop_after(0)
+    }
+
+    /// Stops the load after the current requests have finished, but not before it has made `puts` PUTs.
+    ///
+    /// # Panics
+    /// If a client has panicked.
+    #[must_use]
+    pub fn stop_after(self, puts: usize) -> Records {
+        self.stop.request_after(puts);
         let clients = self.clients.into_iter().flat_map(|client| client.join().expect("a client does not panic"));
         let mut records: Vec<Record> = clients.collect();
         records.sort_by_key(|record| record.began);
@@ -183,7 +192,7 @@ pub fn body_of(name: &str, size_bytes: usize) -> Vec<u8> {
 struct Client {
     number: usize,
     plan: Plan,
-    stop: Arc<AtomicBool>,
+    stop: Arc<Stop>,
     started: Instant,
     records: Vec<Record>,
 }
@@ -207,7 +216,8 @@ impl Client {
                     self.make(Kind::Get, &name, size_bytes, round + get + 1);
                 }
             }
-            if self.stop.load(Ordering::Relaxed) {
+            self.stop.count();
+            if self.stop.is_requested() {
                 return self.records;
             }
         }

@@ -7,7 +7,6 @@ mod done;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -19,6 +18,7 @@ use crate::cluster::Cluster;
 use crate::extent::some_or_all;
 use crate::history::History;
 use crate::http::DEFAULT_LIMIT;
+use crate::stop::Stop;
 
 /// One request of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +57,7 @@ pub struct Plan {
 /// A running mixed load.
 #[derive(Debug)]
 pub struct Mixed {
-    stop: Arc<AtomicBool>,
+    stop: Arc<Stop>,
     started: Instant,
     clients: Vec<JoinHandle<Done>>,
 }
@@ -89,7 +89,7 @@ impl Mixed {
     /// Starts the load.
     #[must_use]
     pub fn start(plan: &Plan, history: &Arc<History>) -> Self {
-        let (stop, started) = (Arc::new(AtomicBool::new(false)), Instant::now());
+        let (stop, started) = (Arc::new(Stop::default()), Instant::now());
         let client = |number| {
             let (plan, stop, history) = (plan.clone(), Arc::clone(&stop), Arc::clone(history));
             let client = Client { number, plan, stop, history, started, turn: 0, done: Done::default() };
@@ -108,10 +108,19 @@ impl Mixed {
     /// Stops the load after the current requests have finished.
     ///
     /// # Panics
-    /// If a client got a response that contradicts the history.
+    /// As [`Self::stop_after`].
     #[must_use]
     pub fn stop(self) -> Done {
-        self.stop.store(true, Ordering::Relaxed);
+        self.stop_after(0)
+    }
+
+    /// Stops the load after the current requests have finished, but not before `good` requests have succeeded.
+    ///
+    /// # Panics
+    /// If a client got a response that contradicts the history.
+    #[must_use]
+    pub fn stop_after(self, good: usize) -> Done {
+        self.stop.request_after(good);
         let mut all = Done::default();
         for client in self.clients {
             all.add(client.join().expect("a client was told a lie, see above"));

@@ -264,6 +264,10 @@ fn tied(command: &Command) -> Command {
     use std::os::unix::process::CommandExt as _;
     let mut tied = Command::new("setpriv");
     tied.args(["--pdeathsig", "KILL", "--"]).arg(command.get_program()).args(command.get_args());
+    // `setsid` starts a group itself. It would fork if it led one already.
+    if command.get_program() != "setsid" {
+        tied.process_group(0);
+    }
     for (key, value) in command.get_envs() {
         match value {
             Some(value) => tied.env(key, value),
@@ -273,7 +277,6 @@ fn tied(command: &Command) -> Command {
     if let Some(folder) = command.get_current_dir() {
         tied.current_dir(folder);
     }
-    tied.process_group(0);
     tied
 }
 

@@ -2,7 +2,6 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use super::check::check_listing;
@@ -10,6 +9,7 @@ use super::done::why;
 use super::{Done, Failed, Plan, Step, Why};
 use crate::history::{self, History, Told};
 use crate::http::{Connection, Failure, Reply, Request};
+use crate::stop::Stop;
 
 /// How long a client waits after a failure. Without this pause it would send thousands of requests a second while no
 /// server is listening.
@@ -19,7 +19,7 @@ const AFTER_A_FAILURE: Duration = Duration::from_millis(50);
 pub(super) struct Client {
     pub(super) number: usize,
     pub(super) plan: Plan,
-    pub(super) stop: Arc<AtomicBool>,
+    pub(super) stop: Arc<Stop>,
     pub(super) history: Arc<History>,
     pub(super) started: Instant,
     pub(super) turn: usize,
@@ -30,7 +30,7 @@ impl Client {
     pub(super) fn run(mut self) -> Done {
         let steps = self.plan.clients.get(self.number).cloned().unwrap_or_default();
         for step in steps.into_iter().cycle() {
-            if self.stop.load(Ordering::Relaxed) {
+            if self.stop.is_requested() {
                 break;
             }
             self.take(step);
@@ -57,7 +57,10 @@ impl Client {
         let took = self.started.elapsed() - began;
         self.done.longest = self.done.longest.max(took);
         match outcome {
-            Ok(()) => *self.done.good.entry(step).or_default() += 1,
+            Ok(()) => {
+                *self.done.good.entry(step).or_default() += 1;
+                self.stop.count();
+            }
             Err(why) => {
                 self.done.failed.push(Failed { step, name, api, began, took, why });
                 std::thread::sleep(AFTER_A_FAILURE);

@@ -36,7 +36,7 @@ fn no_request_fails_while_the_broker_is_paused() {
     thread::sleep(Duration::from_secs(5));
     broker.resume();
     thread::sleep(Duration::from_secs(5));
-    load.stop().assert_no_failure(100);
+    load.stop_after(100).assert_no_failure(100);
     cluster.assert_all_alive();
 }
 
@@ -49,7 +49,7 @@ fn load_over(end: impl Fn(&Broker)) {
     thread::sleep(OUTAGE);
     broker.start_again();
     thread::sleep(AFTERMATH);
-    load.stop().assert_no_failure(200);
+    load.stop_after(100).assert_no_failure(200);
     cluster.assert_all_alive();
     // A new server is discovered only if the bus works again. The load alone would also succeed without it.
     cluster.add_data();

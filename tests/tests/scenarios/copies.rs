@@ -33,7 +33,7 @@ fn two_of_six_servers_are_killed_one_after_the_other_and_no_request_fails() {
     thread::sleep(Duration::from_secs(5));
     cluster.datas[4].kill();
     thread::sleep(Duration::from_secs(12));
-    let records = load.stop();
+    let records = load.stop_after(100);
     records.of(Kind::Put).assert_no_failure(100);
     records.of(Kind::Get).assert_no_failure(100);
     let api = cluster.apis[1].address;

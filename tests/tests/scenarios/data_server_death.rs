@@ -18,7 +18,7 @@ fn after_a_kill_no_put_fails_and_only_gets_of_what_it_alone_held() {
     let killed_at = load.elapsed();
     cluster.datas[VICTIM].kill();
     thread::sleep(Duration::from_secs(14));
-    let records = load.stop();
+    let records = load.stop_after(100);
     records.of(Kind::Put).assert_no_failure(100);
     let failed = records.failed();
     assert!(!failed.is_empty(), "no GET failed, so the dead server held nothing: the test has shown nothing");
@@ -76,7 +76,7 @@ fn a_hanging_server_is_avoided_after_its_first_failure() {
     let paused_at = load.elapsed();
     cluster.datas[VICTIM].process().pause();
     thread::sleep(Duration::from_secs(20));
-    let records = load.stop();
+    let records = load.stop_after(100);
     cluster.datas[VICTIM].process().resume();
     records.assert_no_failure(100);
     let slow: Vec<&Record> = records.0.iter().filter(|record| record.took > slow).collect();

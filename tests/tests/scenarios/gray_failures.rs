@@ -102,7 +102,7 @@ pub(super) fn disk_hangs(demands: &Demands) {
     let series = format!("lode_data_server_trouble{{server=\"{sick}\",health=\"sick\",cause=\"disk_hangs\"}} 1");
     assert!(metrics.contains(&series), "{metrics}");
     thread::sleep(demands.lasts.saturating_sub(load.elapsed() - hung_at));
-    let records = load.stop();
+    let records = load.stop_after(100);
     let ended = records.0.last().map_or(hung_at, |last| last.began);
     hold(&records, hung_at, ended, demands);
     records.assert_no_failure(100);

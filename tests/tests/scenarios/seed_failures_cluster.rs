@@ -27,7 +27,7 @@ fn failure_05_no_put_fails_after_a_data_server_died() {
     cluster.datas[0].kill();
     // After the death of a data server, the seed's PUTs fail for 12-14 s.
     thread::sleep(Duration::from_secs(15));
-    load.stop().assert_no_failure(100);
+    load.stop_after(100).assert_no_failure(100);
 }
 
 /// A limit of the mode without versions (`--catalog none`): after the membership has changed, an overwrite can go to

@@ -42,7 +42,8 @@ pub(crate) fn sequence() -> impl Strategy<Value = Vec<CatalogRequest>> {
 
 fn step() -> impl Strategy<Value = Vec<CatalogRequest>> {
     let path = || (select(&BUCKETS[..]), select(&KEYS[..])).prop_map(|(bucket, key)| in_bucket(bucket, key));
-    let bucket = || select(&BUCKETS[..]).prop_map(|name| name.parse::<Bucket>().expect("a bucket"));
+    // No bucket gets both versioning and a retention: a tombstone could then be ahead of the model's clock, which stands still.
+    let bucket = |at: usize| Just(BUCKETS[at].parse::<Bucket>().expect("a bucket"));
     let version = || (1_u64..6).prop_map(|number| Version::new(number).expect("a version"));
     let age = select(vec![Duration::ZERO, Duration::ZERO, Duration::from_secs(3600), Duration::MAX]);
     let retention = select(vec![Retention::Old(0), Retention::Old(0), Retention::Old(1)]);
@@ -50,9 +51,9 @@ fn step() -> impl Strategy<Value = Vec<CatalogRequest>> {
         6 => (path(), 0_u64..200).prop_map(|(path, number)| commit(&path, blob(1, number), object(number), &[])),
         10 => (vec(path(), 0..8), age).prop_map(|(paths, age)| expire(paths, age)),
         2 => (path(), version()).prop_map(|(path, version)| CatalogRequest::RemoveVersion { path, version }),
-        2 => (bucket(), retention).prop_map(|(bucket, retention)| CatalogRequest::SetRetention { bucket, retention }),
+        2 => (bucket(0), retention).prop_map(|(bucket, retention)| CatalogRequest::SetRetention { bucket, retention }),
         1 => prop::bool::weighted(0.3).prop_map(|hold| CatalogRequest::HoldPieces { hold }),
-        1 => bucket().prop_map(|bucket| CatalogRequest::SetVersioning { bucket, versioning: Versioning::Enabled }),
+        1 => bucket(1).prop_map(|bucket| CatalogRequest::SetVersioning { bucket, versioning: Versioning::Enabled }),
         1 => (path(), version()).prop_map(|(path, version)| {
             CatalogRequest::CompareVersions { versions: vec![HeldVersion { path, version, blob: blob(1, 0) }] }
         }),

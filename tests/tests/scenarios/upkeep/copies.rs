@@ -51,7 +51,7 @@ fn repair_under_load_fails_no_request() {
     stage.cluster.datas[3].kill();
     wait::until_true(LIMIT, "copies are made", || (0..2).any(|api| stage.upkeep(api)["repair"]["copies_made"] != 0));
     std::thread::sleep(REPAIR_AFTER);
-    let records = load.stop();
+    let records = load.stop_after(100);
     records.of(Kind::Put).assert_no_failure(100);
     records.of(Kind::Get).assert_no_failure(100);
     stage.assert_readable();

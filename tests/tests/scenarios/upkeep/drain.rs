@@ -20,7 +20,7 @@ fn a_drained_server_holds_nothing_in_the_end_and_can_be_stopped_for_good() {
     assert!(output.status.success(), "{output:?}");
     // The server must also stay empty.
     std::thread::sleep(AFTERMATH);
-    let records = load.stop();
+    let records = load.stop_after(100);
     records.of(Kind::Put).assert_no_failure(100);
     records.of(Kind::Get).assert_no_failure(100);
     assert!(stage.held().values().all(|on| !on.contains(&2)), "data server 2 holds something still");

@@ -43,7 +43,7 @@ fn no_request_fails_while_only_the_data_servers_have_lost_the_broker() {
     thread::sleep(Duration::from_secs(2));
     cable.cut();
     thread::sleep(Duration::from_secs(SECONDS + 4));
-    work.stop().assert_no_failure(500);
+    work.stop_after(500).assert_no_failure(500);
     check_all(&history, &super::addresses(&cluster), "c-");
 }
 
@@ -119,7 +119,7 @@ fn load_over(begin: impl Fn(&Broker), end: impl Fn(&Broker)) {
     thread::sleep(outage);
     end(&broker);
     thread::sleep(Duration::from_secs(8));
-    work.stop().assert_no_failure(500);
+    work.stop_after(500).assert_no_failure(500);
     check_all(&history, &super::addresses(&cluster), "b-");
     cluster.assert_all_alive();
     // A new server is discovered only if the bus works again. The load alone would also succeed without it.

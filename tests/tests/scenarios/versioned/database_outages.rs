@@ -48,7 +48,7 @@ fn outages(end: impl Fn(&Postgres)) {
         down.push((began, work.elapsed()));
     }
     thread::sleep(Duration::from_secs(2));
-    let done = work.stop();
+    let done = work.stop_after(501);
     done.assert_excused(|failed| {
         let ended = failed.began + failed.took;
         let is_of_an_outage = down.iter().any(|(from, until)| failed.began < *until && *from < ended);

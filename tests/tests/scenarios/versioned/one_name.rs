@@ -25,7 +25,7 @@ fn no_reader_sees_an_older_version_after_a_newer_one() {
     cluster.datas[1].kill();
     let killed_at = work.elapsed();
     thread::sleep(Duration::from_secs(12));
-    let done = work.stop();
+    let done = work.stop_after(500);
     // A body of more than 1 MiB is not buffered. So if a data server is killed while it receives one, that PUT may
     // fail.
     done.assert_excused(|failed| {
