@@ -32,15 +32,26 @@ impl Dev {
 
     /// Like [`Dev::start`], with more arguments.
     pub(crate) fn start_with(claim: &Claim, root: &Path, logs: &Path, more: &[&str]) -> Self {
+        let before = says_ready(logs);
+        Self::start_until(claim, root, logs, more, |_| says_ready(logs) > before)
+    }
+
+    /// Like [`Dev::start_with`], but waits for `is_up` in place of `ready`.
+    pub(crate) fn start_until(
+        claim: &Claim,
+        root: &Path,
+        logs: &Path,
+        more: &[&str],
+        is_up: impl Fn(&Process) -> bool,
+    ) -> Self {
         let base = claim.dev_port_base();
         let mut command = lode::command();
         command.args(["dev", "--port-base", &base.to_string(), "--root"]).arg(root).args(more);
-        let before = says_ready(logs);
         let started = Instant::now();
         let process = Process::start("dev", &command, logs);
-        wait::until_true(Duration::from_secs(20), "`lode dev` says that it is ready", || {
+        wait::until_true(Duration::from_secs(20), "`lode dev` is up", || {
             assert!(process.is_alive(), "it ended while starting: {}{}", process.stdout(), process.stderr());
-            says_ready(logs) > before
+            is_up(&process)
         });
         let ready_after = started.elapsed();
         let addresses =

@@ -68,6 +68,16 @@ impl Store {
         self.dev = Dev::start_with(&self.claim, &root, self.folder.path(), more);
     }
 
+    /// Like [`Store::restart`], for a change that makes the catalog stale. The cluster is not ready then.
+    pub(crate) fn restart_stale(&mut self, change: impl FnOnce(&Path)) {
+        let root = self.folder.join("root");
+        assert!(self.dev.process.terminate(Duration::from_secs(10)).success());
+        change(&root);
+        self.dev = Dev::start_until(&self.claim, &root, self.folder.path(), &[], |process| {
+            process.stderr().contains("the catalog is older than the data")
+        });
+    }
+
     /// The address on which this API server serves S3.
     fn address(&self, number: usize) -> SocketAddr {
         let mut address = self.dev.apis[number];

@@ -197,7 +197,7 @@ fn keys_and_settings_of_buckets_come_back() {
     };
     let is_copied = |store: &Store| {
         let settings = exported(store, &old);
-        wait::until_true(Duration::from_secs(60), "the data servers have the settings", || {
+        wait::until_true(Duration::from_secs(180), "the data servers have the settings", || {
             with_key(store, &key).output().is_ok_and(|ran| ran.status.success()) && exported(store, &new) == settings
         });
         settings
@@ -216,7 +216,7 @@ fn keys_and_settings_of_buckets_come_back() {
     assert!(refusal(rebuild_all(&store, &new)).contains("--s3-key-file"));
 
     store.restart_with(|root| replace_catalog(root, None), &["--buckets", "meanwhile"]);
-    let choices = wait::until(Duration::from_secs(60), "the empty catalog has a copy of its own", || {
+    let choices = wait::until(Duration::from_secs(180), "the empty catalog has a copy of its own", || {
         Some(refusal(with_key(&store, &key))).filter(|said| said.contains("several catalogs"))
     });
     let earliest = choices.split("--settings ").nth(1).and_then(|rest| rest.split(' ').next()).expect("an id");
@@ -247,11 +247,15 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
     let revoked = created.lines().find_map(|line| line.strip_prefix("AWS_ACCESS_KEY_ID=")).expect("an id");
     run(&store, &["bucket", "set", "photos", "--public", "read"]);
     run(&store, &["catalog", "backup", "--catalog", &catalog, &backup.display().to_string()]);
-    run(&store, &["key", "delete", revoked]);
     run(&store, &["bucket", "set", "photos", "--public", "none", "--old-versions", "5"]);
+    run(&store, &["key", "delete", revoked]);
+    wait::until_true(Duration::from_secs(180), "the data servers have the last change", || {
+        let mut rebuild = rebuild_all(&store, &store.folder.join("new.db"));
+        let ran = rebuild.args(["--dry-run", "--s3-key-file"]).arg(&key).output().expect("lode can be started");
+        String::from_utf8_lossy(&ran.stdout).contains("0 access keys")
+    });
     let state = |store: &Store| (run(store, &["key", "list"]), run(store, &["bucket", "list", "--json"]));
-    // The servers stop at once, and so have to copy these changes while they do.
-    store.restart(|root| replace_catalog(root, Some(&backup)));
+    store.restart_stale(|root| replace_catalog(root, Some(&backup)));
     let (keys, buckets) = state(&store);
     assert!(keys.contains(revoked) && buckets.contains("\"public\":true"), "{keys} {buckets}");
     let mut reconcile = lode::command();

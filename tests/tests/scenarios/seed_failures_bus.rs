@@ -90,6 +90,8 @@ fn failure_10_malformed_and_false_messages_harm_nobody() {
             probe.send(&Message { exchange, body, ..Message::default() });
         }
     }
+    // The first probe has become slow with the huge messages: one fake could expire before the next is sent.
+    let mut probe = Probe::start(&cluster.bus);
     // Fake heartbeats for one address where nothing listens and one that accepts connections but never responds.
     // [`SPACED`] adds another address where nothing listens.
     let mute = TcpListener::bind(cluster.claim.data_address(100)).unwrap();

@@ -46,8 +46,8 @@ pub(crate) fn a_large_one_goes_in_steps(handles: Handles<'_>) {
     for (number, state) in (0..).zip([object(1), State::Tombstone]) {
         let write = |key| catalog.ask(commit(&in_bucket(&bucket, key), blob(number + 1, key), state.clone(), &[]));
         // Small batches, so that no request waits long for a connection.
-        for from in (0..keys).step_by(100) {
-            let answers = smol::block_on(join_all((from..from + 100).map(write)));
+        for from in (0..keys).step_by(20) {
+            let answers = smol::block_on(join_all((from..from + 20).map(write)));
             assert!(answers.iter().all(|answer| matches!(answer, Ok(CatalogAnswer::Written(_)))), "{answers:?}");
         }
     }

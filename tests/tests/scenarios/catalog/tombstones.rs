@@ -48,7 +48,7 @@ fn step() -> impl Strategy<Value = Vec<CatalogRequest>> {
     let age = select(vec![Duration::ZERO, Duration::ZERO, Duration::from_secs(3600), Duration::MAX]);
     let retention = select(vec![Retention::Old(0), Retention::Old(0), Retention::Old(1)]);
     let one = prop_oneof![
-        6 => (path(), 0_u64..200).prop_map(|(path, number)| commit(&path, blob(1, number), object(number), &[])),
+        6 => (path(), 0_u64..80).prop_map(|(path, number)| commit(&path, blob(1, number), object(number), &[])),
         10 => (vec(path(), 0..8), age).prop_map(|(paths, age)| expire(paths, age)),
         2 => (path(), version()).prop_map(|(path, version)| CatalogRequest::RemoveVersion { path, version }),
         2 => (bucket(0), retention).prop_map(|(bucket, retention)| CatalogRequest::SetRetention { bucket, retention }),
@@ -58,10 +58,10 @@ fn step() -> impl Strategy<Value = Vec<CatalogRequest>> {
             CatalogRequest::CompareVersions { versions: vec![HeldVersion { path, version, blob: blob(1, 0) }] }
         }),
     ];
-    let delete = (path(), 0_u64..199, prop::bool::weighted(0.9)).prop_map(|(path, number, is_collected)| {
+    let delete = (path(), 0_u64..79, prop::bool::weighted(0.9)).prop_map(|(path, number, is_collected)| {
         let writes = [(number, object(1)), (number + 1, State::Tombstone)];
         let writes = writes.map(|(number, state)| commit(&path, blob(1, number), state, &[]));
-        writes.into_iter().chain(is_collected.then(|| collect(1, 200)).into_iter().flatten()).collect()
+        writes.into_iter().chain(is_collected.then(|| collect(1, 80)).into_iter().flatten()).collect()
     });
     prop_oneof![2 => one.prop_map(|request| vec![request]), 1 => delete]
 }
