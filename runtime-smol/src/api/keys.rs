@@ -23,6 +23,9 @@ use crate::request;
 /// The header of a PUT with the secret of a new key.
 const SECRET: &str = "x-lode-secret";
 
+const NO_SUCH_KEY: &str =
+    "the catalog has no key with this id; to change the root key, start the API servers with another one";
+
 /// Answers a request about keys.
 ///
 /// # Errors
@@ -40,7 +43,7 @@ pub(super) async fn answer(
     Ok(match answer {
         KeyAnswer::Done => Reply::empty(StatusCode::NoContent),
         KeyAnswer::Keys(keys) => Reply::json(StatusCode::Ok, &Keys { keys: keys.iter().map(KeyRow::of).collect() }),
-        KeyAnswer::NoSuchKey => Reply::error(StatusCode::NotFound, "no_such_key", "there is no key with this id"),
+        KeyAnswer::NoSuchKey => Reply::error(StatusCode::NotFound, "no_such_key", NO_SUCH_KEY),
         KeyAnswer::IsTaken => Reply::error(StatusCode::Conflict, "key_exists", "there is another key with this id"),
     })
 }

@@ -33,8 +33,8 @@ const TIMES_AS_LONG: u32 = 10;
 /// How often to compare if nothing has changed here.
 const PERIOD: Duration = Duration::from_secs(3600);
 
-/// How long a server that stops waits for its last copy.
-const LAST_CHANCE: Duration = Duration::from_secs(3);
+/// How long a server that stops waits for each step of its last copy.
+const LAST_CHANCE: Duration = Duration::from_secs(5);
 
 const NOT_COPIED: &str =
     "keys and settings are not copied to the data servers yet: a rebuilt catalog would get older ones";
@@ -100,9 +100,19 @@ impl<'a> Copier<'a> {
     /// Copies the last changes before the server stops.
     pub(super) async fn finish(mut self) {
         let has_changed = self.engine.own.settings_have_changed.load(Ordering::Acquire);
-        if (has_changed || self.owes_copy) && !matches!(within(LAST_CHANCE, self.catch_up()).await, Some(Ok(()))) {
+        if (has_changed || self.owes_copy) && self.copy_in_time().await.is_none() {
             tracing::warn!("{NOT_COPIED}");
         }
+    }
+
+    async fn copy_in_time(&mut self) -> Option<()> {
+        let known = within(LAST_CHANCE, known_copy(self.catalog)).await?.ok()?;
+        if within(LAST_CHANCE, self.needs_no_copy(known.as_ref())).await?.ok()? {
+            return Some(());
+        }
+        // This has no time limit: it takes seconds on a busy machine, but it waits for no other server.
+        self.key_of(known.as_ref().and_then(Series::of_version)).await;
+        within(LAST_CHANCE, self.compare()).await?.ok().map(drop)
     }
 
     async fn catch_up(&mut self) -> Result<(), CopyError> {
@@ -125,10 +135,10 @@ impl<'a> Copier<'a> {
         // The copy is read first, so that the condition of the write fails if another server has seen later settings.
         let (catalog, path) = (self.catalog, settings_copy::path());
         let known = known_copy(catalog).await?;
+        if self.needs_no_copy(known.as_ref()).await? {
+            return Ok(true);
+        }
         if known.is_none() {
-            if Settings::read(catalog).await?.are_plain() {
-                return Ok(true);
-            }
             catalog
                 .ask(CatalogRequest::CreateBucket { bucket: path.bucket.clone() })
                 .await
@@ -148,6 +158,11 @@ impl<'a> Copier<'a> {
         let body = StoredBody::new(Arc::clone(self.engine), vec![Source::Bytes(sealed)], Vec::new());
         let written = ask(self.engine, VersionOperation::Put(new), Some(&mut CopiesBody::of_stored(body))).await;
         if let ApiResponse::Refused(refusal) = written { Err(CopyError::Refused(refusal)) } else { Ok(false) }
+    }
+
+    /// The first copy is written when there is something to keep.
+    async fn needs_no_copy(&self, known: Option<&VersionRecord>) -> Result<bool, SettingsError> {
+        Ok(known.is_none() && Settings::read(self.catalog).await?.are_plain())
     }
 
     /// The key of this series, or of a new one.

@@ -121,7 +121,8 @@ fn warn_if_nobody_has_a_key(catalog: Option<&dyn Catalog>) {
     }
 }
 
-fn audit_log(file: &Path) -> Result<Arc<AuditLog>, Failure> {
+/// Opens the log that `--audit-log` names.
+pub(super) fn audit_log(file: &Path) -> Result<Arc<AuditLog>, Failure> {
     let opened = if file.as_os_str() == "-" { AuditLog::on_stdout() } else { AuditLog::in_file(file) };
     let failed = |error| Failure::Local { action: "write the audit log", path: file.to_owned(), error };
     opened.map(Arc::new).map_err(failed)

@@ -11,6 +11,7 @@ use async_io::Timer;
 use futures::future::{join, join_all};
 use lode_core::config::{ApiConfig, UpkeepConfig};
 use lode_smol::api::{ApiServer, Readiness};
+use lode_smol::audit::AuditLog;
 use lode_smol::bus::{Bus, EmbeddedBus};
 use lode_smol::catalog::{Catalog, CatalogUrl};
 use lode_smol::data::DataServer;
@@ -20,6 +21,7 @@ use smol::future::or;
 
 use self::layout::Layout;
 use self::s3::S3;
+use super::api::audit_log;
 use super::args::{DevArgs, LogArgs};
 use super::encryption_key;
 use super::failure::Failure;
@@ -56,12 +58,16 @@ pub(super) fn run(args: &DevArgs) -> Result<(), Failure> {
     if let Some(catalog) = &catalog {
         smol::block_on(s3::create_buckets(&**catalog, &args.buckets))?;
     }
-    let cluster = Cluster::build(&layout, &bus, catalog.as_ref().zip(s3.as_ref()), &config, &process)?;
+    let audit = args.audit_log.as_deref().map(audit_log).transpose()?;
+    let cluster = Cluster::build(&layout, &bus, catalog.as_ref().zip(s3.as_ref()), &config, audit.as_ref(), &process)?;
     print(&introduction)?;
     print(&s3.map(|s3| s3.introduction()).unwrap_or_default())?;
     let ended = smol::block_on(cluster.run(process.shutdown));
     if let Some(catalog) = catalog {
         catalog.close();
+    }
+    if let Some(audit) = audit {
+        audit.flush();
     }
     ended
 }
@@ -87,12 +93,16 @@ impl Cluster {
         bus: &Arc<dyn Bus>,
         catalog: Option<(&Arc<dyn Catalog>, &S3)>,
         config: &ApiConfig,
+        audit: Option<&Arc<AuditLog>>,
         process: &Process,
     ) -> Result<Self, Failure> {
         let workers = || Arc::clone(&process.workers);
         let mut s3_addresses = layout.s3();
         let api = |address| {
             let mut api = ApiServer::builder(address, Arc::clone(bus)).config(config.clone()).workers(workers());
+            if let Some(audit) = audit {
+                api = api.audit_log(Arc::clone(audit));
+            }
             if let Some((catalog, s3)) = catalog {
                 api = api.catalog(Arc::clone(catalog));
                 if let Some(keys) = s3.encryption_keys() {

@@ -25,7 +25,7 @@ pub(crate) struct SealingKey {
 }
 
 impl SealingKey {
-    /// Takes about a tenth of a second.
+    /// Takes a tenth of a second on a processor with SHA instructions, and a second or two on others.
     pub(crate) fn derive(root: &RootKey, series: Series) -> Self {
         let (salt, mut derived) = ([FIRST_LINE, series.to_string().as_bytes()].concat(), [0; 64]);
         pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, ROUNDS, &salt, root.secret().expose().as_bytes(), &mut derived);

@@ -100,6 +100,18 @@ fn it_ends_on_sigterm_and_finds_its_objects_again() {
 }
 
 #[test]
+fn all_api_servers_write_to_one_audit_log() {
+    let (claim, folder) = (Claim::new(), Scratch::new());
+    let log = folder.join("audit.log").display().to_string();
+    let mut dev = Dev::start_with(&claim, &folder.join("root"), folder.path(), &["--audit-log", &log]);
+    let _ = http::put(dev.apis[0], "/objects/first", b"one").expect(200);
+    let _ = http::get(dev.apis[1], "/objects/second").expect(404);
+    assert_eq!(dev.process.terminate(Duration::from_secs(10)).code(), Some(0));
+    let text = std::fs::read_to_string(&log).expect("the log is there");
+    assert!(text.contains(r#""key":"first""#) && text.contains(r#""key":"second""#), "{text}");
+}
+
+#[test]
 fn versions_and_names_are_there_again_after_a_restart() {
     let (claim, folder) = (Claim::new(), Scratch::new());
     let root = folder.join("root");

@@ -19,6 +19,9 @@ use lode_tests::scratch::{Scratch, target_folder};
 
 use crate::dev::Dev;
 
+/// Before they stop, API servers may derive a key and copy the settings.
+const STOP_LIMIT: Duration = Duration::from_secs(60);
+
 /// `lode dev` with the buckets `photos` and `films`, and the access key that it has created.
 pub(crate) struct Store {
     pub(crate) dev: Dev,
@@ -63,7 +66,7 @@ impl Store {
     /// Like [`Store::restart`], with more arguments.
     pub(crate) fn restart_with(&mut self, change: impl FnOnce(&Path), more: &[&str]) {
         let root = self.folder.join("root");
-        assert!(self.dev.process.terminate(Duration::from_secs(10)).success());
+        assert!(self.dev.process.terminate(STOP_LIMIT).success());
         change(&root);
         self.dev = Dev::start_with(&self.claim, &root, self.folder.path(), more);
     }
@@ -71,7 +74,7 @@ impl Store {
     /// Like [`Store::restart`], for a change that makes the catalog stale. The cluster is not ready then.
     pub(crate) fn restart_stale(&mut self, change: impl FnOnce(&Path)) {
         let root = self.folder.join("root");
-        assert!(self.dev.process.terminate(Duration::from_secs(10)).success());
+        assert!(self.dev.process.terminate(STOP_LIMIT).success());
         change(&root);
         self.dev = Dev::start_until(&self.claim, &root, self.folder.path(), &[], |process| {
             process.stderr().contains("the catalog is older than the data")

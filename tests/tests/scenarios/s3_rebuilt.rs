@@ -249,12 +249,8 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
     run(&store, &["catalog", "backup", "--catalog", &catalog, &backup.display().to_string()]);
     run(&store, &["bucket", "set", "photos", "--public", "none", "--old-versions", "5"]);
     run(&store, &["key", "delete", revoked]);
-    wait::until_true(Duration::from_secs(180), "the data servers have the last change", || {
-        let mut rebuild = rebuild_all(&store, &store.folder.join("new.db"));
-        let ran = rebuild.args(["--dry-run", "--s3-key-file"]).arg(&key).output().expect("lode can be started");
-        String::from_utf8_lossy(&ran.stdout).contains("0 access keys")
-    });
     let state = |store: &Store| (run(store, &["key", "list"]), run(store, &["bucket", "list", "--json"]));
+    // The servers stop at once, so they have to copy the last change while they stop.
     store.restart_stale(|root| replace_catalog(root, Some(&backup)));
     let (keys, buckets) = state(&store);
     assert!(keys.contains(revoked) && buckets.contains("\"public\":true"), "{keys} {buckets}");
@@ -265,6 +261,34 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
     let (keys, buckets) = state(&store);
     assert!(!keys.contains(revoked) && !buckets.contains("\"public\":true"), "{keys} {buckets}");
     assert!(buckets.contains("\"old_versions\":5"), "{buckets}");
+}
+
+/// Otherwise a later rebuild would bring back what the operator has given up.
+#[test]
+fn the_keys_of_an_accepted_backup_are_copied_again() {
+    let mut store = Store::start();
+    let run = |store: &Store, arguments: &[&str]| {
+        store.run(lode::command().args(arguments).env("LODE_SERVER", store.dev.apis[0].to_string()))
+    };
+    let [backup, key] = ["backup.db", "root/s3-root-key"].map(|name| store.folder.join(name));
+    let catalog = format!("sqlite:{}", store.folder.join("root/catalog.db").display());
+    let copy_has = |store: &Store, keys: &str| {
+        wait::until_true(Duration::from_secs(180), &format!("the copy has {keys}"), || {
+            let mut rebuild = rebuild_all(store, &store.folder.join("new.db"));
+            let ran = rebuild.args(["--dry-run", "--s3-key-file"]).arg(&key).output().expect("lode can be started");
+            String::from_utf8_lossy(&ran.stdout).contains(keys)
+        });
+    };
+    run(&store, &["key", "create", "earlier"]);
+    copy_has(&store, "1 access keys");
+    run(&store, &["catalog", "backup", "--catalog", &catalog, &backup.display().to_string()]);
+    run(&store, &["key", "create", "later"]);
+    copy_has(&store, "2 access keys");
+    store.restart_stale(|root| replace_catalog(root, Some(&backup)));
+    let mut accept = lode::command();
+    accept.args(["catalog", "accept", "--catalog", &catalog, "--data"]);
+    store.run(accept.args(store.dev.datas.iter().map(ToString::to_string)));
+    copy_has(&store, "1 access keys");
 }
 
 /// Catalog and disks keep nothing of objects that were deleted some time ago.

@@ -7,6 +7,7 @@
 use lode_core::catalog::{Bucket, BucketLock, BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME, Retention};
 use lode_core::time::WallTime;
 
+use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
@@ -83,22 +84,23 @@ const LOOK: &str = "
     FROM lode.buckets b LEFT JOIN lode.bucket_versioning g USING (bucket) WHERE b.bucket = $1";
 
 /// Forgets these keys, which have no objects, and remembers the highest version number that they have used.
-const CLEAR: &str = "
+const CLEAR: &str = concat!(
+    "
     WITH cleared AS (
         DELETE FROM lode.keys k USING (SELECT id FROM lode.keys WHERE bucket = $1 ORDER BY key LIMIT $2) first
         WHERE k.id = first.id RETURNING k.id, k.last
     ), tombstones AS (
         DELETE FROM lode.versions v USING cleared WHERE v.key_id = cleared.id RETURNING v.blob
-    ), garbage AS (
-        UPDATE lode.blobs l SET garbage_since = lode.now_millis(), claimed_by = NULL, claimed_until = NULL,
-                                holders = l.holders || l.retired, retired = '{}'
-        FROM tombstones WHERE l.blob = tombstones.blob
+    ), garbage AS (",
+    make_garbage!("tombstones"),
+    "
     ), noted AS (
         INSERT INTO lode.bucket_creations AS c (bucket, floor)
         SELECT $1, max(last) FROM cleared HAVING count(*) > 0
         ON CONFLICT (bucket) DO UPDATE SET floor = greatest(c.floor, excluded.floor)
     )
-    SELECT count(*) FROM cleared";
+    SELECT count(*) FROM cleared"
+);
 
 const DELETE: &str = "
     WITH deleted AS (

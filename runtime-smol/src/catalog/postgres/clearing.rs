@@ -11,6 +11,7 @@ use lode_core::catalog::uploads::single::{MayBeDead, first_recent_note};
 use lode_core::catalog::uploads::waiting::WaitingUpload;
 use lode_core::catalog::{Bucket, CatalogAnswer, Key, ObjectPath, Retention, lock};
 
+use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
@@ -123,7 +124,8 @@ const SURPLUS: &str = "
     ORDER BY k.key, s.version DESC";
 
 /// Removes these versions from keys that have not changed, if the bucket still keeps as few.
-const REMOVE: &str = "
+const REMOVE: &str = concat!(
+    "
     WITH given AS MATERIALIZED (
         SELECT * FROM unnest($1::bigint[], $2::bigint[], $3::bigint[]) AS given (key_id, revision, version)
     ), key AS (
@@ -134,12 +136,12 @@ const REMOVE: &str = "
     ), removed AS (
         DELETE FROM lode.versions v USING given, key
         WHERE given.key_id = key.id AND v.key_id = key.id AND v.version = given.version RETURNING v.blob
-    ), garbage AS (
-        UPDATE lode.blobs l SET garbage_since = lode.now_millis(), claimed_by = NULL, claimed_until = NULL,
-                                holders = l.holders || l.retired, retired = '{}'
-        FROM removed WHERE l.blob = removed.blob
+    ), garbage AS (",
+    make_garbage!("removed"),
+    "
     )
-    SELECT count(*) FROM key";
+    SELECT count(*) FROM key"
+);
 
 const GO_ON_AFTER: &str = "UPDATE lode.buckets_to_clear SET after = $2 WHERE bucket = $1";
 

@@ -1,4 +1,4 @@
-//! Lists garbage, records that copies of it were removed, and forgets it. Each is a single statement.
+//! Makes and lists garbage, records that copies of it were removed, and forgets it. Each is a single statement.
 
 use std::time::Duration;
 
@@ -9,6 +9,20 @@ use super::bind;
 use super::row::each;
 use super::session::Session;
 use super::trouble::Trouble;
+
+/// The statement that turns blobs into garbage. `$removed` names a table with their ids in the column `blob`.
+macro_rules! make_garbage {
+    ($removed:literal) => {
+        concat!(
+            " UPDATE lode.blobs l SET garbage_since = lode.now_millis(), claimed_by = NULL, claimed_until = NULL,
+                                      holders = l.holders || l.retired, retired = '{}'
+              FROM ",
+            $removed,
+            " gone WHERE l.blob = gone.blob"
+        )
+    };
+}
+pub(super) use make_garbage;
 
 const WITH_COPIES: &str = "
     SELECT blob, holders FROM lode.blobs

@@ -9,6 +9,7 @@ use std::time::Duration;
 use lode_core::catalog::{CatalogAnswer, ObjectPath, VersionRules, tombstones};
 
 use super::bind;
+use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
@@ -26,7 +27,8 @@ const READ: &str = "
 
 /// Skips keys that are being written. Locks blobs and buckets in order, so that two requests do not deadlock. The new
 /// floor is that of [`tombstones::raised_floor`].
-const FORGET: &str = "
+const FORGET: &str = concat!(
+    "
     WITH due AS MATERIALIZED (
         SELECT k.id FROM lode.keys k JOIN unnest($1::bigint[], $2::bigint[]) AS seen (id, revision) USING (id, revision)
         WHERE NOT (SELECT is_stale FROM lode.identity)
@@ -39,16 +41,16 @@ const FORGET: &str = "
         DELETE FROM lode.versions v USING forgotten WHERE v.key_id = forgotten.id RETURNING v.blob
     ), held AS MATERIALIZED (
         SELECT l.blob FROM lode.blobs l JOIN removed USING (blob) ORDER BY l.blob FOR NO KEY UPDATE OF l
-    ), garbage AS (
-        UPDATE lode.blobs l SET garbage_since = lode.now_millis(), claimed_by = NULL, claimed_until = NULL,
-                                holders = l.holders || l.retired, retired = '{}'
-        FROM held WHERE l.blob = held.blob
+    ), garbage AS (",
+    make_garbage!("held"),
+    "
     ), floors AS (
         INSERT INTO lode.bucket_creations AS c (bucket, floor)
         SELECT bucket, max(last) + 1 FROM forgotten GROUP BY bucket ORDER BY bucket
         ON CONFLICT (bucket) DO UPDATE SET floor = greatest(c.floor + 1, excluded.floor)
     )
-    SELECT count(*) FROM forgotten";
+    SELECT count(*) FROM forgotten"
+);
 
 pub(super) async fn expire(
     session: &mut Session,

@@ -11,6 +11,7 @@ use lode_core::catalog::{Commit, State};
 use lode_core::s3::call::UploadId;
 
 use super::bind;
+use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
@@ -37,19 +38,20 @@ const NOTE_UNFINISHED: &str =
 const FORGET_UNFINISHED: &str = "DELETE FROM lode.uploads_to_clear WHERE upload = $1";
 
 /// Removes parts in the order of their keys, and of each the oldest version first.
-const REMOVE_PARTS: &str = "
+const REMOVE_PARTS: &str = concat!(
+    "
     WITH parts AS MATERIALIZED (
         SELECT v.key_id, v.version FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id
         WHERE k.bucket = 'lode.uploads' AND k.key >= $1 AND k.key < $2 ORDER BY k.key, v.version LIMIT $3
     ), removed AS (
         DELETE FROM lode.versions v USING parts
         WHERE v.key_id = parts.key_id AND v.version = parts.version RETURNING v.blob
-    ), garbage AS (
-        UPDATE lode.blobs l SET garbage_since = lode.now_millis(), claimed_by = NULL, claimed_until = NULL,
-                                holders = l.holders || l.retired, retired = '{}'
-        FROM removed WHERE l.blob = removed.blob
+    ), garbage AS (",
+    make_garbage!("removed"),
+    "
     )
-    SELECT count(*) FROM parts";
+    SELECT count(*) FROM parts"
+);
 
 /// Listings no longer show parts without versions.
 const UNLIST: &str = "

@@ -9,6 +9,7 @@ use lode_core::catalog::{
 };
 use lode_core::time::WallTime;
 
+use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
@@ -38,17 +39,18 @@ const SET: &str = "
     INSERT INTO lode.bucket_versioning (bucket, mode, since) SELECT bucket, $3, $4 FROM bucket
     ON CONFLICT (bucket) DO UPDATE SET mode = excluded.mode, since = excluded.since";
 
-const REMOVE: &str = "
+const REMOVE: &str = concat!(
+    "
     WITH removed AS (
         DELETE FROM lode.versions v USING lode.keys k
         WHERE k.bucket = $1 AND k.key = $2 AND v.key_id = k.id AND v.version = ANY($3)
             AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.now_millis())
         RETURNING v.blob
-    )
-    UPDATE lode.blobs l SET garbage_since = lode.now_millis(), claimed_by = NULL, claimed_until = NULL,
-                            holders = l.holders || l.retired, retired = '{}'
-    FROM removed WHERE l.blob = removed.blob
-    RETURNING l.blob, l.version, l.holders";
+    )",
+    make_garbage!("removed"),
+    "
+    RETURNING l.blob, l.version, l.holders"
+);
 
 const LOCK: &str = "SELECT id FROM lode.keys WHERE bucket = $1 AND key = $2 FOR UPDATE";
 

@@ -78,6 +78,10 @@ pub(in crate::cli) struct DevArgs {
     #[command(flatten)]
     pub(in crate::cli) threads: ThreadArgs,
 
+    /// File to which one line of JSON is added for each request of a client; - for standard output [default: none]
+    #[arg(long, value_name = "FILE", help_heading = "Process")]
+    pub(in crate::cli) audit_log: Option<PathBuf>,
+
     /// Log messages of this level and above
     #[arg(long, value_name = "LEVEL", default_value = "warn", help_heading = "Process")]
     pub(in crate::cli) log_level: LogLevel,
