@@ -160,12 +160,11 @@ async fn accept(args: &AcceptArgs, output: Output) -> Result<(), Failure> {
     };
     if args.dry_run {
         let told = loss.text().unwrap_or_else(|| "nothing would be lost".to_owned());
-        return output.done(&format!("{told}\n"), &loss.as_json(args));
+        let refused = loss.obstacle().map(|obstacle| format!("this would be refused: {obstacle}\n"));
+        return output.done(&format!("{told}\n{}", refused.unwrap_or_default()), &loss.as_json(args));
     }
-    if !args.give_up_locked && loss.may_be_locked(&*catalog).await? {
-        let message = "some of what would be given up is, or may be, locked by S3 Object Lock. Use `lode catalog reconcile`, with \
-                       --without if a data server is lost. To give it up nevertheless, add --give-up-locked";
-        return Err(Failure::Usage(message.to_owned()));
+    if let Some(obstacle) = loss.obstacle() {
+        return Err(Failure::Usage(obstacle));
     }
     if let Some(text) = loss.text() {
         remark(&format!("warning: {text}. `lode catalog reconcile` is safer, because it loses nothing"));
@@ -210,18 +209,20 @@ impl Loss {
         Self::Known { unreadable: [overtaken, without_copy].concat(), given_up, locked }
     }
 
-    /// Whether a locked version would be lost, as far as that is known.
-    async fn may_be_locked(&self, catalog: &dyn Catalog) -> Result<bool, Failure> {
+    /// Why this loss cannot be accepted. The stale catalog does not know which buckets have locks by now.
+    fn obstacle(&self) -> Option<String> {
         match self {
-            Self::Known { locked, .. } => Ok(*locked > 0),
-            Self::Unknown(_) => {
-                let describe = CatalogRequest::DescribeBuckets { bucket: None };
-                let answer = catalog.ask(describe).await.map_err(ReconcileError::from)?;
-                let CatalogAnswer::BucketRecords(buckets) = answer else {
-                    return Err(ReconcileError::Nonsense(format!("{answer:?}")).into());
-                };
-                Ok(buckets.iter().any(|record| record.lock.is_some()))
-            }
+            Self::Known { locked: 0, .. } => None,
+            Self::Known { .. } => Some(
+                "S3 Object Lock protects some of what was written since the backup. Use `lode catalog reconcile`, or \
+                 `lode rebuild-catalog` if the catalog is empty"
+                    .to_owned(),
+            ),
+            Self::Unknown(missed) => Some(format!(
+                "data servers that were not read may have locked objects ({}). Name all of them in --data. If one is \
+                 lost, use `lode catalog reconcile --without`",
+                missed.join("; ")
+            )),
         }
     }
 
@@ -252,6 +253,7 @@ impl Loss {
             "dry_run": args.dry_run,
             "without_copy": unreadable,
             "given_up": given_up,
+            "refused": self.obstacle(),
         })
     }
 }

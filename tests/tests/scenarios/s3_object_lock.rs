@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use lode_tests::http::{self, Request};
 use lode_tests::python::python;
-use lode_tests::wait;
+use lode_tests::{lode, wait};
 
-use crate::s3_clients::Store;
+use crate::s3_clients::{Store, installed};
 use crate::s3_rebuilt::{rebuild, replace_catalog};
 
 fn run(store: &Store, part: &str) {
@@ -60,4 +60,33 @@ fn a_rebuilt_catalog_has_the_locks() {
     let new = store.folder.join(&format!("new-{attempts}.db"));
     store.restart(|root| replace_catalog(root, Some(&new)));
     run(&store, "AfterTheLoss");
+}
+
+/// The backup is from before any bucket had locks.
+#[test]
+fn accepting_a_backup_gives_up_no_locked_version() {
+    let mut store = Store::start();
+    let aws = |store: &Store, arguments: &str| {
+        store.run(installed("aws").args(["--endpoint-url", &store.endpoint(0), "s3api"]).args(arguments.split(' ')))
+    };
+    let backup = store.folder.join("backup.db");
+    let catalog = format!("sqlite:{}", store.folder.join("root/catalog.db").display());
+    aws(&store, "put-object --bucket photos --key before");
+    store.run(lode::command().args(["catalog", "backup", "--catalog", &catalog]).arg(&backup));
+    aws(&store, "create-bucket --bucket vault --object-lock-enabled-for-bucket");
+    aws(&store, "put-object --bucket vault --key held --object-lock-legal-hold-status ON");
+    store.restart_stale(|root| replace_catalog(root, Some(&backup)));
+    let datas: Vec<String> = store.dev.datas.iter().map(ToString::to_string).collect();
+    for (named, reason) in [(&datas[..], "S3 Object Lock protects"), (&datas[1..], "may have locked objects")] {
+        let mut accept = lode::command();
+        let ran = accept.args(["catalog", "accept", "--catalog", &catalog, "--data"]).args(named).output();
+        let ran = ran.expect("lode can be started");
+        let said = String::from_utf8_lossy(&ran.stderr);
+        assert!(!ran.status.success() && said.contains(reason), "{said}");
+    }
+    let mut reconcile = lode::command();
+    reconcile.args(["catalog", "reconcile", "--catalog", &catalog, "--data"]).args(&datas);
+    store.run(reconcile.arg("--s3-key-file").arg(store.folder.join("root/s3-root-key")));
+    store.restart(|_| {});
+    assert!(aws(&store, "get-object-legal-hold --bucket vault --key held").contains("ON"));
 }

@@ -40,6 +40,8 @@ pub(in crate::cli) enum CatalogAction {
     /// Writes are possible again within seconds. Later, data that the catalog does not know is deleted from the data
     /// servers. Objects that were overwritten or deleted since the backup have no copies left: they are listed, but
     /// cannot be read. The command says how many these are. `lode catalog reconcile` is safer: it loses nothing.
+    ///
+    /// Nothing is changed if locked versions or their locks would be given up, or if a data server cannot be read.
     Accept(AcceptArgs),
     /// Write the S3 keys and the settings of all buckets to a file
     ///
@@ -169,13 +171,6 @@ pub(in crate::cli) struct AcceptArgs {
     /// Addresses of all data servers of the cluster
     #[arg(long = "data", value_name = "HOST:PORT", value_parser = server_address, required = true, num_args = 1..)]
     pub(in crate::cli) data_servers: Vec<ServerAddress>,
-
-    /// Also give up versions that are locked by S3 Object Lock, and locks that were set since the backup
-    ///
-    /// Without this option, the command changes nothing if there are any, or if a data server that may have some does not
-    /// answer.
-    #[arg(long)]
-    pub(in crate::cli) give_up_locked: bool,
 
     /// Show what would be lost, but change nothing
     #[arg(long)]
