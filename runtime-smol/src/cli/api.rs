@@ -96,7 +96,7 @@ pub(super) fn run(args: &ApiArgs) -> Result<(), Failure> {
     }
     if *catalog == CatalogUrl::None && !args.require_key {
         // With a catalog, the server says this itself, unless the catalog says that a key is required.
-        warn_if_open(server.local_address());
+        warn_if_open(server.local_address(), "--require-key");
     }
     let catalog = opened.catalog.clone();
     let ended = smol::block_on(opened.beside(server.run(shutdown)));

@@ -37,7 +37,7 @@ pub(super) fn run(args: &DataArgs) -> Result<(), Failure> {
     cluster_key::log(&args.cluster_key, credentials.as_ref());
     tls::log(tls.as_ref(), args.tls.key());
     if credentials.is_none_or(|credentials| !credentials.guard().is_strict()) {
-        warn_if_open(server.local_address());
+        warn_if_open(server.local_address(), "a cluster key (--cluster-key)");
     }
     smol::block_on(server.run(shutdown));
     Ok(())

@@ -69,13 +69,13 @@ pub(super) fn listen(address: Option<&ListenAddress>, example: &str) -> Result<S
     address.resolve().map_err(unknown)
 }
 
-/// Warns if other machines may reach the address.
-pub(super) fn warn_if_open(address: SocketAddr) {
+/// Warns if other machines may reach the address. `option` is the one that keeps them out.
+pub(super) fn warn_if_open(address: SocketAddr, option: &str) {
     if !is_loopback(address.ip()) {
         tracing::warn!(
             %address,
             "there is no access control: everybody who can reach this address can read, write and delete every object; \
-             use a firewall, or a cluster key for data servers, to keep others out"
+             use {option} or a firewall to keep others out"
         );
     }
 }

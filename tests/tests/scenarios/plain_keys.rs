@@ -197,6 +197,11 @@ fn the_door_closes_and_opens_for_the_whole_cluster() {
     let reader = doors.key("reader");
     let user = format!("{}:{}", reader.id, reader.secret);
     assert_eq!(doors.curl("/objects/o", &["--user", &user]).expect(200).text(), "open");
+    // Like a browser, wget sends the key only after it was asked for one.
+    let mut wget = Command::new("wget");
+    wget.args(["--no-proxy", "--output-document=-", "--user", &reader.id, "--password", &reader.secret]);
+    let got = wget.arg(format!("http://{}/objects/o", doors.dev.apis[0])).output().expect("wget can be started");
+    assert_eq!(got.stdout, b"open", "{got:?}");
     assert!(doors.lode(Some("root"), &["key", "disable", &reader.id]).status.success());
     wait::until_true(KNOWN, "the key is disabled", || doors.curl("/objects/o", &["--user", &user]).status == 401);
     assert!(doors.lode(Some("full"), &["key", "require", "off"]).status.success());
@@ -495,4 +500,19 @@ fn each_request_is_in_the_audit_log() {
     assert_eq!(line["objects"], serde_json::json!([{ "key": "copy" }]), "{line}");
     let text = std::fs::read_to_string(&log).expect("the log") + &std::fs::read_to_string(&old).expect("the old log");
     assert!(!text.contains("Signature=") && !text.contains("-secret"), "{text}");
+}
+
+#[test]
+fn a_server_that_others_can_reach_says_what_closes_it() {
+    let (bus, folder) = (Broker::shared().vhost(), Scratch::new());
+    let database = format!("sqlite:{}", folder.join("catalog.db").display());
+    for (name, catalog, advice) in [("with", &*database, "`lode key require on`"), ("without", "none", "--require-key")]
+    {
+        let mut command = lode::command();
+        command.args(["api", "--listen", "0.0.0.0:0", "--bus", &bus, "--catalog", catalog]);
+        let server = Process::start(name, &command, folder.path());
+        wait::until_true(KNOWN, "the log has the warning", || {
+            server.stderr().lines().any(|line| line.contains("everybody who can reach") && line.contains(advice))
+        });
+    }
 }
