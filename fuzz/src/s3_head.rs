@@ -4,6 +4,7 @@ use lode_core::s3::call::{S3Call, VersionId};
 use lode_core::s3::checksum::RequestedChecksum;
 use lode_core::s3::conditions::{conditions, source_conditions};
 use lode_core::s3::encryption::{CustomerKey, Requested};
+use lode_core::s3::kept::UploadChecksum;
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::signature::{Claim, Payload, SecretKey, SigningKey};
 use lode_core::s3::upload::{UploadHeaders, content_md5};
@@ -36,7 +37,7 @@ pub fn s3_head(data: &[u8]) {
         }
         assert!(upload.tags.len() <= 10);
     }
-    let _parsed_or_refused = (RequestedChecksum::read(&head), content_md5(&head));
+    let _parsed_or_refused = (RequestedChecksum::read(&head), UploadChecksum::read(&head), content_md5(&head));
     let _parsed_or_refused = (conditions(&head), source_conditions(&head));
     let _parsed_or_refused = (CustomerKey::of_read(&head), CustomerKey::of_source(&head));
     if let Ok(requested) = Requested::read(&head) {
