@@ -3,6 +3,7 @@
 LODE is the program, and SERVER the address of an API server's plain interface. The root key is in the environment.
 """
 
+import http.client
 import json
 import os
 import subprocess
@@ -88,6 +89,20 @@ class Access(unittest.TestCase):
         writer.put_object(Bucket="writer", Key="a", Body=b"x")
         self.refused("AccessDenied", writer.get_object, Bucket="writer", Key="a")
         self.refused("AccessDenied", writer.list_objects_v2, Bucket="writer")
+
+    def test_an_upload_is_refused_before_its_body(self):
+        disabled = create()
+        lode("disable", disabled["id"])
+        for key in (create("--read-only"), create("--bucket", "films"), create("--prefix", "b/"), disabled):
+            signer = client(key, config=Config(signature_version="s3v4"))
+            url = urllib.parse.urlsplit(signer.generate_presigned_url("put_object", {"Bucket": "photos", "Key": "a/never"}))
+            connection = http.client.HTTPConnection(url.netloc, timeout=20)
+            self.addCleanup(connection.close)
+            connection.request("PUT", f"{url.path}?{url.query}", headers={"Content-Length": "100000"})
+            answer = connection.getresponse()
+            code = b"InvalidAccessKeyId" if key is disabled else b"AccessDenied"
+            self.assertEqual(answer.status, 403)
+            self.assertIn(code, answer.read())
 
     def test_a_key_may_be_for_one_folder(self):
         folder = client(create("--bucket", "films", "--prefix", "a/"))

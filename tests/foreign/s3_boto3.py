@@ -16,11 +16,20 @@ import urllib.request
 import zlib
 
 import boto3
+from awscrt import checksums
 from botocore.config import Config
 from botocore.exceptions import ClientError
 
 ENDPOINT, OTHER = sys.argv[1:3]
 ODD_KEYS = ["a+b", "(1)!*'.txt", "é漢", "a b  c", "{}?versionId=1", "d", "d/", "d/x", "%41", "a//b/../c", "&<>\"", "x\r\ny"]
+DIGESTS = {
+    "CRC32": lambda data: zlib.crc32(data).to_bytes(4, "big"),
+    "CRC32C": lambda data: checksums.crc32c(data).to_bytes(4, "big"),
+    "CRC64NVME": lambda data: checksums.crc64nvme(data).to_bytes(8, "big"),
+    "SHA1": lambda data: hashlib.sha1(data).digest(),
+    "SHA256": lambda data: hashlib.sha256(data).digest(),
+}
+CHECKSUM_KINDS = [(name, "FULL_OBJECT") for name in DIGESTS if "CRC" in name] + [(name, "COMPOSITE") for name in DIGESTS if name != "CRC64NVME"]
 
 
 def client(endpoint=ENDPOINT, **more):
@@ -248,6 +257,20 @@ class S3(unittest.TestCase):
             self.refused("BadDigest", complete, MultipartUpload=parts, ChecksumCRC32="AAAAAA==" + end, **upload)
             done = complete(MultipartUpload=parts, ChecksumCRC32=crc32, **upload)
             self.assertEqual((done["ChecksumCRC32"], done["ChecksumType"]), (crc32, kind))
+
+    def test_parts_with_each_kind_of_checksum(self):
+        bodies = [os.urandom(5 << 20), b"the last part"]
+        for algorithm, kind in CHECKSUM_KINDS:
+            with self.subTest(algorithm=algorithm, kind=kind):
+                a, field, digest = {"Bucket": self.bucket, "Key": algorithm + kind}, "Checksum" + algorithm, DIGESTS[algorithm]
+                upload = a | {"UploadId": self.s3.create_multipart_upload(ChecksumAlgorithm=algorithm, ChecksumType=kind, **a)["UploadId"]}
+                sent = [self.s3.upload_part(PartNumber=n, Body=body, ChecksumAlgorithm=algorithm, **upload) for n, body in enumerate(bodies, 1)]
+                parts = [{"PartNumber": n, "ETag": part["ETag"], field: part[field]} for n, part in enumerate(sent, 1)]
+                self.s3.complete_multipart_upload(MultipartUpload={"Parts": parts}, **upload)
+                summed, end = (bodies, "") if kind == "FULL_OBJECT" else (map(digest, bodies), "-2")
+                got = self.other.get_object(ChecksumMode="ENABLED", **a)
+                self.assertEqual((got[field], got["ChecksumType"]), (base64.b64encode(digest(b"".join(summed))).decode() + end, kind))
+                self.assertEqual(got["Body"].read(), b"".join(bodies))
 
     def test_an_upload_is_completed_by_several_clients_at_once(self):
         body = os.urandom(5 << 20)

@@ -9,6 +9,7 @@ mod instants;
 mod locate;
 mod members;
 mod put;
+mod second_tries;
 mod timing;
 mod upkeep;
 mod versions;

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use lode_tests::broker::Broker;
 use lode_tests::cluster::Cluster;
-use lode_tests::content;
-use lode_tests::http;
+use lode_tests::http::{self, Connection};
 use lode_tests::load::{Kind, Load, Plan, body_of};
+use lode_tests::{content, wait};
 use rustix::process::Signal;
 
 /// How long a data server that makes no progress may delay others: the default of `lode-core`.
@@ -68,4 +68,30 @@ fn a_data_server_that_stands_still_holds_up_a_large_put_for_seconds_only() {
         .expect("a copy of one of them is to lie on the one that is stopped");
     assert!(took < STANDSTILL + SLACK, "{took:?}");
     content::assert_same(&http::get(other, &target).expect(200).body, &body, &target);
+}
+
+#[test]
+fn a_large_get_goes_on_elsewhere_when_its_data_server_stands_still() {
+    let mut cluster = cluster();
+    let (api, body) = (cluster.apis[0].address, content::bytes("large", 64 << 20));
+    let _ = http::put(api, "/objects/large", &body).expect(200);
+    let holders = wait::until(SLACK, "all copies are there", || {
+        let located = http::get(api, "/locate/large?all=1").expect(200).text();
+        let is_holder = |number: &usize| located.contains(&format!("\"{}\"", cluster.datas[*number].address));
+        Some((0..6).filter(is_holder).collect::<Vec<_>>()).filter(|holders| holders.len() == 3)
+    });
+    // It is not predictable which copy is read, so each holder is stopped in turn.
+    let mut times = holders.iter().cycle().take(30).map(|&stopped| {
+        let mut connection = Connection::open(api, STANDSTILL + SLACK).expect("the API server listens");
+        connection.send(b"GET /objects/large HTTP/1.1\r\nHost: lode\r\n\r\n").expect("it takes the request");
+        let head = connection.read_head().expect("it answers");
+        cluster.datas[stopped].process().signal(Signal::STOP);
+        let began = Instant::now();
+        let got = connection.read_body("GET", &head).expect("the body comes in time");
+        let took = began.elapsed();
+        cluster.datas[stopped].process().signal(Signal::CONT);
+        content::assert_same(&got, &body, "large");
+        took
+    });
+    assert!(times.any(|took| took > STANDSTILL), "the copy on a stopped server is to be read");
 }

@@ -12,10 +12,11 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use lode_tests::claim::Claim;
-use lode_tests::content;
-use lode_tests::http;
+use lode_tests::postgres::Postgres;
+use lode_tests::process::Process;
 use lode_tests::python::python;
 use lode_tests::scratch::{Scratch, target_folder};
+use lode_tests::{content, http, lode, wait};
 
 use crate::dev::Dev;
 
@@ -163,6 +164,37 @@ fn boto3() {
     let store = Store::start();
     let said = store.run(python("s3_boto3.py").args([store.endpoint(0), store.endpoint(1)]));
     assert!(said.contains("\nOK"), "{said}");
+}
+
+#[test]
+fn boto3_with_the_catalog_in_postgresql() {
+    for (script, class) in [("s3_boto3.py", None), ("s3_versions.py", None), ("s3_object_lock.py", Some("Locks"))] {
+        let days: &[&str] = if class.is_some() { &["--lifecycle-day", "2s"] } else { &[] };
+        let store = Store::start_with(&[&["--catalog", &Postgres::shared().database()], days].concat());
+        let said = store.run(python(script).args([store.endpoint(0), store.endpoint(1)]).args(class));
+        assert!(said.contains("\nOK"), "{said}");
+    }
+}
+
+#[test]
+fn the_lines_that_lode_dev_prints_can_be_pasted() {
+    let (claim, folder) = (Claim::new(), Scratch::new());
+    let mut command = lode::command();
+    command.args(["dev", "--port-base", &claim.dev_port_base().to_string()]).env("LODE_BUCKETS", "photos,films");
+    let dev = Process::start("dev", &command, folder.path());
+    wait::until_true(Duration::from_secs(20), "`lode dev` is ready", || {
+        dev.stdout().lines().any(|line| line == "ready")
+    });
+    let printed = dev.stdout();
+    let lines =
+        printed.split_once("With S3 clients:\n").and_then(|(_, rest)| rest.split_once("\n\n")).expect("lines").0;
+    let script = format!("PATH={}:$PATH\n{lines}\naws s3 ls", target_folder().join("python/bin").display());
+    let mut shell = Command::new("sh");
+    shell.env_clear().env("PATH", std::env::var_os("PATH").expect("a path")).env("HOME", folder.path());
+    let ran = shell.env("RESTIC_PASSWORD", "secret").args(["-ec", &script]).output().expect("a shell can be started");
+    let said = String::from_utf8_lossy(&ran.stdout);
+    assert!(ran.status.success(), "{script}: {said}{}", String::from_utf8_lossy(&ran.stderr));
+    assert!(["created restic repository", " films\n", " photos\n"].iter().all(|part| said.contains(part)), "{said}");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Versions of S3 clients in a catalog that was lost and rebuilt.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -291,20 +292,50 @@ fn the_keys_of_an_accepted_backup_are_copied_again() {
     copy_has(&store, "1 access keys");
 }
 
-/// Catalog and disks keep nothing of objects that were deleted some time ago.
-#[test]
-fn deleted_objects_leave_nothing_behind() {
-    let (mut cluster, folder) = (Cluster::empty(&Broker::shared().vhost()), Scratch::new());
+/// A cluster that removes garbage after `garbage_age`, and its S3 endpoint.
+fn hurried(folder: &Scratch, garbage_age: &str) -> (Cluster, SocketAddr) {
+    let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let key = folder.join("key").display().to_string();
     std::fs::write(&key, "LODE_ROOT_KEY=tester\nLODE_ROOT_SECRET=tester-secret\n").expect("a file can be written");
     let mut s3 = cluster.claim.api_address(0);
     s3.set_port(s3.port() + 200);
     let arguments =
         ["--catalog", &cluster.catalog(), "--s3", &s3.to_string(), "--s3-key-file", &key].map(str::to_owned);
-    let periods = ["--garbage-age", "5s", "--set-aside-for", "1s", "--audit-every", "2s"].map(str::to_owned);
+    let periods = ["--garbage-age", garbage_age, "--set-aside-for", "1s", "--audit-every", "2s"].map(str::to_owned);
     cluster.add_data();
     cluster.add_api_with(&[arguments, periods].concat());
     cluster.wait_until_ready();
+    (cluster, s3)
+}
+
+#[test]
+fn an_unfinished_upload_outlasts_the_garbage_and_a_restart() {
+    let folder = Scratch::new();
+    let (mut cluster, s3) = hurried(&folder, "2s");
+    let send = |method: &str, target: &str, body: &str| {
+        let url = format!("http://{s3}/objects/slow{target}");
+        let request = ["--user", "tester:tester-secret", "--request", method, "--data-binary", body, &url];
+        Curl::run(&[&SIGNED[..], &request].concat()).expect(200)
+    };
+    let begun = send("POST", "?uploads=", "").text();
+    let id = begun.split("<UploadId>").nth(1).and_then(|rest| rest.split('<').next()).expect("an id");
+    let part = send("PUT", &format!("?partNumber=1&uploadId={id}"), "the only part");
+    // A plain upload may be given up after 24 times the garbage age.
+    std::thread::sleep(Duration::from_secs(55));
+    cluster.apis[0].stop();
+    cluster.apis[0].start_again();
+    cluster.wait_until_ready();
+    let part = format!("<Part><PartNumber>1</PartNumber><ETag>{}</ETag></Part>", part.header("ETag").expect("a tag"));
+    let _ =
+        send("POST", &format!("?uploadId={id}"), &format!("<CompleteMultipartUpload>{part}</CompleteMultipartUpload>"));
+    assert_eq!(cluster.apis[0].get("/objects/slow").expect(200).text(), "the only part");
+}
+
+/// Catalog and disks keep nothing of objects that were deleted some time ago.
+#[test]
+fn deleted_objects_leave_nothing_behind() {
+    let folder = Scratch::new();
+    let (cluster, s3) = hurried(&folder, "5s");
     let send = |method: &str, path: &str, status| {
         let url = format!("http://{s3}{path}");
         let _ = Curl::run(&[&SIGNED[..], &["--user", "tester:tester-secret", "--request", method, &url]].concat())
