@@ -53,7 +53,9 @@ impl World<'_> {
         // Some bodies cannot be retried with another server: an upload that is not buffered, and a download from the
         // only copy that has already begun.
         let can_go_elsewhere = if is_write {
-            self.plan.cluster.held_body_bytes > 0 && self.core_has_quorum()
+            // If the core is full and most servers do not work, the API server suspects itself and waits for them.
+            let has_nowhere_to_go = !self.has_room() && self.most_are_outside();
+            self.plan.cluster.held_body_bytes > 0 && self.core_has_quorum() && !has_nowhere_to_go
         } else {
             let has_copies = self.has_catalog() && self.api_config.copies.most() > 1;
             let can_continue = call.outcome != Outcome::CutBody || (has_copies && self.core_can_send(call.name));
