@@ -11,7 +11,8 @@ use lode_tests::{http, lode};
 use crate::dev::Dev;
 
 const SETTLING: Duration = Duration::from_secs(3);
-const IDLE: Duration = Duration::from_secs(12);
+/// This includes the first search for garbage, which is repeated only once an hour.
+const IDLE: Duration = Duration::from_secs(30);
 
 #[test]
 fn it_is_ready_within_a_second() {

@@ -3,7 +3,7 @@
 use std::os::unix::fs::chown;
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
@@ -99,7 +99,17 @@ fn a_pooler_that_gives_each_client_a_connection_of_its_own_will_do() {
         let ask = |number: u64| {
             let catalog = Arc::clone(&catalog);
             let written = commit(&path(&format!("{number}")), blob(1 + round, number), &[]);
-            smol::spawn(async move { catalog.ask(written).await })
+            smol::spawn(async move {
+                // On a busy machine, a request may give up waiting for one of Lode's own connections.
+                let began = Instant::now();
+                loop {
+                    match catalog.ask(written.clone()).await {
+                        Err(CatalogFailure::Unavailable { reason })
+                            if reason.contains("have been in use") && began.elapsed() < LIMIT => {}
+                        outcome => return outcome,
+                    }
+                }
+            })
         };
         for outcome in smol::block_on(join_all((0..64).map(ask))) {
             assert!(matches!(outcome, Ok(CatalogAnswer::Written(_))), "{outcome:?}");

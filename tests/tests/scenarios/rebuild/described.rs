@@ -35,7 +35,9 @@ fn objects_of_s3_keep_their_etags() {
 
     stage.stop_apis();
     stage.destroy_catalog();
-    stage.rebuilt(&[]);
+    let key = folder.join("key");
+    Stage::write_root_key(&key);
+    stage.rebuilt(&["--s3-key-file", &key.display().to_string()]);
     stage.start_apis();
     let s3 = stage.start_s3();
     assert_eq!(etags(&stage, s3), before);

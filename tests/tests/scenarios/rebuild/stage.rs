@@ -65,12 +65,17 @@ impl Stage {
     pub(crate) const S3_KEY: &str = "lode";
     pub(crate) const S3_SECRET: &str = "not-so-secret";
 
+    /// Writes this key to a file for `--s3-key-file`.
+    pub(crate) fn write_root_key(file: &Path) {
+        fs::write(file, format!("LODE_ROOT_KEY={}\nLODE_ROOT_SECRET={}\n", Self::S3_KEY, Self::S3_SECRET))
+            .expect("a file can be written");
+    }
+
     /// Starts another API server, which serves S3 too, and returns its address for that.
     pub(crate) fn start_s3(&mut self) -> SocketAddr {
         let folder = Scratch::new();
         let key = folder.join("key");
-        fs::write(&key, format!("LODE_ROOT_KEY={}\nLODE_ROOT_SECRET={}\n", Self::S3_KEY, Self::S3_SECRET))
-            .expect("a file can be written");
+        Self::write_root_key(&key);
         let number = u8::try_from(self.cluster.apis.len()).expect("a few API servers");
         let mut address = self.cluster.claim.api_address(number);
         address.set_port(address.port() + 200);
