@@ -18,6 +18,9 @@
 //! for the copies of a silent server. `sickness` decides when a server that is running but does not work is treated as
 //! gone, and `agreement` asks the other API servers whether it works for them.
 //!
+//! Upkeep has its own context and its own table of pending work. Requests call into upkeep as a whole, so their context
+//! borrows it. A task of upkeep runs inside that borrow, and may only read the members.
+//!
 //! Each call does a limited amount of work: a page, a step of a few repairs, or one answer.
 
 pub mod absence;
