@@ -7,6 +7,7 @@
 //! binary that `LODE_BIN` names, or the one that `cargo build --bin lode` has built.
 
 mod alone;
+mod audit_log;
 mod backup;
 mod bench;
 mod broker_outage;

@@ -235,13 +235,15 @@ fn keys_and_settings_of_buckets_come_back() {
     assert_eq!(listed.lines().count(), 3, "{listed}");
 }
 
+/// Runs a command of `lode` against the first API server.
+fn run(store: &Store, arguments: &[&str]) -> String {
+    store.run(lode::command().args(arguments).env("LODE_SERVER", store.dev.apis[0].to_string()))
+}
+
 /// The rules of the backup could delete what was stored since, and its keys may have been revoked.
 #[test]
 fn a_restored_backup_gets_the_later_keys_and_settings() {
     let mut store = Store::start();
-    let run = |store: &Store, arguments: &[&str]| {
-        store.run(lode::command().args(arguments).env("LODE_SERVER", store.dev.apis[0].to_string()))
-    };
     let [backup, key] = ["backup.db", "root/s3-root-key"].map(|name| store.folder.join(name));
     let catalog = format!("sqlite:{}", store.folder.join("root/catalog.db").display());
     let created = run(&store, &["key", "create", "revoked"]);
@@ -268,9 +270,6 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
 #[test]
 fn the_keys_of_an_accepted_backup_are_copied_again() {
     let mut store = Store::start();
-    let run = |store: &Store, arguments: &[&str]| {
-        store.run(lode::command().args(arguments).env("LODE_SERVER", store.dev.apis[0].to_string()))
-    };
     let [backup, key] = ["backup.db", "root/s3-root-key"].map(|name| store.folder.join(name));
     let catalog = format!("sqlite:{}", store.folder.join("root/catalog.db").display());
     let copy_has = |store: &Store, keys: &str| {
