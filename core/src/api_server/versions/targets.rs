@@ -53,8 +53,8 @@ impl Targets<'_> {
                     && !self.write.was_tried(address)
             });
             let candidates = candidates.map(|(address, member)| {
-                let space = member.details().map(|details| details.space);
-                Candidate { address, weight: Weight::of(space) }
+                let free_bytes = member.details().map_or(0, |details| details.space.free_bytes);
+                Candidate { address, weight: Weight::of_free(free_bytes) }
             });
             let ranked = rank(self.blob.name().as_bytes(), candidates);
             spread::next(ranked.into_iter().map(|address| spot(address, membership)), taken)
