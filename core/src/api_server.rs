@@ -169,7 +169,8 @@ impl ApiServer {
     /// what is missing.
     #[must_use]
     pub fn loose_ends(&self) -> usize {
-        self.pending.late_copies() + self.upkeep.as_ref().map_or(0, |upkeep| upkeep.labels_to_tell())
+        let labels = self.upkeep.as_ref().map_or(0, |upkeep| upkeep.labels_to_tell());
+        self.pending.late_copies() + self.pending.labels_being_told() + labels
     }
 
     /// The state of all stored copies, as far as this server has counted them; `None` without a catalog.
@@ -255,10 +256,13 @@ impl ApiServer {
             (Some(Owner::LateCopy(copy)), Completion::Uploaded(outcome)) => {
                 copy.ended(&outcome, &mut self.context(now, effects));
             }
-            (Some(Owner::Other), Completion::Removed(outcome)) => {
-                self.keep_up(now, effects, |upkeep, context| upkeep.removed(id, &outcome, context));
+            (Some(Owner::Upkeep(task)), Completion::Removed(outcome)) => {
+                self.keep_up(now, effects, |upkeep, context| upkeep.removed(task, id, &outcome, context));
             }
-            (Some(Owner::LateCopy(_) | Owner::Other) | None, _) => {}
+            (Some(Owner::Upkeep(task)), Completion::Catalogued(outcome)) => {
+                self.keep_up(now, effects, |upkeep, context| upkeep.catalogued(task, id, outcome, context));
+            }
+            (Some(Owner::LateCopy(_) | Owner::Upkeep(_) | Owner::Other) | None, _) => {}
         }
     }
 
@@ -302,9 +306,9 @@ impl ApiServer {
         answer: crate::transfer::DirectAnswer,
         effects: &mut Effects<ApiEffect>,
     ) {
-        self.pending.ends(now, ask, answer.verdict(), &mut self.membership);
-        let of_upkeep = self.keep_up(now, effects, |upkeep, context| upkeep.answered_directly(ask, &answer, context));
-        if of_upkeep != Some(true) {
+        if let Some(Owner::Upkeep(_)) = self.pending.ends(now, ask, answer.verdict(), &mut self.membership) {
+            self.keep_up(now, effects, |upkeep, _| upkeep.answered_directly(ask, &answer));
+        } else {
             self.locate_queries.answered_directly(ask, answer);
         }
     }
@@ -316,14 +320,11 @@ impl ApiServer {
         outcome: Result<CatalogAnswer, CatalogFailure>,
         effects: &mut Effects<ApiEffect>,
     ) {
-        if self.upkeep.as_ref().is_some_and(|upkeep| upkeep.waits_for(ask)) {
-            self.keep_up(now, effects, |upkeep, context| upkeep.catalogued(ask, outcome, context));
-        } else {
-            if outcome.is_err() {
-                self.keep_up(now, effects, |upkeep, context| upkeep.catalog_has_failed(context.now));
-            }
-            self.completed(now, ask, Completion::Catalogued(outcome), effects);
+        // The tasks of the upkeep have their own pauses after a failure.
+        if outcome.is_err() && !matches!(self.pending.owner(ask), Some(Owner::Upkeep(_))) {
+            self.keep_up(now, effects, |upkeep, context| upkeep.catalog_has_failed(context.now));
         }
+        self.completed(now, ask, Completion::Catalogued(outcome), effects);
     }
 
     fn request_gone(&mut self, request: RequestId, effects: &mut Effects<ApiEffect>) {
@@ -399,15 +400,15 @@ impl ApiServer {
     }
 
     /// Runs `what` on the upkeep tasks, if this server has a catalog.
-    fn keep_up<T>(
+    fn keep_up(
         &mut self,
         now: Instant,
         effects: &mut Effects<ApiEffect>,
-        what: impl FnOnce(&mut Tasks, &mut UpkeepContext<'_>) -> T,
-    ) -> Option<T> {
-        let Upkeep { tasks, state, .. } = self.upkeep.as_deref_mut()?;
-        let (config, ids, membership) = (&self.config, &mut self.ids, &self.membership);
-        Some(what(tasks, &mut UpkeepContext { now, config, ids, membership, effects, state }))
+        what: impl FnOnce(&mut Tasks, &mut UpkeepContext<'_>),
+    ) {
+        let Some(Upkeep { tasks, state, .. }) = self.upkeep.as_deref_mut() else { return };
+        let (config, ids, membership, pending) = (&self.config, &mut self.ids, &self.membership, &mut self.pending);
+        what(tasks, &mut UpkeepContext { now, config, ids, membership, pending, effects, state });
     }
 
     fn context<'a>(&'a mut self, now: Instant, effects: &'a mut Effects<ApiEffect>) -> Context<'a> {
@@ -462,8 +463,9 @@ impl Machine for ApiServer {
                 }
             },
             ApiInput::Upkeep(input) => {
-                self.pending.upkeep_ends(now, &input, &mut self.membership);
-                self.keep_up(now, effects, |upkeep, context| upkeep.heard(input, context));
+                if let Some(Owner::Upkeep(task)) = self.pending.upkeep_ends(now, &input, &mut self.membership) {
+                    self.keep_up(now, effects, |upkeep, context| upkeep.heard(task, input, context));
+                }
             }
             ApiInput::Ending => {
                 self.keep_up(now, effects, |upkeep, context| upkeep.end(context.now));

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::counters::ApiCounters;
 use super::locate_queries::{LocateQueries, Wanted};
 use super::messages::{ApiEffect, ApiResponse};
-use super::pending::{Pending, SecondTries};
+use super::pending::{Owner, Pending, SecondTries};
 use super::readiness::obstacle;
 use super::upkeep::Upkeep;
 use crate::address::ServerAddress;
@@ -37,7 +37,7 @@ impl Context<'_> {
     /// Creates an id for an effect whose completion this request waits for.
     pub(super) fn await_for(&mut self, request: RequestId) -> OperationId {
         let id = self.ids.fresh();
-        self.pending.waits(id, request);
+        self.pending.waits(id, Owner::Request(request));
         id
     }
 
@@ -61,7 +61,7 @@ impl Context<'_> {
 
     pub(super) fn locate_for(&mut self, request: RequestId, wanted: &Wanted<'_>) {
         let query = self.locate_queries.begin(self.now, wanted, self.membership, self.ids, self.effects);
-        self.pending.waits(query, request);
+        self.pending.waits(query, Owner::Request(request));
         self.counters.queries += 1;
     }
 

@@ -1,4 +1,4 @@
-//! Tracks all running operations: for which request, on which data server, and since when.
+//! Tracks all running operations: for which request or task of the upkeep, on which data server, and since when.
 //!
 //! Every effect for a data server and every completion passes through here. So the health of data servers is judged by
 //! all of their work, and the other parts of the API server need not report anything.
@@ -10,6 +10,7 @@ use core::time::Duration;
 use super::messages::ApiEffect;
 use super::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepInput};
 use super::messages::versions::VersionEffect;
+use super::upkeep::Task;
 use crate::address::ServerAddress;
 use crate::catalog::BlobId;
 use crate::checksum::Checksum;
@@ -41,7 +42,8 @@ pub(super) enum Owner {
     Request(RequestId),
     /// A copy that is still being sent although its request is answered.
     LateCopy(LateCopy),
-    /// A locate query, the upkeep, or nothing at all.
+    Upkeep(Task),
+    /// A locate query, or nothing at all.
     Other,
 }
 
@@ -74,14 +76,14 @@ pub(super) struct Look {
 #[derive(Debug, Clone)]
 struct Entry {
     owner: Owner,
-    task: Option<Task>,
+    assignment: Option<Assignment>,
     /// Whether this is an upload whose whole body the driver holds.
     is_body_held: bool,
 }
 
 /// Work that was given to a data server.
 #[derive(Debug, Clone)]
-struct Task {
+struct Assignment {
     server: ServerAddress,
     work: Work,
     /// `None` if the duration depends on the client or on the length of the body.
@@ -90,14 +92,23 @@ struct Task {
 
 impl Entry {
     const fn of(owner: Owner) -> Self {
-        Self { owner, task: None, is_body_held: false }
+        Self { owner, assignment: None, is_body_held: false }
     }
 }
 
 impl Pending {
-    /// Records that a request waits for this completion.
-    pub(super) fn waits(&mut self, id: OperationId, request: RequestId) {
-        self.waiting.insert(id, Entry::of(Owner::Request(request)));
+    /// Records who waits for this completion.
+    pub(super) fn waits(&mut self, id: OperationId, owner: Owner) {
+        self.waiting.insert(id, Entry::of(owner));
+    }
+
+    pub(super) fn owner(&self, id: OperationId) -> Option<&Owner> {
+        self.waiting.get(&id).map(|entry| &entry.owner)
+    }
+
+    /// How many messages that tell data servers about new versions are on their way.
+    pub(super) fn labels_being_told(&self) -> usize {
+        self.waiting.values().filter(|entry| matches!(entry.owner, Owner::Upkeep(Task::Labels | Task::Commits))).count()
     }
 
     /// The request of this upload is answered, but the upload continues.
@@ -124,7 +135,9 @@ impl Pending {
 
     /// Forgets an operation that nothing waits for any more. Its completion may never come.
     pub(super) fn withdraw(&mut self, id: OperationId, membership: &mut Membership) {
-        if let Some(Task { server, work, timed_since: Some(_) }) = self.take(id).and_then(|entry| entry.task) {
+        if let Some(Assignment { server, work, timed_since: Some(_) }) =
+            self.take(id).and_then(|entry| entry.assignment)
+        {
             membership.work_withdrawn(&server, work);
         }
     }
@@ -137,8 +150,8 @@ impl Pending {
         verdict: Verdict<'_>,
         membership: &mut Membership,
     ) -> Option<Owner> {
-        let Entry { owner, task, .. } = self.take(id)?;
-        if let Some(Task { server, work, timed_since }) = task {
+        let Entry { owner, assignment, .. } = self.take(id)?;
+        if let Some(Assignment { server, work, timed_since }) = assignment {
             match (timed_since, verdict) {
                 (Some(since), Some(outcome)) => membership.work_ends(now, &server, work, now - since, outcome),
                 (Some(_), None) => membership.work_withdrawn(&server, work),
@@ -150,8 +163,13 @@ impl Pending {
         Some(owner)
     }
 
-    /// An operation of the upkeep has ended.
-    pub(super) fn upkeep_ends(&mut self, now: Instant, input: &UpkeepInput, membership: &mut Membership) {
+    /// An operation of the upkeep has ended, or reports its progress. Returns its owner, if it is known here.
+    pub(super) fn upkeep_ends(
+        &mut self,
+        now: Instant,
+        input: &UpkeepInput,
+        membership: &mut Membership,
+    ) -> Option<Owner> {
         const fn verdict<T>(outcome: &Result<T, TransferFailure>) -> Verdict<'_> {
             Some(match outcome {
                 Ok(_) => Ok(()),
@@ -164,9 +182,9 @@ impl Pending {
             UpkeepInput::ListedVersions { ask, outcome } => (*ask, verdict(outcome)),
             UpkeepInput::Commits { exchange, outcome } => (*exchange, verdict(outcome)),
             // This input comes before the completion.
-            UpkeepInput::Transferred { .. } => return,
+            UpkeepInput::Transferred { transfer, .. } => return self.owner(*transfer).cloned(),
             // These were no work for a certain data server.
-            UpkeepInput::Answered { .. } | UpkeepInput::UploadRead { .. } => return,
+            UpkeepInput::Answered { ask: id, .. } | UpkeepInput::UploadRead { read: id, .. } => (*id, None),
             UpkeepInput::Verified { verify, outcome } => (*verify, verdict(outcome)),
             UpkeepInput::Copied { copy, outcome } => match outcome {
                 CopyOutcome::Copied => (*copy, Some(Ok(()))),
@@ -177,7 +195,7 @@ impl Pending {
                 CopyOutcome::SourceMissing | CopyOutcome::SourceFailed(_) => (*copy, None),
             },
         };
-        self.ends(now, id, verdict, membership);
+        self.ends(now, id, verdict, membership)
     }
 
     /// Records the work that this effect gives to data servers, right before the driver carries it out.
@@ -185,7 +203,7 @@ impl Pending {
         let mut gives = |id: &OperationId, server: &ServerAddress, work, timed_since: Option<Instant>| {
             let entry = self.waiting.entry(*id).or_insert_with(|| Entry::of(Owner::Other));
             let timed_since = timed_since.or(entry.is_body_held.then_some(now));
-            entry.task = Some(Task { server: server.clone(), work, timed_since });
+            entry.assignment = Some(Assignment { server: server.clone(), work, timed_since });
             if let Some(since) = timed_since {
                 self.timed.insert((since, *id));
                 membership.work_begins(now, server, work);
@@ -230,7 +248,7 @@ impl Pending {
 
     /// How long an operation has taken so far, if that is measured.
     pub(super) fn lasts(&self, now: Instant, id: OperationId) -> Option<Duration> {
-        let since = self.waiting.get(&id)?.task.as_ref()?.timed_since?;
+        let since = self.waiting.get(&id)?.assignment.as_ref()?.timed_since?;
         Some(now - since)
     }
 
@@ -239,12 +257,12 @@ impl Pending {
     pub(super) fn body_held(&mut self, now: Instant, upload: OperationId, membership: &mut Membership) {
         let Some(entry) = self.waiting.get_mut(&upload) else { return };
         entry.is_body_held = true;
-        if let Some(task) = &mut entry.task
-            && task.timed_since.is_none()
+        if let Some(assignment) = &mut entry.assignment
+            && assignment.timed_since.is_none()
         {
-            task.timed_since = Some(now);
+            assignment.timed_since = Some(now);
             self.timed.insert((now, upload));
-            membership.work_begins(now, &task.server, task.work);
+            membership.work_begins(now, &assignment.server, assignment.work);
         }
     }
 
@@ -262,14 +280,14 @@ impl Pending {
         let late = self.timed.iter().take_while(|(since, _)| *since + patience <= now);
         let of_requests = late.filter_map(|(_, id)| match self.waiting.get(id)?.owner {
             Owner::Request(request) => Some((*id, request)),
-            Owner::LateCopy(_) | Owner::Other => None,
+            Owner::LateCopy(_) | Owner::Upkeep(_) | Owner::Other => None,
         });
         Some(Look { late: of_requests.collect(), was_away: now - due >= HELD_UP })
     }
 
     fn take(&mut self, id: OperationId) -> Option<Entry> {
         let entry = self.waiting.remove(&id)?;
-        if let Some(since) = entry.task.as_ref().and_then(|task| task.timed_since) {
+        if let Some(since) = entry.assignment.as_ref().and_then(|assignment| assignment.timed_since) {
             self.timed.remove(&(since, id));
         }
         self.late_copies -= usize::from(matches!(entry.owner, Owner::LateCopy(_)));

@@ -18,8 +18,8 @@
 //! for the copies of a silent server. `sickness` decides when a server that is running but does not work is treated as
 //! gone, and `agreement` asks the other API servers whether it works for them.
 //!
-//! Upkeep has its own context and its own table of pending work. Requests call into upkeep as a whole, so their context
-//! borrows it. A task of upkeep runs inside that borrow, and may only read the members.
+//! Upkeep shares the table of pending work with the requests, but has its own context. Requests call into upkeep as a
+//! whole, so their context borrows it. A task of upkeep runs inside that borrow, and may only read the members.
 //!
 //! Each call does a limited amount of work: a page, a step of a few repairs, or one answer.
 
@@ -96,9 +96,6 @@ pub(super) struct Tasks {
     processes: BTreeMap<ServerAddress, Incarnation>,
 }
 
-/// Maps each pending completion to the task that waits for it.
-pub(super) type Waiting = BTreeMap<OperationId, Task>;
-
 /// A task that waits for something.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Task {
@@ -141,7 +138,6 @@ impl Upkeep {
             pace: Pace::new(upkeep.repair_bytes_per_second),
             backoff: Backoff::default(),
             counters: UpkeepCounters::default(),
-            waiting: Waiting::new(),
             config: upkeep.clone(),
         };
         Self { tasks, state, is_registered: false }
@@ -210,20 +206,14 @@ impl Upkeep {
         self.is_registered = true;
     }
 
-    /// How many data servers have yet to learn about new versions, including the messages on their way.
+    /// How many data servers have yet to learn about new versions, without the messages on their way.
     pub(super) fn labels_to_tell(&self) -> usize {
-        let being_told = self.state.waiting.values().filter(|task| matches!(task, Task::Labels | Task::Commits));
-        self.tasks.labels.len() + being_told.count() + usize::from(self.tasks.staleness.has_to_tell())
+        self.tasks.labels.len() + usize::from(self.tasks.staleness.has_to_tell())
     }
 
     /// Schedules a check of this blob, because a copy may be missing.
     pub(super) fn look_at_blob(&mut self, blob: BlobId) {
         self.tasks.audit.look_at_blob(blob, self.state.config.max_waiting);
-    }
-
-    /// Whether a task of the upkeep waits for this completion.
-    pub(super) fn waits_for(&self, id: OperationId) -> bool {
-        self.state.waiting.contains_key(&id)
     }
 
     /// When to wake the upkeep next.
@@ -285,23 +275,7 @@ impl Tasks {
     }
 
     /// Passes an answer of a data server to the task that waits for it.
-    pub(super) fn heard(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
-        if let UpkeepInput::Transferred { transfer, bytes } = input {
-            if let Some(Task::Repair(blob)) = context.state.waiting.get(&transfer).copied() {
-                self.repair(blob, context, |repair, _| repair.transferred(bytes));
-            }
-            return;
-        }
-        let (UpkeepInput::Held { ask: id, .. }
-        | UpkeepInput::Listed { ask: id, .. }
-        | UpkeepInput::Copied { copy: id, .. }
-        | UpkeepInput::Commits { exchange: id, .. }
-        | UpkeepInput::ListedVersions { ask: id, .. }
-        | UpkeepInput::Answered { ask: id, .. }
-        | UpkeepInput::UploadRead { read: id, .. }
-        | UpkeepInput::Transferred { transfer: id, .. }
-        | UpkeepInput::Verified { verify: id, .. }) = input;
-        let Some(task) = context.state.waiting.remove(&id) else { return };
+    pub(super) fn heard(&mut self, task: Task, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
         match (task, input) {
             (Task::Audit, UpkeepInput::Held { ask, outcome }) => {
                 self.audit.held(ask, outcome, &mut self.repairs, context);
@@ -309,6 +283,9 @@ impl Tasks {
             }
             (Task::Repair(blob), UpkeepInput::Held { ask, outcome }) => {
                 self.repair(blob, context, |repair, context| repair.asked(ask, outcome, context));
+            }
+            (Task::Repair(blob), UpkeepInput::Transferred { bytes, .. }) => {
+                self.repair(blob, context, |repair, _| repair.transferred(bytes));
             }
             (Task::Repair(blob), UpkeepInput::Copied { outcome, .. }) => {
                 self.repair(blob, context, |repair, context| repair.copied(outcome, context));
@@ -348,11 +325,11 @@ impl Tasks {
     /// Passes an answer of the catalog to the task that waits for it.
     pub(super) fn catalogued(
         &mut self,
+        task: Task,
         ask: OperationId,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) {
-        let Some(task) = context.state.waiting.remove(&ask) else { return };
         match task {
             Task::Audit => {
                 self.audit.listed(outcome, &mut self.repairs, context);
@@ -376,28 +353,19 @@ impl Tasks {
         }
     }
 
-    /// A data server has reported whether it has a blob, and its size. Returns false if the upkeep did not ask.
-    pub(super) fn answered_directly(
-        &mut self,
-        ask: OperationId,
-        answer: &DirectAnswer,
-        context: &mut UpkeepContext<'_>,
-    ) -> bool {
-        let is_awaited = context.state.waiting.remove(&ask).is_some();
-        if is_awaited {
-            self.sweep.measured(ask, answer);
-        }
-        is_awaited
+    /// A data server has reported whether it has a blob, and its size. Only the sweep asks that.
+    pub(super) fn answered_directly(&mut self, ask: OperationId, answer: &DirectAnswer) {
+        self.sweep.measured(ask, answer);
     }
 
-    /// A removal has ended. Returns false if the upkeep did not start it.
+    /// Passes the end of a removal to the task that waits for it.
     pub(super) fn removed(
         &mut self,
+        task: Task,
         removal: OperationId,
         outcome: &RemoveOutcome,
         context: &mut UpkeepContext<'_>,
-    ) -> bool {
-        let Some(task) = context.state.waiting.remove(&removal) else { return false };
+    ) {
         match task {
             Task::Collection => self.collection.removed(removal, outcome, context),
             Task::Repair(blob) => self.repair(blob, context, |repair, context| repair.removed(outcome, context)),
@@ -412,7 +380,6 @@ impl Tasks {
                 unreachable!("none of these effects removes anything")
             }
         }
-        true
     }
 
     /// Runs a step of the repair of this blob. If that ends the repair, others may start.

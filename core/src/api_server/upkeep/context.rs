@@ -3,6 +3,7 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+use super::Task;
 use super::absence::Absences;
 use super::agreement::{Agreement, Word};
 use super::backoff::Backoff;
@@ -10,11 +11,11 @@ use super::pace::Pace;
 use super::report::UpkeepCounters;
 use super::sickness::SickServers;
 use super::staleness::LastCommits;
-use super::{Task, Waiting};
 use crate::address::ServerAddress;
 use crate::api_server::messages::ApiEffect;
 use crate::api_server::messages::upkeep::UpkeepEffect;
 use crate::api_server::messages::versions::{VersionEffect, VersionOperation};
+use crate::api_server::pending::{Owner, Pending};
 use crate::catalog::stale::CatalogId;
 use crate::catalog::{BlobId, CatalogRequest, ObjectPath, Version};
 use crate::config::{ApiConfig, UpkeepConfig};
@@ -31,6 +32,7 @@ pub(in crate::api_server) struct UpkeepContext<'a> {
     pub(in crate::api_server) config: &'a ApiConfig,
     pub(in crate::api_server) ids: &'a mut OperationIds,
     pub(in crate::api_server) membership: &'a Membership,
+    pub(in crate::api_server) pending: &'a mut Pending,
     pub(in crate::api_server) effects: &'a mut Effects<ApiEffect>,
     pub(in crate::api_server) state: &'a mut UpkeepState,
 }
@@ -49,8 +51,6 @@ pub(in crate::api_server) struct UpkeepState {
     pub(super) pace: Pace,
     pub(super) backoff: Backoff,
     pub(super) counters: UpkeepCounters,
-    /// Maps each pending completion to the task that waits for it.
-    pub(super) waiting: Waiting,
 }
 
 /// A catalog that has failed is asked again after this many pauses. Asking more often would not help it recover.
@@ -213,7 +213,7 @@ impl<'a> UpkeepContext<'a> {
 
     fn await_for(&mut self, task: Task) -> OperationId {
         let id = self.ids.fresh();
-        self.state.waiting.insert(id, task);
+        self.pending.waits(id, Owner::Upkeep(task));
         id
     }
 }
