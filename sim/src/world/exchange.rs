@@ -126,6 +126,8 @@ pub(crate) enum ExchangeStep {
     Answered(Box<Answer>),
     /// The whole body of the answer has arrived.
     BodyPassed,
+    /// The asker gives up on the body of the answer, because it does not move. For the real client this is a timeout, too.
+    BodyStalls,
     /// The asker notices that the exchange has failed.
     Breaks(TransferFailure),
     /// The server notices that the asker has disconnected.
@@ -145,7 +147,9 @@ pub(crate) enum BodyEnd {
 pub(crate) fn listener(open: &Exchange, step: &ExchangeStep) -> Option<Node> {
     let node = match step {
         ExchangeStep::Arrives | ExchangeStep::BodyEnds(_) | ExchangeStep::AskerGone(_) => open.target,
-        ExchangeStep::Answered(_) | ExchangeStep::BodyPassed | ExchangeStep::Breaks(_) => open.asker.node,
+        ExchangeStep::Answered(_) | ExchangeStep::BodyPassed | ExchangeStep::BodyStalls | ExchangeStep::Breaks(_) => {
+            open.asker.node
+        }
     };
     (!matches!(node, Node::Client(_))).then_some(node)
 }
@@ -203,17 +207,17 @@ impl World<'_> {
             ExchangeStep::Answered(_) | ExchangeStep::BodyPassed => (target, asker.node),
             ExchangeStep::Arrives
             | ExchangeStep::BodyEnds(_)
+            | ExchangeStep::BodyStalls
             | ExchangeStep::Breaks(_)
             | ExchangeStep::AskerGone(_) => (asker.node, target),
         };
-        let travels = !matches!(step, ExchangeStep::Breaks(_));
+        let travels = !matches!(step, ExchangeStep::BodyStalls | ExchangeStep::Breaks(_));
         if let Some(until) = self.faults.blocked_until(from, to).filter(|_| travels) {
             self.hit(Point::FaultLinkBlocked);
             let later = until + self.link_delay(from, to);
             let stands_still = matches!(step, ExchangeStep::BodyPassed) && later > self.now + stall_limit;
             if stands_still {
-                let failure = TransferFailure::BrokenOff { reason: "its body made no progress".to_owned() };
-                let step = ExchangeStep::Breaks(failure);
+                let step = ExchangeStep::BodyStalls;
                 return self.queue.push(self.now + stall_limit, Event::Exchange { exchange, step });
             }
             return self.queue.push(later, Event::Exchange { exchange, step });
@@ -228,6 +232,7 @@ impl World<'_> {
             ExchangeStep::BodyEnds(end) => self.request_body_ends(exchange, end),
             ExchangeStep::Answered(answer) => self.exchange_answered(exchange, *answer),
             ExchangeStep::BodyPassed => self.answer_body_passed(exchange),
+            ExchangeStep::BodyStalls => self.exchange_broke(exchange, TransferFailure::TimedOut),
             ExchangeStep::Breaks(TransferFailure::TimedOut) if answered => {}
             ExchangeStep::Breaks(failure) => self.exchange_broke(exchange, failure),
             ExchangeStep::AskerGone(_) => {}

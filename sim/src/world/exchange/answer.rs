@@ -66,8 +66,7 @@ impl World<'_> {
         }
         if fate == Fate::NoBodies && body.length_bytes > 0 {
             self.hit(Point::FaultNoBodies);
-            let failure = TransferFailure::BrokenOff { reason: "its body made no progress".to_owned() };
-            let step = ExchangeStep::Breaks(failure);
+            let step = ExchangeStep::BodyStalls;
             return self.queue.push(begins + stall_limit, Event::Exchange { exchange, step });
         }
         let breaks = body.breaks || (matches!(fate, Fate::ResetLate | Fate::Truncated) && body.length_bytes > 0);
