@@ -181,6 +181,7 @@ pub const ALL: &[Scenario] = &[
     lasting::MUTE,
     lasting::NEEDED,
     lasting::REPAIRS_GO_ON,
+    lasting::STALLED_SOURCE,
     lasting::ZONES_ARE_KEPT,
     lasting::SET_BACK,
     s3::TWICE,

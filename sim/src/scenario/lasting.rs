@@ -175,6 +175,26 @@ pub(super) const REPAIRS_GO_ON: Scenario = Scenario {
     },
 };
 
+pub(super) const STALLED_SOURCE: Scenario = Scenario {
+    name: "a-source-that-stalls-is-not-chosen-as-a-target",
+    story: "A data server that moves no bodies has the last copy of an object, so repairs try it again and again. Ten \
+            other objects lack a copy. They do not wait for that server as their target in between.",
+    plan: || {
+        let upkeep = Some(UpkeepSetup { max_repairs: 1, repair_after_us: 500_000, ..UpkeepSetup::usual() });
+        let story = Story::of(1, 4).with_catalog(CatalogSetup { upkeep, ..CatalogSetup::usual() });
+        let story = story.fault(0.0, 12.0, FaultKind::StartsLate { node: Data(2) });
+        let story = story.fault(0.0, 12.0, FaultKind::StartsLate { node: Data(3) }).at(6.0).put(Api(1), 20, SMALL);
+        let story = story.fault_for_ever(8.0, FaultKind::NoBodies { node: Data(1) });
+        let story = story.fault_for_ever(8.0, FaultKind::DiskReadError { node: Data(4) });
+        story.every(0.5, 20.0, 25.0, |story, number| story.put(Api(1), number, SMALL)).at(130.0).get(Api(1), 0).plan()
+    },
+    expect: |run| {
+        let seen = Seen::of(run);
+        seen.touched(Point::UpkeepSourceFailed)?;
+        ensure(seen.touched(Point::UpkeepTargetFailed).is_err(), || "a copy was sent to a broken server".to_owned())
+    },
+};
+
 pub(super) const ZONES_ARE_KEPT: Scenario = Scenario {
     name: "a-failed-copy-does-not-count-for-its-zone",
     story: "Objects have one copy in each of two zones. In one zone a data server dies, and another one takes no bodies. \
