@@ -4,20 +4,27 @@
 //! The copy is one encrypted object in the bucket for notes. API servers replace it after each change. All copies of one
 //! catalog belong to the same *series*: the first one draws a random id, and each later one takes that of the copy that it
 //! replaces. So a rebuild can tell the copies of a lost catalog from those of an empty one that was used in its place.
+//!
+//! A copy also names the id that its catalog had. A backup gets a new id when it is accepted or reconciled, and its copy is then
+//! written again: the data servers may have a later one that the backup does not know.
 
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
+use super::stale::CatalogId;
 use super::versioning::NOTES;
 use super::{BlobId, CatalogRequest, Metadata, ObjectPath, State, VersionRecord};
 use crate::address::ServerAddress;
+use crate::checksum::Checksum;
 use crate::id::{Incarnation, ParseIdError};
 use crate::time::WallTime;
 
 /// The entry of the object's metadata that has the id of the series.
 const SERIES: &str = "series";
+/// The entry that has the id of the catalog.
+const CATALOG: &str = "catalog";
 
 /// The id of a series of copies: 16 hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,6 +63,15 @@ pub const fn is_outdated_by(request: &CatalogRequest) -> bool {
     )
 }
 
+/// Whether the copy that is this version needs no successor. `checksum` is that of a copy made now; `catalog` is the id of the
+/// catalog, if it is known.
+#[must_use]
+pub fn is_current(record: &VersionRecord, checksum: Checksum, catalog: Option<CatalogId>) -> bool {
+    let State::Object(stored) = &record.state else { return false };
+    let written_for = stored.metadata.iter().find(|(name, _)| *name == CATALOG).and_then(|(_, id)| id.parse().ok());
+    stored.checksum == checksum && catalog.is_none_or(|catalog| written_for == Some(catalog))
+}
+
 impl Series {
     /// The series with this random number.
     #[must_use]
@@ -76,11 +92,14 @@ impl Series {
         Self::of(&stored.metadata)
     }
 
-    /// The metadata of a copy of this series.
+    /// The metadata of a copy of this series that is written for this catalog.
     #[must_use]
-    pub fn metadata(self) -> Metadata {
+    pub fn metadata(self, catalog: Option<CatalogId>) -> Metadata {
         let mut metadata = Metadata::default();
         assert!(metadata.insert(SERIES, &self.to_string()).is_ok(), "an id is valid metadata");
+        if let Some(catalog) = catalog {
+            assert!(metadata.insert(CATALOG, &catalog.to_string()).is_ok(), "an id is valid metadata");
+        }
         metadata
     }
 }

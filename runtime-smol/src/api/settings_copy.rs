@@ -12,7 +12,8 @@ use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::catalog::settings_copy::{self, Series};
 use lode_core::catalog::stale::CatalogStanding;
-use lode_core::catalog::{CatalogRequest, State, VersionRecord};
+use lode_core::catalog::{CatalogRequest, VersionRecord};
+use lode_core::checksum::Checksum;
 use lode_core::refusal::Refusal;
 use lode_core::s3::completion::unchanged;
 
@@ -144,13 +145,13 @@ impl<'a> Copier<'a> {
                 .await
                 .map_err(SettingsError::from)?;
         }
+        let id = self.engine.driver.look(|machine, _| machine.catalog_standing()).map(|standing| standing.id);
         let (series, key) = self.key_of(known.as_ref().and_then(Series::of_version)).await;
         let began = Instant::now();
-        let (metadata, sealed) = (series.metadata(), key.seal(Settings::read(catalog).await?.to_text()));
+        let (metadata, sealed) = (series.metadata(id), key.seal(Settings::read(catalog).await?.to_text()));
         self.reading_took = began.elapsed();
-        if let Some(VersionRecord { state: State::Object(stored), .. }) = &known
-            && stored.checksum.as_bytes() == blake3::hash(&sealed).as_bytes()
-        {
+        let checksum = Checksum::new(*blake3::hash(&sealed).as_bytes());
+        if known.as_ref().is_some_and(|known| settings_copy::is_current(known, checksum, id)) {
             return Ok(true);
         }
         let (declared_bytes, conditions) = (Some(sealed.len() as u64), unchanged(known.as_ref()));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lode_core::address::ServerAddress;
 use lode_core::catalog::stale::{CatalogId, CatalogStanding, Memory};
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest, Fate, HeldBlob, settings_copy};
+use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest, Fate, HeldBlob};
 use lode_core::id::{Incarnation, OperationIds};
 
 use super::difference::{Difference, Renumbered, noted_servers};
@@ -175,13 +175,6 @@ pub async fn reconcile(
 pub async fn accept(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Result<(), ReconcileError> {
     note_reading(catalog, &[]).await?;
     hold_pieces(catalog, false).await?;
-    // A later copy of the settings may have replaced the one that the catalog knows. Without it, API servers write a new one.
-    let path = settings_copy::path();
-    if let CatalogAnswer::Found(Some(found)) =
-        catalog.ask(CatalogRequest::Read { path: path.clone(), version: None }).await?
-    {
-        catalog.ask(CatalogRequest::RemoveVersion { path, version: found.record.version }).await?;
-    }
     renew(catalog, last_commits).await
 }
 

@@ -269,6 +269,17 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
 /// Otherwise a later rebuild would bring back what the operator has given up.
 #[test]
 fn the_keys_of_an_accepted_backup_are_copied_again() {
+    accept_a_backup(|_| {});
+}
+
+/// API servers that start after it continue the series of copies, so a rebuild has no second one to choose from.
+#[test]
+fn the_keys_of_an_accepted_backup_are_copied_again_after_a_restart() {
+    accept_a_backup(|store| store.restart(|_| {}));
+}
+
+/// Accepts a backup that lacks a key, calls `then`, and waits until a rebuild would lack that key, too.
+fn accept_a_backup(then: impl FnOnce(&mut Store)) {
     let mut store = Store::start();
     let [backup, key] = ["backup.db", "root/s3-root-key"].map(|name| store.folder.join(name));
     let catalog = format!("sqlite:{}", store.folder.join("root/catalog.db").display());
@@ -276,6 +287,8 @@ fn the_keys_of_an_accepted_backup_are_copied_again() {
         wait::until_true(Duration::from_secs(180), &format!("the copy has {keys}"), || {
             let mut rebuild = rebuild_all(store, &store.folder.join("new.db"));
             let ran = rebuild.args(["--dry-run", "--s3-key-file"]).arg(&key).output().expect("lode can be started");
+            let said = String::from_utf8_lossy(&ran.stderr);
+            assert!(!said.contains("several catalogs"), "{said}");
             String::from_utf8_lossy(&ran.stdout).contains(keys)
         });
     };
@@ -288,6 +301,7 @@ fn the_keys_of_an_accepted_backup_are_copied_again() {
     let mut accept = lode::command();
     accept.args(["catalog", "accept", "--catalog", &catalog, "--data"]);
     store.run(accept.args(store.dev.datas.iter().map(ToString::to_string)));
+    then(&mut store);
     copy_has(&store, "1 access keys");
 }
 
