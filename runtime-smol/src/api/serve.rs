@@ -282,3 +282,22 @@ fn object_operation(exchange: &Exchange, name: ObjectName) -> Result<ApiOperatio
         ObjectMethod::Delete => Ok(ApiOperation::Delete { name }),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+    use std::sync::Arc;
+
+    use crate::api::ApiServer;
+    use crate::bus::EmbeddedBus;
+
+    #[test]
+    fn a_failed_assertion_is_the_reason_for_not_being_ready() {
+        let server = ApiServer::builder("127.0.0.1:0".parse().unwrap(), Arc::new(EmbeddedBus::new())).build().unwrap();
+        let reason = || String::from_utf8(smol::block_on(super::readyz(&server.engine)).body).unwrap();
+        assert!(!reason().contains("failed assertion"), "{}", reason());
+        let fail = || server.engine.driver.look(|_, _| panic!("an assertion fails while the machine is locked"));
+        assert!(catch_unwind(AssertUnwindSafe(fail)).is_err());
+        assert!(reason().contains("not_ready") && reason().contains("failed assertion"), "{}", reason());
+    }
+}
