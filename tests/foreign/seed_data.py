@@ -13,6 +13,7 @@ ADDRESS = os.environ["LISTEN_ADDRESS"]
 BROKER = os.environ["RABBITMQ_SERVER"]
 ROOT = os.environ["STORAGE_ROOT"]
 LOG = go.MessageLog(os.environ.get("SEED_LOG"))
+TAKES_LOCATES = threading.Event()
 
 
 def path_of(name):
@@ -22,6 +23,8 @@ def path_of(name):
 
 def say_that_we_live():
     """Sends a heartbeat at once, and then every 5 s."""
+    # The seed does not wait here. Tests take the first heartbeat as the sign that no locate is missed any more.
+    TAKES_LOCATES.wait()
     connection, channel, queue = seed_bus.connect(BROKER)
     while True:
         seed_bus.publish(channel, seed_bus.API_SERVERS, "", queue, ADDRESS)
@@ -39,6 +42,7 @@ def answer_locates():
             seed_bus.publish(channel, "", properties.reply_to, queue, ADDRESS)
 
     channel.basic_consume(queue, take, auto_ack=True)
+    TAKES_LOCATES.set()
     channel.start_consuming()
 
 

@@ -84,7 +84,7 @@ fn strangers_are_sent_nothing_and_get_nothing() {
     for stranger in &strangers {
         assert!(status.contains(&format!("stranger     {}", stranger.address)), "{status}");
     }
-    assert!(api.log().contains("do not know the cluster key"), "{}", api.log());
+    wait::until_true(READY_LIMIT, "the log tells of strangers", || api.log().contains("do not know the cluster key"));
 
     let data = cluster.datas[0].address.to_string();
     let refused = Curl::run(&[&format!("http://{data}/objects/0")]);

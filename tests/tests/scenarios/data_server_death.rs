@@ -7,6 +7,7 @@ use std::time::Duration;
 use lode_tests::broker::Broker;
 use lode_tests::cluster::Cluster;
 use lode_tests::load::{Kind, Load, Outcome, Plan, Record};
+use lode_tests::wait;
 
 const VICTIM: usize = 2;
 
@@ -27,7 +28,9 @@ fn after_a_kill_no_put_fails_and_only_gets_of_what_it_alone_held() {
     let dead = cluster.datas[VICTIM].address;
     for api in &cluster.apis {
         assert_eq!(api.get("/cluster").expect(200).json()["gone"][0]["address"], dead.to_string());
-        assert!(api.log().contains("a data server is gone"), "{}", api.log());
+        wait::until_true(Duration::from_secs(10), "the log tells of it", || {
+            api.log().contains("a data server is gone")
+        });
     }
     cluster.datas[VICTIM].start_again();
     cluster.wait_until_ready();

@@ -90,7 +90,9 @@ fn a_disk_of_which_nothing_can_be_read_is_told_of_and_its_copies_are_made_anew()
     wait::until_true(LIMIT, "the data server is not ready", || !cluster::is_ready(data.address));
     let told = data.get("/readyz").expect(503).text();
     assert!(told.contains("no file can be read on the disk that holds"), "{told}");
-    assert!(data.log().contains("no file can be read on the disk that holds"), "{}", data.log());
+    wait::until_true(LIMIT, "the log tells of it", || {
+        data.log().contains("no file can be read on the disk that holds")
+    });
     let refused = data.put("/objects/x", b"x").expect(503).text();
     assert!(refused.contains("no file can be read on the disk that holds"), "{refused}");
     // The server reports that its disk is broken, so after a while it counts as gone.

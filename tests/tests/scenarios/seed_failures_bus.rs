@@ -70,7 +70,9 @@ fn failure_02_no_broker_and_no_exchange_at_the_start_is_waited_for() {
     let _ = api.put("/objects/early", b"x").expect(503);
     let port = broker.address().port().to_string();
     for server in [api, &cluster.datas[0]] {
-        assert!(server.log().contains(&port), "the log does not say which broker is missed: {}", server.log());
+        wait::until_true(Duration::from_secs(10), "the log says which broker is missed", || {
+            server.log().contains(&port)
+        });
     }
     // This broker has never run before, so neither exchange exists.
     broker.start_again();
