@@ -5,15 +5,16 @@
 //! catalog belong to the same *series*: the first one draws a random id, and each later one takes that of the copy that it
 //! replaces. So a rebuild can tell the copies of a lost catalog from those of an empty one that was used in its place.
 //!
-//! A copy also names the id that its catalog had. A backup gets a new id when it is accepted or reconciled, and its copy is then
-//! written again: the data servers may have a later one that the backup does not know.
+//! A copy also names the id that its catalog had. A backup gets a new id when it is accepted, and its copy is then written again,
+//! so that it replaces the later ones that were given up. A rebuilt or reconciled catalog has a new id, too, but its copy stays: a
+//! data server that was not read may have a later one, which must win when that server is back.
 
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
-use super::stale::CatalogId;
+use super::stale::{CatalogId, Reading};
 use super::versioning::NOTES;
 use super::{BlobId, CatalogRequest, Metadata, ObjectPath, State, VersionRecord};
 use crate::address::ServerAddress;
@@ -64,12 +65,19 @@ pub const fn is_outdated_by(request: &CatalogRequest) -> bool {
 }
 
 /// Whether the copy that is this version needs no successor. `checksum` is that of a copy made now; `catalog` is the id of the
-/// catalog, if it is known.
+/// catalog, if it is known. `reading` is its answer to [`CatalogRequest::Reading`], which names no server after it was accepted.
 #[must_use]
-pub fn is_current(record: &VersionRecord, checksum: Checksum, catalog: Option<CatalogId>) -> bool {
+pub fn is_current(
+    record: &VersionRecord,
+    checksum: Checksum,
+    catalog: Option<CatalogId>,
+    reading: Option<&Reading>,
+) -> bool {
     let State::Object(stored) = &record.state else { return false };
     let written_for = stored.metadata.iter().find(|(name, _)| *name == CATALOG).and_then(|(_, id)| id.parse().ok());
-    stored.checksum == checksum && catalog.is_none_or(|catalog| written_for == Some(catalog))
+    let has_new_id = catalog.is_some_and(|catalog| written_for != Some(catalog));
+    let was_accepted = has_new_id && reading.is_none_or(|reading| reading.servers.is_empty());
+    stored.checksum == checksum && !was_accepted
 }
 
 impl Series {
@@ -115,5 +123,26 @@ impl FromStr for Series {
 
     fn from_str(text: &str) -> Result<Self, ParseIdError> {
         text.parse().map(Self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use core::time::Duration;
+
+    use super::*;
+    use crate::catalog::{Stored, Version};
+
+    #[test]
+    fn a_copy_is_written_again_after_a_change_or_an_accepted_backup_and_not_after_a_reconciled_one() {
+        let (old, new, checksum) = (CatalogId::new(1), CatalogId::new(2), Checksum::new([1; 32]));
+        let state = State::Object(Stored::of_blob(10, checksum, None, Series::new(7).metadata(Some(old))));
+        let blob = BlobId::from_bytes([1; 16]);
+        let record = VersionRecord { version: Version::FIRST, blob, state, written: WallTime::EPOCH };
+        let reconciled = Reading { servers: ["data-1:22345".parse().unwrap()].into(), ago: Duration::ZERO };
+        assert!(is_current(&record, checksum, Some(old), None) && is_current(&record, checksum, None, None));
+        assert!(!is_current(&record, Checksum::new([2; 32]), Some(old), None));
+        assert!(!is_current(&record, checksum, Some(new), None));
+        assert!(is_current(&record, checksum, Some(new), Some(&reconciled)));
     }
 }

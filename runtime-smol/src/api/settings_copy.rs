@@ -11,8 +11,8 @@ use async_io::Timer;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::catalog::settings_copy::{self, Series};
-use lode_core::catalog::stale::CatalogStanding;
-use lode_core::catalog::{CatalogRequest, VersionRecord};
+use lode_core::catalog::stale::{CatalogStanding, Reading};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, VersionRecord};
 use lode_core::checksum::Checksum;
 use lode_core::refusal::Refusal;
 use lode_core::s3::completion::unchanged;
@@ -146,12 +146,14 @@ impl<'a> Copier<'a> {
                 .map_err(SettingsError::from)?;
         }
         let id = self.engine.driver.look(|machine, _| machine.catalog_standing()).map(|standing| standing.id);
+        // `reconcile` records what it has read before it changes the id, so the id is looked up first.
+        let reading = if id.is_some() { self.reading().await? } else { None };
         let (series, key) = self.key_of(known.as_ref().and_then(Series::of_version)).await;
         let began = Instant::now();
         let (metadata, sealed) = (series.metadata(id), key.seal(Settings::read(catalog).await?.to_text()));
         self.reading_took = began.elapsed();
         let checksum = Checksum::new(*blake3::hash(&sealed).as_bytes());
-        if known.as_ref().is_some_and(|known| settings_copy::is_current(known, checksum, id)) {
+        if known.as_ref().is_some_and(|known| settings_copy::is_current(known, checksum, id, reading.as_ref())) {
             return Ok(true);
         }
         let (declared_bytes, conditions) = (Some(sealed.len() as u64), unchanged(known.as_ref()));
@@ -159,6 +161,11 @@ impl<'a> Copier<'a> {
         let body = StoredBody::new(Arc::clone(self.engine), vec![Source::Bytes(sealed)], Vec::new());
         let written = ask(self.engine, VersionOperation::Put(new), Some(&mut CopiesBody::of_stored(body))).await;
         if let ApiResponse::Refused(refusal) = written { Err(CopyError::Refused(refusal)) } else { Ok(false) }
+    }
+
+    async fn reading(&self) -> Result<Option<Reading>, SettingsError> {
+        let answer = self.catalog.ask(CatalogRequest::Reading).await?;
+        if let CatalogAnswer::Reading(reading) = answer { Ok(reading) } else { Err(SettingsError::Changed) }
     }
 
     /// The first copy is written when there is something to keep.

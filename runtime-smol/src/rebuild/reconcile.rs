@@ -168,7 +168,8 @@ pub async fn reconcile(
 }
 
 /// Accepts a stale catalog as it is, and gives it a new ID. Earlier commits that it does not know no longer count, and
-/// their blobs are removed from all data servers.
+/// their blobs are removed from all data servers. API servers then write a new
+/// [copy of the settings](lode_core::catalog::settings_copy).
 ///
 /// # Errors
 /// If the catalog fails.
