@@ -111,9 +111,12 @@ fn a_store_that_dies_is_counted_and_not_waited_for() {
     let address = cluster.apis[0].address.to_string();
     let running = thread::spawn({
         let address = address.clone();
-        move || bench("get --duration 3s --keys 10 --clients 4 --keep", &["--server", &address])
+        move || bench("get --duration 6s --keys 10 --clients 4 --keep", &["--server", &address])
     });
-    thread::sleep(Duration::from_millis(1500));
+    wait::until_true(Duration::from_secs(20), "the objects to read are stored", || {
+        cluster.apis[0].get("/objects/").expect(200).json()["objects"].as_array().is_some_and(|all| all.len() == 10)
+    });
+    thread::sleep(Duration::from_secs(2));
     cluster.apis[0].kill();
     let (output, told) = running.join().expect("the run ends");
     assert_eq!(output.status.code(), Some(FAILED), "{told}");

@@ -60,7 +60,8 @@ fn messages_are_those_of_the_seed_to_the_byte() {
     let mut seed = Seed::start();
     let _ = http::put(seed.api.address, "/objects/a%2Fb", b"x").expect(200);
     let _ = http::get(seed.api.address, "/objects/a%2Fb").expect(200);
-    let queries = seed.probe.seen("dataServers");
+    let seen = || Some(seed.probe.seen("dataServers")).filter(|queries| !queries.is_empty());
+    let queries = wait::until(Duration::from_secs(10), "the probe has seen the query", seen);
     assert_eq!(queries.iter().map(|seen| seen.text()).collect::<Vec<_>>(), ["\"a%2Fb\""]);
     let heartbeats = seed.probe.seen("apiServers");
     for message in queries.iter().chain(&heartbeats) {

@@ -160,11 +160,12 @@ fn odd_names_mean_the_same_object_to_both() {
         let _ = http::get(api, target).expect(400);
     }
     // The seed reads a query as a Go string literal, and looks for exactly that name on its disk.
-    let asked = texts(&probe.seen("dataServers"));
     for (_, escaped) in ODD_NAMES {
         let plain = format!("\"{escaped}\"");
         let as_the_seed_writes = plain.replace('&', "\\u0026");
-        assert!(asked.iter().any(|body| *body == plain || *body == as_the_seed_writes), "{escaped} in {asked:?}");
+        wait::until_true(Duration::from_secs(10), &format!("the probe has seen a query for {escaped}"), || {
+            texts(&probe.seen("dataServers")).iter().any(|body| *body == plain || *body == as_the_seed_writes)
+        });
     }
     mixed.assert_content();
 }

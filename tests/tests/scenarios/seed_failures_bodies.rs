@@ -149,8 +149,7 @@ fn failure_08_a_full_disk_is_said_and_another_is_used() {
     assert_eq!(refused.json()["error"]["code"], "no_space");
     assert_eq!(put_in_chunks(&cluster, "big", &body), 507, "of a body whose length was not said");
     let _ = cluster.apis[0].get("/objects/big").expect(404);
-    let kept = folder::size_bytes(disk.path());
-    assert!(kept < 200_000, "{kept} bytes are kept: {:?}", folder::files(disk.path()));
+    wait::until_true(Duration::from_secs(10), "nothing of it is kept", || folder::size_bytes(disk.path()) < 200_000);
     content::assert_same(&cluster.apis[0].get("/objects/small").expect(200).body, &small, "what was there before");
     // If an overwrite does not fit, the old object is kept.
     let _ = cluster.apis[0].put("/objects/small", &body).expect(507);

@@ -62,6 +62,9 @@ fn failure_02_no_broker_and_no_exchange_at_the_start_is_waited_for() {
     let mut cluster = Cluster::empty(&broker.url());
     cluster.add_api();
     cluster.add_data();
+    wait::until_true(cluster::READY_LIMIT, "it listens", || {
+        cluster.apis[0].log().contains("the API server is listening")
+    });
     thread::sleep(Duration::from_secs(3));
     cluster.assert_all_alive();
     let api = &cluster.apis[0];

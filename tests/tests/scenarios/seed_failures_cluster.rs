@@ -80,8 +80,9 @@ fn failure_12_clients_that_hang_up_leave_no_connection_behind() {
     wait::until_true(Duration::from_secs(20), "the connections between the servers are gone", || {
         api.connections_to(data) <= 4
     });
-    let after = [cluster.apis[0].process().open_files(), cluster.datas[holder].process().open_files()];
-    assert!(after[0] <= before[0] + 8 && after[1] <= before[1] + 8, "open files: {before:?}, then {after:?}");
+    wait::until_true(Duration::from_secs(20), &format!("the open files are about {before:?} again"), || {
+        api.open_files() <= before[0] + 8 && cluster.datas[holder].process().open_files() <= before[1] + 8
+    });
     content::assert_same(&cluster.apis[0].get("/objects/large").expect(200).body, &body, "large");
 }
 

@@ -118,7 +118,8 @@ fn a_deleted_exchange_is_made_again_and_everybody_bound_to_it() {
             channel.exchange_declare(exchange.into(), kind, durable, FieldTable::default()).await.unwrap();
         }
     });
-    std::thread::sleep(Duration::from_secs(4));
+    // Servers bind their queues again with each sign of life, every 3 s.
+    std::thread::sleep(Duration::from_secs(8));
     assert_they_talk(&api, &data);
 
     smol::block_on(async {

@@ -34,6 +34,7 @@ fn what_is_overwritten_deleted_or_broken_off_is_gone_after_the_garbage_age_also_
 fn the_blobs_of_another_catalog_are_left_alone() {
     let mut stage = Stage::new();
     stage.put(20);
+    stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
     let held = stage.held();
     assert_eq!(held.len(), 20);
     // By mistake, the same data servers get an API server with another catalog.

@@ -77,11 +77,10 @@ fn when_all_disks_are_full_it_is_said_and_room_that_is_made_is_used() {
     for number in gone {
         let _ = cluster.apis[number % 2].send("DELETE", &target(*number)).expect(204);
     }
-    let first_again = 1000;
-    wait::until_true(LIMIT, "there is room again", || put(&cluster, first_again).status() == 200);
-    let again = first_again..first_again + gone.len() / 2;
+    let again = 1000..1000 + (gone.len() / 2).max(1);
+    // The deleted blobs are removed one after the other.
     for number in again.clone() {
-        let _ = put(&cluster, number).expect(200);
+        wait::until_true(LIMIT, "there is room again", || put(&cluster, number).status() == 200);
     }
     again.chain(kept.iter().copied()).for_each(|number| assert_is_there(&cluster, number));
     cluster.assert_all_alive();
