@@ -113,8 +113,10 @@ fn a_server_that_hangs_while_nothing_is_asked_is_found_out_soon() {
         let (catalog, path) = (Arc::clone(&catalog), path(&format!("{number}")));
         smol::spawn(async move { catalog.ask(CatalogRequest::Read { path, version: None }).await })
     };
-    let outcomes = smol::block_on(join_all((0..100).map(read)));
-    assert!(outcomes.iter().all(Result::is_ok), "{outcomes:?}");
+    // On a busy machine, a new server may take too long to open so many connections at once.
+    wait::until_true(Duration::from_secs(60), "the pool has its connections", || {
+        smol::block_on(join_all((0..100).map(read))).iter().all(Result::is_ok)
+    });
     std::thread::sleep(Duration::from_secs(2));
     postgres.pause();
     let began = Instant::now();
