@@ -148,6 +148,12 @@ impl Process {
         self.memory_bytes("VmRSS:")
     }
 
+    /// The part of the resident memory that is not a mapped file such as the program, in bytes.
+    #[must_use]
+    pub fn anonymous_bytes(&self) -> u64 {
+        self.memory_bytes("RssAnon:")
+    }
+
     /// The most resident memory that the process has ever had, in bytes.
     #[must_use]
     pub fn peak_bytes(&self) -> u64 {
