@@ -16,12 +16,41 @@ pub use self::memory::MemoryCatalog;
 pub use self::postgres::PostgresCatalog;
 pub use self::url::{CatalogUrl, CatalogUrlError};
 
+/// What has become of a request for a certain generation: see [`Catalog::ask_in`].
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Asked {
+    /// The request was treated as [`Catalog::ask`] does.
+    Outcome(Result<CatalogAnswer, CatalogFailure>),
+    /// The catalog is in another generation, so nothing was done.
+    Reconnected {
+        /// The current generation.
+        generation: u64,
+        /// The request, to be asked again.
+        request: CatalogRequest,
+    },
+}
+
 /// A catalog. All tasks of a process share one.
 pub trait Catalog: Send + Sync + 'static {
     /// Carries out the request in a transaction of its own. The result is durable once this returns an answer.
     ///
     /// If the future is dropped before it completes, the outcome is unknown.
     fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>>;
+
+    /// Like [`ask`](Catalog::ask), but only if the catalog is still in this generation.
+    ///
+    /// The generation starts at 0. It rises whenever the database may have lost commits since the last answer: with the
+    /// first connection, after a lost connection, and after a restart, a failover or a restore. A catalog that cannot
+    /// change behind its user's back stays in generation 0.
+    fn ask_in(&self, _generation: u64, request: CatalogRequest) -> BoxFuture<'_, Asked> {
+        Box::pin(async move { Asked::Outcome(self.ask(request).await) })
+    }
+
+    /// Why the catalog takes no writes although it answers reads, if that is known.
+    fn write_obstacle(&self) -> BoxFuture<'_, Option<String>> {
+        Box::pin(std::future::ready(None))
+    }
 
     /// Answers immediately if that takes only microseconds and never waits. Otherwise returns `None`, and the caller
     /// must use [`ask`](Catalog::ask).

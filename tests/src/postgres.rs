@@ -1,7 +1,10 @@
 //! A private PostgreSQL server with its own port, folders and user.
 
+mod standby;
+
 use std::fs;
 use std::net::Ipv4Addr;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -10,6 +13,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal};
 
+pub use self::standby::Replication;
 use crate::claim::Claim;
 use crate::process::Process;
 use crate::scratch::Scratch;
@@ -40,12 +44,54 @@ impl Postgres {
     /// If PostgreSQL is not installed or does not come up.
     #[must_use]
     pub fn start() -> Self {
-        let (claim, folder) = (Claim::new(), Scratch::new());
-        let (server, next_database) = (Mutex::new(None), AtomicU32::new(1));
-        let postgres = Self { server, programs: programs(), next_database, folder, claim };
+        let postgres = Self::without_data();
         postgres.make_cluster();
         postgres.start_again();
         postgres
+    }
+
+    fn without_data() -> Self {
+        let (claim, folder) = (Claim::new(), Scratch::new());
+        if rustix::process::geteuid().is_root() {
+            let owner = Some(NOBODY);
+            std::os::unix::fs::chown(folder.path(), owner, owner).expect("root may give its folder away");
+        }
+        Self { server: Mutex::new(None), programs: programs(), next_database: AtomicU32::new(1), folder, claim }
+    }
+
+    /// The port on 127.0.0.1.
+    #[must_use]
+    pub const fn port(&self) -> u16 {
+        self.claim.postgres_port()
+    }
+
+    /// What the server has logged since its first start.
+    #[must_use]
+    pub fn log(&self) -> String {
+        self.lock().as_ref().map(Process::stderr).unwrap_or_default()
+    }
+
+    /// Writes a file that only the server can read into its data folder, such as `server.key` or `pg_hba.conf`.
+    ///
+    /// # Panics
+    /// If it cannot be written.
+    pub fn put_file(&self, name: &str, content: &[u8]) {
+        let (file, owner) = (self.data().join(name), fs::metadata(self.data()).expect("the server has its data"));
+        fs::write(&file, content).expect("a test's own folder can be written");
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).expect("the file is ours");
+        std::os::unix::fs::chown(&file, Some(owner.uid()), Some(owner.gid())).expect("the file is ours");
+    }
+
+    /// Changes a setting that needs no restart, and waits until new connections have it.
+    ///
+    /// # Panics
+    /// If the server refuses, or shows the value in another spelling.
+    pub fn set(&self, name: &str, value: &str) {
+        self.sql("postgres", &format!("ALTER SYSTEM SET {name} = '{value}'"));
+        self.sql("postgres", "SELECT pg_reload_conf()");
+        wait::until_true(START_LIMIT, "PostgreSQL has the setting", || {
+            self.sql("postgres", &format!("SHOW {name}")) == value
+        });
     }
 
     /// The server that all tests of a program share. It lives until the program ends. Each test uses its own
@@ -76,7 +122,7 @@ impl Postgres {
     }
 
     fn psql(&self, database: &str, sql: &str) -> Result<String, String> {
-        let name = database.rsplit('/').next().unwrap_or(database);
+        let name = database.split('?').next().and_then(|url| url.rsplit('/').next()).unwrap_or(database);
         let mut psql = Command::new(self.programs.join("psql"));
         psql.args(["--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--set", "ON_ERROR_STOP=1"]);
         psql.arg("--host").arg(self.folder.path()).args(["--port", &self.claim.postgres_port().to_string()]);
@@ -157,16 +203,16 @@ impl Postgres {
     }
 
     fn make_cluster(&self) {
-        if rustix::process::geteuid().is_root() {
-            let owner = Some(NOBODY);
-            std::os::unix::fs::chown(self.folder.path(), owner, owner).expect("root may give its folder away");
-        }
         let mut initdb = self.as_server("initdb");
         initdb.arg("-D").arg(self.data()).args(["--username", "lode", "--auth", "trust", "--encoding", "UTF8"]);
         // `--no-sync` affects only `initdb`. The settings below decide whether the server syncs.
         initdb.args(["--no-locale", "--no-sync"]).current_dir(self.folder.path());
         let output = initdb.output().unwrap_or_else(|error| panic!("cannot run initdb: {error}"));
         assert!(output.status.success(), "initdb: {}", String::from_utf8_lossy(&output.stderr));
+        self.write_settings();
+    }
+
+    fn write_settings(&self) {
         let settings = format!(
             "listen_addresses = '{}'\nunix_socket_directories = '{}'\nfsync = on\nsynchronous_commit = on\n\
              autovacuum_naptime = 5s\nmax_connections = 200\nshared_buffers = 32MB\nlog_min_messages = warning\n",

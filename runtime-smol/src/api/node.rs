@@ -58,7 +58,7 @@ impl Node {
     pub(super) async fn look_at_catalog(&self) -> Option<CatalogView> {
         let catalog = self.catalog.as_ref()?;
         let trouble = match within(SIGN_OF_LIFE, catalog.ask(CatalogRequest::Buckets)).await {
-            Some(Ok(_)) => None,
+            Some(Ok(_)) => within(SIGN_OF_LIFE, catalog.write_obstacle()).await.flatten(),
             Some(Err(CatalogFailure::Unavailable { reason } | CatalogFailure::Unknown { reason })) => Some(reason),
             None => Some(format!("it has not answered for {} s", SIGN_OF_LIFE.as_secs())),
         };

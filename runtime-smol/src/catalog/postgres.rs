@@ -21,8 +21,8 @@
 //!   a lock. A request that removes several versions also locks the keys of their notes. It can deadlock with the commit
 //!   of such a note, with the same outcome.
 //!
-//! If a replica takes over, answered writes survive only if `synchronous_standby_names` names that replica. A pooler
-//! that reassigns connections between transactions (PgBouncer in `transaction` mode) cannot be used in between.
+//! If a replica takes over, answered writes survive only if `synchronous_standby_names` names that replica. `primary.rs`
+//! finds the new primary, and `run.rs` notices the change. A pooler that reassigns connections between transactions (PgBouncer in `transaction` mode) cannot be used in between.
 
 mod access_keys;
 mod ask;
@@ -38,17 +38,20 @@ mod limits;
 mod locks;
 mod outage;
 mod pool;
+mod primary;
 mod properties;
 mod read;
 mod remove;
 mod restore;
 mod row;
+mod run;
 mod schema;
 mod session;
 mod settings;
 mod settle;
 mod sick_reports;
 mod sizes;
+mod tls;
 mod tombstones;
 mod trouble;
 mod turns;
@@ -61,13 +64,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use futures::future::{BoxFuture, ready};
+use futures::future::BoxFuture;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
 use self::pool::Pool;
 use self::schema::SchemaTrouble;
 use self::trouble::Trouble;
-use super::Catalog;
+use super::{Asked, Catalog};
 
 pub use self::url::{PostgresUrl, PostgresUrlError};
 
@@ -89,8 +92,7 @@ impl PostgresCatalog {
     /// Creates a catalog that is not open yet: it answers every request with an error that says it is unavailable.
     #[must_use]
     pub fn closed(url: &PostgresUrl) -> Self {
-        let pool = Pool::new(url.options().clone(), url.to_string());
-        Self { url: url.clone(), pool, is_open: AtomicBool::new(false) }
+        Self { url: url.clone(), pool: Pool::new(url), is_open: AtomicBool::new(false) }
     }
 
     /// Creates a catalog and [opens](PostgresCatalog::open) it.
@@ -143,6 +145,14 @@ impl PostgresCatalog {
         }
     }
 
+    async fn ask_if_open(&self, request: CatalogRequest, only_in: Option<u64>) -> Asked {
+        if !self.is_open.load(Ordering::Acquire) {
+            let reason = "PostgreSQL has not been reached since this server was started".to_owned();
+            return Asked::Outcome(Err(CatalogFailure::Unavailable { reason }));
+        }
+        ask::ask(&self.pool, request, only_in).await
+    }
+
     fn not_opened(&self, trouble: Trouble) -> PostgresError {
         let url = self.url.clone();
         match trouble {
@@ -157,11 +167,19 @@ impl PostgresCatalog {
 
 impl Catalog for PostgresCatalog {
     fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
-        if !self.is_open.load(Ordering::Acquire) {
-            let reason = "PostgreSQL has not been reached since this server was started".to_owned();
-            return ready(Err(CatalogFailure::Unavailable { reason })).boxed();
-        }
-        async move { ask::ask(&self.pool, &request).await }.boxed()
+        let outcome = |asked| match asked {
+            Asked::Outcome(outcome) => outcome,
+            Asked::Reconnected { .. } => unreachable!("a request that names no generation is sent in any"),
+        };
+        self.ask_if_open(request, None).map(outcome).boxed()
+    }
+
+    fn ask_in(&self, generation: u64, request: CatalogRequest) -> BoxFuture<'_, Asked> {
+        self.ask_if_open(request, Some(generation)).boxed()
+    }
+
+    fn write_obstacle(&self) -> BoxFuture<'_, Option<String>> {
+        self.pool.write_obstacle().boxed()
     }
 
     fn place(&self) -> String {

@@ -6,7 +6,9 @@ mod migration;
 mod opening;
 mod outages;
 mod pooler;
+mod standbys;
 mod starting;
+mod tls;
 
 use lode_core::catalog::{BlobId, Bucket, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored};
 use lode_core::checksum::Checksum;

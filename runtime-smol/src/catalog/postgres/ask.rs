@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
-use super::limits::{OVERTAKEN_LIMIT, PAUSE, REQUEST_LIMIT};
+use super::limits::{OVERTAKEN_LIMIT, PAUSE, REQUEST_LIMIT, SLOW_WRITE};
 use super::pool::Pool;
 use super::read::Listed;
 use super::session::Session;
@@ -29,6 +29,23 @@ use super::{
     access_keys, bucket, clearing, commit, copies, garbage, identity, lifecycle, locks, read, remove, restore,
     settings, settle, sick_reports, sizes, tombstones, versioning, versions,
 };
+use crate::catalog::Asked;
+
+/// What a request does to the database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Effect {
+    Reads,
+    /// It writes, and can be sent again if it is not answered.
+    Repeatable,
+    WritesOnce,
+}
+
+/// How an attempt has ended, unless it has failed.
+enum Attempted {
+    Answer(CatalogAnswer),
+    /// Nothing was sent, because the pool is in this other generation.
+    Fenced(u64),
+}
 
 /// What has happened in the attempts so far.
 #[derive(Default)]
@@ -39,19 +56,25 @@ struct Attempts {
     unanswered: Option<String>,
 }
 
-/// Carries out the request.
-pub(super) async fn ask(pool: &Pool, request: &CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
+/// Carries out the request. With `only_in`, nothing is sent unless the pool is in that generation.
+pub(super) async fn ask(pool: &Pool, request: CatalogRequest, only_in: Option<u64>) -> Asked {
     let began = Instant::now();
     let mut attempts = Attempts::default();
     loop {
-        let trouble = match attempt(pool, request, attempts.overtaken > 0).await {
-            Ok(answer) => return Ok(answer),
+        let trouble = match attempt(pool, &request, only_in, &attempts).await {
+            Ok(Attempted::Answer(answer)) => return Asked::Outcome(Ok(answer)),
+            Ok(Attempted::Fenced(generation)) => {
+                return match attempts.unanswered {
+                    Some(reason) => Asked::Outcome(Err(CatalogFailure::Unknown { reason })),
+                    None => Asked::Reconnected { generation, request },
+                };
+            }
             Err(trouble) => trouble,
         };
         let is_in_time = began.elapsed() < REQUEST_LIMIT;
-        let goes_on = is_in_time && attempts.go_on_after(&trouble, request);
+        let goes_on = is_in_time && attempts.go_on_after(&trouble, &request);
         if !goes_on {
-            return Err(attempts.failure(trouble));
+            return Asked::Outcome(Err(attempts.failure(trouble)));
         }
         if !matches!(trouble, Trouble::Overtaken(_)) {
             async_io::Timer::after(PAUSE).await;
@@ -72,7 +95,7 @@ impl Attempts {
             Trouble::Unreachable(_) | Trouble::Refused(_) => self.unanswered.is_some(),
             Trouble::Unanswered(reason) => {
                 self.unanswered = Some(reason.clone());
-                can_be_made_again(request)
+                effect_of(request) != Effect::WritesOnce
             }
         }
     }
@@ -86,9 +109,30 @@ impl Attempts {
 }
 
 /// Makes one attempt on one connection.
-async fn attempt(pool: &Pool, request: &CatalogRequest, locked: bool) -> Result<CatalogAnswer, Trouble> {
-    let mut lease = pool.lease().await?;
-    let answer = carry_out(&mut lease.session, request, locked).await;
+async fn attempt(
+    pool: &Pool,
+    request: &CatalogRequest,
+    only_in: Option<u64>,
+    before: &Attempts,
+) -> Result<Attempted, Trouble> {
+    let writes = effect_of(request) != Effect::Reads;
+    let mut lease = if writes { pool.lease_for_writing().await? } else { pool.lease().await? };
+    let superseded = || Trouble::Lost("PostgreSQL was restarted, or another server has become the primary".to_owned());
+    let generation = lease.generation().ok_or_else(superseded)?;
+    if only_in.is_some_and(|expected| expected != generation) {
+        lease.give_back();
+        return Ok(Attempted::Fenced(generation));
+    }
+    let sent = Instant::now();
+    let mut answer = carry_out(&mut lease.session, request, before.overtaken > 0).await;
+    // If its wait for the standby is cancelled, PostgreSQL reports a commit as done, with a mere warning. And a second
+    // attempt may write nothing because it finds the commit of the first, which the standby may lack.
+    if writes && answer.is_ok() && (sent.elapsed() > SLOW_WRITE || before.unanswered.is_some()) {
+        answer = lease.session.wait_for_standbys().await.map_err(Trouble::behind_the_write).and(answer);
+    }
+    if answer.is_ok() && lease.generation().is_none() {
+        return Err(if writes { superseded().behind_the_write() } else { superseded() });
+    }
     match &answer {
         Ok(_) => lease.give_back(),
         Err(Trouble::Lost(reason) | Trouble::Unanswered(reason)) => pool.lost(reason),
@@ -98,7 +142,7 @@ async fn attempt(pool: &Pool, request: &CatalogRequest, locked: bool) -> Result<
             }
         }
     }
-    answer
+    answer.map(Attempted::Answer)
 }
 
 async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool) -> Result<CatalogAnswer, Trouble> {
@@ -172,16 +216,14 @@ async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool
     }
 }
 
-const fn can_be_made_again(request: &CatalogRequest) -> bool {
+const fn effect_of(request: &CatalogRequest) -> Effect {
     match request {
-        CatalogRequest::AccessKeys(request) => !request.writes(),
+        CatalogRequest::AccessKeys(request) if request.writes() => Effect::WritesOnce,
         CatalogRequest::Commit(_)
         | CatalogRequest::CommitMarker(_)
         | CatalogRequest::RestoreVersioning { .. }
         | CatalogRequest::Settle { held_on: None, .. }
         | CatalogRequest::Register { .. }
-        | CatalogRequest::Compare { .. }
-        | CatalogRequest::CompareVersions { .. }
         | CatalogRequest::NoteReading { .. }
         | CatalogRequest::Renumber { .. }
         | CatalogRequest::Renew { .. }
@@ -190,7 +232,7 @@ const fn can_be_made_again(request: &CatalogRequest) -> bool {
         | CatalogRequest::ReportSick { .. }
         | CatalogRequest::Clear { .. }
         | CatalogRequest::ClearLater { .. }
-        | CatalogRequest::HoldPieces { .. } => true,
+        | CatalogRequest::HoldPieces { .. } => Effect::Repeatable,
         CatalogRequest::RemoveVersion { .. }
         | CatalogRequest::Lifecycle(_)
         | CatalogRequest::Lock(_)
@@ -208,9 +250,12 @@ const fn can_be_made_again(request: &CatalogRequest) -> bool {
         | CatalogRequest::SetVersioning { .. }
         | CatalogRequest::ChangeProperty { .. }
         | CatalogRequest::CreateBucket { .. }
-        | CatalogRequest::DeleteBucket { .. } => false,
-        // These write nothing.
-        CatalogRequest::Read { .. }
+        | CatalogRequest::DeleteBucket { .. } => Effect::WritesOnce,
+        // A comparison writes only once in the life of a stale catalog, and reads must not wait behind writes for it.
+        CatalogRequest::Compare { .. }
+        | CatalogRequest::CompareVersions { .. }
+        | CatalogRequest::AccessKeys(_)
+        | CatalogRequest::Read { .. }
         | CatalogRequest::Versions { .. }
         | CatalogRequest::List(_)
         | CatalogRequest::ListTagged(_)
@@ -225,6 +270,6 @@ const fn can_be_made_again(request: &CatalogRequest) -> bool {
         | CatalogRequest::DescribeBuckets { .. }
         | CatalogRequest::BucketSettings { .. }
         | CatalogRequest::ListVersions(_)
-        | CatalogRequest::FindVersion { .. } => true,
+        | CatalogRequest::FindVersion { .. } => Effect::Reads,
     }
 }

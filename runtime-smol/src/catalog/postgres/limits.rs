@@ -5,6 +5,9 @@ use std::time::Duration;
 /// The most connections that a catalog uses at a time. PostgreSQL allows 100 in total by default.
 pub(super) const CONNECTIONS: usize = 16;
 
+/// How many of them can write at a time. The others are left for reads, even if all commits hang.
+pub(super) const WRITING_CONNECTIONS: usize = 12;
+
 /// How long a connection stays open while nobody needs it.
 pub(super) const IDLE_LIMIT: Duration = Duration::from_secs(60);
 
@@ -14,6 +17,21 @@ pub(super) const OPENING_LIMIT: Duration = Duration::from_millis(250);
 
 /// How long a request may wait for a connection, whether all are in use or none can be opened.
 pub(super) const CONNECTION_LIMIT: Duration = Duration::from_secs(2);
+
+/// Once a primary is found, how long the other hosts may take to show that one of them is its successor.
+pub(super) const OTHER_HOSTS_LIMIT: Duration = Duration::from_millis(500);
+
+/// A commit that has waited this long for a synchronous standby shows that the standby is away.
+pub(super) const STALL_LIMIT_MS: i32 = 2000;
+
+/// How often the other hosts are tried while commits wait for a standby. It may have been promoted.
+pub(super) const STALL_SEARCH_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long a commit that only tests the standby is waited for, and the least time between two of them.
+pub(super) const TRIAL_LIMIT: Duration = Duration::from_millis(500);
+
+/// A write that has taken this long may have waited for a standby until somebody cancelled the wait.
+pub(super) const SLOW_WRITE: Duration = Duration::from_millis(250);
 
 /// A connection that was idle for less than this is used without a check.
 pub(super) const FRESH: Duration = Duration::from_secs(1);

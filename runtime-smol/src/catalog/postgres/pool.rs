@@ -12,30 +12,45 @@
 
 mod idle;
 pub(super) mod sharing;
+mod stall;
 mod throttle;
 
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use futures::future::{Either, select};
-use sqlx::postgres::PgConnectOptions;
 
 use self::idle::Idle;
 use self::sharing::Marks;
+use self::stall::{Commits, Rarely, Stall};
 use self::throttle::Throttle;
-use super::limits::{CONNECTION_LIMIT, CONNECTIONS, IDLE_LIMIT, OPENING_LIMIT, PAUSE};
+use super::limits::{
+    CONNECTION_LIMIT, CONNECTIONS, IDLE_LIMIT, OPENING_LIMIT, PAUSE, STALL_SEARCH_INTERVAL, TRIAL_LIMIT,
+    WRITING_CONNECTIONS,
+};
 use super::outage::Outage;
+use super::primary::{NotFound, Primary};
+use super::run::Generations;
 use super::session::{Session, Standing};
 use super::trouble::Trouble;
 use super::turns::{Turn, Turns};
+use super::url::PostgresUrl;
 use crate::clock::within;
 
 #[derive(Debug)]
 pub(super) struct Pool {
-    options: PgConnectOptions,
+    primary: Primary,
+    generations: Generations,
     turns: Arc<Turns>,
+    /// A write takes one of these first.
+    writing: Arc<Turns>,
+    stall: Stall,
+    /// Searches for another primary during a stall.
+    searches: Rarely,
+    /// Commits that only test the standby.
+    trials: Rarely,
     /// The single turn to open a connection.
     opening: Arc<Turns>,
     idle: Idle<Session>,
@@ -56,38 +71,106 @@ enum Next {
 /// A connection in use. Dropping it closes the connection; see [`Lease::give_back`].
 pub(super) struct Lease<'a> {
     pub(super) session: Session,
+    turns: HeldTurns<'a>,
+}
+
+/// The turns of a lease. Those of a write go to [`Stall::abandon`], unless the lease is given back.
+struct HeldTurns<'a> {
     pool: &'a Pool,
-    _turn: Turn,
+    process: i32,
+    turn: Option<Turn>,
+    writing: Option<Turn>,
 }
 
 impl Pool {
-    /// Creates a pool without connections. `server` is the name to log.
-    pub(super) fn new(options: PgConnectOptions, server: String) -> Self {
-        let (turns, opening, idle) = (Turns::new(CONNECTIONS), Turns::new(1), Idle::new(IDLE_LIMIT));
-        let (marks, is_unshared) = (Marks::default(), AtomicBool::new(false));
+    /// Creates a pool without connections.
+    pub(super) fn new(url: &PostgresUrl) -> Self {
         Self {
-            options,
-            turns,
-            opening,
-            idle,
+            primary: Primary::new(url.clone()),
+            generations: Generations::default(),
+            turns: Turns::new(CONNECTIONS),
+            writing: Turns::new(WRITING_CONNECTIONS),
+            stall: Stall::new(),
+            searches: Rarely::default(),
+            trials: Rarely::default(),
+            opening: Turns::new(1),
+            idle: Idle::new(IDLE_LIMIT),
             throttle: Throttle::default(),
-            outage: Outage::new(server),
-            marks,
-            is_unshared,
+            outage: Outage::new(url.to_string()),
+            marks: Marks::default(),
+            is_unshared: AtomicBool::new(false),
         }
     }
 
     /// Returns a connection within [`CONNECTION_LIMIT`]. The first one may take twice as long, see
     /// [`Pool::see_that_it_is_ours`].
     pub(super) async fn lease(&self) -> Result<Lease<'_>, Trouble> {
+        self.lease_since(Instant::now()).await
+    }
+
+    /// Like [`Pool::lease`], for a request that may commit something. Fails while commits wait for a standby.
+    pub(super) async fn lease_for_writing(&self) -> Result<Lease<'_>, Trouble> {
         let began = Instant::now();
-        let Some(turn) = within(CONNECTION_LIMIT, self.turns.take()).await else {
-            let waited = CONNECTION_LIMIT.as_secs();
-            return Err(Trouble::Unreachable(format!("all {CONNECTIONS} connections have been in use for {waited} s")));
+        let mut turn = pin!(self.writing.take());
+        let writing = loop {
+            // This is repeated while waiting, because it frees the turns of abandoned writes.
+            if self.stall.is_suspected() && self.look_at_commits(began).await? == Commits::Stalled {
+                return Err(Trouble::Unreachable(stall::REASON.to_owned()));
+            }
+            match within(OPENING_LIMIT, turn.as_mut()).await {
+                Some(turn) => break turn,
+                None if began.elapsed() < CONNECTION_LIMIT => {}
+                None => return Err(all_in_use(&format!("{WRITING_CONNECTIONS} connections for writes"))),
+            }
         };
+        let mut lease = self.lease_since(began).await?;
+        lease.turns.writing = Some(writing);
+        Ok(lease)
+    }
+
+    /// Why PostgreSQL takes no writes although it answers, if that is known. If nothing shows whether the synchronous
+    /// standby is there, this makes a commit, which a later call finds waiting.
+    pub(super) async fn write_obstacle(&self) -> Option<String> {
+        match self.look_at_commits(Instant::now()).await.ok()? {
+            Commits::Stalled => return Some(stall::REASON.to_owned()),
+            Commits::Untried if self.trials.is_due(TRIAL_LIMIT) => {
+                let mut lease = self.lease_for_writing().await.ok()?;
+                within(TRIAL_LIMIT, lease.session.wait_for_standbys()).await?.ok()?;
+                lease.give_back();
+            }
+            Commits::Local | Commits::Untried | Commits::Waiting => {}
+        }
+        None
+    }
+
+    async fn look_at_commits(&self, began: Instant) -> Result<Commits, Trouble> {
+        let mut lease = self.lease_since(began).await?;
+        let commits = self.stall.look(&mut lease.session).await;
+        match &commits {
+            Ok(Commits::Stalled) if self.primary.has_alternatives() && self.searches.is_due(STALL_SEARCH_INTERVAL) => {
+                self.primary.doubt();
+                self.idle.clear();
+            }
+            Ok(_) => lease.give_back(),
+            Err(Trouble::Lost(reason)) => self.lost(reason),
+            Err(_) => {}
+        }
+        commits
+    }
+
+    async fn lease_since(&self, began: Instant) -> Result<Lease<'_>, Trouble> {
+        let turn = within(CONNECTION_LIMIT.saturating_sub(began.elapsed()), self.turns.take()).await;
+        let turn = turn.ok_or_else(|| all_in_use(&format!("{CONNECTIONS} connections")))?;
+        let session = self.session(began).await?;
+        let turns = HeldTurns { pool: self, process: session.process(), turn: Some(turn), writing: None };
+        Ok(Lease { session, turns })
+    }
+
+    /// An idle connection, or a new one.
+    async fn session(&self, began: Instant) -> Result<Session, Trouble> {
         let _opening = match self.next().await {
             Next::Idle(mut session) => match session.standing().await {
-                Standing::Stands => return Ok(Lease { session, pool: self, _turn: turn }),
+                Standing::Stands => return Ok(session),
                 Standing::Lost => {
                     self.lost("an idle connection no longer responds");
                     None
@@ -101,7 +184,7 @@ impl Pool {
         };
         let mut session = self.open(began).await?;
         self.see_that_it_is_ours(&mut session).await?;
-        Ok(Lease { session, pool: self, _turn: turn })
+        Ok(session)
     }
 
     /// Waits for a connection that another request returns, or for the turn to open one.
@@ -128,9 +211,13 @@ impl Pool {
         let mut last = "PostgreSQL does not respond".to_owned();
         while let Some(left) = CONNECTION_LIMIT.checked_sub(began.elapsed()) {
             if self.throttle.admits(Instant::now()) {
-                let Some(opened) = within(left, Session::open(&self.options, &self.marks)).await else {
-                    self.throttle.unanswered(Instant::now());
-                    break;
+                let opened = match self.connect(left).await {
+                    Ok(session) => Ok(session),
+                    Err(NotFound::Trouble(trouble)) => Err(trouble),
+                    Err(NotFound::Silence) => {
+                        self.throttle.unanswered(Instant::now());
+                        break;
+                    }
                 };
                 self.throttle.answered();
                 match opened {
@@ -149,6 +236,16 @@ impl Pool {
         Err(Trouble::Unreachable(last))
     }
 
+    /// Makes one attempt to open a connection, and notes which run of PostgreSQL it has reached.
+    async fn connect(&self, limit: Duration) -> Result<Session, NotFound> {
+        let session = self.primary.connect(&self.marks, limit).await.inspect_err(|_| self.generations.interrupted())?;
+        if self.generations.connected(session.run()) {
+            tracing::warn!("PostgreSQL was restarted or restored, or another server has become the primary");
+            self.idle.clear();
+        }
+        Ok(session)
+    }
+
     /// Refuses a connection that is shared with other clients. Every new connection is checked, since the pooler's
     /// configuration may change while we run. The first one is checked together with a second connection, which is kept
     /// for the next request.
@@ -161,8 +258,7 @@ impl Pool {
         }
         // If no second connection can be opened, the pooler may have only one and have given it to us. The check is
         // then repeated for the next new connection.
-        let second = within(CONNECTION_LIMIT, Session::open(&self.options, &self.marks)).await;
-        let Some(Ok(mut second)) = second else { return Ok(()) };
+        let Ok(mut second) = self.connect(CONNECTION_LIMIT).await else { return Ok(()) };
         if second.is_shared() {
             return Err(sharing::refusal());
         }
@@ -176,13 +272,37 @@ impl Pool {
     /// by one would cost a failed request for each.
     pub(super) fn lost(&self, reason: &str) {
         self.outage.lost(reason);
+        self.generations.interrupted();
+        self.primary.doubt();
         self.idle.clear();
     }
 }
 
+fn all_in_use(connections: &str) -> Trouble {
+    Trouble::Unreachable(format!("all {connections} have been in use for {} s", CONNECTION_LIMIT.as_secs()))
+}
+
 impl Lease<'_> {
+    /// The current generation. `None` if the pool has reached another run of PostgreSQL since this connection was opened.
+    pub(super) fn generation(&self) -> Option<u64> {
+        self.turns.pool.generations.of(self.session.run())
+    }
+
     /// Returns the connection to the pool.
     pub(super) fn give_back(self) {
-        self.pool.idle.give(self.session);
+        let is_current = self.generation().is_some();
+        let Self { session, mut turns } = self;
+        if is_current {
+            turns.pool.idle.give(session);
+        }
+        turns.writing = None;
+    }
+}
+
+impl Drop for HeldTurns<'_> {
+    fn drop(&mut self) {
+        if let Some((turn, writing)) = self.turn.take().zip(self.writing.take()) {
+            self.pool.stall.abandon(self.process, [turn, writing]);
+        }
     }
 }

@@ -35,8 +35,13 @@ const LOOK: &str = "
 
 const NOTE_VERSION: &str = "INSERT INTO lode.schema_version (version) VALUES ($1)";
 
+/// `CREATE SCHEMA IF NOT EXISTS` would need the privilege to create schemas even if this one exists.
 const FIRST_OF_ALL: &str = "
-    CREATE SCHEMA IF NOT EXISTS lode;
+    DO $$ BEGIN
+        IF to_regnamespace('lode') IS NULL THEN
+            CREATE SCHEMA lode;
+        END IF;
+    END $$;
     CREATE TABLE lode.schema_version (version BIGINT PRIMARY KEY, since TIMESTAMPTZ NOT NULL DEFAULT now())";
 
 /// Why the database cannot be used.

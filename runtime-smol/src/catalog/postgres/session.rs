@@ -2,13 +2,16 @@
 
 use std::time::{Duration, Instant};
 
-use sqlx::postgres::{PgArguments, PgConnectOptions, PgConnection, PgRow};
+use sqlx::postgres::{PgArguments, PgConnection, PgRow};
 use sqlx::query::Query;
-use sqlx::{AssertSqlSafe, ConnectOptions as _, Executor as _, Postgres, Row as _};
+use sqlx::{AssertSqlSafe, Executor as _, Postgres, Row as _};
 
 use super::limits::{ANSWER_LIMIT, FRESH, IDLE_TRANSACTION_LIMIT_MS, STATEMENT_LIMIT_MS};
 use super::pool::sharing::{Mark, Marks};
-use super::trouble::{Trouble, code, sentence};
+use super::run::Run;
+use super::tls::{self, Relay};
+use super::trouble::{Trouble, sentence};
+use super::url::Host;
 use crate::clock::within;
 
 /// A statement with its bound values.
@@ -30,6 +33,7 @@ fn set_up(mark: &Mark) -> AssertSqlSafe<String> {
                 set_config('statement_timeout', '{STATEMENT_LIMIT_MS}', false),
                 set_config('idle_in_transaction_session_timeout', '{IDLE_TRANSACTION_LIMIT_MS}', false),
                 set_config('default_transaction_isolation', 'read committed', false),
+                pg_backend_pid() AS process,
                 pg_is_in_recovery() AS standby,
                 current_setting('transaction_read_only') = 'on' AS read_only,
                 current_setting('fsync') = 'on' AND current_setting('full_page_writes') = 'on' AS safe,
@@ -56,6 +60,10 @@ pub(super) struct Session {
     /// another client of ours, the old mark no longer counts.
     mark: Mark,
     connection: PgConnection,
+    _relay: Option<Relay>,
+    run: Run,
+    /// The ID of the process of PostgreSQL that serves this connection.
+    process: i32,
     in_transaction: bool,
     last_used: Instant,
     survives_power_cuts: bool,
@@ -64,10 +72,11 @@ pub(super) struct Session {
 
 impl Session {
     /// Connects and applies all settings. This has no time limit of its own: the caller sets one.
-    pub(super) async fn open(options: &PgConnectOptions, marks: &Marks) -> Result<Self, Trouble> {
+    pub(super) async fn open(host: &Host, marks: &Marks) -> Result<Self, Trouble> {
         let mark = marks.make();
-        let mut connection = options.connect().await.map_err(|error| not_opened(&error))?;
-        let row = sqlx::raw_sql(set_up(&mark)).fetch_one(&mut connection).await.map_err(|error| not_opened(&error))?;
+        let (mut connection, relay) = tls::connect(host).await?;
+        let row = sqlx::raw_sql(set_up(&mark)).fetch_one(&mut connection).await;
+        let row = row.map_err(|error| Trouble::in_opening(&error))?;
         let read = || -> Result<_, sqlx::Error> {
             Ok((row.try_get("standby")?, row.try_get("read_only")?, row.try_get("safe")?, row.try_get("encoding")?))
         };
@@ -77,14 +86,38 @@ impl Session {
         if standby || read_only {
             // The address may be moving to the new primary right now.
             let what = if standby { "is a standby" } else { "is read-only (default_transaction_read_only)" };
-            return Err(Trouble::Lost(format!("this PostgreSQL {what}: use the address of the primary")));
+            return Err(Trouble::Lost(format!(
+                "this PostgreSQL {what}: the URL must contain the address of the primary"
+            )));
         }
         if encoding != "UTF8" {
             let reason = format!("the encoding of the database is {encoding}: create one with ENCODING 'UTF8'");
             return Err(Trouble::Refused(reason));
         }
         let is_shared = mark.is_of_another(&mark_before);
-        Ok(Self { mark, connection, in_transaction: false, last_used: Instant::now(), survives_power_cuts, is_shared })
+        let process = row.try_get("process").map_err(|error| Trouble::Refused(sentence(&error)))?;
+        let run = Run::read(&mut connection).await?;
+        Ok(Self {
+            mark,
+            connection,
+            _relay: relay,
+            run,
+            process,
+            in_transaction: false,
+            last_used: Instant::now(),
+            survives_power_cuts,
+            is_shared,
+        })
+    }
+
+    /// The run of PostgreSQL that this connection has reached.
+    pub(super) const fn run(&self) -> &Run {
+        &self.run
+    }
+
+    /// The ID of the process of PostgreSQL that serves this connection.
+    pub(super) const fn process(&self) -> i32 {
+        self.process
     }
 
     /// Whether the connection had the mark of another open connection of ours when it was opened.
@@ -149,7 +182,8 @@ impl Session {
     /// has written something, so this writes a small message. Without it, a commit whose connection broke may exist
     /// here but not on a standby.
     pub(super) async fn wait_for_standbys(&mut self) -> Result<(), Trouble> {
-        let write = "SELECT pg_logical_emit_message(true, 'lode', ''::text) IS NOT NULL AS is_written";
+        let write = "SELECT pg_logical_emit_message(true, 'lode', ''::text) IS NOT NULL AS is_written
+                     WHERE current_setting('synchronous_standby_names') <> ''";
         self.write(sqlx::query(write)).await.map(drop)
     }
 
@@ -208,15 +242,5 @@ impl Session {
     fn heard<T>(&mut self, answer: Option<T>) -> Result<T, Trouble> {
         self.last_used = Instant::now();
         answer.ok_or_else(|| Trouble::Lost(Trouble::silence(ANSWER_LIMIT)))
-    }
-}
-
-/// A server that is starting, stopping or out of connections may accept one in a moment. A wrong password is a
-/// permanent error.
-fn not_opened(error: &sqlx::Error) -> Trouble {
-    let reason = sentence(error);
-    match code(error) {
-        Some(code) if !["53300", "57P01", "57P02", "57P03"].contains(&code.as_str()) => Trouble::Refused(reason),
-        Some(_) | None => Trouble::Lost(reason),
     }
 }

@@ -22,6 +22,16 @@ pub(super) enum Trouble {
 }
 
 impl Trouble {
+    /// Classifies an error while a connection is opened. A server that is starting, stopping or out of connections may
+    /// accept one in a moment. A wrong password is a permanent error.
+    pub(super) fn in_opening(error: &Error) -> Self {
+        let reason = sentence(error);
+        match code(error) {
+            Some(code) if !["53300", "57P01", "57P02", "57P03"].contains(&code.as_str()) => Self::Refused(reason),
+            Some(_) | None => Self::Lost(reason),
+        }
+    }
+
     /// Classifies an error of a statement that makes nothing durable.
     pub(super) fn before_the_write(error: &Error) -> Self {
         let reason = sentence(error);

@@ -1,20 +1,47 @@
-//! Parses the URL of a database as the user writes it.
+//! Parses the URL of a database as libpq does.
+
+mod parameters;
 
 use std::fmt;
+use std::net::IpAddr;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use sqlx::ConnectOptions as _;
 use sqlx::postgres::PgConnectOptions;
+
+use self::parameters::{Environment, Parameters};
+use super::tls::Encryption;
 
 /// The URL of a PostgreSQL database: `postgres://user:password@host:port/database`.
 ///
 /// If the user, password or port is missing, it is taken from libpq's environment (`PGUSER`, `PGPASSWORD`, `PGPORT`,
 /// `~/.pgpass`). The defaults are the user who runs this process, no password, and 5432. In the user and password, `/`,
-/// `?` and `#` are written `%2F`, `%3F` and `%23`, as in other programs. `?sslmode=verify-full` asks for TLS. A Unix
-/// socket is `postgres:///database?host=/run/postgresql&user=user`. The URL is displayed without its password.
+/// `?` and `#` are written `%2F`, `%3F` and `%23`, as in other programs. A Unix socket is
+/// `postgres:///database?host=/run/postgresql&user=user`. The URL is displayed without its password.
+///
+/// A primary and its standbys are separated by commas: `postgres://user@one:5432,two:5432/database`. Each of libpq's
+/// parameters, such as `?sslmode=verify-full`, is carried out, makes no difference, or is refused.
 #[derive(Clone)]
-pub struct PostgresUrl(Arc<PgConnectOptions>);
+pub struct PostgresUrl(Arc<Parsed>);
+
+struct Parsed {
+    user: String,
+    database: String,
+    /// At least one.
+    hosts: Vec<Host>,
+}
+
+/// One of the servers in a URL. It has no `Debug`, because its options contain the password.
+#[derive(Clone)]
+pub(super) struct Host {
+    /// A name, an IP address without brackets, or the folder of a Unix socket. Certificates must be for this.
+    pub(super) name: String,
+    /// Where to connect, and as whom.
+    pub(super) options: PgConnectOptions,
+    pub(super) encryption: Encryption,
+}
 
 /// The text is not a valid URL of a database.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -24,8 +51,23 @@ pub struct PostgresUrlError {
 }
 
 impl PostgresUrl {
-    pub(super) fn options(&self) -> &PgConnectOptions {
-        &self.0
+    /// The servers in the order of the URL. There is at least one.
+    pub(super) fn hosts(&self) -> &[Host] {
+        &self.0.hosts
+    }
+
+    fn parse(text: &str, environment: Environment<'_>) -> Result<Self, String> {
+        let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
+        let rest = rest.ok_or("it does not begin with postgres://")?;
+        if let Some((character, escaped)) = bare_in_password(rest) {
+            return Err(format!("a {character} in the user or the password must be written as {escaped}"));
+        }
+        let parameters = Parameters::new(pairs(rest)?, environment)?;
+        let hosts = hosts(&parameters)?;
+        // Otherwise the environment would decide where the catalog is.
+        let user = hosts.first().ok_or("it has no host")?.options.get_username().to_owned();
+        let database = parameters.get("dbname").ok_or("it has no database")?.to_owned();
+        Ok(Self(Arc::new(Parsed { user, database, hosts })))
     }
 }
 
@@ -33,21 +75,7 @@ impl FromStr for PostgresUrl {
     type Err = PostgresUrlError;
 
     fn from_str(text: &str) -> Result<Self, PostgresUrlError> {
-        let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
-        let rest = rest.ok_or_else(|| refusal("it does not begin with postgres://"))?;
-        if let Some((character, escaped)) = bare_in_password(rest) {
-            return Err(refusal(&format!("a {character} in the user or the password must be written as {escaped}")));
-        }
-        if !names_a_host(rest) {
-            return Err(refusal("it has no host"));
-        }
-        let options: PgConnectOptions = text.parse().map_err(|error: sqlx::Error| refusal(&reason(&error)))?;
-        if options.get_database().is_none_or(str::is_empty) {
-            return Err(refusal("it has no database"));
-        }
-        // PgBouncer refuses clients that set `extra_float_digits`, and the catalog has no floating-point numbers.
-        let options = options.application_name("lode").extra_float_digits(None);
-        Ok(Self(Arc::new(options.disable_statement_logging())))
+        Self::parse(text, &|name| std::env::var(name).ok()).map_err(|reason| PostgresUrlError { reason })
     }
 }
 
@@ -58,11 +86,11 @@ fn bare_in_password(rest: &str) -> Option<(char, &'static str)> {
     let at = rest.find(['/', '?', '#'])?;
     let (authority, behind) = rest.split_at(at);
     let character = behind.chars().next()?;
-    if authority.contains('@') || authority.ends_with(']') {
+    if authority.contains('@') {
         return None;
     }
     let is_a_port = |port: &str| port.is_empty() || port.parse::<u16>().is_ok();
-    let names_a_port = authority.rsplit_once(':').is_none_or(|(_, port)| is_a_port(port));
+    let names_a_port = authority.split(',').all(|host| split_port(host).is_some_and(|(_, port)| is_a_port(port)));
     let path = behind.split('?').next().unwrap_or_default();
     // The name of a database may contain an `@`, but hardly a slash after it.
     let has_authority_behind = path.split_once('@').is_some_and(|(_, host)| host.contains('/'));
@@ -75,21 +103,98 @@ fn bare_in_password(rest: &str) -> Option<(char, &'static str)> {
     is_bare.then_some((character, escaped))
 }
 
-/// The host may be in the authority or in the query. Without one, the environment would decide where the catalog is.
-fn names_a_host(rest: &str) -> bool {
+/// Splits `host:port` or `[address]:port`. The port is empty if there is none. `None` if a bracket is misplaced.
+fn split_port(text: &str) -> Option<(&str, &str)> {
+    let Some(bracketed) = text.strip_prefix('[') else { return Some(text.split_once(':').unwrap_or((text, ""))) };
+    let (address, behind) = bracketed.split_once(']')?;
+    Some((address, if behind.is_empty() { behind } else { behind.strip_prefix(':')? }))
+}
+
+/// Everything behind the scheme as names and values of parameters. The query comes last, because it has the last word.
+fn pairs(rest: &str) -> Result<Vec<(String, String)>, String> {
     let (before_query, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let authority = before_query.split(['/', '#']).next().unwrap_or("");
-    let host = authority.rsplit('@').next().unwrap_or("");
-    let in_query = |part: &str| part.starts_with("host=") || part.starts_with("hostaddr=");
-    !(host.is_empty() || host.starts_with(':')) || query.split('&').any(in_query)
+    let (authority, database) = before_query.split_once('/').unwrap_or((before_query, ""));
+    let (login, hosts) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let (user, password) = login.split_once(':').unwrap_or((login, ""));
+    let hosts: Option<(Vec<_>, Vec<_>)> = hosts.split(',').map(split_port).collect();
+    let (hosts, ports) = hosts.ok_or("an IPv6 address must be written as [address]:port")?;
+    let ports = if ports.iter().all(|port| port.is_empty()) { String::new() } else { ports.join(",") };
+    let hosts = hosts.join(",");
+    let mut pairs = Vec::new();
+    for (name, value) in [("user", user), ("password", password), ("host", &hosts), ("port", &ports)] {
+        pairs.push((name.to_owned(), decode(value)?));
+    }
+    pairs.push(("dbname".to_owned(), decode(database.trim_start_matches('/'))?));
+    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+        let (name, value) = pair.split_once('=').ok_or_else(|| format!("{} has no value", parameters::called(pair)))?;
+        // A plus sign is itself, as in libpq. But many programs write the spaces between options in this way.
+        let value = if name == "options" { value.replace('+', " ") } else { value.to_owned() };
+        pairs.push((decode(name)?, decode(&value)?));
+    }
+    Ok(pairs)
+}
+
+fn decode(text: &str) -> Result<String, String> {
+    let decoded = percent_decode_str(text).decode_utf8().ok().filter(|decoded| !decoded.contains('\0'));
+    Ok(decoded.ok_or("it contains %00, or bytes that are not UTF-8")?.into_owned())
+}
+
+/// Pairs up the lists `host`, `hostaddr` and `port`. A single port is for all hosts.
+fn hosts(parameters: &Parameters) -> Result<Vec<Host>, String> {
+    let list = |name| parameters.get(name).map_or_else(Vec::new, |list| list.split(',').collect::<Vec<_>>());
+    let (names, addresses, ports) = (list("host"), list("hostaddr"), list("port"));
+    let count = names.len().max(addresses.len());
+    if !names.is_empty() && !addresses.is_empty() && names.len() != addresses.len() {
+        return Err(format!("it has {} hosts, but {} values of hostaddr", names.len(), addresses.len()));
+    }
+    if ports.len() > 1 && ports.len() != count {
+        return Err(format!("it has {count} hosts, but {} ports", ports.len()));
+    }
+    let nth_host = |index: usize| {
+        let [name, address] = [&names, &addresses].map(|list| list.get(index).copied().unwrap_or_default());
+        host(parameters, name, address, ports.get(index).or(ports.first()).copied().unwrap_or_default())
+    };
+    (0..count).map(nth_host).collect()
+}
+
+/// Each of `name`, `address` and `port` is empty if the URL does not give it.
+fn host(parameters: &Parameters, name: &str, address: &str, port: &str) -> Result<Host, String> {
+    if !address.is_empty() && address.parse::<IpAddr>().is_err() {
+        return Err("hostaddr must be an IP address".to_owned());
+    }
+    let name = if name.is_empty() { address } else { name.trim_matches(['[', ']']) };
+    let is_socket = name.starts_with('/');
+    if name.is_empty() || (!is_socket && name.contains([' ', '@', '#', '/'])) {
+        return Err("a host is missing, or is neither a name, an address nor a folder".to_owned());
+    }
+    let port = if port.is_empty() { "5432" } else { port };
+    if !port.parse::<u16>().is_ok_and(|port| port > 0) {
+        return Err("a port must be a number from 1 to 65535".to_owned());
+    }
+    // sqlx looks into `~/.pgpass` only when it parses a URL.
+    let pairs = [("host", name), ("port", port)].into_iter().chain(parameters.for_sqlx());
+    let encode = |text| utf8_percent_encode(text, NON_ALPHANUMERIC);
+    let query: Vec<_> = pairs.map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
+    let options: PgConnectOptions =
+        format!("postgres:///?{}", query.join("&")).parse().map_err(|error| reason(&error))?;
+    let options = if address.is_empty() { options } else { options.host(address) };
+    // PgBouncer refuses clients that set `extra_float_digits`, and the catalog has no floating-point numbers.
+    let options = options.application_name(parameters.application_name()).extra_float_digits(None);
+    let encryption = parameters.encryption()?;
+    // PostgreSQL offers no TLS on Unix sockets.
+    let encryption = if is_socket { Encryption::Never } else { encryption };
+    Ok(Host { name: name.to_owned(), options: options.disable_statement_logging(), encryption })
 }
 
 fn reason(error: &sqlx::Error) -> String {
     if let sqlx::Error::Configuration(why) = error { why.to_string() } else { error.to_string() }
 }
 
-fn refusal(reason: &str) -> PostgresUrlError {
-    PostgresUrlError { reason: reason.to_owned() }
+impl fmt::Display for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (name, port) = (&self.name, self.options.get_port());
+        if name.contains(':') { write!(f, "[{name}]:{port}") } else { write!(f, "{name}:{port}") }
+    }
 }
 
 impl PartialEq for PostgresUrl {
@@ -103,12 +208,13 @@ impl Eq for PostgresUrl {}
 
 impl fmt::Display for PostgresUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (user, database) = (self.0.get_username(), self.0.get_database().unwrap_or_default());
-        match self.0.get_socket() {
-            Some(socket) => {
-                write!(f, "postgres:///{database}?host={}&port={}&user={user}", socket.display(), self.0.get_port())
-            }
-            None => write!(f, "postgres://{user}@{}:{}/{database}", self.0.get_host(), self.0.get_port()),
+        let Parsed { user, database, hosts } = &*self.0;
+        let list = |text: fn(&Host) -> String| hosts.iter().map(text).collect::<Vec<_>>().join(",");
+        if hosts.iter().any(|host| host.options.get_socket().is_some()) {
+            let (names, ports) = (list(|host| host.name.clone()), list(|host| host.options.get_port().to_string()));
+            write!(f, "postgres:///{database}?host={names}&port={ports}&user={user}")
+        } else {
+            write!(f, "postgres://{user}@{}/{database}", list(Host::to_string))
         }
     }
 }
@@ -121,6 +227,8 @@ impl fmt::Debug for PostgresUrl {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
     #[test]
@@ -178,6 +286,53 @@ mod tests {
         ] {
             let error = text.parse::<PostgresUrl>().unwrap_err().to_string();
             assert!(!error.contains("s3cret"), "{error}");
+        }
+    }
+
+    #[test]
+    fn several_hosts_are_paired_with_their_ports() {
+        for (text, shown) in [
+            ("postgres://u@a:1,b:2/c", "postgres://u@a:1,b:2/c"),
+            ("postgres://u@a,[::1]:2,[::2]/c", "postgres://u@a:5432,[::1]:2,[::2]:5432/c"),
+            ("postgres://a:1,b/c?user=u@v", "postgres://u@v@a:1,b:5432/c"),
+            ("postgres://u@a,b/c?port=7", "postgres://u@a:7,b:7/c"),
+            ("postgres://u@x/c?host=a,::1&port=1,2", "postgres://u@a:1,[::1]:2/c"),
+            ("postgres://u@/c?hostaddr=127.0.0.1,127.0.0.2", "postgres://u@127.0.0.1:5432,127.0.0.2:5432/c"),
+            ("postgres://u@%2Frun:1,b:2/c", "postgres:///c?host=/run,b&port=1,2&user=u"),
+        ] {
+            assert_eq!(PostgresUrl::parse(text, &|_| None).unwrap().to_string(), shown, "{text}");
+        }
+        for (text, told) in [
+            ("postgres://u@a,b,c/d?port=1,2", "3 hosts, but 2 ports"),
+            ("postgres://u@a,b/d?hostaddr=127.0.0.1", "2 hosts, but 1 values of hostaddr"),
+            ("postgres://u@a,/d", "a host is missing"),
+            ("postgres://u@a:0/d", "from 1 to 65535"),
+            ("postgres://u@[::1/d", "[address]:port"),
+        ] {
+            let error = PostgresUrl::parse(text, &|_| None).unwrap_err();
+            assert!(error.contains(told), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn hostaddr_is_called_and_the_host_stays_the_name() {
+        let url = PostgresUrl::parse("postgres://u@db/c?hostaddr=127.0.0.2", &|_| None).unwrap();
+        assert_eq!((url.hosts()[0].name.as_str(), url.hosts()[0].options.get_host()), ("db", "127.0.0.2"));
+    }
+
+    proptest! {
+        #[test]
+        fn any_user_and_database_arrive_unchanged(user in "[^\\x00]{1,12}", database in "[^\\x00/][^\\x00]{0,12}") {
+            let [written, name] = [&user, &database].map(|text| utf8_percent_encode(text, NON_ALPHANUMERIC));
+            let url = PostgresUrl::parse(&format!("postgres://{written}:x@a,b/{name}"), &|_| None).unwrap();
+            for Host { options, .. } in url.hosts() {
+                prop_assert_eq!((options.get_username(), options.get_database()), (&*user, Some(&*database)));
+            }
+        }
+
+        #[test]
+        fn no_text_makes_the_parser_panic(rest in "([a1é%:,@/?&=#\\[\\]]|host=|port=|hostaddr=|options){0,16}") {
+            let _outcome = PostgresUrl::parse(&format!("postgres://{rest}"), &|_| None);
         }
     }
 }

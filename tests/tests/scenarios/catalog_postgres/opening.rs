@@ -53,6 +53,24 @@ fn an_empty_schema_that_was_made_for_us_is_taken() {
 }
 
 #[test]
+fn a_user_who_may_create_nothing_but_tables_in_the_schema_will_do() {
+    let postgres = Postgres::shared();
+    postgres.sql("postgres", "CREATE ROLE humble LOGIN");
+    for made in ["CREATE SCHEMA lode AUTHORIZATION humble", "CREATE SCHEMA lode; GRANT ALL ON SCHEMA lode TO humble"] {
+        let database = postgres.database();
+        let url = database.replace("lode@", "humble@");
+        assert!(refusal(&url).to_string().contains("permission denied for database"));
+        // Hosted servers withhold some functions.
+        postgres.sql(&database, &format!("{made}; REVOKE ALL ON FUNCTION pg_control_system FROM PUBLIC"));
+        for number in 1..=2 {
+            let written =
+                smol::block_on(connect(&url).ask(super::commit(&super::path("a"), super::blob(1, number), &[])));
+            assert!(matches!(written, Ok(CatalogAnswer::Written(_))), "{made}: {written:?}");
+        }
+    }
+}
+
+#[test]
 fn a_database_that_takes_no_writes_or_no_unicode_is_refused() {
     let database = Postgres::shared().database();
     let name = database.rsplit('/').next().expect("the URL ends with the name");

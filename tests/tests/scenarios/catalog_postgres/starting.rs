@@ -96,7 +96,7 @@ fn an_api_server_opens_only_the_connections_that_it_needs() {
 }
 
 /// An API server and two data servers that know each other.
-fn cluster_on(database: &str) -> Cluster {
+pub(super) fn cluster_on(database: &str) -> Cluster {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     // Enough for a quorum, even before the API server knows that there are no more data servers.
     (0..2).for_each(|_| cluster.add_data());

@@ -1,0 +1,180 @@
+//! Connects to one server, with the TLS that the URL asks for.
+//!
+//! sqlx cannot be told to trust only one CA: it always adds those of the system. So wherever the server's certificate
+//! is to be checked, we speak TLS ourselves and [`relay`] the bytes of sqlx.
+
+mod relay;
+mod verifier;
+
+use std::io;
+use std::sync::Arc;
+
+use futures::{AsyncReadExt as _, AsyncWriteExt as _};
+use futures_rustls::TlsConnector;
+use futures_rustls::client::TlsStream;
+use rustls::ClientConfig;
+use rustls::crypto::ring;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use smol::net::TcpStream;
+use sqlx::ConnectOptions as _;
+use sqlx::postgres::{PgConnectOptions, PgConnection, PgSslMode};
+
+pub(super) use self::relay::Relay;
+use self::verifier::Verifier;
+use super::trouble::{Trouble, code};
+use super::url::Host;
+
+/// The message that asks PostgreSQL for TLS: its length, and the code 1234.5679.
+const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
+
+/// The SQLSTATE with which `pg_hba.conf` turns a client away.
+const NOT_ADMITTED: &str = "28000";
+
+/// The certificate of the client and its key, if it has them.
+type Client = Option<(Pem, Pem)>;
+
+/// When a connection uses TLS. Only the last variant checks who the server is.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Encryption {
+    Never,
+    /// If the server refuses a connection without.
+    IfDemanded {
+        client: Client,
+    },
+    IfOffered {
+        client: Client,
+    },
+    Always {
+        client: Client,
+    },
+    Verified(Verification),
+}
+
+/// How the certificate of the server is checked.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Verification {
+    pub(super) roots: Roots,
+    /// Whether the certificate must be for the name of the host.
+    pub(super) checks_name: bool,
+    pub(super) client: Client,
+}
+
+/// The CAs that are trusted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Roots {
+    System,
+    Only(Pem),
+}
+
+/// Certificates or a key. A file is read for each connection, so that it can be renewed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Pem {
+    File(String),
+    Text(String),
+}
+
+/// Connects and logs in. The connection works for as long as the relay is kept.
+pub(super) async fn connect(host: &Host) -> Result<(PgConnection, Option<Relay>), Trouble> {
+    let plain = || host.options.clone().ssl_mode(PgSslMode::Disable);
+    let connection = match &host.encryption {
+        Encryption::Never => plain().connect().await,
+        Encryption::IfDemanded { client } => match plain().connect().await {
+            Err(error) if code(&error).as_deref() == Some(NOT_ADMITTED) => {
+                unverified(host, PgSslMode::Prefer, client).connect().await
+            }
+            connection => connection,
+        },
+        Encryption::IfOffered { client } => unverified(host, PgSslMode::Prefer, client).connect().await,
+        Encryption::Always { client } => unverified(host, PgSslMode::Require, client).connect().await,
+        Encryption::Verified(verification) => {
+            let stream = verified(host, verification.clone()).await?;
+            let (relay, options) = Relay::start(stream, plain()).map_err(|error| Trouble::Lost(error.to_string()))?;
+            return Ok((options.connect().await.map_err(|error| Trouble::in_opening(&error))?, Some(relay)));
+        }
+    };
+    Ok((connection.map_err(|error| Trouble::in_opening(&error))?, None))
+}
+
+fn unverified(host: &Host, mode: PgSslMode, client: &Client) -> PgConnectOptions {
+    let options = host.options.clone().ssl_mode(mode);
+    let Some((certificate, key)) = client else { return options };
+    let options = match certificate {
+        Pem::File(file) => options.ssl_client_cert(file),
+        Pem::Text(text) => options.ssl_client_cert_from_pem(text),
+    };
+    match key {
+        Pem::File(file) => options.ssl_client_key(file),
+        Pem::Text(text) => options.ssl_client_key_from_pem(text),
+    }
+}
+
+/// A connection to a server that has proved who it is. Nothing but the handshake has been sent.
+async fn verified(host: &Host, verification: Verification) -> Result<TlsStream<TcpStream>, Trouble> {
+    let config = smol::unblock(move || verification.config()).await.map_err(Trouble::Refused)?;
+    let name = ServerName::try_from(host.name.clone())
+        .map_err(|_| Trouble::Refused(format!("no certificate can be for the name {}", host.name)))?;
+    let mut stream = TcpStream::connect((host.options.get_host(), host.options.get_port())).await.map_err(failed)?;
+    stream.set_nodelay(true).map_err(failed)?;
+    stream.write_all(&SSL_REQUEST).await.map_err(failed)?;
+    let mut answer = [0];
+    stream.read_exact(&mut answer).await.map_err(failed)?;
+    if answer != *b"S" {
+        return Err(Trouble::Lost("this PostgreSQL does not offer TLS: set ssl = on in its configuration".to_owned()));
+    }
+    TlsConnector::from(Arc::new(config)).connect(name, stream).await.map_err(failed)
+}
+
+#[allow(clippy::needless_pass_by_value, reason = "it is passed to map_err")]
+fn failed(error: io::Error) -> Trouble {
+    match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        Some(rustls::Error::InvalidCertificate(why)) => Trouble::Refused(format!(
+            "the certificate of PostgreSQL is not accepted ({why}): check sslrootcert and the host in the URL"
+        )),
+        Some(_) | None => Trouble::Lost(error.to_string()),
+    }
+}
+
+impl Verification {
+    /// Reads the files. Blocks.
+    fn config(&self) -> Result<ClientConfig, String> {
+        let provider = Arc::new(ring::default_provider());
+        let roots = match &self.roots {
+            Roots::System => rustls_native_certs::load_native_certs().certs,
+            Roots::Only(pem) => pem.certificates("sslrootcert")?,
+        };
+        let verifier = Verifier::new(roots, self.checks_name, provider.signature_verification_algorithms);
+        let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+        let builder = builder.map_err(|error| error.to_string())?;
+        let builder = builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
+        let Some((certificate, key)) = &self.client else { return Ok(builder.with_no_client_auth()) };
+        let key = PrivateKeyDer::from_pem_slice(&key.read("sslkey")?)
+            .map_err(|_| "sslkey must contain a private key in PEM that is not encrypted")?;
+        let config = builder.with_client_auth_cert(certificate.certificates("sslcert")?, key);
+        config.map_err(|error| format!("sslcert and sslkey cannot be used: {error}"))
+    }
+}
+
+impl Pem {
+    /// The value of a parameter names a file, unless it is PEM itself.
+    pub(super) fn new(value: &str) -> Self {
+        if value.trim_start().starts_with("-----BEGIN") {
+            Self::Text(value.to_owned())
+        } else {
+            Self::File(value.to_owned())
+        }
+    }
+
+    fn read(&self, parameter: &str) -> Result<Vec<u8>, String> {
+        match self {
+            Self::File(file) => std::fs::read(file).map_err(|error| format!("cannot read {parameter} {file}: {error}")),
+            Self::Text(text) => Ok(text.clone().into_bytes()),
+        }
+    }
+
+    fn certificates(&self, parameter: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+        let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.read(parameter)?).collect();
+        let found = found.ok().filter(|found| !found.is_empty());
+        found.ok_or_else(|| format!("{parameter} has no certificate: it must have lines with BEGIN CERTIFICATE (PEM)"))
+    }
+}

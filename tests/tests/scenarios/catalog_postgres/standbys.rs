@@ -1,0 +1,206 @@
+//! A primary with a streaming standby: failovers, and a synchronous standby that is away.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_smol::catalog::{Asked, Catalog as _, PostgresCatalog};
+use lode_tests::cluster::is_ready;
+use lode_tests::postgres::{Postgres, Replication};
+use lode_tests::wait;
+
+use super::starting::cluster_on;
+use super::{blob, commit, connect, path};
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+const MANUAL: &str = include_str!("../../../../runtime-smol/docs/cluster.md");
+
+const WAITING: &str = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+
+fn write(catalog: &PostgresCatalog, key: &str, number: u64) -> Result<CatalogAnswer, CatalogFailure> {
+    smol::block_on(catalog.ask(commit(&path(key), blob(1, number), &[])))
+}
+
+fn write_soon(catalog: &PostgresCatalog, key: &str, number: u64) {
+    wait::until_true(LIMIT, "a write succeeds", || {
+        matches!(write(catalog, key, number), Ok(CatalogAnswer::Written(_)))
+    });
+}
+
+/// Whether the key exists. `None` if the catalog fails.
+fn has(catalog: &PostgresCatalog, key: &str) -> Option<bool> {
+    let found = smol::block_on(catalog.ask(CatalogRequest::Read { path: path(key), version: None }));
+    found.ok().map(|found| matches!(found, CatalogAnswer::Found(Some(_))))
+}
+
+/// The indented line of the manual that begins with this text.
+fn in_manual(begin: &str) -> &'static str {
+    let mut lines = MANUAL.lines().filter_map(|line| line.strip_prefix("    "));
+    lines.find(|line| line.starts_with(begin)).unwrap_or_else(|| panic!("the manual has no line with {begin}"))
+}
+
+#[test]
+fn with_a_synchronous_standby_as_in_the_manual_a_failover_loses_nothing() {
+    let primary = Postgres::start();
+    let database = primary.database();
+    let standby = primary.standby(Replication::Asynchronous);
+    primary.sql("postgres", in_manual("ALTER SYSTEM SET synchronous_standby_names"));
+    primary.sql("postgres", in_manual("SELECT pg_reload_conf"));
+    let state = in_manual("SELECT sync_state");
+    wait::until_true(LIMIT, "the standby is synchronous", || primary.sql("postgres", state) == "quorum");
+    let (_, query) = in_manual("export LODE_CATALOG='postgres:").split_once('?').expect("the URL has a query");
+    // The standby comes first.
+    let cluster = cluster_on(&format!("{}?{}", standby.url_with(&primary, &database), query.trim_end_matches('\'')));
+    let api = &cluster.apis[0];
+    let put = |key: &str| wait::until_true(LIMIT, "a PUT succeeds", || api.put(key, key.as_bytes()).status() == 200);
+    put("/objects/before");
+    primary.kill();
+    assert_eq!(standby.sql("postgres", in_manual("SELECT pg_promote")), "t");
+    put("/objects/after");
+    for key in ["/objects/before", "/objects/after"] {
+        assert_eq!(api.get(key).expect(200).text(), key);
+    }
+    cluster.assert_all_alive();
+}
+
+#[test]
+fn after_a_failover_nothing_is_sent_in_the_old_generation_and_the_old_primary_is_shunned() {
+    let primary = Postgres::start();
+    let database = primary.database();
+    let standby = primary.standby(Replication::Asynchronous);
+    let url = primary.url_with(&standby, &database);
+    let catalog = connect(&url);
+    write_soon(&catalog, "kept", 1);
+    standby.catch_up(&primary);
+    standby.cut_off();
+    write_soon(&catalog, "lost", 2);
+    let fenced = |generation| {
+        wait::until(LIMIT, "the catalog is reached", || {
+            let asked = smol::block_on(catalog.ask_in(generation, commit(&path("fenced"), blob(1, 3), &[])));
+            assert!(!matches!(asked, Asked::Outcome(Ok(_))), "{asked:?}");
+            if let Asked::Reconnected { generation, .. } = asked { Some(generation) } else { None }
+        })
+    };
+    let before = fenced(0);
+    let same = smol::block_on(catalog.ask_in(before, CatalogRequest::Buckets));
+    assert!(matches!(same, Asked::Outcome(Ok(_))), "{same:?}");
+
+    primary.kill();
+    standby.promote();
+    assert!(fenced(before) > before);
+    assert_eq!(["kept", "lost", "fenced"].map(|key| has(&catalog, key)), [Some(true), Some(false), Some(false)]);
+
+    primary.start_again();
+    assert_eq!(has(&connect(&url), "lost"), Some(false), "a new server chooses the later timeline");
+    standby.stop();
+    wait::until_true(LIMIT, "the old primary is refused", || {
+        write(&catalog, "split", 4).expect_err("there is no primary").to_string().contains("before a failover")
+    });
+    standby.start_again();
+    write_soon(&catalog, "back", 5);
+}
+
+#[test]
+fn a_first_host_that_hangs_is_passed_over() {
+    let primary = Postgres::start();
+    let database = primary.database();
+    let standby = primary.standby(Replication::Synchronous);
+    let url = primary.url_with(&standby, &database);
+    let catalog = connect(&url);
+    write_soon(&catalog, "before", 1);
+    primary.pause();
+    standby.promote();
+    assert!(wait::until(LIMIT, "the new primary is found", || has(&catalog, "before")));
+    write_soon(&connect(&url), "after", 2);
+    primary.resume();
+}
+
+#[test]
+fn a_promoted_standby_is_found_while_the_old_primary_still_waits_for_it() {
+    let primary = Postgres::start();
+    let database = primary.database();
+    let standby = primary.standby(Replication::Synchronous);
+    let url = primary.url_with(&standby, &database);
+    let catalog = connect(&url);
+    standby.promote();
+    write_soon(&connect(&url), "new", 1);
+    wait::until_true(LIMIT, "the server that only reads follows", || {
+        smol::block_on(catalog.write_obstacle());
+        has(&catalog, "new") == Some(true)
+    });
+}
+
+#[test]
+fn while_the_synchronous_standby_is_away_reads_go_on_and_commits_do_not_pile_up() {
+    let primary = Postgres::start();
+    let database = primary.database();
+    let standby = primary.standby(Replication::Synchronous);
+    let catalog = Arc::new(connect(&database));
+    write_soon(&catalog, "before", 0);
+    standby.cut_off();
+    let mut numbers = 1..;
+    let mut write_many = |catalog: &Arc<PostgresCatalog>| {
+        let write = |number: u64| {
+            let (catalog, request) = (Arc::clone(catalog), commit(&path(&number.to_string()), blob(1, number), &[]));
+            smol::spawn(async move { catalog.ask(request).await })
+        };
+        numbers.by_ref().take(40).map(write).collect::<Vec<_>>()
+    };
+    let writes = write_many(&catalog);
+    wait::until_true(LIMIT, "commits wait", || primary.sql("postgres", WAITING) != "0");
+    assert_eq!(has(&catalog, "before"), Some(true));
+    let outcomes = smol::block_on(join_all(writes));
+    assert!(outcomes.iter().all(Result::is_err), "{outcomes:?}");
+    let waiting = primary.sql("postgres", WAITING);
+    assert!(waiting.parse::<u32>().expect("a number") <= 12, "{waiting}");
+
+    for catalog in [Arc::clone(&catalog), Arc::new(connect(&database))] {
+        assert!(smol::block_on(join_all(write_many(&catalog))).iter().all(Result::is_err));
+        let refused = write(&catalog, "refused", 1000).expect_err("no standby confirms it").to_string();
+        assert!(refused.contains("synchronous standby") && refused.contains("nothing was changed"), "{refused}");
+        assert_eq!(primary.sql("postgres", WAITING), waiting);
+        assert_eq!(has(&catalog, "before"), Some(true));
+    }
+    assert_eq!(primary.sql(&database, "SELECT count(*) FROM lode.versions"), "1", "no local commit is visible");
+    standby.follow(&primary);
+    write_soon(&catalog, "after", 1001);
+}
+
+#[test]
+fn a_commit_whose_wait_for_the_standby_is_cancelled_is_not_acknowledged() {
+    let primary = Postgres::start();
+    let database = primary.database();
+    let standby = primary.standby(Replication::Synchronous);
+    let catalog = connect(&database);
+    standby.cut_off();
+    let cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity
+                  WHERE wait_event = 'SyncRep' AND query_start < now() - interval '300 ms'";
+    let outcome = std::thread::scope(|scope| {
+        let writing = scope.spawn(|| write(&catalog, "local", 1));
+        wait::until_true(LIMIT, "the wait is cancelled", || primary.sql("postgres", cancel) == "t");
+        writing.join().expect("it ends")
+    });
+    assert!(matches!(outcome, Err(CatalogFailure::Unknown { .. })), "{outcome:?}");
+}
+
+#[test]
+fn readyz_says_that_the_synchronous_standby_is_away_although_nobody_writes() {
+    let primary = Postgres::start();
+    let database = primary.database();
+    let standby = primary.standby(Replication::Synchronous);
+    let cluster = cluster_on(&database);
+    let api = &cluster.apis[0];
+    wait::until_true(LIMIT, "a PUT succeeds", || api.put("/objects/a", b"before").status() == 200);
+    standby.cut_off();
+    wait::until_true(LIMIT, "/readyz gives the reason", || {
+        let reply = api.get("/readyz");
+        reply.status() == 503 && reply.text().contains("synchronous standby")
+    });
+    assert_eq!(api.get("/objects/a").expect(200).text(), "before");
+    let _ = api.put("/objects/a", b"meanwhile").expect(503);
+    standby.follow(&primary);
+    wait::until_true(LIMIT, "it is ready again", || is_ready(api.address));
+    wait::until_true(LIMIT, "a PUT succeeds again", || api.put("/objects/a", b"after").status() == 200);
+}
