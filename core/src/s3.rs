@@ -106,6 +106,7 @@ pub mod encryption;
 pub mod error;
 pub mod etag;
 pub mod form;
+pub mod header_text;
 pub mod kept;
 pub mod lifecycle;
 pub mod lock;

@@ -59,10 +59,12 @@ impl TagList {
             (Self::Any | Self::Of(_), Current::Absent) => return false,
             (Self::Any, Current::Untagged | Current::Tagged(_)) => return true,
             (Self::Of(_), Current::Untagged) => None,
-            (Self::Of(_), Current::Tagged(own)) => Some(own.to_string()),
+            (Self::Of(_), Current::Tagged(own)) => Some(own.checksum()),
         };
-        let (Self::Of(tags), s3_tag) = (self, s3_tag.map(S3ETag::to_string)) else { return true };
-        let is_known = |tag: &ListedTag| own.as_ref() == Some(&tag.quoted) || s3_tag.as_ref() == Some(&tag.quoted);
+        let Self::Of(tags) = self else { return true };
+        let known = [own.map(S3ETag::Plain), own.map(S3ETag::Checksum), s3_tag.copied()];
+        let known = known.map(|tag| tag.as_ref().map(S3ETag::to_string));
+        let is_known = |tag: &ListedTag| known.iter().flatten().any(|known| *known == tag.quoted);
         tags.iter().any(|tag| is_known(tag) && counts(tag))
     }
 }

@@ -6,7 +6,9 @@
 //! | call | what the key needs |
 //! |---|---|
 //! | list buckets | nothing; the response shows the buckets that it [sees](Access::sees) |
-//! | create or delete a bucket | to write in all buckets, without prefixes |
+//! | create a bucket | to write in all buckets, without prefixes; or to write in some buckets, and this is one of them |
+//! | create it with settings | [more](Access::sets_up) |
+//! | delete a bucket | to write in all buckets, without prefixes |
 //! | HEAD, location, read a setting of a bucket | to see the bucket |
 //! | change a setting of a bucket | to read and write the whole bucket; in one with locks, some changes take more |
 //! | list objects or versions | to read below the prefix of the listing |
@@ -112,7 +114,11 @@ impl Access {
     fn allows_in_bucket(&self, bucket: &Bucket, call: &BucketCall) -> bool {
         let may = |right, prefix: &str| self.may(right, bucket, prefix);
         match call {
-            BucketCall::Create { .. } | BucketCall::Delete => self.creates_buckets(),
+            // rclone creates the bucket before it copies a file, also if it exists.
+            BucketCall::Create { .. } => {
+                self.creates_buckets() || (self.rights.include(Right::Write) && self.buckets.contains(bucket))
+            }
+            BucketCall::Delete => self.creates_buckets(),
             BucketCall::Head | BucketCall::Location | BucketCall::Setting { action: SettingAction::Get, .. } => {
                 self.sees(bucket)
             }
@@ -129,10 +135,17 @@ impl Access {
         }
     }
 
-    /// Whether the key may create and delete buckets.
+    /// Whether the key may create and delete any bucket.
     #[must_use]
     pub fn creates_buckets(&self) -> bool {
         self.rights.include(Right::Write) && self.buckets.is_empty() && self.prefixes.is_empty()
+    }
+
+    /// Whether the key may give settings to this bucket when it creates it: locks, tags, an object ownership or an ACL. A key
+    /// for some buckets needs the same rights as to change them later.
+    #[must_use]
+    pub fn sets_up(&self, bucket: &Bucket) -> bool {
+        self.creates_buckets() || (self.may(Right::Read, bucket, "") && self.may(Right::Write, bucket, ""))
     }
 
     /// Whether the key may read or write an object; or, with a prefix in place of `key`, all objects that begin with it.

@@ -206,12 +206,12 @@ impl CannedAcl {
         (Self::BucketOwnerFullControl, "bucket-owner-full-control"),
     ];
 
-    /// Reads the header `x-amz-acl`; `None` if it is missing.
+    /// Reads the header `x-amz-acl`; `None` if it is missing or empty.
     ///
     /// # Errors
     /// `InvalidArgument` if S3 has no such list; `AccessControlListNotSupported` if other headers list grants.
     pub fn read(head: &RequestHead<'_>) -> Result<Option<Self>, S3Error> {
-        if !head.names_with("x-amz-grant-").is_empty() {
+        if !head.stated_names_with("x-amz-grant-").is_empty() {
             let message = "Grants in headers are not supported: send an ACL in the body of PUT ?acl.";
             return Err(S3Error::new(ErrorCode::AccessControlListNotSupported).with_message(message));
         }
@@ -224,7 +224,8 @@ impl CannedAcl {
     /// `InvalidArgument` if S3 has no such list; `AccessControlListNotSupported` if it is for services of Amazon.
     pub fn named(name: &str) -> Result<Self, S3Error> {
         if matches!(name, "aws-exec-read" | "log-delivery-write") {
-            return Err(ErrorCode::AccessControlListNotSupported.into());
+            let message = "This canned ACL is for services of Amazon, which cannot use this store.";
+            return Err(S3Error::new(ErrorCode::AccessControlListNotSupported).with_message(message));
         }
         let known = Self::ALL.into_iter().find(|(_, own)| *own == name).map(|(acl, _)| acl);
         known.ok_or_else(|| {

@@ -298,7 +298,7 @@ impl RequestedChecksum {
     pub fn read(head: &RequestHead<'_>) -> Result<Option<Self>, S3Error> {
         let given = given(head)?.map(|(algorithm, text)| S3Checksum::read(algorithm, &text)).transpose()?;
         let mut requested = given.filter(|checksum| !is_of_unknown_body(head, *checksum)).map(Self::Known);
-        for name in head.header("x-amz-trailer")?.unwrap_or_default().split(',').map(str::trim) {
+        for name in head.list("x-amz-trailer")? {
             if name.get(..PREFIX.len()).is_some_and(|start| start.eq_ignore_ascii_case(PREFIX))
                 && requested.replace(Self::Trailing(ChecksumAlgorithm::of_header(name)?)).is_some()
             {

@@ -100,6 +100,17 @@ mod tests {
     }
 
     #[test]
+    fn a_checksum_matches_with_and_without_its_dash() {
+        for (value, holds) in [("07".repeat(32), true), ("07".repeat(32) + "-1", true), ("08".repeat(32) + "-1", false)]
+        {
+            let with = |name| conditions(&head(&[(name, value.as_bytes())])).unwrap();
+            assert_eq!(with("If-Match").evaluate(Access::Write, HERE) == Evaluated::Proceed, holds, "{value}");
+            assert_eq!(with("If-None-Match").evaluate(Access::Read, HERE) == Evaluated::NotModified, holds, "{value}");
+            assert_eq!(with("If-Range").range_counts(HERE), holds, "{value}");
+        }
+    }
+
+    #[test]
     fn a_range_goes_on_with_the_same_object() {
         for (value, counts) in [(MD5, true), ("\"abc\"", false), ("Sat, 29 Oct 1994 19:43:31 GMT", false)] {
             let headers = [("If-Range", value.as_bytes())];

@@ -222,8 +222,7 @@ impl<'a> CrossOrigin<'a> {
         let origin = origin.ok_or_else(|| refused("Insufficient information. Origin request header needed."))?;
         let method = head.header("access-control-request-method")?.filter(|method| !method.is_empty());
         let method = method.ok_or_else(|| refused("Invalid Access-Control-Request-Method: null"))?;
-        let names = head.header("access-control-request-headers")?.unwrap_or_default().split(',').map(str::trim);
-        let headers: Vec<_> = names.filter(|name| !name.is_empty()).collect();
+        let headers = head.list("access-control-request-headers")?;
         if !headers.iter().all(|name| is_header_name(name)) {
             return Err(refused("Access-Control-Request-Headers must be a list of header names."));
         }

@@ -48,8 +48,10 @@ codes! {
     AccessDenied 403 "Access Denied"
     AccessForbidden 403 "CORSResponse: This CORS request is not allowed: no CORS rule of the bucket has this origin, method and \
                          headers."
-    AccessControlListNotSupported 400 "The bucket does not allow ACLs. To let everybody read its objects, set a \
-                                       bucket policy."
+    AccessControlListNotSupported 400 "The bucket does not allow ACLs. To turn them on: aws s3api \
+                                       put-bucket-ownership-controls --bucket BUCKET --ownership-controls \
+                                       'Rules=[{ObjectOwnership=ObjectWriter}]'. Or let everybody read all its objects: \
+                                       lode bucket set BUCKET --public read."
     AuthorizationHeaderMalformed 400 "The authorization header is malformed."
     AuthorizationQueryParametersError 400 "The query parameters of the signature are malformed."
     BadDigest 400 "The checksum or digest in the request does not match the received body."
@@ -67,7 +69,9 @@ codes! {
     InternalError 500 "The server has an internal error. Try again."
     InvalidAccessKeyId 403 "The access key id is unknown."
     InvalidArgument 400 "An argument is invalid."
-    InvalidBucketAclWithObjectOwnership 400 "The bucket cannot have this ACL, because its object ownership allows none."
+    InvalidBucketAclWithObjectOwnership 400 "The bucket cannot have this ACL, because its object ownership allows none. \
+                                             To turn ACLs on, create it with --object-ownership ObjectWriter \
+                                             (x-amz-object-ownership)."
     InvalidBucketName 400 "The name is not a valid bucket name."
     InvalidBucketState 409 "The request is not possible in the current state of the bucket."
     InvalidDigest 400 "The Content-MD5 or checksum value is invalid."

@@ -1,8 +1,8 @@
 //! S3 entity tags: the MD5 of an object. For a multipart upload, it is the MD5 of the MD5s of its parts, followed by
 //! their number.
 //!
-//! rclone and other clients interpret a tag of 32 digits as the MD5 of the content and use it to check downloads. So an
-//! object without a known MD5 has the entity tag of the plain interface, which is longer.
+//! Clients check downloads by a tag that they take for the MD5 of the content: rclone one of 32 digits, the SDKs for .NET
+//! and Java 1.x every one without a dash. So an object without a known MD5 has its checksum, which is longer, and `-1`.
 
 use core::fmt;
 use core::str::FromStr;
@@ -23,9 +23,16 @@ pub enum S3ETag {
         /// The number of parts.
         count: u16,
     },
-    /// The checksum of an object that was stored through the plain interface.
+    /// The checksum of an object that was stored through the plain interface. Its text ends with `-1`, and is also read
+    /// without that.
     Checksum(Checksum),
+    /// The checksum as the plain interface shows it: without a dash. S3 clients never get it. Its text is read as
+    /// [`Checksum`](Self::Checksum).
+    Plain(Checksum),
 }
+
+/// What follows a checksum: the mark of an object with one part.
+const ONE_PART: &str = "-1";
 
 impl S3ETag {
     /// The tag of an object made of these parts. Pass their MD5s in order.
@@ -56,7 +63,8 @@ impl fmt::Display for Bare<'_> {
                 hex::write(f, md5)?;
                 write!(f, "-{count}")
             }
-            S3ETag::Checksum(checksum) => checksum.fmt(f),
+            S3ETag::Checksum(checksum) => write!(f, "{checksum}{ONE_PART}"),
+            S3ETag::Plain(checksum) => checksum.fmt(f),
         }
     }
 }
@@ -75,12 +83,15 @@ impl FromStr for S3ETag {
     fn from_str(text: &str) -> Result<Self, ParseS3ETagError> {
         let text = text.trim();
         let bare = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text);
+        if let Ok(checksum) = bare.strip_suffix(ONE_PART).unwrap_or(bare).parse() {
+            return Ok(Self::Checksum(checksum));
+        }
         let tag = match bare.split_once('-') {
             Some((md5, count)) => {
                 let count = crate::decimal::read(count).and_then(|count| u16::try_from(count).ok());
                 hex::read(md5).zip(count).map(|(md5, count)| Self::Parts { md5, count })
             }
-            None => hex::read(bare).map(Self::Content).or_else(|| bare.parse().ok().map(Self::Checksum)),
+            None => hex::read(bare).map(Self::Content),
         };
         tag.ok_or(ParseS3ETagError)
     }
@@ -107,6 +118,15 @@ mod tests {
     fn parts_have_a_tag_of_their_own() {
         let parts = ["a", "b"].map(|part| Md5::digest(part).into());
         assert_eq!(S3ETag::of_parts(parts).to_string(), "\"96e024ba2074fe77e8e965ba43a704be-2\"");
+    }
+
+    #[test]
+    fn a_checksum_has_a_dash_only_for_s3() {
+        let (checksum, digits) = (Checksum::new([0xab; 32]), "ab".repeat(32));
+        assert_eq!(S3ETag::Checksum(checksum).to_string(), alloc::format!("\"{digits}-1\""));
+        assert_eq!(S3ETag::Plain(checksum).to_string(), crate::etag::ETag::new(checksum).to_string());
+        assert_eq!(digits.parse(), Ok(S3ETag::Checksum(checksum)));
+        assert_eq!((digits + "-2").parse::<S3ETag>(), Err(ParseS3ETagError));
     }
 
     #[test]

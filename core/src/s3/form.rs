@@ -30,8 +30,11 @@ pub use self::reader::{FormReader, MAX_FIELDS_BYTES};
 pub use self::success::{Success, created, redirected};
 use super::call::key_of;
 use super::error::{ErrorCode, S3Error};
+use super::request::is_unreserved;
 use super::tags::{MAX_OBJECT_TAGS, Tags};
+use super::xml;
 use crate::catalog::Key;
+use crate::name::escape::escape_except;
 
 /// The fields of a form, up to its file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -55,6 +58,23 @@ const HEADERS: [&str; 7] = [
 const OF_SIGNATURE: [&str; 5] =
     ["x-amz-algorithm", "x-amz-credential", "x-amz-date", "x-amz-security-token", "x-amz-signature"];
 
+/// What stands for the name of the file in a field.
+const FILE_NAME: &str = "${filename}";
+
+/// The name of a file, escaped for a field that has a syntax of its own.
+fn spelled_for(field: &str, name: &str) -> String {
+    match field {
+        "content-disposition" => name.replace('"', "\\\""),
+        "redirect" | "success_action_redirect" | "x-amz-tagging" => escape_except(name.as_bytes(), is_unreserved),
+        "tagging" => {
+            let mut escaped = String::new();
+            xml::escape_into(&mut escaped, name);
+            escaped
+        }
+        _ => name.into(),
+    }
+}
+
 impl Form {
     /// Adds a field. A second one with the same name is refused: the policy could be checked with the other.
     fn add(&mut self, name: &str, value: String) -> Result<(), S3Error> {
@@ -66,12 +86,19 @@ impl Form {
         Ok(())
     }
 
-    /// Puts the name of the file in the place of `${filename}` in the key. Some browsers send a whole path.
-    fn name_file(&mut self, file_name: &str) {
+    /// Puts the name of the file in the place of `${filename}` in all fields. Some browsers send a whole path.
+    fn name_file(&mut self, file_name: &str) -> Result<(), S3Error> {
         let name = file_name.rsplit(['/', '\\']).next().unwrap_or_default();
-        if let Some((_, key)) = self.fields.iter_mut().find(|(field, _)| field == "key") {
-            *key = key.replace("${filename}", name);
+        let mut added_bytes = 0;
+        for (field, value) in self.fields.iter_mut().filter(|(_, value)| value.contains(FILE_NAME)) {
+            let name = spelled_for(field, name);
+            added_bytes += value.matches(FILE_NAME).count() * name.len();
+            if added_bytes > MAX_FIELDS_BYTES {
+                return Err(ErrorCode::MaxPostPreDataLengthExceededError.into());
+            }
+            *value = value.replace(FILE_NAME, &name);
         }
+        Ok(())
     }
 
     /// The value of a field. `name` must be in lower case.
@@ -101,6 +128,8 @@ impl Form {
                 || (name.starts_with("x-amz-") && !OF_SIGNATURE.contains(&name.as_str()));
             match name.as_str() {
                 "acl" => headers.push(("x-amz-acl", Cow::Borrowed(value.as_str()))),
+                // A page sends its inputs also if the user has left them empty.
+                "tagging" if value.is_empty() => {}
                 "tagging" => {
                     let tags = Tags::read(value.as_bytes(), MAX_OBJECT_TAGS)?;
                     headers.push(("x-amz-tagging", Cow::Owned(tags.to_text())));

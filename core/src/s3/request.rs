@@ -8,6 +8,29 @@ use super::error::{ErrorCode, S3Error};
 use crate::name::escape::{escape_except, unescape};
 use crate::resource::path_and_query;
 
+/// The beginnings of the names of headers that choose an option. Some clients send them empty if their user has chosen
+/// none. Other headers are not here on purpose: without its source, a copy would store an empty object, and without its
+/// checksum or its condition, a write would go unchecked.
+const OPTIONS: [&str; 14] = [
+    "x-amz-acl",
+    "x-amz-checksum-algorithm",
+    "x-amz-checksum-type",
+    "x-amz-copy-source-server-side-encryption",
+    "x-amz-expected-bucket-owner",
+    "x-amz-grant-",
+    "x-amz-metadata-directive",
+    "x-amz-object-lock-",
+    "x-amz-object-ownership",
+    "x-amz-server-side-encryption",
+    "x-amz-source-expected-bucket-owner",
+    "x-amz-storage-class",
+    "x-amz-tagging-directive",
+    "x-amz-website-redirect-location",
+];
+
+/// The lists that a link can have in its query, too. The SDKs for Go and Rust send one header line for each member.
+const LISTS: [&str; 2] = ["x-amz-object-attributes", "x-amz-optional-object-attributes"];
+
 /// The head of a request, byte for byte as the client sent it, because signatures cover the exact text.
 ///
 /// `headers` must contain **all** headers, including `Content-Length`, `Transfer-Encoding` and `Expect`, because some
@@ -50,12 +73,13 @@ impl<'a> RequestHead<'a> {
             .map(|(_, value)| value.trim_ascii())
     }
 
-    /// The value of a header that may occur only once.
+    /// The value of a header that may occur only once. An empty header that would choose an option, such as `x-amz-acl`,
+    /// counts as missing.
     ///
     /// # Errors
     /// If the header occurs twice, because it is unclear which value counts, or if it is not UTF-8.
     pub fn header(&self, name: &'static str) -> Result<Option<&'a str>, S3Error> {
-        let mut values = self.values(name);
+        let mut values = self.values(name).filter(|value| !value.is_empty() || !is_option(name));
         let Some(value) = values.next() else { return Ok(None) };
         let text = str::from_utf8(value).ok().filter(|_| values.next().is_none());
         text.map(Some).ok_or_else(|| {
@@ -64,16 +88,37 @@ impl<'a> RequestHead<'a> {
         })
     }
 
+    /// The members of a header that is a list. It may be split over several lines (RFC 9110 §5.3).
+    ///
+    /// # Errors
+    /// If it is not UTF-8.
+    pub(super) fn list(&self, name: &'static str) -> Result<Vec<&'a str>, S3Error> {
+        let mut members = Vec::new();
+        for line in self.values(name) {
+            let line = str::from_utf8(line).map_err(|_| {
+                let message = alloc::format!("The header {name} must be UTF-8 text.");
+                S3Error::new(ErrorCode::InvalidRequest).with_message(message).with("ArgumentName", name)
+            })?;
+            members.extend(line.split(',').map(str::trim).filter(|member| !member.is_empty()));
+        }
+        Ok(members)
+    }
+
     /// The value of an `x-amz-*` header, or of the query parameter with the same name. Presigned URLs contain in their
-    /// query what other requests have in their headers. `name` must be in lower case.
+    /// query what other requests have in their headers. `name` must be in lower case. The lines of a list, such as
+    /// `x-amz-object-attributes`, are joined with commas.
     ///
     /// # Errors
     /// The same as [`header`](Self::header).
     pub fn field(&self, name: &'static str) -> Result<Option<Cow<'a, str>>, S3Error> {
-        if let Some(value) = self.header(name)? {
-            return Ok(Some(Cow::Borrowed(value)));
+        // Even an empty header hides the parameter, which a signature of version 2 does not cover then.
+        if self.values(name).next().is_none() {
+            return Ok(self.parameter(name)?.filter(|value| !value.is_empty() || !is_option(name)));
         }
-        self.parameter(name)
+        if LISTS.contains(&name) {
+            return Ok(Some(Cow::Owned(self.list(name)?.join(","))));
+        }
+        Ok(self.header(name)?.map(Cow::Borrowed))
     }
 
     /// The value of the first query parameter with this name, in any case.
@@ -94,6 +139,21 @@ impl<'a> RequestHead<'a> {
         names.dedup();
         names
     }
+
+    /// Like [`names_with`](Self::names_with), without the options that are left empty.
+    pub(super) fn stated_names_with(&self, prefix: &str) -> Vec<String> {
+        let is_empty = |name: &str| match self.values(name).next() {
+            Some(_) => self.values(name).all(<[u8]>::is_empty),
+            None => self.parameter(name).is_ok_and(|value| value.is_some_and(|value| value.is_empty())),
+        };
+        let mut names = self.names_with(prefix);
+        names.retain(|name| !(is_option(name) && is_empty(name)));
+        names
+    }
+}
+
+fn is_option(name: &str) -> bool {
+    OPTIONS.iter().any(|start| name.starts_with(start))
 }
 
 /// The part of the target. Some bytes have different meanings in different parts.
@@ -160,6 +220,27 @@ mod tests {
         assert_eq!(head.header("c").unwrap(), Some("x y"));
         assert_eq!(head.header("d").unwrap(), None);
         assert!(head.header("a").is_err() && head.header("b").is_err());
+    }
+
+    #[test]
+    fn an_empty_option_is_none() {
+        let headers: [(&str, &[u8]); 3] = [("X-Amz-Acl", b" "), ("x-amz-copy-source", b""), ("x-amz-meta-a", b"")];
+        let target = b"/?x-amz-acl=public-read&x-amz-grant-read=&x-amz-grant-write=a";
+        let head = RequestHead { method: "PUT", target, headers: &headers };
+        assert_eq!(["x-amz-acl", "x-amz-grant-read"].map(|name| head.field(name).unwrap()), [None, None]);
+        assert_eq!(head.field("x-amz-copy-source").unwrap().as_deref(), Some(""));
+        assert_eq!(head.stated_names_with("x-amz-"), ["x-amz-copy-source", "x-amz-grant-write", "x-amz-meta-a"]);
+        assert_eq!(head.names_with("x-amz-").len(), 5, "signatures cover all of them");
+    }
+
+    #[test]
+    fn a_list_may_have_several_lines() {
+        let name = "x-amz-object-attributes";
+        let headers: [(&str, &[u8]); 3] = [(name, b"ETag, Checksum"), (name, b""), (name, b"ObjectSize")];
+        let lines = RequestHead { method: "GET", target: b"/", headers: &headers };
+        assert_eq!(lines.field(name).unwrap().as_deref(), Some("ETag,Checksum,ObjectSize"));
+        assert_eq!(head(b"/").list("a").unwrap(), ["1", "2"]);
+        assert!(head(b"/").list("b").is_err());
     }
 
     #[test]

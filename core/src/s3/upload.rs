@@ -1,7 +1,6 @@
 //! The headers that describe an object in an upload: PUT, POST `?uploads`, and copies that replace the metadata of
 //! their source.
 
-use alloc::borrow::Cow;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
@@ -10,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::acl::Acl;
 use super::error::{ErrorCode, S3Error};
+use super::header_text;
 use super::request::RequestHead;
 use super::tags::Tags;
 use crate::catalog::{Lock, Metadata, MetadataError};
@@ -73,13 +73,14 @@ impl UploadHeaders {
             }
             let Some(value) = value_of(head, name)? else { continue };
             let value = if name == "content-encoding" { without_chunking(&value) } else { value };
+            let value = header_text::of_standard(name, &value);
             if !value.is_empty() {
                 standard.push((name, value));
             }
         }
         let mut metadata = Metadata::default();
         for name in head.names_with(META) {
-            let value = value_of(head, &name)?.unwrap_or_default();
+            let value = header_text::of_metadata(value_of(head, &name)?.unwrap_or_default());
             metadata
                 .insert(name.get(META.len()..).unwrap_or_default(), &value)
                 .map_err(|error| metadata_error(&error))?;
@@ -131,7 +132,7 @@ fn storage_class(head: &RequestHead<'_>) -> Result<Option<&'static str>, S3Error
 }
 
 fn refuse_what_is_missing(head: &RequestHead<'_>) -> Result<(), S3Error> {
-    let begins = |prefix| !head.names_with(prefix).is_empty();
+    let begins = |prefix| !head.stated_names_with(prefix).is_empty();
     if let Some(name) = NOT_IMPLEMENTED.into_iter().find(|name| begins(name)) {
         let message = alloc::format!("A header you provided implies functionality that is not implemented: {name}");
         return Err(S3Error::new(ErrorCode::NotImplemented).with_message(message).with("Header", name));
@@ -147,20 +148,16 @@ fn without_chunking(value: &str) -> String {
 }
 
 /// The value of a header, or of the query parameter with this name in a presigned URL. Repeated headers are joined with
-/// commas. Values other than visible ASCII are encoded as in RFC 2047, which is how S3 returns them.
+/// commas.
 fn value_of(head: &RequestHead<'_>, name: &str) -> Result<Option<String>, S3Error> {
     let sent: Vec<_> = head.values(name).collect();
     let value = if sent.is_empty() {
         let Some(value) = head.parameter(name)? else { return Ok(None) };
-        value
+        value.into_owned()
     } else {
-        Cow::Owned(String::from_utf8_lossy(&sent.join(&b',')).into_owned())
+        header_text::of_bytes(sent.join(&b','))
     };
-    let value = value.trim_matches([' ', '\t']);
-    if value.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()) {
-        return Ok(Some(value.to_string()));
-    }
-    Ok(Some(alloc::format!("=?UTF-8?B?{}?=", STANDARD.encode(value))))
+    Ok(Some(value.trim_matches([' ', '\t']).to_string()))
 }
 
 fn metadata_error(error: &MetadataError) -> S3Error {

@@ -121,7 +121,7 @@ impl fmt::Write for Escaped<'_> {
 /// Writes characters that XML 1.0 does not allow as character references, like S3. Some parsers reject even those;
 /// clients can then use `encoding-type=url`. A carriage return is also written as a reference, because parsers would
 /// turn it into a line feed.
-fn escape_into(into: &mut String, text: &str) {
+pub(super) fn escape_into(into: &mut String, text: &str) {
     // Most texts need no escapes. This test has no branches, so it checks many bytes at a time.
     if text.bytes().fold(true, |is_plain_so_far, byte| is_plain_so_far & is_plain(byte)) {
         return into.push_str(text);

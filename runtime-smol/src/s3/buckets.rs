@@ -3,14 +3,15 @@
 use std::borrow::Cow;
 
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
-use lode_core::catalog::{Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest};
+use lode_core::catalog::{Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, ObjectPath};
 use lode_core::s3::access::{Access, BucketGuard};
 use lode_core::s3::acl::{Acl, CannedAcl, Ownership, User};
 use lode_core::s3::answer::{self as documents, ListedBucket};
 use lode_core::s3::body::{CreateBucket, MAX_XML_BYTES, Versioning};
-use lode_core::s3::call::{BucketSetting, ListBuckets, SettingAction};
+use lode_core::s3::call::{BucketCall, BucketSetting, ListBuckets, S3Call, SettingAction};
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::lifecycle;
+use lode_core::s3::request::RequestHead;
 use lode_core::s3::signature::Payload;
 use lode_core::time::WallTime;
 
@@ -23,6 +24,8 @@ use super::uploads::is_reserved;
 use crate::api::ask;
 use crate::http::server::Exchange;
 use crate::reply::Reply;
+
+const REGION_HEADER: &str = "x-amz-bucket-region";
 
 impl Service {
     /// Sends a request to the catalog.
@@ -85,6 +88,7 @@ impl Service {
         bucket: Bucket,
         acl: CannedAcl,
         has_locks: bool,
+        client: &Client,
     ) -> Result<Reply, S3Error> {
         let ownership =
             with_head(exchange, |head| head.field("x-amz-object-ownership").map(|name| name.map(Cow::into_owned)))?;
@@ -99,9 +103,15 @@ impl Service {
         let ownership = ownership.map(|ownership| (BucketSetting::OwnershipControls, ownership.to_xml()));
         let acl = acl.map(|acl| (BucketSetting::Acl, acl.to_string()));
         let wanted: Vec<(BucketSetting, String)> = [tags, ownership, acl].into_iter().flatten().collect();
+        let has_settings = has_locks || !wanted.is_empty();
+        if has_settings && !client.access().is_some_and(|access| access.sets_up(&bucket)) {
+            let message = "This access key may create the bucket only without settings: they need a key that can read and \
+                           write the whole bucket.";
+            return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
+        }
         let done = || answer::empty(200).header("location", &format!("/{bucket}"));
         let created = self.ask_catalog(CatalogRequest::CreateBucket { bucket: bucket.clone() }).await?;
-        if created != CatalogAnswer::BucketCreated && (has_locks || !wanted.is_empty()) {
+        if created != CatalogAnswer::BucketCreated && has_settings {
             let there = self.current_settings(&bucket).await?;
             match Unfinished::of(&there, &wanted).filter(|_| has_locks) {
                 None => return Err(ErrorCode::BucketAlreadyOwnedByYou.into()),
@@ -141,7 +151,27 @@ impl Service {
 
     pub(super) async fn head_bucket(&self, bucket: &Bucket) -> Result<Reply, S3Error> {
         self.require_bucket(bucket).await?;
-        Ok(answer::empty(200).header("x-amz-bucket-region", self.region.as_str()))
+        Ok(answer::empty(200).header(REGION_HEADER, self.region.as_str()))
+    }
+
+    /// Adds the region to the refusal of a request, if that is a HEAD of a bucket. The SDK for Go asks so, without a key. All
+    /// buckets have the same region, so it says nothing about this one.
+    pub(super) fn tell_region(&self, exchange: &mut Exchange) {
+        let call = with_head(exchange, |head| S3Call::read(head, &self.domains()));
+        if matches!(call, Ok(S3Call::Bucket { call: BucketCall::Head, .. })) {
+            exchange.add_header_to_answer(REGION_HEADER, self.region.as_str());
+        }
+    }
+
+    /// The path of an object in a URL with this host, without a slash in front. The host may name the bucket already.
+    pub(super) fn url_path_at(&self, host: &str, path: &ObjectPath) -> String {
+        let of_host = RequestHead { method: "GET", target: b"/", headers: &[("host", host.as_bytes())] };
+        let names_bucket = matches!(S3Call::bucket_named_in(&of_host, &self.domains()), Ok(Some(_)));
+        let whole = path.to_url_path();
+        match whole.split_once('/') {
+            Some((_, key)) if names_bucket => key.to_owned(),
+            Some(_) | None => whole,
+        }
     }
 
     pub(super) async fn location(&self, bucket: &Bucket) -> Result<Reply, S3Error> {

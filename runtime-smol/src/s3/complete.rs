@@ -441,7 +441,7 @@ fn made_by(record: &VersionRecord, upload: &UploadId) -> Option<Finished> {
 const fn md5_of(etag: &S3ETag) -> Option<[u8; 16]> {
     match etag {
         S3ETag::Content(md5) | S3ETag::Parts { md5, .. } => Some(*md5),
-        S3ETag::Checksum(_) => None,
+        S3ETag::Checksum(_) | S3ETag::Plain(_) => None,
     }
 }
 

@@ -46,7 +46,7 @@ impl Service {
         exchange.add_to_answer(headers.iter().fold(head, |head, (name, value)| head.header(name, value)));
     }
 
-    fn domains(&self) -> Vec<&str> {
+    pub(super) fn domains(&self) -> Vec<&str> {
         self.domains.iter().map(String::as_str).collect()
     }
 }

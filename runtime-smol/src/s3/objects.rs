@@ -12,6 +12,7 @@ use lode_core::s3::conditions::{conditions, need_an_object};
 use lode_core::s3::encryption::{CustomerKey, Encryption, Requested, check_unencrypted};
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::etag::S3ETag;
+use lode_core::s3::header_text;
 use lode_core::s3::kept;
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::signature::Payload;
@@ -404,7 +405,7 @@ impl Shown {
         let own = properties.headers().filter(|(name, _)| has_body || matches!(*name, "cache-control" | "expires"));
         let is_replaced = |name: &str| self.overrides.iter().any(|(replaced, _)| replaced == name);
         for (name, value) in own.filter(|(name, _)| !is_replaced(name)) {
-            answer = answer.text_header(name, value);
+            answer = answer.text_header(name, &header_text::to_send(value));
         }
         for (name, value) in self.overrides.iter() {
             answer = answer.text_header(name, value);

@@ -59,7 +59,8 @@ impl Service {
         form: &Form,
         path: &ObjectPath,
     ) -> Result<(RangeInclusive<u64>, Option<Acl>), S3Error> {
-        let sent = form.get("acl").or_else(|| form.get("x-amz-acl")).map(CannedAcl::named).transpose()?;
+        let sent = ["acl", "x-amz-acl"].into_iter().find_map(|field| form.get(field).filter(|name| !name.is_empty()));
+        let sent = sent.map(CannedAcl::named).transpose()?;
         let call = S3Call::Object { path: path.clone(), version: None, call: ObjectCall::Put };
         let Some(claim) = FormClaim::read(form)? else {
             self.permit(exchange, &Client::Anonymous, &call, Details::Form(form)).await?;

@@ -62,7 +62,7 @@ impl Service {
     /// The URL of an object at this endpoint, as far as the server knows: there may be a proxy in front of it.
     pub(super) fn url_of(&self, host: &str, path: &ObjectPath) -> String {
         let scheme = if self.has_tls { "https" } else { "http" };
-        format!("{scheme}://{host}/{}", path.to_url_path())
+        format!("{scheme}://{host}/{}", self.url_path_at(host, path))
     }
 
     /// Handles requests that need the client's connection at most for reading a document.
@@ -86,7 +86,7 @@ impl Service {
         };
         match call {
             BucketCall::Create { acl, has_locks } => {
-                self.create_bucket(exchange, payload, bucket, acl, has_locks).await
+                self.create_bucket(exchange, payload, bucket, acl, has_locks, client).await
             }
             BucketCall::Head => self.head_bucket(&bucket).await,
             BucketCall::Delete => self.delete_bucket(bucket).await,
@@ -186,7 +186,10 @@ impl Handler for Service {
         let (call, payload, client, judged) = match self.admit(&exchange).await {
             Ok((Admission::Call { call, payload, client }, judged)) => (call, payload, client, judged),
             Ok((Admission::Form { bucket }, _)) => return Box::pin(self.post(exchange, bucket)).await,
-            Err(error) => return Box::pin(self.refuse(exchange, error)).await,
+            Err(error) => {
+                self.tell_region(&mut exchange);
+                return Box::pin(self.refuse(exchange, error)).await;
+            }
         };
         // All but reads are boxed, so that the future of a read stays small.
         match call {

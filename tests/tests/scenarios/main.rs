@@ -35,6 +35,7 @@ mod s3_clients;
 mod s3_encryption;
 mod s3_lifecycle;
 mod s3_object_lock;
+mod s3_ordinary;
 mod s3_pieces;
 mod s3_policies;
 mod s3_rebuilt;

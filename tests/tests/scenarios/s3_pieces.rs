@@ -65,7 +65,7 @@ fn a_bucket_can_be_named_in_the_host() {
 }
 
 /// Three data servers and some API servers with these arguments, and the S3 endpoints of those.
-fn cluster_with_s3(folder: &Scratch, apis: u8, more: &[&str]) -> (Cluster, Vec<String>) {
+pub(crate) fn cluster_with_s3(folder: &Scratch, apis: u8, more: &[&str]) -> (Cluster, Vec<String>) {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     std::fs::write(folder.join("key"), KEY).expect("the key can be written");
     (0..3).for_each(|_| cluster.add_data());

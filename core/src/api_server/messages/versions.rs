@@ -246,7 +246,7 @@ impl VersionHead {
         let properties = self.metadata.properties();
         let is_needed = |tag: &S3ETag| matches!(tag, S3ETag::Parts { .. }) || properties.is_encrypted();
         let of_parts = properties.s3_tag().filter(is_needed);
-        of_parts.or_else(|| self.object.etag.map(|etag| S3ETag::Checksum(etag.checksum())))
+        of_parts.or_else(|| self.object.etag.map(|etag| S3ETag::Plain(etag.checksum())))
     }
 }
 

@@ -30,7 +30,8 @@ const KEYS: [(&str, &str); 7] = [
 /// Each call, with the keys that may make it.
 const CASES: &[(&str, &str)] = &[
     ("GET /", "all reader writer photos photos-reader a photos-a"),
-    ("PUT /photos", "all writer"),
+    ("PUT /photos", "all writer photos photos-a"),
+    ("PUT /other", "all writer"),
     ("DELETE /photos", "all writer"),
     ("HEAD /photos", "all reader writer photos photos-reader a photos-a"),
     ("HEAD /other", "all reader writer a"),

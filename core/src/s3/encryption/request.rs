@@ -142,7 +142,7 @@ impl Requested {
     /// # Errors
     /// If they are malformed or contradict each other, or if they ask for AWS KMS.
     pub fn read(head: &RequestHead<'_>) -> Result<Self, S3Error> {
-        let names = head.names_with(METHOD);
+        let names = head.stated_names_with(METHOD);
         if names.is_empty() {
             return Ok(Self::AsUsual);
         }

@@ -87,7 +87,7 @@ impl FormReader {
                     let Field { name, file_name } = Field::read(&text)?;
                     if name.eq_ignore_ascii_case("file") {
                         let mut form = core::mem::take(&mut self.form);
-                        form.name_file(&file_name);
+                        form.name_file(&file_name)?;
                         return Ok(Some((form, FormFile::new(core::mem::take(&mut self.delimiter), &self.unread))));
                     }
                     self.state = State::Value(Some(name));

@@ -86,6 +86,24 @@ fn a_file_has_its_name_from_any_browser() {
 }
 
 #[test]
+fn every_field_can_have_the_name_of_the_file() {
+    let named = |field: &str, value: &str, name: &str| {
+        let text = String::from_utf8(body(&[(field, value)], b"")).unwrap().replace("a b.txt", name);
+        read(text.as_bytes(), 1000).map(|(form, _)| form.get(field).unwrap().to_string())
+    };
+    for (field, expected) in [
+        ("x-amz-meta-name", "<é &\">"),
+        ("content-disposition", "<é &\\\">"),
+        ("success_action_redirect", "<%C3%A9%20%26%22>"),
+        ("tagging", "<é &amp;&quot;>"),
+    ] {
+        assert_eq!(named(field, "<${filename}>", "é &%22").unwrap(), expected);
+    }
+    let many = named("x-ignore-a", &"${filename}".repeat(1000), &"a".repeat(1000));
+    assert_eq!(many, Err(ErrorCode::MaxPostPreDataLengthExceededError));
+}
+
+#[test]
 fn what_is_no_form_is_refused() {
     let whole = body(&[("key", "a")], b"hello");
     let cut = |end: usize| read(&whole[..end], 64).err();

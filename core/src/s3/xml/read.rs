@@ -15,11 +15,24 @@ const MAX_NODES: u32 = 300_000;
 /// The most levels of elements in a document. The deepest documents of S3 have that many.
 const MAX_DEPTH: usize = 8;
 
+/// Other names that clients give to a root element. Most are the name of its type in Amazon's model, which some generated
+/// SDKs have written in its place.
+const OTHER_ROOTS: [(&str, &str); 4] = [
+    ("CreateBucketConfiguration", "CreateBucketConstraint"),
+    ("LegalHold", "ObjectLockLegalHold"),
+    ("LifecycleConfiguration", "BucketLifecycleConfiguration"),
+    ("Retention", "ObjectLockRetention"),
+];
+
+/// The root element that may have any name, as on S3. No other document can be taken for a list of parts. In general that
+/// is not so: a document without known elements can turn a protection off.
+const ANY_ROOT: &str = "CompleteMultipartUpload";
+
 /// An element of a received document.
 #[derive(Debug, Clone, Copy)]
 pub(in crate::s3) struct Received<'a, 'b>(Node<'a, 'b>);
 
-/// Parses a document with this root element.
+/// Parses a document with this root element, or with another name that clients use for it.
 pub(in crate::s3) fn document<T>(
     bytes: &[u8],
     root: &str,
@@ -42,7 +55,11 @@ pub(in crate::s3) fn document<T>(
         return Err(malformed().with_message(message));
     }
     let element = document.root_element();
-    if element.tag_name().name() == root { read(Received(element)) } else { Err(malformed()) }
+    let name = element.tag_name().name();
+    if name == root || root == ANY_ROOT || OTHER_ROOTS.contains(&(root, name)) {
+        return read(Received(element));
+    }
+    Err(malformed().with_message(alloc::format!("The root element of the XML you provided must be {root}.")))
 }
 
 /// The error for XML that is well-formed but does not have the expected content.
@@ -89,6 +106,19 @@ impl<'a, 'b> Received<'a, 'b> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_root_may_have_another_name_where_nothing_can_be_mistaken() {
+        for (root, sent, is_read) in [
+            ("CompleteMultipartUpload", "CompletedMultipartUpload", true),
+            ("CompleteMultipartUpload", "root", true),
+            ("Retention", "ObjectLockRetention", true),
+            ("Retention", "ObjectLockLegalHold", false),
+            ("PublicAccessBlockConfiguration", "Tagging", false),
+        ] {
+            assert_eq!(document(alloc::format!("<{sent}/>").as_bytes(), root, |_| Ok(())).is_ok(), is_read, "{sent}");
+        }
+    }
 
     #[test]
     fn a_document_cannot_be_larger_or_deeper_than_it_says() {

@@ -18,6 +18,7 @@ use lode_core::catalog::{Bucket, BucketSize, CatalogAnswer, ContentType, Retenti
 use lode_core::refusal::Refusal;
 use lode_core::resource::versions::VersionsPage;
 use lode_core::s3::etag::S3ETag;
+use lode_core::s3::header_text;
 use lode_core::select::{Content, ObjectHead};
 use lode_core::time::WallTime;
 use serde::{Serialize, Serializer};
@@ -73,7 +74,7 @@ pub(in super::super) fn version_head(head: &VersionHead) -> ResponseHead {
     properties
         .headers()
         .filter(|_| goes_with(&head.object.content))
-        .fold(response, |response, (name, value)| response.text_header(name, value))
+        .fold(response, |response, (name, value)| response.text_header(name, &header_text::to_send(value)))
 }
 
 /// Whether the headers that are stored with an object are part of a response with this content.
@@ -120,7 +121,7 @@ impl<'a> ObjectRow<'a> {
         // The same as in responses about the object.
         let etag = match s3_tag {
             S3ETag::Parts { .. } => s3_tag,
-            S3ETag::Content(_) | S3ETag::Checksum(_) => S3ETag::Checksum(listed.checksum),
+            S3ETag::Content(_) | S3ETag::Checksum(_) | S3ETag::Plain(_) => S3ETag::Plain(listed.checksum),
         };
         Self {
             name: listed.key.as_str(),

@@ -25,8 +25,8 @@ pub(in crate::cli) struct KeyArgs {
 pub(in crate::cli) enum KeyAction {
     /// Create a key and print its id and secret, which is shown only this once
     ///
-    /// A key that may write to all buckets may also create and delete buckets. One that may read and write a whole bucket may
-    /// change its settings.
+    /// A key that may write to all buckets may also create and delete buckets. One that may write to some buckets may
+    /// create those. One that may read and write a whole bucket may change its settings.
     Create(CreateKeyArgs),
     /// Show all keys, without their secrets
     List {
