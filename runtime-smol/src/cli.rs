@@ -44,6 +44,7 @@ mod signals;
 mod sink;
 mod status;
 mod table;
+mod text_file;
 mod tls;
 
 use std::process::ExitCode;

@@ -79,9 +79,7 @@ fn find(args: &ClusterArgs) -> Result<Option<RootKey>, Failure> {
 /// # Errors
 /// If there is no valid key in it.
 fn of_file(file: &Path) -> Result<RootKey, Failure> {
-    let text = std::fs::read_to_string(file);
-    let text = text.map_err(|error| Failure::Local { action: "read the key in", path: file.to_owned(), error })?;
-    root_key::of_text(&text, &file.display().to_string(), LINES)
+    root_key::of_file(file, LINES)
 }
 
 fn now() -> WallTime {

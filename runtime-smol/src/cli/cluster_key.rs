@@ -10,7 +10,7 @@ use lode_smol::cluster_key::{Credentials, random_secret};
 use super::args::{ClusterKeyArgs, KeyFileArgs};
 use super::failure::Failure;
 use super::output::{print, remark};
-use super::secret_file::keys_in;
+use super::secret_file::{self, keys_in};
 
 const VARIABLE: &str = "LODE_CLUSTER_KEY";
 
@@ -71,18 +71,20 @@ fn keys(file: Option<&Path>) -> Result<Option<ClusterKeys>, Failure> {
     let (text, place) = match file {
         Some(file) => {
             let failed = |error| Failure::Local { action: "read the cluster key in", path: file.to_owned(), error };
-            (fs::read_to_string(file).map_err(failed)?, file.display().to_string())
+            (secret_file::read(file).map_err(failed)?, file.display().to_string())
         }
         None => match std::env::var(VARIABLE).ok().filter(|text| !text.is_empty()) {
             Some(text) => (text, VARIABLE.to_owned()),
             None => return Ok(None),
         },
     };
-    parse(&keys_in(&text, VARIABLE), &place).map(Some)
+    parse(&text, &place).map(Some)
 }
 
 fn parse(text: &str, place: &str) -> Result<ClusterKeys, Failure> {
-    text.parse().map_err(|error| Failure::Usage(format!("the cluster key in {place} is invalid: {error}")))
+    let keys = keys_in(text, VARIABLE, |key| key.parse::<ClusterKey>().map(drop));
+    let keys = keys.and_then(|keys| keys.parse::<ClusterKeys>().map_err(|error| error.to_string()));
+    keys.map_err(|error| Failure::Usage(format!("the cluster key in {place} is invalid: {error}")))
 }
 
 /// A warning if other users of this machine can read the file.

@@ -1,6 +1,5 @@
 //! The keys for encrypted objects: from a file or from the environment.
 
-use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -11,7 +10,7 @@ use super::args::EncryptionKeyArgs;
 use super::cluster_key::is_readable_by_others;
 use super::failure::Failure;
 use super::output::print;
-use super::secret_file::keys_in;
+use super::secret_file::{self, keys_in};
 
 const VARIABLE: &str = "LODE_ENCRYPTION_KEY";
 
@@ -29,14 +28,15 @@ pub(super) fn of_server(args: &EncryptionKeyArgs) -> Result<Option<Arc<OperatorK
     let (text, place) = match &args.file {
         Some(file) => {
             let failed = |error| Failure::Local { action: "read the encryption key in", path: file.clone(), error };
-            (fs::read_to_string(file).map_err(failed)?, file.display().to_string())
+            (secret_file::read(file).map_err(failed)?, file.display().to_string())
         }
         None => match std::env::var(VARIABLE).ok().filter(|text| !text.is_empty()) {
             Some(text) => (text, VARIABLE.to_owned()),
             None => return Ok(None),
         },
     };
-    let keys = keys_in(&text, VARIABLE).parse::<OperatorKeys>().map(Arc::new);
+    let keys = keys_in(&text, VARIABLE, |key| key.parse::<OperatorKeys>().map(drop));
+    let keys = keys.and_then(|keys| keys.parse::<OperatorKeys>().map(Arc::new).map_err(|error| error.to_string()));
     keys.map(Some).map_err(|error| Failure::Usage(format!("the encryption key in {place} is invalid: {error}")))
 }
 
@@ -63,6 +63,8 @@ pub(super) fn log(args: &EncryptionKeyArgs) {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use lode_core::cluster_key::{ClusterGuard, KeyMode};
 
     use super::*;

@@ -1,7 +1,5 @@
 //! `lode key`: the access keys of clients.
 
-use std::path::Path;
-
 use http_types::Method;
 use lode_core::s3::access::{Access, Rights};
 use lode_smol::http::client::Request;
@@ -16,6 +14,7 @@ use super::failure::Failure;
 use super::name::{escape_for_query, for_people};
 use super::output::{Output, remark};
 use super::root_key;
+use super::secret_file::shell::quote;
 use super::table::{Cell, Table};
 
 /// The names of the two lines that `lode key create` prints. Many S3 clients read these variables.
@@ -60,7 +59,7 @@ pub(super) async fn run(args: &KeyArgs, output: Output) -> Result<(), Failure> {
 
 async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     let key = match &args.from {
-        Some(file) => of_file(file)?,
+        Some(file) => root_key::of_file(file, LINES)?,
         None => RootKey::random().map_err(|error| Failure::Start(format!("no key can be made: {error}")))?,
     };
     let access = access_of(args);
@@ -72,7 +71,7 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     small_body(servers.read(&request).await?).await.map_err(without_keys)?;
     let [id_line, secret_line] = LINES;
     output.answer(
-        &format!("{id_line}={id}\n{secret_line}={secret}\n"),
+        &format!("{id_line}={id}\n{secret_line}={}\n", quote(secret)),
         &json!({
             "id": id,
             "secret": secret,
@@ -108,12 +107,6 @@ fn access_of(args: &CreateKeyArgs) -> Access {
     };
     let (buckets, prefixes) = (args.buckets.iter().cloned().collect(), args.prefixes.iter().cloned().collect());
     Access { rights, buckets, prefixes }
-}
-
-fn of_file(file: &Path) -> Result<RootKey, Failure> {
-    let text = std::fs::read_to_string(file);
-    let text = text.map_err(|error| Failure::Local { action: "read the key in", path: file.to_owned(), error })?;
-    root_key::of_text(&text, &file.display().to_string(), LINES)
 }
 
 async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use lode_smol::s3::RootKey;
 
 use super::failure::Failure;
-use super::secret_file::BYTE_ORDER_MARK;
+use super::secret_file;
 
 const KEY: &str = "aws_access_key_id";
 const SECRET: &str = "aws_secret_access_key";
@@ -25,19 +25,17 @@ pub(super) fn key_of(profile: &str) -> Result<(RootKey, PathBuf), Failure> {
         None => home.join(".aws").join(name),
     });
     for file in &files {
-        let bytes = match std::fs::read(file) {
-            Ok(bytes) => bytes,
+        let text = match secret_file::read(file) {
+            Ok(text) => text,
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             Err(error) => return Err(Failure::Local { action: "read the profiles in", path: file.clone(), error }),
         };
-        if bytes.contains(&0) {
+        if text.contains('\0') {
             return Err(Failure::Usage(format!("{} seems to be UTF-16: save it as UTF-8", file.display())));
         }
-        // Comments may have any encoding.
-        let text = String::from_utf8_lossy(&bytes);
-        let Some(id) = setting(&text, profile, KEY) else { continue };
         let wrong = |what: String| Failure::Usage(format!("the profile {profile} in {} has {what}", file.display()));
-        let secret = setting(&text, profile, SECRET).ok_or_else(|| wrong(format!("no {SECRET}")))?;
+        let Some(id) = setting(&text, profile, KEY).map_err(wrong)? else { continue };
+        let secret = setting(&text, profile, SECRET).map_err(wrong)?.ok_or_else(|| wrong(format!("no {SECRET}")))?;
         let key = RootKey::new(id.to_owned(), secret.to_owned());
         return Ok((key.map_err(|error| wrong(format!("an invalid key: {error}")))?, file.clone()));
     }
@@ -48,9 +46,12 @@ pub(super) fn key_of(profile: &str) -> Result<(RootKey, PathBuf), Failure> {
 }
 
 /// The value of a setting in the section `[NAME]` or `[profile NAME]`.
-fn setting<'a>(text: &'a str, profile: &str, name: &str) -> Option<&'a str> {
-    let mut is_inside = false;
-    for line in text.trim_start_matches(BYTE_ORDER_MARK).lines().map(str::trim) {
+///
+/// # Errors
+/// If it has two different values, or quotes or a comment, which aws-cli would take for a part of it.
+fn setting<'a>(text: &'a str, profile: &str, name: &str) -> Result<Option<&'a str>, String> {
+    let (mut is_inside, mut first) = (false, None);
+    for (line, number) in text.lines().map(str::trim).zip(1_usize..) {
         if let Some(rest) = line.strip_prefix('[') {
             let section = rest.split(']').next().unwrap_or_default().trim();
             is_inside = section.strip_prefix("profile ").unwrap_or(section).trim().trim_matches(['"', '\'']) == profile;
@@ -58,10 +59,18 @@ fn setting<'a>(text: &'a str, profile: &str, name: &str) -> Option<&'a str> {
             && let Some((found, value)) = line.split_once(['=', ':'])
             && found.trim().eq_ignore_ascii_case(name)
         {
-            return Some(value.trim());
+            let value = value.trim();
+            let is_quoted = ['"', '\''].into_iter().any(|quote| value.starts_with(quote) && value.ends_with(quote));
+            if is_quoted || value.contains(char::is_whitespace) {
+                return Err(format!("quotes or a comment in line {number}: write only the value after {name} ="));
+            }
+            let (earlier, known) = *first.get_or_insert((number, value));
+            if known != value {
+                return Err(format!("two values for {name}, in the lines {earlier} and {number}: remove one"));
+            }
         }
     }
-    None
+    Ok(first.map(|(_, value)| value))
 }
 
 #[cfg(test)]
@@ -70,9 +79,12 @@ mod tests {
 
     #[test]
     fn a_setting_belongs_to_its_section() {
-        let text =
-            "\u{feff}[default]\r\nkey = 1\r\n[empty]\n# key = 2\n[profile a] ; ours\n KEY=3=\n[profile 'b c']\nkey: 4";
-        let found = ["default", "empty", "a", "b c", "b"].map(|profile| setting(text, profile, "key"));
+        let text = "[default]\r\nkey = 1\r\n[empty]\n# key = 2\n[profile a] ; ours\n KEY=3=\n[profile 'b c']\nkey: 4";
+        let found = ["default", "empty", "a", "b c", "b"].map(|profile| setting(text, profile, "key").unwrap());
         assert_eq!(found, [Some("1"), None, Some("3="), Some("4"), None]);
+        assert!(setting("[a]\nkey=1\n[a]\nkey=2", "a", "key").unwrap_err().contains("lines 2 and 4"));
+        for text in ["[a]\nkey = '1'", "[a]\nkey = 1 # mine"] {
+            assert!(setting(text, "a", "key").unwrap_err().contains("quotes or a comment in line 2"), "{text}");
+        }
     }
 }

@@ -4,12 +4,14 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
+use std::sync::Once;
 
-use lode_smol::s3::RootKey;
+use lode_smol::s3::{RootKey, RootKeyError};
 
 use super::failure::Failure;
-use super::secret_file::value_of;
-use super::{client_key, key};
+use super::output::remark;
+use super::secret_file::shell::{Doubt, Value, assignments};
+use super::{client_key, key, secret_file};
 
 const KEY: &str = "LODE_ROOT_KEY";
 const SECRET: &str = "LODE_ROOT_SECRET";
@@ -19,6 +21,9 @@ pub(super) const LINES: [&str; 2] = [KEY, SECRET];
 
 /// The names that the two lines of any file with a key may have.
 const NAMES: [[&str; 2]; 3] = [client_key::LINES, LINES, key::LINES];
+
+/// Some commands read the key twice.
+static WARNED: Once = Once::new();
 
 /// Returns the key from the environment, or else from this file.
 ///
@@ -35,10 +40,7 @@ pub(super) fn required(file: Option<&Path>) -> Result<RootKey, Failure> {
 /// If the key is invalid, or the file cannot be read.
 pub(super) fn given(file: Option<&Path>) -> Result<Option<RootKey>, Failure> {
     match (of_environment()?, file) {
-        (None, Some(file)) => {
-            let text = fs::read_to_string(file).map_err(local("read the key in", file))?;
-            of_text(&text, &file.display().to_string(), LINES).map(Some)
-        }
+        (None, Some(file)) => of_file(file, LINES).map(Some),
         (key, _) => Ok(key),
     }
 }
@@ -51,10 +53,11 @@ pub(super) fn kept_in(file: &Path) -> Result<RootKey, Failure> {
     if let Some(key) = of_environment()? {
         return Ok(key);
     }
-    match fs::read_to_string(file) {
-        Ok(text) => of_text(&text, &file.display().to_string(), LINES),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => create(file).map_err(local("save a new key in", file)),
-        Err(error) => Err(local("read the key in", file)(error)),
+    match of_file(file, LINES) {
+        Err(Failure::Local { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
+            create(file).map_err(local("save a new key in", file))
+        }
+        read => read,
     }
 }
 
@@ -88,17 +91,69 @@ pub(super) fn of_variables([id, secret]: [&str; 2]) -> Result<Option<RootKey>, F
     }
 }
 
-/// Reads a key from two lines, `NAME=ID` and `NAME=SECRET`. If the file has several keys, the one with the `usual` names
-/// counts.
+/// Reads a key from two lines, `NAME=ID` and `NAME=SECRET`. If the file has keys under several names, the one with the
+/// `usual` names counts. Warns if the file may mean another key.
 ///
 /// # Errors
-/// If a line is missing, or the key is invalid.
-pub(super) fn of_text(text: &str, place: &str, usual: [&str; 2]) -> Result<RootKey, Failure> {
-    let value = |name: &str| text.lines().find_map(|line| value_of(line, name)).map(str::to_owned);
-    let is_there = |[id, _]: &[&str; 2]| value(id).is_some();
-    let [id, secret] = [usual].into_iter().chain(NAMES).find(is_there).unwrap_or(usual);
-    let required = |name: &str| value(name).ok_or_else(|| Failure::Usage(format!("{place} has no line {name}=…")));
-    parse(required(id)?, required(secret)?, place)
+/// If the file cannot be read, if a line is missing or unclear, or if the key is invalid.
+pub(super) fn of_file(file: &Path, usual: [&str; 2]) -> Result<RootKey, Failure> {
+    let text = secret_file::read(file).map_err(local("read the key in", file))?;
+    let (key, warnings) = of_text(&text, &file.display().to_string(), usual).map_err(Failure::Usage)?;
+    if !warnings.is_empty() {
+        WARNED.call_once(|| warnings.iter().for_each(|warning| remark(&format!("warning: {warning}"))));
+    }
+    Ok(key)
+}
+
+/// Returns the key and the warnings, or the reason why there is none. No message has a part of a value.
+fn of_text(text: &str, place: &str, usual: [&str; 2]) -> Result<(RootKey, Vec<String>), String> {
+    let is_there = |[id, _]: &[&str; 2]| text.lines().flat_map(assignments).any(|found| found.name == *id);
+    let present: Vec<_> = NAMES.into_iter().filter(is_there).collect();
+    let names @ [id_name, secret_name] = present.first().copied().filter(|_| !is_there(&usual)).unwrap_or(usual);
+    let ((id_line, id), (line, secret)) = (value_in(text, place, id_name)?, value_in(text, place, secret_name)?);
+    // No id has a semicolon, so that line tells whether the writer ends lines with one.
+    if secret.doubt == Some(Doubt::Semicolon) && id.doubt != Some(Doubt::Semicolon) {
+        return Err(format!(
+            "{place}, line {line}: {secret_name} ends with a semicolon, which may be part of the secret or not: put the \
+             secret in single quotes"
+        ));
+    }
+    let mut warnings = Vec::new();
+    if secret.doubt == Some(Doubt::Literal) {
+        warnings.push(format!(
+            "{place}, line {line}: {secret_name} is taken as it stands, but a shell would read another secret: put it in \
+             single quotes"
+        ));
+    }
+    if names != usual && present.len() > 1 {
+        warnings.push(format!("{place} has several keys, and {id_name} in line {id_line} counts"));
+    }
+    let key = RootKey::new(id.text, secret.text).map_err(|error| {
+        let line = if error == RootKeyError::AccessKey { id_line } else { line };
+        format!("the key in {place} is invalid: line {line}: {error}")
+    })?;
+    Ok((key, warnings))
+}
+
+/// The value of a variable, and the number of its line. Of two values, a shell takes the last and other programs the first,
+/// so that is an error.
+fn value_in(text: &str, place: &str, name: &str) -> Result<(usize, Value), String> {
+    let mut first: Option<(usize, Value)> = None;
+    for (line, number) in text.lines().zip(1..) {
+        for found in assignments(line).into_iter().filter(|found| found.name == name) {
+            let value = found.value.map_err(|fault| format!("{place}, line {number}: {name} {fault}"))?;
+            match &first {
+                None => first = Some((number, value)),
+                Some((_, earlier)) if earlier.text == value.text => {}
+                Some((earlier, _)) => {
+                    return Err(format!(
+                        "{place}, line {number}: {name} has another value in line {earlier}: keep only one key in the file"
+                    ));
+                }
+            }
+        }
+    }
+    first.ok_or_else(|| format!("{place} has no line {name}=…"))
 }
 
 fn parse(key: String, secret: String, place: &str) -> Result<RootKey, Failure> {
@@ -129,15 +184,19 @@ mod tests {
     #[test]
     fn a_file_may_have_any_of_the_names() {
         for [id, secret] in NAMES {
-            let text = format!("\u{feff}export {id} = tester\r\n{secret}='tester-secret'\r\n");
+            let text = format!("export {id} = tester\n{secret}='tester-secret'\n");
             for usual in NAMES {
-                assert_eq!(of_text(&text, "a file", usual).unwrap().access_key(), "tester", "{text}");
+                assert_eq!(of_text(&text, "a file", usual).unwrap().0.access_key(), "tester", "{text}");
             }
         }
         let both =
             "LODE_ROOT_KEY=root\nLODE_ROOT_SECRET=root-secret\nLODE_ACCESS_KEY=user\nLODE_SECRET_KEY=user-secret";
-        assert_eq!(of_text(both, "a file", LINES).unwrap().access_key(), "root");
-        assert_eq!(of_text(both, "a file", client_key::LINES).unwrap().access_key(), "user");
+        assert_eq!(of_text(both, "a file", LINES).unwrap().0.access_key(), "root");
+        assert_eq!(of_text(both, "a file", client_key::LINES).unwrap().0.access_key(), "user");
+        assert_eq!(
+            of_text(both, "f", key::LINES).unwrap().1,
+            ["f has several keys, and LODE_ACCESS_KEY in line 3 counts"]
+        );
     }
 
     #[test]

@@ -1,36 +1,50 @@
 //! Files with secrets, as people and their editors write them.
 
+pub(super) mod shell;
+
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::{fs, io};
 
+use self::shell::assignments;
 use super::cluster_key::is_readable_by_others;
+use super::text_file;
 
-/// Some editors write this character at the beginning of a file.
-pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
-
-/// The value in a line `NAME=VALUE`. As in a shell, `export` may stand before it, and the value may have quotes. There may
-/// also be spaces around the equals sign.
-pub(super) fn value_of<'a>(line: &'a str, name: &str) -> Option<&'a str> {
-    let line = line.trim_start_matches(BYTE_ORDER_MARK).trim();
-    let line = line.strip_prefix("export ").unwrap_or(line);
-    let (found, value) = line.split_once('=')?;
-    (found.trim() == name).then(|| without_quotes(value.trim()))
+/// Reads the text of a file with a secret.
+pub(super) fn read(file: &Path) -> io::Result<String> {
+    Ok(text_file::decode(&fs::read(file)?))
 }
 
-/// The text of a file that has one key in each line, perhaps as the value of this environment variable. Returns only the
-/// keys, and comments.
-pub(super) fn keys_in(text: &str, variable: &str) -> String {
-    let key = |line| value_of(line, variable).unwrap_or_else(|| bare(line));
-    text.lines().map(key).collect::<Vec<_>>().join("\n")
-}
-
-fn bare(line: &str) -> &str {
-    without_quotes(line.trim_start_matches(BYTE_ORDER_MARK).trim())
-}
-
-fn without_quotes(value: &str) -> &str {
-    let inside = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);
-    inside('"').or_else(|| inside('\'')).unwrap_or(value)
+/// Finds the keys in a text that has them alone, or as values of this variable. Returns one key in each line. A text with the
+/// variable may also set others.
+///
+/// # Errors
+/// The line and the cause, if `check` refuses something.
+pub(super) fn keys_in<E: std::fmt::Display>(
+    text: &str,
+    variable: &str,
+    check: impl Fn(&str) -> Result<(), E>,
+) -> Result<String, String> {
+    let has_variable = text.lines().flat_map(assignments).any(|found| found.name == variable);
+    let mut keys = String::new();
+    for (line, number) in text.lines().zip(1..).filter(|(line, _)| !line.trim_start().starts_with(';')) {
+        let found = assignments(line);
+        let without_comment = line.split('#').next().unwrap_or_default();
+        let written = if found.is_empty() || !has_variable {
+            without_comment.to_owned()
+        } else {
+            // A list of keys may lack its quotes, or go on in the next line.
+            let list = without_comment.rsplit_once('=').map_or("", |(_, list)| list);
+            let own = found.iter().filter(|found| found.name == variable);
+            own.map(|own| own.value.as_ref().map_or(list, |value| value.text.as_str())).collect::<Vec<_>>().join(" ")
+        };
+        let is_between = |character: char| character.is_whitespace() || matches!(character, ',' | ';' | '"' | '\'');
+        for key in written.split(is_between).filter(|word| !["", "export", variable].contains(word)) {
+            check(key).map_err(|error| format!("line {number}: {error}"))?;
+            keys.extend([key, "\n"]);
+        }
+    }
+    Ok(keys)
 }
 
 /// A warning if other users of this machine can read the file with this secret.
@@ -42,7 +56,7 @@ pub(super) fn exposed(file: &Path, secret: &str) -> Option<String> {
 /// A warning if all users of this machine can read the key of a certificate. It often belongs to root, and to a group that
 /// the server is in.
 pub(super) fn exposed_tls_key(file: &Path) -> Option<String> {
-    let is_exposed = std::fs::metadata(file).is_ok_and(|metadata| metadata.permissions().mode() & 0o004 != 0);
+    let is_exposed = fs::metadata(file).is_ok_and(|metadata| metadata.permissions().mode() & 0o004 != 0);
     is_exposed.then(|| format!("all users can read the TLS key in {0}: run chmod o-r {0}", file.display()))
 }
 
@@ -51,20 +65,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_read_as_people_write_it() {
-        for line in ["A=b", "\u{feff}A=b\r", "  export A=b", "A = b ", "A=\"b\"", "export A='b'"] {
-            assert_eq!(value_of(line, "A"), Some("b"), "{line:?}");
-        }
-        for line in ["", "A", "AA=b", "# A=b", "B=A=b"] {
-            assert_eq!(value_of(line, "A"), None, "{line:?}");
-        }
-        assert_eq!((value_of("A=b=", "A"), value_of("A=\"", "A")), (Some("b="), Some("\"")));
-    }
-
-    #[test]
     fn keys_may_be_values_of_the_variable() {
-        assert_eq!(keys_in("\u{feff}12\r\n# old\r\nexport KEY=\"34\"\r\n'56'", "KEY"), "12\n# old\n34\n56");
-        assert_eq!(keys_in("OTHER=12", "KEY"), "OTHER=12");
+        let keys = |text| keys_in(text, "KEY", |key| key.parse::<u8>().map(drop).map_err(|_| "no key"));
+        for text in [
+            "12 # new\n# old\n; 56\n'34'",
+            "export KEY=\"12\";\nKEY=34",
+            "KEY=12 34 # both",
+            "KEY=12, 34",
+            "KEY='12\n34'",
+            "OTHER=a b\nKEY=\"12,34\"; export KEY",
+        ] {
+            assert_eq!(keys(text).as_deref(), Ok("12\n34\n"), "{text}");
+        }
+        for text in ["12\nOTHER=34", "KEY=12\nKEY=$OTHER", "12\n345"] {
+            assert_eq!(keys(text), Err("line 2: no key".to_owned()), "{text}");
+        }
     }
 
     #[test]

@@ -11,6 +11,7 @@ use serde_json::json;
 use super::args::{ImportArgs, SaveArgs};
 use super::failure::Failure;
 use super::output::{Output, remark};
+use super::text_file;
 
 /// Writes the file.
 pub(super) fn export(args: &SaveArgs, output: Output) -> Result<(), Failure> {
@@ -33,9 +34,10 @@ pub(super) fn export(args: &SaveArgs, output: Output) -> Result<(), Failure> {
 /// Adds what is in the file to a catalog.
 pub(super) fn import(args: &ImportArgs, output: Output) -> Result<(), Failure> {
     let failed = |error| Failure::Local { action: "read", path: args.file.clone(), error };
-    let text = fs::read_to_string(&args.file).map_err(failed)?;
+    let text = text_file::decode_exactly(&fs::read(&args.file).map_err(failed)?);
+    let text = text.map_err(|line| format!("line {line} is not UTF-8: save the file as UTF-8"));
     let refused = |reason| Failure::Usage(format!("{} cannot be imported: {reason}", args.file.display()));
-    let settings = Settings::of_text(&text).map_err(refused)?;
+    let settings = text.and_then(|text| Settings::of_text(&text)).map_err(refused)?;
     let catalog = super::catalog::open(&args.place.catalog)?;
     let surplus = if args.lower_old_versions { Surplus::Goes } else { Surplus::Stays };
     let Imported { keys, other_keys, buckets, keep_more, lowered, unlocked } =

@@ -61,23 +61,38 @@ impl Settings {
         serde_json::to_string_pretty(&file).unwrap_or_default() + "\n"
     }
 
-    /// Parses what [`to_text`](Self::to_text) returns.
+    /// Parses what [`to_text`](Self::to_text) returns, also behind a byte order mark.
     ///
     /// # Errors
     /// The reason why the text is something else.
     pub fn of_text(text: &str) -> Result<Self, String> {
         let SettingsFile { lode_settings, keys, buckets } =
-            serde_json::from_str(text).map_err(|error| format!("it is not what export-settings writes ({error})"))?;
+            serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| not_settings(&error))?;
         if lode_settings != FORMAT {
             return Err(format!("its format {lode_settings} needs another release of lode"));
         }
-        let keys = keys.into_iter().map(|row| row.parse().map_err(|reason| format!("a key is invalid: {reason}")));
-        let buckets =
-            buckets.into_iter().map(|row| row.parse().map_err(|reason| format!("a bucket is invalid: {reason}")));
+        let keys = keys
+            .into_iter()
+            .zip(1_usize..)
+            .map(|(row, number)| row.parse().map_err(|reason| format!("key number {number} is invalid: {reason}")));
+        let buckets = buckets
+            .into_iter()
+            .zip(1_usize..)
+            .map(|(row, number)| row.parse().map_err(|reason| format!("bucket number {number} is invalid: {reason}")));
         let mut buckets: Vec<BucketSettings> = buckets.collect::<Result<_, _>>()?;
         buckets.sort_by(|one, other| one.record.bucket.cmp(&other.record.bucket));
         Ok(Self { keys: keys.collect::<Result<_, _>>()?, buckets })
     }
+}
+
+/// The reason why a text has no settings. serde quotes a value of the wrong type, which may be a secret.
+fn not_settings(error: &serde_json::Error) -> String {
+    let told = error.to_string();
+    let told = match told.rsplit_once(", expected ") {
+        Some((_, expected)) if error.is_data() => format!("expected {expected}"),
+        Some(_) | None => told,
+    };
+    format!("it is not what export-settings writes ({told})")
 }
 
 impl KeyRow {

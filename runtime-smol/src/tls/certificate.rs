@@ -1,6 +1,5 @@
 //! The certificate and the key with which a server speaks TLS.
 
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -11,6 +10,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{Error as RustlsError, ServerConfig};
 
+use super::pem;
 use super::reread::Reread;
 use super::trouble::date;
 use super::validity;
@@ -127,7 +127,7 @@ impl TlsFiles {
 
 /// Reads both files. Also returns the server's own certificate, which is the first one.
 fn config(certificate: &Path, key: &Path) -> Result<(Arc<ServerConfig>, CertificateDer<'static>), TlsError> {
-    let read = |file: &Path| fs::read(file).map_err(|error| TlsError::Unreadable { file: file.to_owned(), error });
+    let read = |file: &Path| pem::read(file).map_err(|error| TlsError::Unreadable { file: file.to_owned(), error });
     let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read(certificate)?).collect();
     let chain = chain.unwrap_or_default();
     let own = chain.first().cloned().ok_or_else(|| TlsError::NoCertificate { file: certificate.to_owned() })?;

@@ -45,6 +45,8 @@ fn read(certificate: &str, key: &str) -> Result<Arc<TlsFiles>, TlsError> {
 fn a_certificate_goes_with_its_own_key() {
     assert!(read(SERVER, SERVER).is_ok(), "both in one file");
     assert!(read(SERVER, SAME_KEY).is_ok());
+    let as_on_windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    assert!(read(&as_on_windows(SERVER), &as_on_windows(SAME_KEY)).is_ok());
     assert!(matches!(read(SERVER, OTHER_KEY), Err(TlsError::OtherKey { .. })));
     assert!(matches!(read(SAME_KEY, SERVER), Err(TlsError::NoCertificate { .. })));
     assert!(matches!(read(SERVER, ""), Err(TlsError::NoKey { hint: "", .. })));

@@ -1,6 +1,5 @@
 //! Whose certificates a client accepts.
 
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -10,6 +9,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, Connection, RootCertStore};
 
+use super::pem;
 use super::reread::Reread;
 use super::session::Session;
 
@@ -83,7 +83,7 @@ fn config(file: Option<&Path>) -> Result<Arc<ClientConfig>, TrustError> {
 }
 
 fn roots_in(file: &Path) -> Result<RootCertStore, TrustError> {
-    let text = fs::read(file).map_err(|error| TrustError::Unreadable { file: file.to_owned(), error })?;
+    let text = pem::read(file).map_err(|error| TrustError::Unreadable { file: file.to_owned(), error })?;
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
     let found = found.ok().filter(|found| !found.is_empty());
     let mut roots = RootCertStore::empty();

@@ -47,3 +47,4 @@ mod tls;
 mod upkeep;
 mod versioned;
 mod versions;
+mod written_files;

@@ -79,13 +79,14 @@ impl S3 {
             let scheme = if self.tls.is_some() { "https" } else { "http" };
             let urls: Vec<String> = self.addresses.iter().map(|address| format!("{scheme}://{address}")).collect();
             let (id, secret, region) = (self.key.access_key(), self.key.secret().expose(), &self.region);
+            let in_quotes = secret.replace('\'', r"'\''");
             // Writing to a string cannot fail.
             let _written = write!(
                 text,
                 "S3 endpoints  {}\nregion        {region}\naccess key    {id}\nsecret key    {secret}\n\n\
                  With S3 clients:\n  \
                  export AWS_ENDPOINT_URL={scheme}://{first} AWS_REGION={region} AWS_DEFAULT_REGION={region}\n  \
-                 export AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY='{secret}'\n  \
+                 export AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY='{in_quotes}'\n  \
                  aws s3 ls s3://objects\n  \
                  rclone lsf ':s3,provider=Other,env_auth,endpoint=\"{scheme}://{first}\":objects'\n  \
                  restic -r s3:{scheme}://{first}/objects/restic init\n\n",
