@@ -54,13 +54,16 @@ impl Policy {
     /// # Errors
     /// `InvalidPolicyDocument` if the text is no policy.
     pub fn read(text: &[u8]) -> Result<Self, S3Error> {
-        let document: Value = serde_json::from_slice(text).map_err(|_| invalid("The policy is no JSON."))?;
+        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
+        let document: Value =
+            serde_json::from_slice(text).map_err(|error| invalid(&alloc::format!("The policy is no JSON: {error}")))?;
         let expires = document.get("expiration").and_then(Value::as_str).ok_or_else(|| invalid("No expiration."))?;
         let expires = time(expires).ok_or_else(|| invalid("The expiration must be like 2026-12-20T12:00:00.000Z."))?;
         let listed = document.get("conditions").and_then(Value::as_array).ok_or_else(|| invalid("No conditions."))?;
         let mut conditions = Vec::new();
-        for condition in listed {
-            Condition::read(condition, &mut conditions).ok_or_else(|| invalid("A condition is malformed."))?;
+        for (index, condition) in listed.iter().enumerate() {
+            let malformed = || alloc::format!("Condition {} is malformed: {:.200}", index + 1, condition.to_string());
+            Condition::read(condition, &mut conditions).ok_or_else(|| invalid(&malformed()))?;
         }
         Ok(Self { expires, conditions })
     }
@@ -82,7 +85,7 @@ impl Policy {
         for condition in &self.conditions {
             let (field, holds) = match condition {
                 Condition::Equals { field, value } => (field, value_of(field) == value),
-                Condition::StartsWith { field, value } => (field, value_of(field).starts_with(value.as_str())),
+                Condition::StartsWith { field, value } => (field, starts_with(field, value_of(field), value)),
                 Condition::Length(range) => {
                     lengths = *lengths.start().max(range.start())..=*lengths.end().min(range.end());
                     continue;
@@ -105,6 +108,12 @@ impl Policy {
             Condition::Length(_) => false,
         })
     }
+}
+
+/// Browsers take the last member of a list of content types, so each member must begin with the prefix.
+fn starts_with(field: &str, value: &str, prefix: &str) -> bool {
+    value.starts_with(prefix)
+        && (field != "content-type" || value.split(',').skip(1).all(|member| member.trim_start().starts_with(prefix)))
 }
 
 fn is_free(field: &str) -> bool {
@@ -152,10 +161,47 @@ fn time(text: &str) -> Option<WallTime> {
     read_stamp(&stamp)
 }
 
-fn invalid(message: &'static str) -> S3Error {
+fn invalid(message: &str) -> S3Error {
     S3Error::new(ErrorCode::InvalidPolicyDocument).with_message(alloc::format!("Invalid Policy: {message}"))
 }
 
 fn denied(reason: String) -> S3Error {
     S3Error::new(ErrorCode::AccessDenied).with_message(alloc::format!("Invalid according to Policy: {reason}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(condition: &str) -> Result<Policy, S3Error> {
+        let text = alloc::format!(
+            "\u{feff}{{\"expiration\": \"2026-12-20T12:00:00Z\", \"conditions\": [{{\"bucket\": \"photos\"}}, {condition}]}}"
+        );
+        Policy::read(text.as_bytes())
+    }
+
+    #[test]
+    fn each_content_type_of_a_list_must_begin_with_the_prefix() {
+        for (field, prefix, value, expected) in [
+            ("Content-Type", "image/", "image/png", true),
+            ("Content-Type", "image/", "image/png, image/gif", true),
+            ("Content-Type", "image/", "image/png,text/html", false),
+            ("Content-Type", "image/", "image/png;a=b, text/html", false),
+            ("Content-Type", "image/", "text/html,image/png", false),
+            ("Content-Type", "", "image/png,text/html", true),
+            ("key", "in/", "in/a,b", true),
+        ] {
+            let policy = read(&alloc::format!(r#"["starts-with", "${field}", "{prefix}"]"#)).unwrap();
+            let mut form = Form::default();
+            form.add(field, value.into()).unwrap();
+            let checked = policy.check(&form, &"photos".parse().unwrap(), WallTime::EPOCH);
+            assert_eq!(checked.is_ok(), expected, "{field}: {value}");
+        }
+    }
+
+    #[test]
+    fn an_error_names_the_condition() {
+        let error = read(r#"["ends-with", "$key", "a"]"#).unwrap_err();
+        assert_eq!(error.message(), r#"Invalid Policy: Condition 2 is malformed: ["ends-with","$key","a"]"#);
+    }
 }
