@@ -1,5 +1,8 @@
 //! Heads of S3 requests: the first line has the method and the target, and each further line has one `name: value`.
 
+use std::net::IpAddr;
+
+use lode_core::proxy::TrustedProxies;
 use lode_core::s3::call::{S3Call, VersionId};
 use lode_core::s3::checksum::RequestedChecksum;
 use lode_core::s3::conditions::{conditions, source_conditions};
@@ -30,6 +33,7 @@ pub fn s3_head(data: &[u8]) {
         Err(error) => assert!(error.to_xml("/", "1").ends_with("</Error>") && error.status() >= 400),
     }
     check_signature(&head);
+    check_forwarded(&head);
     if let Ok(upload) = UploadHeaders::read(&head) {
         let metadata = upload.metadata.iter().map(|(_, value)| value);
         for value in upload.standard.iter().map(|(_, value)| value.as_str()).chain(metadata) {
@@ -58,6 +62,18 @@ fn check_call(head: &RequestHead<'_>, call: &S3Call) {
         assert!((1..=1024).contains(&path.key.as_str().len()));
         assert!(version.as_ref().is_none_or(|version| VersionId::read(version.as_str()).as_ref() == Ok(version)));
     }
+}
+
+/// Whatever a client has sent, it cannot hide the address that a proxy adds, nor claim HTTPS against the proxy's word.
+fn check_forwarded(head: &RequestHead<'_>) {
+    let proxies: TrustedProxies = ["10.0.0.0/8".parse().expect("a network")].into_iter().collect();
+    let added: [(&str, &[u8]); 2] = [("x-forwarded-for", b"192.0.2.7"), ("x-forwarded-proto", b"http")];
+    let headers = [head.headers, &added].concat();
+    let head = RequestHead { headers: &headers, ..*head };
+    assert_eq!(proxies.forwarded([192, 0, 2, 7].into(), &head), None);
+    let told = proxies.forwarded([10, 0, 0, 1].into(), &head).expect("the peer is trusted");
+    assert!(told.client() == IpAddr::from([192, 0, 2, 7]) || told.client().is_unspecified());
+    assert_eq!((told.is_secure(), told.authority().is_some()), (Some(false), told.host().is_some()));
 }
 
 fn check_signature(head: &RequestHead<'_>) {

@@ -41,6 +41,7 @@ use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::config::ApiConfig;
 use lode_core::membership::BusState;
+use lode_core::proxy::TrustedProxies;
 use lode_core::s3::encryption::OperatorKeys;
 use smol::{Async, Executor};
 
@@ -138,6 +139,7 @@ pub struct ApiServerBuilder {
     root: Option<RootKey>,
     is_key_required: bool,
     audit: Option<Arc<AuditLog>>,
+    proxies: TrustedProxies,
     encryption: Option<Arc<OperatorKeys>>,
     held_memory_bytes: u64,
 }
@@ -245,6 +247,14 @@ impl ApiServerBuilder {
         self
     }
 
+    /// Believes what these [proxies](lode_core::proxy) say about their clients, on the plain and the S3 interface. By default
+    /// none is believed, and a proxy counts as the client.
+    #[must_use]
+    pub fn trusted_proxies(mut self, proxies: TrustedProxies) -> Self {
+        self.proxies = proxies;
+        self
+    }
+
     /// Encrypts objects with these keys if clients or buckets ask for that. By default there are none, and such requests are
     /// refused. All API servers of a cluster need the same keys.
     #[must_use]
@@ -290,6 +300,7 @@ impl ApiServerBuilder {
             objects,
             bucket_figures,
             audit,
+            proxies: self.proxies,
             encryption,
             settings_have_changed,
         };
@@ -330,6 +341,7 @@ impl ApiServer {
             root: None,
             is_key_required: false,
             audit: None,
+            proxies: TrustedProxies::default(),
             encryption: None,
             held_memory_bytes: held::DEFAULT_BYTES,
         }

@@ -78,6 +78,9 @@ struct Line<'a> {
     /// The id of the access key, `root`, or nothing.
     client: Option<&'a str>,
     from: String,
+    /// The trusted proxy that has passed the request on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    proxy: Option<String>,
     /// 0 if the client got no answer.
     status: u16,
     error: Option<&'a str>,
@@ -153,7 +156,8 @@ impl AuditLog {
             source: operation.and_then(|operation| operation.source.as_deref()),
             objects,
             client: noted.and_then(Noted::client),
-            from: answered.peer.to_string(),
+            from: answered.client().to_string(),
+            proxy: (answered.client() != answered.peer).then(|| answered.peer.to_string()),
             status: answered.status.map_or(0, u16::from),
             error: answered.error.map(|error| &*error.code).or(late_error),
             received_bytes: answered.received_bytes,

@@ -54,6 +54,7 @@ pub mod http;
 mod mailbox;
 mod metrics;
 mod pieces;
+mod proxies;
 pub mod rebuild;
 mod reply;
 mod request;

@@ -98,7 +98,7 @@ impl Served {
 
     fn log(&self, kind: Cow<'static, str>, reason: &str, answered: &Answered<'_>) {
         if self.floods.is_new(kind.clone(), reason) {
-            let (peer, status) = (answered.peer, answered.status.map_or(0, u16::from));
+            let (peer, status) = (answered.client(), answered.status.map_or(0, u16::from));
             tracing::warn!(%kind, reason, %peer, status, "a request was refused, or its answer is incomplete");
         }
     }

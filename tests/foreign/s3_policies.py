@@ -196,10 +196,61 @@ class Policies(unittest.TestCase):
         self.put(self.statement("Allow", "*", "GetObject", ["/*"], network))
         self.refused(self.root.put_object, Key="a/1", ACL="public-read")
 
+    def test_conditions_name_clients(self):
+        arn = user(self.ben)["AWS"]
+        self.put(self.statement("Allow", "*", "GetObject", ["/*"]),
+                 self.statement("Deny", "*", "GetObject", ["/a/*"], {"StringEquals": {"AWS:UserId": "anonymous"}}),
+                 self.statement("Deny", "*", "GetObject", ["/b/*"], {"ArnNotLike": {"aws:PrincipalArn": arn}}))
+        self.refused(self.nobody.get_object, Key="a/1")
+        client(self.anna).get_object(Bucket=self.bucket, Key="a/1")
+        self.refused(client(self.anna).get_object, Key="b/1")
+        client(self.ben).get_object(Bucket=self.bucket, Key="b/1")
+        by_name = self.statement("Deny", "*", "GetObject", ["/*"], {"StringEquals": {"aws:username": "anna"}})
+        self.refused(self.root.put_bucket_policy, "MalformedPolicy", Policy=json.dumps({"Statement": [by_name]}))
+
+    def test_conditional_writes_can_be_required(self):
+        unconditional = {"Null": {"s3:if-none-match": True}, "Bool": {"s3:ObjectCreationOperation": True}}
+        self.put(self.statement("Deny", "*", "PutObject", ["/*"], unconditional))
+        self.refused(self.root.put_object, Key="a/1")
+        self.refused(self.root.put_object, "PreconditionFailed", Key="a/1", IfNoneMatch="*")
+        upload = {"Key": "c", "UploadId": self.root.create_multipart_upload(Bucket=self.bucket, Key="c")["UploadId"]}
+        tag = self.root.upload_part(Bucket=self.bucket, PartNumber=1, Body=b"c", **upload)["ETag"]
+        upload["MultipartUpload"] = {"Parts": [{"PartNumber": 1, "ETag": tag}]}
+        self.refused(self.root.complete_multipart_upload, **upload)
+        self.root.complete_multipart_upload(Bucket=self.bucket, IfNoneMatch="*", **upload)
+
+    def test_a_form_has_an_age_and_one_content_type(self):
+        self.put(self.statement("Deny", "*", "PutObject", ["/*"], {"NumericGreaterThan": {"s3:signatureAge": 600000}}))
+        signer = client(config=Config(signature_version="s3v4"))
+        for content_type, expected in (("image/png", 204), ("image/png,text/html", 403)):
+            form = signer.generate_presigned_post(self.bucket, "c", {"Content-Type": content_type}, [["starts-with", "$Content-Type", "image/"]])
+            self.assertEqual(post(form, b"c"), expected)
+
+    def test_reads_hide_tags_and_locks(self):
+        self.bucket += "-locked"
+        self.root.create_bucket(Bucket=self.bucket, ObjectLockEnabledForBucket=True)
+        self.root.put_object(Bucket=self.bucket, Key="a", Tagging="is=secret", ObjectLockLegalHoldStatus="ON",
+                             ObjectLockMode="GOVERNANCE", ObjectLockRetainUntilDate=int(time.time()) + 3600)
+        self.put(self.statement("Allow", "*", "GetObject", ["/*"]),
+                 self.statement("Deny", user(self.ben), "GetObjectRetention", ["/*"]),
+                 self.statement("Deny", user(self.ben), "GetObjectTagging", ["/*"], {"StringEquals": {"s3:ExistingObjectTag/IS": "secret"}}))
+        hold = "x-amz-object-lock-legal-hold"
+        details = {"x-amz-tagging-count", "x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date", hold}
+        for reader, expected in ((self.root, details), (client(self.ben), {hold}), (self.nobody, set())):
+            for read in (reader.head_object, reader.get_object):
+                self.assertEqual(details & set(read(Bucket=self.bucket, Key="a")["ResponseMetadata"]["HTTPHeaders"]), expected)
+
+    def test_a_policy_from_an_editor_is_read(self):
+        policy = json.dumps({"Statement": [self.statement("Allow", "*", "GetObject", ["/*"])]}, indent=2)
+        self.root.put_bucket_policy(Bucket=self.bucket, Policy="\ufeff" + policy)
+        self.assertEqual(self.root.get_bucket_policy(Bucket=self.bucket)["Policy"], policy)
+        with self.assertRaisesRegex(ClientError, r'invalid action: "s3:GetObjects".*\(line 7, statement 1\)'):
+            self.root.put_bucket_policy(Bucket=self.bucket, Policy=policy.replace("GetObject", "GetObjects"))
+
     def test_what_lode_cannot_do_is_refused(self):
         good = self.statement("Allow", "*", "GetObject", ["/*"])
-        for change, code in (({"Condition": {"StringEquals": {"aws:SourceVpc": "a"}}}, "NotImplemented"),
-                             ({"Condition": {"ArnLike": {"aws:Referer": "a"}}}, "NotImplemented"),
+        for change, code in (({"Condition": {"StringEquals": {"aws:ResourceTag/a": "a"}}}, "NotImplemented"),
+                             ({"Condition": {"ArnLike": {"aws:Referer": "a"}}}, "MalformedPolicy"),
                              ({"Principal": {"AWS": "anna"}}, "MalformedPolicy"), ({"Action": "s3:Get"}, "MalformedPolicy"),
                              # That is the name of a key, and not its id.
                              ({"Principal": {"AWS": "arn:aws:iam::123456789012:user/anna"}}, "MalformedPolicy"),

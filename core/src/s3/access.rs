@@ -36,7 +36,7 @@ use alloc::string::{String, ToString as _};
 use core::fmt;
 use core::str::FromStr;
 
-pub use self::guard::{BucketGuard, refusal};
+pub use self::guard::{BucketGuard, HiddenDetails, refusal};
 pub use self::key::{AccessKey, AccessKeyError, KeyId, MAX_KEY_NAME_CHARACTERS};
 pub use self::known::KnownKeys;
 pub use self::policy::{

@@ -12,6 +12,7 @@
 //!
 //! Version 2 covers less: neither the body, unless there is a `Content-MD5`, nor the parameters of a listing.
 
+mod altered;
 mod authorization;
 mod canonical;
 mod form;
@@ -26,6 +27,7 @@ use alloc::borrow::Cow;
 use alloc::string::{String, ToString as _};
 use core::time::Duration;
 
+pub use self::altered::{CHANGED_PART, seems_proxied};
 pub use self::form::FormClaim;
 pub use self::key::{Scope, SecretKey, SigningKey};
 use self::payload::PayloadText;
@@ -36,6 +38,7 @@ use self::version4::{Place, StringToSign, Version4};
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
 use super::time::{XmlTime, stamp};
+use crate::proxy::Forwarded;
 use crate::time::WallTime;
 
 /// The maximum difference between the clocks of client and server.
@@ -135,11 +138,26 @@ impl<'a> Claim<'a> {
     ///
     /// # Errors
     /// `SignatureDoesNotMatch` if the signature is wrong. The error contains the text that the server signed, so that
-    /// client authors can find the difference. `AccessDenied` if an `x-amz-*` header is not signed.
+    /// client authors can find the difference, and says what a proxy may have changed. `AccessDenied` if an `x-amz-*`
+    /// header is not signed.
     pub fn verify(&self, head: &RequestHead<'_>, key: &SigningKey) -> Result<Payload, S3Error> {
+        self.verify_forwarded(head, key, None)
+    }
+
+    /// Like [`verify`](Self::verify), for a request that may have come from a trusted proxy. Then `head` must have the
+    /// [host of the client](Forwarded::host), and the signature may be for the port that the proxy tells.
+    ///
+    /// # Errors
+    /// Those of [`verify`](Self::verify).
+    pub fn verify_forwarded(
+        &self,
+        head: &RequestHead<'_>,
+        key: &SigningKey,
+        forwarded: Option<&Forwarded>,
+    ) -> Result<Payload, S3Error> {
         match &self.signature {
             Signature::V4(signature) => {
-                signature.verify(head, &self.scope, &self.access_key, key)?;
+                signature.verify(head, &self.scope, &self.access_key, key, forwarded)?;
                 Ok(self.payload.proven(signature, &self.scope, key))
             }
             Signature::V2(signature) => {

@@ -91,8 +91,8 @@ impl Denials {
             let context = RequestContext {
                 head,
                 signer,
-                address: exchange.peer().ip(),
-                tls: exchange.tls_version(),
+                address: exchange.client_address(),
+                tls: exchange.client_tls(),
                 now: time_of_day(),
                 existing_tags: tags.as_ref(),
                 existing_acl: None,

@@ -26,7 +26,7 @@ use lode_core::resource::s3_call::s3_call;
 use lode_core::resource::versions::VersionResource;
 use lode_core::s3::access::{Access, AccessKey, KeyId};
 use lode_core::s3::error::{ErrorCode, S3Error};
-use lode_core::s3::signature::{Claim, Payload, Scope, SecretKey};
+use lode_core::s3::signature::{CHANGED_PART, Claim, Payload, Scope, SecretKey, seems_proxied};
 use serde::Serialize;
 
 use super::denials::Denials;
@@ -342,6 +342,10 @@ impl Door {
         match (self.prove(exchange, learned.as_deref()), learned) {
             (Ok(payload), Some(key)) => Ok(Login { key, payload }),
             (Ok(_), None) => Err(self.refuse(exchange, &ErrorCode::SignatureDoesNotMatch.into()).await),
+            // Everybody knows the secret that unknown ids are compared with. The answer must not show that it fits.
+            (Err(error), None) if error.detail(CHANGED_PART).is_some() => {
+                Err(self.refuse(exchange, &ErrorCode::SignatureDoesNotMatch.into()).await)
+            }
             (Err(error), _) => Err(self.refuse(exchange, &error).await),
         }
     }
@@ -356,16 +360,23 @@ impl Door {
         }
         with_head(exchange, |head| {
             let claim = Claim::read(head, &[], time_of_day())?.ok_or(ErrorCode::AccessDenied)?;
-            self.keys.verify(key, &claim, head)
+            self.keys.verify(key, &claim, head, exchange.forwarded())
         })
     }
 
     /// The answer to a failed login. If many have failed from the same address, this waits first.
     async fn refuse(&self, exchange: &Exchange, error: &S3Error) -> Box<Reply> {
-        self.keys.slow_down(exchange.peer().ip()).await;
+        self.keys.slow_down(exchange.client_address()).await;
         let is_wrong = matches!(error.code(), ErrorCode::SignatureDoesNotMatch | ErrorCode::InvalidAccessKeyId);
-        let message =
-            if is_wrong { "the access key is unknown or disabled, or its secret is wrong" } else { error.message() };
+        let is_signed = exchange.header("authorization").and_then(BasicLogin::read).is_none();
+        let message = if !is_wrong || error.detail(CHANGED_PART).is_some() {
+            error.message()
+        } else if is_signed && with_head(exchange, seems_proxied) {
+            "the access key is unknown or disabled, or its secret is wrong; or a proxy has changed the host, the path, the method \
+             or a header after the request was signed"
+        } else {
+            "the access key is unknown or disabled, or its secret is wrong"
+        };
         unauthorized(KEY_REFUSED, message).into()
     }
 }
@@ -425,7 +436,9 @@ fn is_diagnosis(exchange: &Exchange) -> bool {
 }
 
 fn is_of_another(exchange: &Exchange) -> bool {
-    is_of_another_page(exchange.header("host"), exchange.header("origin"), exchange.header("sec-fetch-site"))
+    let (origin, site) = (exchange.header("origin"), exchange.header("sec-fetch-site"));
+    is_of_another_page(exchange.header("host"), origin, site)
+        && is_of_another_page(Some(&exchange.origin().host), origin, site)
 }
 
 /// The id of the key that the client claims to have.

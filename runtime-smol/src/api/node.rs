@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::proxy::TrustedProxies;
 use lode_core::s3::encryption::OperatorKeys;
 
 use super::bucket_figures::BucketFigures;
@@ -32,6 +33,7 @@ pub(crate) struct Node {
     pub(super) objects: ObjectsBucket,
     pub(super) bucket_figures: BucketFigures,
     pub(crate) audit: Option<Arc<AuditLog>>,
+    pub(crate) proxies: TrustedProxies,
     /// The operator's keys for objects, if this server has any.
     pub(crate) encryption: Option<Arc<OperatorKeys>>,
     /// Whether this server has changed keys or settings of buckets since it last compared their copy.

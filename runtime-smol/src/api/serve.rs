@@ -41,6 +41,7 @@ pub(super) struct Service {
 
 impl Handler for Service {
     async fn handle(&self, mut exchange: Exchange) {
+        exchange.note_proxies(&self.engine.own.proxies);
         if self.engine.own.audit.is_some() || is_probe(&exchange) {
             note(&mut exchange);
         }

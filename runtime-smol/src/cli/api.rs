@@ -72,6 +72,7 @@ pub(super) fn run(args: &ApiArgs) -> Result<(), Failure> {
         server = server.encryption_keys(keys);
     }
     server = server.held_memory(args.held_memory.as_u64());
+    server = server.trusted_proxies(args.proxies.trusted());
     let audit = args.audit_log.as_deref().map(audit_log).transpose()?;
     if let Some(audit) = &audit {
         server = server.audit_log(Arc::clone(audit));

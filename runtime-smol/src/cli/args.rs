@@ -10,6 +10,7 @@ mod encryption_key;
 mod key;
 mod list;
 mod operate;
+mod proxy;
 mod rebuild;
 mod server;
 mod tls;

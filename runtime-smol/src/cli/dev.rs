@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use async_io::Timer;
 use futures::future::{join, join_all};
 use lode_core::config::{ApiConfig, UpkeepConfig};
+use lode_core::proxy::TrustedProxies;
 use lode_smol::api::{ApiServer, Readiness};
 use lode_smol::audit::AuditLog;
 use lode_smol::bus::{Bus, EmbeddedBus};
@@ -59,7 +60,9 @@ pub(super) fn run(args: &DevArgs) -> Result<(), Failure> {
         smol::block_on(s3::create_buckets(&**catalog, &args.buckets))?;
     }
     let audit = args.audit_log.as_deref().map(audit_log).transpose()?;
-    let cluster = Cluster::build(&layout, &bus, catalog.as_ref().zip(s3.as_ref()), &config, audit.as_ref(), &process)?;
+    let proxies = args.proxies.trusted();
+    let cluster =
+        Cluster::build(&layout, &bus, catalog.as_ref().zip(s3.as_ref()), &config, audit.as_ref(), &proxies, &process)?;
     print(&introduction)?;
     print(&s3.map(|s3| s3.introduction()).unwrap_or_default())?;
     let ended = smol::block_on(cluster.run(process.shutdown));
@@ -94,12 +97,14 @@ impl Cluster {
         catalog: Option<(&Arc<dyn Catalog>, &S3)>,
         config: &ApiConfig,
         audit: Option<&Arc<AuditLog>>,
+        proxies: &TrustedProxies,
         process: &Process,
     ) -> Result<Self, Failure> {
         let workers = || Arc::clone(&process.workers);
         let mut s3_addresses = layout.s3();
         let api = |address| {
             let mut api = ApiServer::builder(address, Arc::clone(bus)).config(config.clone()).workers(workers());
+            api = api.trusted_proxies(proxies.clone());
             if let Some(audit) = audit {
                 api = api.audit_log(Arc::clone(audit));
             }

@@ -95,7 +95,7 @@ impl Service {
     /// Answers a request that was not admitted. After many failed logins, this waits first.
     pub(super) async fn refuse(&self, exchange: Exchange, error: S3Error) {
         if matches!(error.code(), ErrorCode::SignatureDoesNotMatch | ErrorCode::InvalidAccessKeyId) {
-            self.keys.slow_down(exchange.peer().ip()).await;
+            self.keys.slow_down(exchange.client_address()).await;
         }
         answer::respond(exchange, Err(error)).await;
     }
@@ -116,7 +116,7 @@ impl Service {
             Looked::Known(key) => key,
             Looked::Unknown(question) => return Ok(Examined::Unknown(question)),
         };
-        let payload = self.keys.verify(&key, &claim, head)?;
+        let payload = self.keys.verify(&key, &claim, head, exchange.forwarded())?;
         self.note_client(exchange, &key);
         self.check_owner(head)?;
         let call = S3Call::read(head, &domains)?;

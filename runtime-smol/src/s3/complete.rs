@@ -39,6 +39,7 @@ use super::service::Service;
 use super::uploads::{AT_A_TIME, Layout, place};
 use crate::api::{Source, StoredBody};
 use crate::http::server::Exchange;
+use crate::proxies::Origin;
 
 /// The minimum size of every part except the last one.
 const MIN_PART_BYTES: u64 = 5 << 20;
@@ -55,17 +56,16 @@ pub(super) struct Completion {
     checksum: Option<ObjectChecksum>,
     size_bytes: Option<u64>,
     key: Option<CustomerKey>,
-    host: String,
+    origin: Origin,
 }
 
 impl Completion {
-    pub(super) fn read(head: &RequestHead<'_>) -> Result<Self, S3Error> {
-        let host = head.header("host")?.unwrap_or_default().to_owned();
+    pub(super) fn read(head: &RequestHead<'_>, origin: Origin) -> Result<Self, S3Error> {
         let (checksum, key) = (ObjectChecksum::of_upload(head)?, CustomerKey::of_upload(head)?);
         let size_bytes = head.field(OBJECT_SIZE)?.map(|text| text.parse()).transpose().map_err(|_| {
             S3Error::new(ErrorCode::InvalidRequest).with_message(format!("{OBJECT_SIZE} must be a number."))
         })?;
-        Ok(Self { conditions: conditions(head)?, checksum, size_bytes, key, host })
+        Ok(Self { conditions: conditions(head)?, checksum, size_bytes, key, origin })
     }
 }
 
@@ -128,7 +128,7 @@ impl Service {
                     let message = "The upload has been completed with another list of parts.";
                     return Err(S3Error::new(ErrorCode::NoSuchUpload).with_message(message));
                 }
-                let location = self.url_of(&completion.host, &path);
+                let location = self.url_of(&completion.origin, &path);
                 let document = documents::upload_completed(&location, &path, &etag, checksum.as_ref());
                 let encryption = encryption.map(|encryption| encryption.headers(completion.key.as_ref()).collect());
                 let encryption = encryption.unwrap_or_default();

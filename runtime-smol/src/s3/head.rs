@@ -1,5 +1,6 @@
 //! Restores the complete list of request headers, which is needed to check signatures.
 
+use lode_core::proxy::Forwarded;
 use lode_core::s3::request::RequestHead;
 
 use crate::http::server::Exchange;
@@ -12,6 +13,11 @@ pub(crate) fn with_head<T>(exchange: &Exchange, read: impl FnOnce(&RequestHead<'
     let mut headers: Vec<(&str, &[u8])> = Vec::with_capacity(24);
     headers.extend(request::headers(exchange).map(|(name, value)| (name, value.as_bytes())));
     headers.extend(exchange.headers_beyond_ascii());
+    // The signature and the name of the bucket must depend on the same host.
+    if let Some(host) = exchange.forwarded().and_then(Forwarded::host) {
+        headers.retain(|(name, _)| *name != "host");
+        headers.push(("host", host.as_bytes()));
+    }
     // The HTTP server removes these headers, but some clients sign them.
     headers.push(match &length {
         Some(length) => ("content-length", length.as_bytes()),

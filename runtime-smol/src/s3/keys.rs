@@ -10,6 +10,7 @@ use async_io::Timer;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
+use lode_core::proxy::Forwarded;
 use lode_core::resource::failed_logins::FailedLogins;
 use lode_core::s3::access::{Access, AccessKey, KeyId, KnownKeys};
 use lode_core::s3::error::{ErrorCode, S3Error};
@@ -187,8 +188,9 @@ impl Keys {
         key: &AccessKey,
         claim: &Claim<'_>,
         head: &RequestHead<'_>,
+        forwarded: Option<&Forwarded>,
     ) -> Result<Payload, S3Error> {
-        self.with_signing_key(key, claim.scope(), |signing| claim.verify(head, signing))
+        self.with_signing_key(key, claim.scope(), |signing| claim.verify_forwarded(head, signing, forwarded))
     }
 
     /// Calls `check` with the signing key for this scope. If the check succeeds, the signing key is cached.

@@ -70,8 +70,8 @@ impl Service {
             let context = RequestContext {
                 head,
                 signer: client.signer(),
-                address: exchange.peer().ip(),
-                tls: exchange.tls_version(),
+                address: exchange.client_address(),
+                tls: exchange.client_tls(),
                 now: time_of_day(),
                 existing_tags: None,
                 existing_acl: None,

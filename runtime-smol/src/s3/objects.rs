@@ -4,6 +4,7 @@ use lode_core::api_server::messages::versions::{NewVersion, VersionHead, Version
 use lode_core::catalog::{ContentType, Lock, ObjectPath, Version, VersionRules, lock};
 use lode_core::checksum::Checksum;
 use lode_core::range::ByteRange;
+use lode_core::s3::access::HiddenDetails;
 use lode_core::s3::acl::CannedAcl;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::call::{ObjectCall, ObjectSetting, Overrides, PartNumber, S3Call, SettingAction, VersionId};
@@ -55,6 +56,7 @@ struct Shown {
     expiration: Option<Expiration>,
     /// The key that the client has sent to read the object.
     client_key: Option<CustomerKey>,
+    hidden: HiddenDetails,
 }
 
 impl Service {
@@ -81,7 +83,8 @@ impl Service {
             };
         let expiration = if version.is_none() { self.expiration(&settings, &path) } else { None };
         let rules = settings.record.rules();
-        let mut shown = Shown { overrides, has_checksum, part: None, rules, expiration, client_key };
+        let mut shown =
+            Shown { overrides, has_checksum, part: None, rules, expiration, client_key, hidden: judged.hidden };
         let mut exchange = exchange;
         cors::vary(&mut exchange, &settings);
         let mut attempts = 0;
@@ -438,11 +441,14 @@ impl Shown {
             answer = answer.header_of("x-amz-mp-parts-count", count);
         }
         let (tags, class) = (kept::tags(properties), kept::storage_class(properties));
-        if !tags.is_empty() {
+        if !tags.is_empty() && !self.hidden.tags {
             answer = answer.header_of("x-amz-tagging-count", tags.len());
         }
         if lock::is_in(properties) {
-            for (name, value) in Lock::of(properties).headers(head.written) {
+            let mut lock = Lock::of(properties);
+            lock.retention.take_if(|_| self.hidden.retention);
+            lock.legal_hold.take_if(|_| self.hidden.legal_hold);
+            for (name, value) in lock.headers(head.written) {
                 answer = answer.header(name, &value);
             }
         }

@@ -1,7 +1,7 @@
 //! Policies of buckets: asks them about each request, and lets clients change them.
 
 use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, Lock, Version};
-use lode_core::s3::access::{BucketGuard, BucketPolicy, KeyId, Need, RequestContext, refusal};
+use lode_core::s3::access::{BucketGuard, BucketPolicy, HiddenDetails, KeyId, Need, RequestContext, refusal};
 use lode_core::s3::acl::Acl;
 use lode_core::s3::answer as documents;
 use lode_core::s3::call::{BucketCall, BucketSetting, ObjectCall, ObjectSetting, S3Call, SettingAction};
@@ -40,6 +40,8 @@ pub(super) struct Judged {
     /// The version that the call may read, if its tags or its ACL were looked at. By now, another one may be the current
     /// version, with other tags.
     pub(super) version: Option<Version>,
+    /// What the answer to a read leaves out.
+    pub(super) hidden: HiddenDetails,
 }
 
 impl Judged {
@@ -98,7 +100,7 @@ impl Service {
             return is_within.then(Judged::default).ok_or_else(refused);
         };
         let source_need = Need::of_source(call);
-        let (mut object, mut source) = (None, None);
+        let (mut object, mut source, mut hidden) = (None, None, HiddenDetails::default());
         for (need, is_source) in [(Some(&need), false), (source_need.as_ref(), true)] {
             let Some(need) = need else { continue };
             let settings = self.settings_for_access(need.bucket()).await?;
@@ -109,7 +111,8 @@ impl Service {
                 continue;
             }
             let copies_tags = with_head(exchange, |head| Ok::<_, S3Error>(guard.asks_for_copied_tags(call, head)))?;
-            let asks = guard.asks_for_tags(need) || (!is_within && guard.asks_for_acl(need));
+            let asks =
+                guard.asks_for_tags(need) || guard.hides_by_tags(need) || (!is_within && guard.asks_for_acl(need));
             if asks && !is_source {
                 object = Some(Box::pin(self.look_at_object(need)).await?);
             }
@@ -127,8 +130,8 @@ impl Service {
                 let context = RequestContext {
                     head,
                     signer: client.signer(),
-                    address: exchange.peer().ip(),
-                    tls: exchange.tls_version(),
+                    address: exchange.client_address(),
+                    tls: exchange.client_tls(),
                     now: time_of_day(),
                     existing_tags: existing.as_ref().map(|seen| &seen.tags),
                     existing_acl: existing.as_ref().map(|seen| &seen.acl),
@@ -142,6 +145,7 @@ impl Service {
                     },
                 };
                 let checked = guard.check(need, client.access(), &context);
+                hidden = guard.hidden_details(need, client.access(), &context);
                 tells_missing = checked.is_err() && guard.tells_missing(call, &context);
                 checked
             };
@@ -163,7 +167,7 @@ impl Service {
                 ..
             }
         );
-        Ok(Judged { version: judged(if of_version { object } else { source })? })
+        Ok(Judged { version: judged(if of_version { object } else { source })?, hidden })
     }
 
     /// Reads the tags and the access control list of the object or unfinished upload that a call is about.
@@ -212,7 +216,8 @@ impl Service {
                 policy.check_bypass(&settings, client.access())?;
                 self.check_names(&policy).await?;
                 let text = String::from_utf8(text).map_err(|_| ErrorCode::MalformedPolicy)?;
-                self.set_setting(bucket, BucketSetting::Policy, Some(&text)).await?;
+                // Programs that read the policy back would stumble over a byte order mark.
+                self.set_setting(bucket, BucketSetting::Policy, Some(text.trim_start_matches('\u{feff}'))).await?;
                 Ok(answer::empty(204))
             }
             SettingAction::Delete => {
@@ -258,7 +263,8 @@ fn with_form<T>(
     let fields = form.headers()?;
     let of_client = ["user-agent", "referer"].map(|name| exchange.header(name).map(|value| (name, value.as_bytes())));
     let fields = fields.iter().map(|(name, value)| (*name, value.as_bytes()));
-    let headers: Vec<_> = of_client.into_iter().flatten().chain(fields).collect();
+    let signed_at = form.get("x-amz-date").map(|date| ("x-amz-date", date.as_bytes()));
+    let headers: Vec<_> = of_client.into_iter().flatten().chain(signed_at).chain(fields).collect();
     read(&RequestHead { method: "POST", target: b"/", headers: &headers })
 }
 
@@ -293,8 +299,8 @@ mod tests {
     fn only_the_version_that_was_judged_may_be_read() {
         let version = Version::new(3).unwrap();
         assert_eq!(judged(None), Ok(None));
-        let checked =
-            [None, Some(version), Version::new(2)].map(|judged| Judged { version: judged }.check(version).is_ok());
+        let checked = [None, Some(version), Version::new(2)]
+            .map(|judged| Judged { version: judged, ..Judged::default() }.check(version).is_ok());
         assert_eq!(checked, [true, true, false]);
         let seen = SeenVersion { version, tags: Tags::default(), acl: Acl::private(User::BucketOwner) };
         assert_eq!(judged(Some(Ok(seen))), Ok(Some(version)));

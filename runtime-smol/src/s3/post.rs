@@ -45,7 +45,7 @@ impl Service {
         };
         let path = new.path.clone();
         if let Some((exchange, stored)) = self.receive_object(exchange, new, body, &encryption).await {
-            let location = self.url_of(exchange.header("host").unwrap_or_default(), &path);
+            let location = self.url_of(&exchange.origin(), &path);
             answer::respond(*exchange, stored.map(|stored| told(&success, &path, &location, stored))).await;
         }
     }

@@ -28,6 +28,7 @@ use crate::api::readyz;
 use crate::audit::Interface;
 use crate::engine::Engine;
 use crate::http::server::{Answered, Exchange, Handler, NamedObject, Operation, Outcome};
+use crate::proxies::Origin;
 use crate::reply::Reply;
 use crate::request;
 
@@ -43,7 +44,6 @@ pub(crate) struct Service {
     pub(super) settings: RememberedSettings,
     pub(super) keys: Keys,
     pub(super) domains: Vec<String>,
-    has_tls: bool,
     /// How lifecycle rules count days.
     pub(super) calendar: Calendar,
 }
@@ -54,14 +54,12 @@ impl Service {
         let (settings, keys) = (RememberedSettings::new(), Keys::new(endpoint.root));
         let day = engine.driver.look(|machine, _| machine.config().upkeep.as_ref().map(|upkeep| upkeep.lifecycle_day));
         let calendar = day.map(Calendar::new).unwrap_or_default();
-        let (domains, has_tls, region) =
-            (endpoint.domains, endpoint.tls.is_some(), endpoint.region.unwrap_or_default());
-        Self { engine, owner, region, settings, keys, domains, has_tls, calendar }
+        let (domains, region) = (endpoint.domains, endpoint.region.unwrap_or_default());
+        Self { engine, owner, region, settings, keys, domains, calendar }
     }
 
-    /// The URL of an object at this endpoint, as far as the server knows: there may be a proxy in front of it.
-    pub(super) fn url_of(&self, host: &str, path: &ObjectPath) -> String {
-        let scheme = if self.has_tls { "https" } else { "http" };
+    /// The URL of an object at this endpoint.
+    pub(super) fn url_of(&self, Origin { scheme, host }: &Origin, path: &ObjectPath) -> String {
         format!("{scheme}://{host}/{}", self.url_path_at(host, path))
     }
 
@@ -169,6 +167,7 @@ impl Handler for Service {
     }
 
     async fn handle(&self, mut exchange: Exchange) {
+        exchange.note_proxies(&self.engine.own.proxies);
         if self.engine.own.audit.is_some() {
             self.note(&exchange);
         }
@@ -241,7 +240,7 @@ impl Handler for Service {
 
 impl Service {
     async fn answer_completion(&self, mut exchange: Exchange, path: ObjectPath, upload: UploadId, payload: Payload) {
-        let completion = with_head(&exchange, Completion::read);
+        let completion = with_head(&exchange, |head| Completion::read(head, exchange.origin()));
         let parts = list_of_parts(&mut exchange, payload).await;
         match completion.and_then(|completion| Ok((completion, parts?))) {
             Ok((completion, parts)) => {

@@ -29,6 +29,7 @@ mod gray_failures;
 mod http_surface;
 mod plain_keys;
 mod programs;
+mod proxies;
 mod rebuild;
 mod s3_browsers;
 mod s3_clients;

@@ -34,6 +34,17 @@ enum Policy {
     Unknown,
 }
 
+/// What the answer to a GET or HEAD must leave out, because the client may read the object but not that. By default nothing.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct HiddenDetails {
+    /// The number of tags.
+    pub tags: bool,
+    /// The mode and the end of the retention.
+    pub retention: bool,
+    pub legal_hold: bool,
+}
+
 impl BucketGuard {
     /// What the settings of a bucket say.
     #[must_use]
@@ -242,6 +253,25 @@ impl BucketGuard {
             Decision::Silent => Err(refusal(key)),
             Decision::Denied => Err(denied("The policy of the bucket denies this.")),
         }
+    }
+
+    /// What a client may not see of an object that it reads. Nothing for calls other than GET and HEAD.
+    #[must_use]
+    pub fn hidden_details(
+        &self,
+        need: &Need<'_>,
+        access: Option<&Access>,
+        context: &RequestContext<'_>,
+    ) -> HiddenDetails {
+        let Some(needs) = need.of_details() else { return HiddenDetails::default() };
+        let [tags, retention, legal_hold] = needs.map(|need| self.check(&need, access, context).is_err());
+        HiddenDetails { tags, retention, legal_hold }
+    }
+
+    /// Whether the [hidden details](Self::hidden_details) depend on the tags that the object has.
+    #[must_use]
+    pub fn hides_by_tags(&self, need: &Need<'_>) -> bool {
+        need.of_details().is_some_and(|[of_tags, ..]| self.asks_for_tags(&of_tags))
     }
 
     /// Whether a client that may not read an object is told that it is missing: the policy lets it list this name.

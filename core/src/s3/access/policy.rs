@@ -24,9 +24,10 @@ mod bypass;
 mod condition;
 mod context;
 mod document;
+mod fault;
 mod key;
-mod network;
 mod pattern;
+mod principal;
 mod public;
 #[cfg(test)]
 mod tests;
@@ -184,8 +185,9 @@ impl BucketPolicy {
         self.0.iter().any(Statement::is_public)
     }
 
-    /// The access keys that the policy names. They need not exist.
+    /// The access keys that the policy names, as principals or in conditions. They need not exist.
     pub fn keys(&self) -> impl Iterator<Item = &KeyId> {
+        let in_conditions = self.0.iter().flat_map(|statement| &statement.conditions).flat_map(Condition::keys);
         self.0
             .iter()
             .filter_map(|statement| match &statement.clients {
@@ -193,6 +195,7 @@ impl BucketPolicy {
                 Clients::Keys { some, .. } | Clients::AllExcept { some, .. } => Some(some),
             })
             .flatten()
+            .chain(in_conditions)
     }
 
     /// Whether any statement denies something.

@@ -3,6 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::altered::seems_proxied;
 use super::version4::{Place, Version4};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::{Part, RequestHead, canonical};
@@ -17,9 +18,16 @@ pub(super) fn check_signed_headers(head: &RequestHead<'_>, signature: &Version4<
         let sent = head.headers.iter().filter(|(sent, _)| sent.eq_ignore_ascii_case(name)).count();
         if sent == 0 && !name.is_empty() {
             let name: String = name.chars().take(100).collect();
+            let cause = match (seems_proxied(head), name.contains('_')) {
+                (false, _) => "",
+                (true, true) => {
+                    " A proxy may have dropped it because of its underscore (nginx: ignore_invalid_headers off)."
+                }
+                (true, false) => " A proxy may have dropped it, as those with a cache do with Range and If-*.",
+            };
             let message = alloc::format!(
                 "The signature covers the header {name}, which the request does not have. Send it with the value that was \
-                 signed."
+                 signed.{cause}"
             );
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
         }
@@ -40,8 +48,9 @@ pub(super) fn check_signed_headers(head: &RequestHead<'_>, signature: &Version4<
     let unsigned: Vec<&str> =
         unsigned.filter(|name| needs_signature(name, signature.place) && !is_signed(name)).collect();
     let message = "There were headers present in the request which were not signed";
+    let cause = if seems_proxied(head) { ". A proxy must not add headers that begin with x-amz-." } else { "" };
     Err(S3Error::new(ErrorCode::AccessDenied)
-        .with_message(message)
+        .with_message([message, cause].concat())
         .with("HeadersNotSigned", if has_host { unsigned.join(", ") } else { "host".into() }))
 }
 

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use super::authorization::signed_at;
 use super::payload::PayloadText;
 use super::version4::Place;
-use super::{Claim, Scope, Signature, SigningKey, canonical, check_skew};
+use super::{Claim, Scope, Signature, SigningKey, altered, canonical, check_skew};
 use crate::s3::call::bucket_of_host;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::{Part, RequestHead, decode};
@@ -153,23 +153,29 @@ impl Version2 {
         Claim { access_key, scope: Scope::VERSION_2, payload: PayloadText::Unsigned, signature: Signature::V2(self) }
     }
 
-    pub(super) fn verify(&self, head: &RequestHead<'_>, access_key: &str, key: &SigningKey) -> Result<(), S3Error> {
+    fn covers(&self, head: &RequestHead<'_>, key: &SigningKey) -> Result<bool, S3Error> {
         let path = String::from_utf8_lossy(head.path());
         let is_signed =
             |path: &str| self.string_to_sign(head, path).map(|text| key.verify_text(text.as_bytes(), &self.signature));
         // boto3 sends `/bucket` and signs `/bucket/`. Both mean the bucket.
         let is_bucket = self.bucket_in_host.is_none() && path.len() > 1 && path.rfind('/') == Some(0);
-        if is_signed(&path)? || (is_bucket && is_signed(&alloc::format!("{path}/"))?) {
+        Ok(is_signed(&path)? || (is_bucket && is_signed(&alloc::format!("{path}/"))?))
+    }
+
+    pub(super) fn verify(&self, head: &RequestHead<'_>, access_key: &str, key: &SigningKey) -> Result<(), S3Error> {
+        if self.covers(head, key)? {
             return Ok(());
         }
         let shown = RequestHead { headers: &canonical::without_secrets(head), ..*head };
         let message = "The signature does not match the request. It covers the method, the path and the headers Content-Type, \
                        Content-MD5 and x-amz-*: send exactly those that were signed. If they are the same, check \
                        the secret key, or sign with version 4: clients differ in which parameters they sign with version 2.";
-        Err(S3Error::new(ErrorCode::SignatureDoesNotMatch)
+        let error = S3Error::new(ErrorCode::SignatureDoesNotMatch)
             .with_message(message)
             .with("AWSAccessKeyId", access_key.to_string())
-            .with("StringToSign", self.string_to_sign(&shown, &path)?))
+            .with("StringToSign", self.string_to_sign(&shown, &String::from_utf8_lossy(head.path()))?);
+        let covers = |head: &RequestHead<'_>| self.covers(head, key).unwrap_or(false);
+        Err(altered::explain(error, head, "content-md5;content-type;x-amz-*", covers))
     }
 
     fn string_to_sign(&self, head: &RequestHead<'_>, path: &str) -> Result<String, S3Error> {

@@ -7,11 +7,16 @@ use alloc::vec::Vec;
 use sha2::{Digest as _, Sha256};
 
 use super::payload::PayloadText;
-use super::{Scope, SigningKey, canonical};
+use super::{Scope, SigningKey, altered, canonical};
+use crate::proxy::Forwarded;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::{Part, RequestHead, canonical as canonical_spelling};
 
 pub(super) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
+
+/// Headers that some clients sign, with their only usual value. They are about one connection and do not change what a
+/// request means, so proxies drop them.
+const HOP_BY_HOP: [(&str, &[u8]); 2] = [("expect", b"100-continue"), ("transfer-encoding", b"chunked")];
 
 #[derive(Debug, Clone)]
 pub(super) struct Version4<'a> {
@@ -39,14 +44,44 @@ impl Version4<'_> {
         scope: &Scope,
         access_key: &str,
         key: &SigningKey,
+        forwarded: Option<&Forwarded>,
     ) -> Result<(), S3Error> {
+        let restored = self.with_dropped_headers(head);
+        let head = &RequestHead { headers: restored.as_deref().unwrap_or(head.headers), ..*head };
         canonical::check_signed_headers(head, self)?;
+        if self.covers(head, scope, key)? {
+            return Ok(());
+        }
+        let covers = |head: &RequestHead<'_>| self.covers(head, scope, key).unwrap_or(false);
+        // Only the port differs, which has no meaning here.
+        let other_host = forwarded.and_then(Forwarded::other_host);
+        if other_host.is_some_and(|host| altered::with_header(head, ("host", &host), covers)) {
+            return Ok(());
+        }
+        let error = self.mismatch(head, &canonical_spelling(head.path(), Part::Path)?, scope, access_key)?;
+        Err(altered::explain(error, head, &self.signed_headers, covers))
+    }
+
+    /// All headers, with those of [`HOP_BY_HOP`] that are signed and missing. `None` if there are no such headers.
+    fn with_dropped_headers<'h>(&self, head: &RequestHead<'h>) -> Option<Vec<(&'h str, &'h [u8])>> {
+        let is_dropped = |name: &str| {
+            self.signed_headers.split(';').any(|signed| signed == name) && head.values(name).next().is_none()
+        };
+        let mut dropped = HOP_BY_HOP.into_iter().filter(|(name, _)| is_dropped(name)).peekable();
+        dropped.peek()?;
+        let mut headers = head.headers.to_vec();
+        for header in dropped {
+            headers.push(header);
+        }
+        Some(headers)
+    }
+
+    fn covers(&self, head: &RequestHead<'_>, scope: &Scope, key: &SigningKey) -> Result<bool, S3Error> {
         let path = canonical_spelling(head.path(), Part::Path)?;
         // Some clients sign the path exactly as they send it, with unnecessary escapes or without necessary ones. Such
         // a path means the same key in both forms, so this cannot be used to change the request.
-        let is_signed = self.is_signed(head, &path, scope, key)?
-            || (*path != *head.path() && self.is_signed(head, head.path(), scope, key)?);
-        if is_signed { Ok(()) } else { Err(self.mismatch(head, &path, scope, access_key)?) }
+        Ok(self.is_signed(head, &path, scope, key)?
+            || (*path != *head.path() && self.is_signed(head, head.path(), scope, key)?))
     }
 
     fn is_signed(&self, head: &RequestHead<'_>, path: &[u8], scope: &Scope, key: &SigningKey) -> Result<bool, S3Error> {

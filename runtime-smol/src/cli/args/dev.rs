@@ -9,6 +9,7 @@ use lode_smol::catalog::CatalogUrl;
 use lode_smol::s3::Region;
 
 use super::encryption_key::EncryptionKeyArgs;
+use super::proxy::ProxyArgs;
 use super::server::{ThreadArgs, TlsArgs};
 use super::values::{CatalogParser, listed};
 use crate::cli::exit::EXIT_STATUS_HELP;
@@ -81,6 +82,9 @@ pub(in crate::cli) struct DevArgs {
     /// File to which one line of JSON is added for each request of a client; - for standard output [default: none]
     #[arg(long, value_name = "FILE", help_heading = "Process")]
     pub(in crate::cli) audit_log: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(in crate::cli) proxies: ProxyArgs,
 
     /// Log messages of this level and above
     #[arg(long, value_name = "LEVEL", default_value = "warn", help_heading = "Process")]

@@ -16,6 +16,7 @@ use lode_smol::tls::TlsFiles;
 
 use super::cluster_key::ClusterKeyArgs;
 use super::encryption_key::EncryptionKeyArgs;
+use super::proxy::ProxyArgs;
 use super::tls::{self, ApiTlsArgs, DataTlsArgs};
 use super::values::{CatalogParser, ListenAddress, bytes};
 use crate::cli::exit::EXIT_STATUS_HELP;
@@ -85,6 +86,9 @@ pub(in crate::cli) struct ApiArgs {
     /// begun. A slow or full disk stops no request: then lines are missing, which the log says.
     #[arg(long, value_name = "FILE", help_heading = "Process")]
     pub(in crate::cli) audit_log: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(in crate::cli) proxies: ProxyArgs,
 
     /// Time without a heartbeat after which a data server is removed from the cluster
     ///

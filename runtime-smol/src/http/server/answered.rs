@@ -6,6 +6,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use http_types::{Method, StatusCode};
+use lode_core::proxy::Forwarded;
 
 /// The outcome of one request. See [`Handler::answered`](super::Handler::answered).
 #[derive(Debug, Clone)]
@@ -35,6 +36,7 @@ pub struct Answered<'a> {
 /// What a handler notes about a request, for the audit log. Each can be noted once.
 #[derive(Debug, Default)]
 pub(crate) struct Noted {
+    forwarded: OnceLock<Box<Forwarded>>,
     operation: OnceLock<Box<Operation>>,
     client: OnceLock<Box<str>>,
     request_id: OnceLock<Box<str>>,
@@ -82,6 +84,14 @@ impl Noted {
     /// `client` is the one that has proven to have sent the request.
     pub(crate) fn note_client(&self, client: &str) {
         self.client.get_or_init(|| client.into());
+    }
+
+    pub(crate) fn note_forwarded(&self, forwarded: Forwarded) {
+        self.forwarded.get_or_init(|| Box::new(forwarded));
+    }
+
+    pub(crate) fn forwarded(&self) -> Option<&Forwarded> {
+        self.forwarded.get().map(|forwarded| &**forwarded)
     }
 
     pub(super) fn note_request_id(&self, id: &str) {

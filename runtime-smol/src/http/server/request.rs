@@ -276,7 +276,8 @@ fn decode(line: &RequestLine, host: Option<&str>, headers: &[httparse::Header<'_
     let mut rest = Vec::new();
     for header in headers.iter().filter(|header| !is_ours(header.name) && header.value.is_ascii()) {
         let bytes = header.name.len() + header.value.len() + 4;
-        if head.len() + bytes > DECODED_BYTES_MAX {
+        // Lines keep their order: a client must not get its `X-Forwarded-For` behind that of a proxy.
+        if !rest.is_empty() || head.len() + bytes > DECODED_BYTES_MAX {
             rest.push(header);
             continue;
         }

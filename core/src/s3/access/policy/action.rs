@@ -139,6 +139,14 @@ impl<'a> Need<'a> {
         Self { actions: [Some("BypassGovernanceRetention"), None], ..self.clone() }
     }
 
+    /// What a GET or HEAD also needs to show the number of tags, the retention and the legal hold. `None` for other calls.
+    pub(in crate::s3::access) fn of_details(&self) -> Option<[Self; 3]> {
+        let tagging = if self.version.is_some() { "GetObjectVersionTagging" } else { "GetObjectTagging" };
+        let need = |action| Self { actions: [Some(action), None], ..self.clone() };
+        matches!(self.call, S3Call::Object { call: ObjectCall::Get { .. }, .. })
+            .then(|| [tagging, "GetObjectRetention", "GetObjectLegalHold"].map(need))
+    }
+
     /// What the call also needs if the client chooses the access control list of the new object.
     pub(in crate::s3::access) fn with_new_acl(&self) -> Self {
         let [action, _] = self.actions;

@@ -8,12 +8,13 @@ use core::net::IpAddr;
 
 use serde_json::Value;
 
-use super::document::{malformed, not_implemented};
-use super::key::ConditionKey;
-use super::network::Network;
+use super::document::{malformed, not_implemented, quoted};
+use super::key::{ConditionKey, Kind};
 use super::pattern::{is_open, matches};
+use super::principal::{self, ANONYMOUS};
 use super::variables::{self, has_variable, resolve};
 use crate::conditions::date;
+use crate::network::Network;
 use crate::s3::access::KeyId;
 use crate::s3::error::S3Error;
 use crate::time::WallTime;
@@ -28,6 +29,8 @@ pub(super) struct Condition {
     /// Whether the condition holds if the request has no such value.
     if_exists: bool,
     quantifier: Option<Quantifier>,
+    /// The access keys that the values name.
+    keys: Vec<KeyId>,
 }
 
 /// For keys that can have several values in one request.
@@ -90,7 +93,7 @@ impl Condition {
     /// Parses a condition such as `"StringLike": {"aws:Referer": ["https://example.org/*"]}`.
     pub(super) fn read(operator: &str, key_name: &str, values: &Value) -> Result<Self, S3Error> {
         let key = ConditionKey::read(key_name);
-        let key = key.ok_or_else(|| not_implemented(alloc::format!("The condition key {}", shortened(key_name))))?;
+        let key = key.ok_or_else(|| not_implemented(alloc::format!("The condition key {}", quoted(key_name))))?;
         let (quantifier, rest) = if let Some(rest) = operator.strip_prefix("ForAnyValue:") {
             (Some(Quantifier::Any), rest)
         } else if let Some(rest) = operator.strip_prefix("ForAllValues:") {
@@ -99,14 +102,29 @@ impl Condition {
             (None, operator)
         };
         let (name, if_exists) = rest.strip_suffix("IfExists").map_or((rest, false), |name| (name, true));
-        let texts = texts(values).ok_or_else(|| malformed("A condition needs a value, or a list of values."))?;
-        let Some((is_negated, test)) = Test::read(name, &key, texts)? else {
-            return Err(not_implemented(alloc::format!("The condition operator {}", shortened(operator))));
+        let about_key = |error: S3Error| {
+            let message = alloc::format!("Condition {} on {}: {}", quoted(operator), quoted(key_name), error.message());
+            error.with_message(message)
+        };
+        let texts = texts(values).ok_or_else(|| about_key(malformed("It needs a value, or a list of values.")))?;
+        let Some((is_negated, test)) = Test::read(name, &key, texts).map_err(about_key)? else {
+            return Err(not_implemented(alloc::format!("The condition operator {}", quoted(operator))));
         };
         if matches!(test, Test::Missing(_)) && (if_exists || quantifier.is_some()) {
             return Err(malformed("The condition operator Null stands alone."));
         }
-        Ok(Self { key, test, is_negated, if_exists, quantifier })
+        // `aws:userid` always has a value. Who asks whether it is missing means clients without a key.
+        let is_about_key = key == ConditionKey::UserId && matches!(test, Test::Missing(_));
+        let key = if is_about_key { ConditionKey::UserName } else { key };
+        let key_of = |text: &String| {
+            if key == ConditionKey::PrincipalArn {
+                return principal::key_of_arn(text);
+            }
+            let is_id = matches!(key, ConditionKey::UserName | ConditionKey::UserId) && text != ANONYMOUS;
+            text.parse().ok().filter(|_| is_id)
+        };
+        let keys = test.texts().iter().filter_map(key_of).collect();
+        Ok(Self { key, test, is_negated, if_exists, quantifier, keys })
     }
 
     /// `client` is the key of the client, for variables.
@@ -116,7 +134,7 @@ impl Condition {
             Answer::Unclear => return Holds::Unclear,
             Answer::Elsewhere => return Holds::Elsewhere,
         };
-        let Some(test) = self.test.resolved(client) else { return Holds::Unclear };
+        let test = self.test.resolved(client);
         let passes = |value: &Cow<'_, str>| test.fits(value) != self.is_negated;
         let holds = match (&self.test, self.quantifier) {
             (Test::Missing(is_missing), _) => values.is_empty() == *is_missing,
@@ -125,7 +143,20 @@ impl Condition {
             (_, None) if self.is_negated => values.iter().all(passes),
             (_, Some(Quantifier::Any) | None) => values.iter().any(passes),
         };
+        // A text whose variable has no value leaves the result open, unless another text fits.
+        if test.texts().len() < self.test.texts().len() && holds == self.is_negated {
+            return Holds::Unclear;
+        }
         if holds { Holds::Yes } else { Holds::No }
+    }
+
+    /// Whether any request can meet the condition, as far as its key tells.
+    pub(super) fn can_hold(&self) -> bool {
+        !matches!(self.key, ConditionKey::Absent(_)) || self.holds(&Answer::Values(Vec::new()), None) != Holds::No
+    }
+
+    pub(super) fn keys(&self) -> &[KeyId] {
+        &self.keys
     }
 
     pub(super) fn has_variables(&self) -> bool {
@@ -149,55 +180,55 @@ impl Condition {
     /// Whether only certain clients can meet this condition, so that S3 does not call the statement public: those with
     /// fixed addresses or keys.
     pub(super) fn names_clients(&self) -> bool {
-        let is_plain = !self.is_negated && !self.if_exists && self.quantifier.is_none();
-        is_plain
-            && match (&self.key, &self.test) {
-                (ConditionKey::SourceIp, Test::Address(networks)) => networks.iter().all(|network| network.is_narrow()),
-                (ConditionKey::User, _) if self.has_variables() => false,
-                (ConditionKey::User, Test::Equals(_) | Test::EqualsIgnoringCase(_)) => true,
-                (ConditionKey::User, Test::Like(patterns)) => !patterns.iter().any(|pattern| is_open(pattern)),
-                (_, _) => false,
-            }
+        let is_narrow =
+            matches!(&self.test, Test::Address(networks) if networks.iter().all(|network| network.is_narrow()));
+        self.names_keys() || (self.is_plain() && self.key == ConditionKey::SourceIp && is_narrow)
+    }
+
+    /// Whether only certain keys can meet this condition, or those of an account.
+    pub(super) fn names_keys(&self) -> bool {
+        let is_fixed = !self.test.texts().is_empty() && !self.has_variables();
+        let is_closed = || !self.patterns().iter().any(|pattern| is_open(pattern));
+        let can_be_anonymous = matches!(self.key, ConditionKey::UserId | ConditionKey::PrincipalAccount);
+        // A client without a key has no ARN, so even an open pattern fits only the keys of the one account.
+        let names = self.key == ConditionKey::PrincipalArn
+            || (is_closed()
+                && (self.key == ConditionKey::UserName || (can_be_anonymous && !self.test.fits(ANONYMOUS))));
+        self.is_plain() && is_fixed && names
+    }
+
+    /// Whether only a request with one of the values meets the condition.
+    const fn is_plain(&self) -> bool {
+        !self.is_negated && !self.if_exists && self.quantifier.is_none()
     }
 }
 
 impl Test {
     /// The test of an operator, and whether it is negated. `None` if there is no such operator.
     fn read(operator: &str, key: &ConditionKey, texts: Vec<String>) -> Result<Option<(bool, Self)>, S3Error> {
+        let require = |kind, otherwise: &'static str| if key.is(kind) { Ok(()) } else { Err(malformed(otherwise)) };
         let of_text = |is_negated, test: fn(Vec<String>) -> Self| {
-            if matches!(key, ConditionKey::SourceIp | ConditionKey::CurrentTime | ConditionKey::EpochTime) {
-                return Err(malformed("Test addresses with IpAddress, and times with the operators for dates."));
-            }
+            require(Kind::Text, "Test addresses with IpAddress, and times with the operators for dates.")?;
             texts.iter().try_for_each(|text| variables::check(text))?;
-            // `BUCKET/KEY` and `/BUCKET/KEY` are both in use.
-            let slash = if *key == ConditionKey::CopySource { "/" } else { "" };
-            let texts = texts.iter().map(|text| text.strip_prefix(slash).unwrap_or(text).to_string());
-            Ok(Some((is_negated, test(texts.collect()))))
+            let texts = texts.iter().map(|text| usual_spelling(key, text)).collect::<Result<_, _>>()?;
+            Ok(Some((is_negated, test(texts))))
+        };
+        let of_arn = |is_negated| {
+            require(Kind::Arn, "This condition key has no ARN.")?;
+            of_text(is_negated, Self::Like)
         };
         let of_number = |is_negated, comparison| {
-            if !matches!(
-                key,
-                ConditionKey::MaxKeys | ConditionKey::EpochTime | ConditionKey::TlsVersion | ConditionKey::LockDays
-            ) {
-                return Err(malformed("This condition key has no number."));
-            }
-            let numbers = all(&texts, Number::read).ok_or_else(|| malformed("A condition needs a number."))?;
-            Ok(Some((is_negated, Self::Number(comparison, numbers))))
+            require(Kind::Number, "This condition key has no number.")?;
+            Ok(Some((is_negated, Self::Number(comparison, all(&texts, Number::read, "a number")?))))
         };
         let of_time = |is_negated, comparison| {
-            if !matches!(key, ConditionKey::CurrentTime | ConditionKey::EpochTime | ConditionKey::LockUntil) {
-                return Err(malformed("This condition key has no date."));
-            }
-            let message = "A condition needs a date such as 2026-12-20T12:00:00Z.";
-            let times = all(&texts, time).ok_or_else(|| malformed(message))?;
+            require(Kind::Time, "This condition key has no date.")?;
+            let times = all(&texts, time, "a date such as 2026-12-20T12:00:00Z")?;
             Ok(Some((is_negated, Self::Time(comparison, times))))
         };
         let of_address = |is_negated| {
-            if *key != ConditionKey::SourceIp {
-                return Err(malformed("This condition key has no address."));
-            }
-            let message = "A condition needs an address or a range such as 192.0.2.0/24.";
-            let networks = all(&texts, Network::read).ok_or_else(|| malformed(message))?;
+            require(Kind::Address, "This condition key has no address.")?;
+            let networks = all(&texts, Network::read, "an address or a range such as 192.0.2.0/24")?;
             Ok(Some((is_negated, Self::Address(networks))))
         };
         match operator {
@@ -207,6 +238,8 @@ impl Test {
             "StringNotEqualsIgnoreCase" => of_text(true, Self::EqualsIgnoringCase),
             "StringLike" => of_text(false, Self::Like),
             "StringNotLike" => of_text(true, Self::Like),
+            "ArnEquals" | "ArnLike" => of_arn(false),
+            "ArnNotEquals" | "ArnNotLike" => of_arn(true),
             "NumericEquals" => of_number(false, Comparison::Equal),
             "NumericNotEquals" => of_number(true, Comparison::Equal),
             "NumericLessThan" => of_number(false, Comparison::Less),
@@ -221,9 +254,7 @@ impl Test {
             "DateGreaterThanEquals" => of_time(false, Comparison::GreaterOrEqual),
             "IpAddress" => of_address(false),
             "NotIpAddress" => of_address(true),
-            "Bool" if *key != ConditionKey::SecureTransport => {
-                Err(malformed("This condition key is not true or false."))
-            }
+            "Bool" if !key.is(Kind::Bool) => Err(malformed("This condition key is not true or false.")),
             "Bool" => Ok(Some((false, Self::Bool(flags(&texts)?)))),
             "Null" => match flags(&texts)?.as_slice() {
                 [is_missing] => Ok(Some((false, Self::Missing(*is_missing)))),
@@ -241,17 +272,17 @@ impl Test {
         }
     }
 
-    /// The test for a client with this key. `None` if it needs a key, and the client has none.
-    fn resolved(&self, client: Option<&KeyId>) -> Option<Cow<'_, Self>> {
+    /// The test for a client with this key, without the texts whose variables have no value.
+    fn resolved(&self, client: Option<&KeyId>) -> Cow<'_, Self> {
         if !self.texts().iter().any(|text| has_variable(text)) {
-            return Some(Cow::Borrowed(self));
+            return Cow::Borrowed(self);
         }
-        let resolved = self.texts().iter().map(|text| resolve(text, client).map(Cow::into_owned));
+        let resolved = self.texts().iter().filter_map(|text| resolve(text, client).map(Cow::into_owned));
         let mut test = self.clone();
         if let Self::Equals(texts) | Self::EqualsIgnoringCase(texts) | Self::Like(texts) = &mut test {
-            *texts = resolved.collect::<Option<_>>()?;
+            *texts = resolved.collect();
         }
-        Some(Cow::Owned(test))
+        Cow::Owned(test)
     }
 
     /// Whether a value of the request fits one of the policy.
@@ -317,11 +348,27 @@ fn flags(texts: &[String]) -> Result<Vec<bool>, S3Error> {
         "false" => Some(false),
         _ => None,
     };
-    all(texts, flag).ok_or_else(|| malformed("This condition needs true or false."))
+    all(texts, flag, "true or false")
 }
 
-fn all<T>(texts: &[String], read: impl Fn(&str) -> Option<T>) -> Option<Vec<T>> {
-    texts.iter().map(|text| read(text)).collect()
+/// Parses each text. `expected` says what a text must be.
+fn all<T>(texts: &[String], read: impl Fn(&str) -> Option<T>, expected: &str) -> Result<Vec<T>, S3Error> {
+    let wrong = |text: &str| malformed(alloc::format!("{} is not {expected}.", quoted(text)));
+    texts.iter().map(|text| read(text).ok_or_else(|| wrong(text))).collect()
+}
+
+/// A text of the policy, spelt like the values that requests have for this key.
+fn usual_spelling(key: &ConditionKey, text: &str) -> Result<String, S3Error> {
+    if *key == ConditionKey::PrincipalArn {
+        principal::arn_pattern(text)
+    } else if matches!(key, ConditionKey::PrincipalAccount | ConditionKey::ResourceAccount) {
+        principal::account_pattern(text)
+    } else if *key == ConditionKey::CopySource {
+        // `BUCKET/KEY` and `/BUCKET/KEY` are both in use.
+        Ok(text.strip_prefix('/').unwrap_or(text).to_string())
+    } else {
+        Ok(text.to_string())
+    }
 }
 
 /// The texts of one value or several. Tools also write numbers and truth values without quotes.
@@ -336,10 +383,6 @@ fn texts(value: &Value) -> Option<Vec<String>> {
         }
         Value::Array(_) | Value::Null | Value::Object(_) => None,
     }
-}
-
-fn shortened(text: &str) -> String {
-    text.chars().take(80).collect()
 }
 
 #[cfg(test)]

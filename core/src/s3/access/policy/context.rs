@@ -8,14 +8,16 @@ use core::net::IpAddr;
 use super::action::Need;
 use super::condition::Answer;
 use super::key::ConditionKey;
+use super::principal::{self, ACCOUNT, ANONYMOUS};
 use crate::catalog::Lock;
+use crate::proxy::UNKNOWN_TLS_VERSION;
 use crate::s3::access::KeyId;
 use crate::s3::acl::{Acl, CannedAcl};
 use crate::s3::call::{BucketCall, ObjectCall, S3Call, has_parameter};
 use crate::s3::error::S3Error;
 use crate::s3::request::RequestHead;
 use crate::s3::tags::Tags;
-use crate::s3::time::XmlTime;
+use crate::s3::time::{XmlTime, read_stamp};
 use crate::s3::upload::replaces;
 use crate::time::WallTime;
 
@@ -31,9 +33,10 @@ pub struct RequestContext<'a> {
     pub head: &'a RequestHead<'a>,
     /// `None` for a request without a key.
     pub signer: Option<Signer<'a>>,
-    /// The address of the client, or of the proxy in front of this server.
+    /// The address of the client. That of a proxy in front of this server, unless it is [trusted](crate::proxy). An
+    /// unspecified address means that such a proxy has not told it.
     pub address: IpAddr,
-    /// The version of TLS, such as `1.3`. `None` for plain HTTP.
+    /// The version of TLS, such as `1.3`, or [`UNKNOWN_TLS_VERSION`]. `None` for plain HTTP.
     pub tls: Option<&'a str>,
     pub now: WallTime,
     /// The tags of the object that the request is about. Only needed if the policy
@@ -78,12 +81,35 @@ impl<'a> RequestContext<'a> {
         let answer = match key {
             ConditionKey::CurrentTime => one(XmlTime(self.now).to_string()),
             ConditionKey::EpochTime => one((self.now.as_millis() / 1000).to_string()),
+            ConditionKey::SourceIp if self.address.is_unspecified() => Answer::Unclear,
             ConditionKey::SourceIp => one(self.address.to_canonical().to_string()),
-            ConditionKey::SecureTransport => one(if self.tls.is_some() { "true" } else { "false" }),
+            ConditionKey::SecureTransport => flag(self.tls.is_some()),
+            ConditionKey::TlsVersion if self.tls == Some(UNKNOWN_TLS_VERSION) => Answer::Unclear,
             ConditionKey::TlsVersion => maybe(self.tls),
             ConditionKey::UserAgent => sent(self.head.header("user-agent")),
             ConditionKey::Referer => sent(self.head.header("referer")),
-            ConditionKey::User => maybe(self.signer.map(|signer| signer.key.as_str())),
+            ConditionKey::UserName => maybe(self.signer.map(|signer| signer.key.as_str())),
+            ConditionKey::UserId => one(self.signer.map_or(ANONYMOUS, |signer| signer.key.as_str())),
+            ConditionKey::PrincipalArn => {
+                Answer::Values(self.signer.iter().flat_map(principal::arns).map(Cow::Owned).collect())
+            }
+            ConditionKey::PrincipalAccount => one(if self.signer.is_some() { ACCOUNT } else { ANONYMOUS }),
+            ConditionKey::PrincipalType => {
+                one(self.signer.map_or("Anonymous", |signer| if signer.is_root { "Account" } else { "User" }))
+            }
+            ConditionKey::PrincipalIsService => maybe(self.signer.map(|_| "false")),
+            ConditionKey::ViaService => flag(false),
+            ConditionKey::ResourceAccount => one(ACCOUNT),
+            ConditionKey::Absent(_) => Answer::Values(Vec::new()),
+            ConditionKey::SignatureAge => self.signature_age(),
+            ConditionKey::ContentSha256 => self.content_sha256(),
+            ConditionKey::IfMatch => self.of_precondition("if-match", need.call),
+            ConditionKey::IfNoneMatch => match self.of_precondition("if-none-match", need.call) {
+                // S3 takes only `*`. With any other value, a client could pass the policy and still replace an object.
+                Answer::Values(values) if values.iter().any(|value| value != "*") => Answer::Unclear,
+                answer @ (Answer::Values(_) | Answer::Unclear | Answer::Elsewhere) => answer,
+            },
+            ConditionKey::CreatesObject => flag(creates_object(need.call)),
             ConditionKey::AuthType => maybe(self.signer.map(|signer| match signer.place {
                 SignaturePlace::Header => "REST-HEADER",
                 SignaturePlace::Query => "REST-QUERY-STRING",
@@ -96,10 +122,7 @@ impl<'a> RequestContext<'a> {
             ConditionKey::VersionId => maybe(need.version().map(|version| version.as_str())),
             ConditionKey::CopySource if names_source_later(need.call) => Answer::Elsewhere,
             ConditionKey::CopySource => maybe(need.call.source().map(|source| source.path.to_string())),
-            ConditionKey::Acl => self.of_upload("x-amz-acl", need.call),
-            ConditionKey::MetadataDirective => self.of_upload("x-amz-metadata-directive", need.call),
-            ConditionKey::StorageClass => self.of_upload("x-amz-storage-class", need.call),
-            ConditionKey::Encryption => self.of_upload("x-amz-server-side-encryption", need.call),
+            ConditionKey::Acl(header) | ConditionKey::Upload(header) => self.of_upload(header, need.call),
             ConditionKey::LockMode => {
                 self.of_new_lock(need.call, |lock| lock.retention.map(|retention| retention.mode.as_str().into()))
             }
@@ -113,18 +136,13 @@ impl<'a> RequestContext<'a> {
             ConditionKey::LegalHold => {
                 self.of_new_lock(need.call, |lock| lock.legal_hold.map(|holds| if holds { "ON" } else { "OFF" }.into()))
             }
-            ConditionKey::CustomerAlgorithm => {
-                self.of_upload("x-amz-server-side-encryption-customer-algorithm", need.call)
-            }
             ConditionKey::ExistingTag(name) => {
-                maybe(self.existing_tags.and_then(|tags| value_of(tags, name)).map(String::from))
+                self.existing_tags.map_or(Answer::Values(Vec::new()), |tags| value_of(tags, name))
             }
-            ConditionKey::RequestTag(name) => {
-                self.of_new_tags(need.call, |tags| value_of(tags, name).map(String::from).into_iter().collect())
-            }
-            ConditionKey::RequestTagKeys => {
-                self.of_new_tags(need.call, |tags| tags.iter().map(|(name, _)| String::from(name)).collect())
-            }
+            ConditionKey::RequestTag(name) => self.of_new_tags(need.call, |tags| value_of(tags, name)),
+            ConditionKey::RequestTagKeys => self.of_new_tags(need.call, |tags| {
+                Answer::Values(tags.iter().map(|(name, _)| Cow::Owned(name.into())).collect())
+            }),
         };
         match answer {
             Answer::Values(values) if values.iter().any(|value| value.len() > MAX_VALUE_BYTES) => Answer::Unclear,
@@ -155,6 +173,39 @@ impl<'a> RequestContext<'a> {
         // What is wrong with the list is told later.
         let is_default = || matches!(CannedAcl::read(self.head), Ok(None | Some(CannedAcl::Private)));
         !need.is_source() && stores_headers(need.call) && !is_default()
+    }
+
+    /// Only links and forms have an age. Those of version 2 do not say when they were signed.
+    fn signature_age(&self) -> Answer<'a> {
+        let date = match self.signer.map(|signer| (signer.place, signer.is_version_2)) {
+            None | Some((SignaturePlace::Header, _)) => return Answer::Values(Vec::new()),
+            Some((SignaturePlace::Query | SignaturePlace::Form, true)) => return Answer::Unclear,
+            Some((SignaturePlace::Query, false)) => self.head.parameter("x-amz-date"),
+            Some((SignaturePlace::Form, false)) => self.head.field("x-amz-date"),
+        };
+        let signed_at = date.ok().flatten().and_then(|date| read_stamp(&date));
+        signed_at.map_or(Answer::Unclear, |at| one(self.now.as_millis().saturating_sub(at.as_millis()).to_string()))
+    }
+
+    /// Who has a link can add the header, so only the link itself counts.
+    fn content_sha256(&self) -> Answer<'a> {
+        const NAME: &str = "x-amz-content-sha256";
+        if self.signer.is_some_and(|signer| signer.place == SignaturePlace::Query) {
+            return sent(self.head.parameter(NAME).map(|value| value.or(Some(Cow::Borrowed("UNSIGNED-PAYLOAD")))));
+        }
+        sent(self.head.header(NAME))
+    }
+
+    /// A header that makes a write conditional. It counts only in requests that obey it.
+    fn of_precondition(&self, name: &'static str, call: &S3Call) -> Answer<'a> {
+        let deletes = matches!(call, S3Call::Object { call: ObjectCall::Delete, .. });
+        match (deletes, self.head.method) {
+            (true, "DELETE") => sent(self.head.header(name)),
+            // DeleteObjects has its conditions in its body.
+            (true, _) => Answer::Unclear,
+            (false, _) if creates_object(call) => sent(self.head.header(name)),
+            (false, _) => Answer::Values(Vec::new()),
+        }
     }
 
     /// What the request says about a new lock.
@@ -204,8 +255,7 @@ impl<'a> RequestContext<'a> {
         if continues_upload(call) { Answer::Elsewhere } else { sent(self.head.field(name)) }
     }
 
-    fn of_new_tags(&self, call: &S3Call, read: impl Fn(&Tags) -> Vec<String>) -> Answer<'a> {
-        let values = |tags: &Tags| Answer::Values(read(tags).into_iter().map(Cow::Owned).collect());
+    fn of_new_tags(&self, call: &S3Call, values: impl Fn(&Tags) -> Answer<'a>) -> Answer<'a> {
         if let Some(tags) = self.new_tags {
             return values(tags);
         }
@@ -233,6 +283,14 @@ const fn stores_headers(call: &S3Call) -> bool {
     matches!(call, S3Call::Object { call: ObjectCall::Put | ObjectCall::Copy(_) | ObjectCall::CreateUpload, .. })
 }
 
+/// Whether there is a new object after the call.
+const fn creates_object(call: &S3Call) -> bool {
+    matches!(
+        call,
+        S3Call::Object { call: ObjectCall::Put | ObjectCall::Copy(_) | ObjectCall::CompleteUpload { .. }, .. }
+    )
+}
+
 /// Whether the call belongs to an upload whose parts can have sources.
 const fn names_source_later(call: &S3Call) -> bool {
     matches!(call, S3Call::Object { call: ObjectCall::CreateUpload | ObjectCall::CompleteUpload { .. }, .. })
@@ -249,8 +307,17 @@ const fn continues_upload(call: &S3Call) -> bool {
     )
 }
 
-fn value_of<'t>(tags: &'t Tags, name: &str) -> Option<&'t str> {
-    tags.iter().find(|(own, _)| *own == name).map(|(_, value)| value)
+/// The value of a tag. Its name is a part of a condition key, so its case does not matter. But an object can have both
+/// `class` and `Class`.
+fn value_of<'a>(tags: &Tags, name: &str) -> Answer<'a> {
+    let name = name.to_lowercase();
+    let mut values = tags.iter().filter(|(own, _)| own.to_lowercase() == name).map(|(_, value)| value);
+    let first = values.next();
+    if values.any(|other| Some(other) != first) { Answer::Unclear } else { maybe(first.map(String::from)) }
+}
+
+fn flag<'a>(value: bool) -> Answer<'a> {
+    one(if value { "true" } else { "false" })
 }
 
 fn one<'a>(value: impl Into<Cow<'a, str>>) -> Answer<'a> {

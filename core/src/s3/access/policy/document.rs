@@ -9,8 +9,9 @@ use serde_json::{Map, Value};
 
 use super::action::{self, Scope};
 use super::condition::Condition;
+use super::fault::{Fault, line_of};
 use super::pattern::{is_open, matches, slow_bytes};
-use super::{BucketPolicy, Clients, Effect, Listed, MAX_POLICY_BYTES, RESOURCE, Statement, variables};
+use super::{BucketPolicy, Clients, Effect, Listed, MAX_POLICY_BYTES, RESOURCE, Statement, principal, variables};
 use crate::catalog::Bucket;
 use crate::s3::access::KeyId;
 use crate::s3::error::{ErrorCode, S3Error};
@@ -18,39 +19,22 @@ use crate::s3::error::{ErrorCode, S3Error};
 /// How much of the patterns of a new policy may be [slow](slow_bytes). It limits the time that a decision takes.
 const MAX_SLOW_BYTES: usize = 1024;
 
+const PRINCIPALS: [&str; 2] = ["Principal", "NotPrincipal"];
+const ACTIONS: [&str; 2] = ["Action", "NotAction"];
+const RESOURCES: [&str; 2] = ["Resource", "NotResource"];
+
+type Object = Map<String, Value>;
+
 impl BucketPolicy {
     /// Parses the stored policy of a bucket. This accepts everything that [`read_new`](Self::read_new) accepts, and what
-    /// earlier releases have stored.
+    /// earlier releases have stored. The text may begin with a byte order mark.
     ///
     /// # Errors
-    /// `MalformedPolicy`; `NotImplemented` if it uses a part of the language that is not supported.
+    /// `MalformedPolicy`; `NotImplemented` if it uses a part of the language that is not supported. The message names the
+    /// line and the statement.
     pub fn read(text: &[u8], bucket: &Bucket) -> Result<Self, S3Error> {
-        if text.len() > MAX_POLICY_BYTES {
-            return Err(malformed("Policies are limited to 20 KB."));
-        }
-        let document: Value = serde_json::from_slice(text)
-            .map_err(|_| malformed("Policies must be valid JSON and the first byte must be '{'"))?;
-        let document = document.as_object().ok_or_else(|| malformed("Policies must be JSON objects."))?;
-        if document.keys().any(|name| !["Version", "Id", "Statement"].contains(&name.as_str())) {
-            return Err(malformed("A policy has Version, Id and Statement."));
-        }
-        let statements: Vec<_> = match document.get("Statement") {
-            Some(Value::Array(statements)) => statements.iter().collect(),
-            Some(one @ Value::Object(_)) => alloc::vec![one],
-            Some(_) | None => Vec::new(),
-        };
-        if statements.is_empty() {
-            return Err(malformed("Missing required field Statement"));
-        }
-        let statements = statements.into_iter().map(|statement| Statement::read(statement, bucket));
-        let statements = statements.collect::<Result<Vec<_>, _>>()?;
-        // In the older version of the language, `${` has no meaning.
-        if document.get("Version").is_none_or(|version| version != "2012-10-17")
-            && statements.iter().any(Statement::has_variables)
-        {
-            return Err(malformed("Variables need the Version 2012-10-17."));
-        }
-        Ok(Self(statements))
+        let (text, document) = parse(text)?;
+        Self::of_document(&document, bucket).map_err(|fault| fault.in_document(text))
     }
 
     /// Parses a policy that a client wants to set. Refuses statements that would have no effect, because somebody could
@@ -60,63 +44,97 @@ impl BucketPolicy {
     /// Like [`read`](Self::read); `MalformedPolicy` if an element is given twice, if there is no such action, if an
     /// action does not go with the resources or conditions of its statement, or if its patterns take too long.
     pub fn read_new(text: &[u8], bucket: &Bucket) -> Result<Self, S3Error> {
-        let policy = Self::read(text, bucket)?;
-        if str::from_utf8(text).is_ok_and(has_name_twice) {
-            return Err(malformed("An element of the policy is given twice."));
+        let (text, document) = parse(text)?;
+        let policy = Self::of_document(&document, bucket).map_err(|fault| fault.in_document(text))?;
+        if let Some(name) = name_given_twice(text) {
+            let line = line_of(name, text);
+            return Err(malformed(alloc::format!("The element {name:.80} is given twice. (line {line})")));
         }
-        policy.0.iter().try_for_each(|statement| statement.check(bucket))?;
+        // In the older version of the language, `${` has no meaning.
+        let knows_variables = document.get("Version").is_some_and(|version| version == "2012-10-17");
+        for (index, (statement, source)) in policy.0.iter().zip(statements(&document)).enumerate() {
+            let checked = match source.as_object() {
+                _ if statement.has_variables() && !knows_variables => {
+                    Err(fault("Variables need the Version 2012-10-17."))
+                }
+                Some(source) => statement.check(source, bucket),
+                None => Ok(()),
+            };
+            checked.map_err(|fault| fault.in_item(index).in_member("Statement").in_document(text))?;
+        }
         if policy.0.iter().map(Statement::slow_bytes).sum::<usize>() > MAX_SLOW_BYTES {
             return Err(malformed("The policy has too much text with ? between two * of the same pattern."));
         }
         Ok(policy)
     }
+
+    fn of_document(document: &Value, bucket: &Bucket) -> Result<Self, Fault> {
+        let elements = document.as_object().ok_or_else(|| malformed("Policies must be JSON objects."))?;
+        check_elements(elements, &["Version", "Id", "Statement"])?;
+        let read = |(index, statement)| {
+            Statement::read(statement, bucket).map_err(|fault| fault.in_item(index).in_member("Statement"))
+        };
+        match statements(document) {
+            [] => Err(fault("Missing required field Statement")),
+            statements => statements.iter().enumerate().map(read).collect::<Result<_, _>>().map(Self),
+        }
+    }
+}
+
+/// The text without the byte order mark that some editors write, and its JSON.
+pub(super) fn parse(text: &[u8]) -> Result<(&str, Value), S3Error> {
+    if text.len() > MAX_POLICY_BYTES {
+        return Err(malformed("Policies are limited to 20 KB."));
+    }
+    let text = str::from_utf8(text).map_err(|_| malformed("Policies must be valid JSON: save the file as UTF-8."))?;
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let document = serde_json::from_str(text).map_err(|error| {
+        malformed(alloc::format!("Policies must be valid JSON and the first byte must be '{{': {error}"))
+    })?;
+    Ok((text, document))
+}
+
+pub(super) fn statements(document: &Value) -> &[Value] {
+    match document.get("Statement") {
+        Some(Value::Array(statements)) => statements,
+        Some(one @ Value::Object(_)) => core::slice::from_ref(one),
+        Some(_) | None => &[],
+    }
+}
+
+fn check_elements(object: &Object, known: &[&str]) -> Result<(), Fault> {
+    let Some(name) = object.keys().find(|name| !known.contains(&name.as_str())) else { return Ok(()) };
+    Err(fault(alloc::format!("Unknown field {}: write one of {}.", quoted(name), known.join(", "))).in_member(name))
 }
 
 impl Statement {
-    pub(super) fn read(statement: &Value, bucket: &Bucket) -> Result<Self, S3Error> {
+    pub(super) fn read(statement: &Value, bucket: &Bucket) -> Result<Self, Fault> {
         let statement = statement.as_object().ok_or_else(|| malformed("A statement must be a JSON object."))?;
-        for name in statement.keys() {
-            match name.as_str() {
-                "Sid" | "Effect" | "Principal" | "NotPrincipal" | "Action" | "NotAction" | "Resource"
-                | "NotResource" | "Condition" => {}
-                _ => return Err(malformed("A statement has an unknown element.")),
-            }
-        }
+        check_elements(
+            statement,
+            &[&["Sid", "Effect"][..], &PRINCIPALS, &ACTIONS, &RESOURCES, &["Condition"]].concat(),
+        )?;
         let effect = match statement.get("Effect").and_then(Value::as_str) {
             Some("Allow") => Effect::Allow,
             Some("Deny") => Effect::Deny,
-            Some(_) | None => return Err(malformed("Effect must be Allow or Deny.")),
+            Some(_) | None => return Err(fault("Effect must be Allow or Deny.").in_member("Effect")),
         };
-        let clients = match one_of(statement, ["Principal", "NotPrincipal"], "Missing required field Principal")? {
-            Listed::These(principal) => Clients::read(principal)?,
+        let clients = match one_of(statement, PRINCIPALS, Clients::read)? {
+            Listed::These(clients) => clients,
             Listed::Others(_) if effect == Effect::Allow => {
-                return Err(malformed("NotPrincipal can only be used with the effect Deny."));
+                return Err(fault("NotPrincipal can only be used with the effect Deny.").in_member("NotPrincipal"));
             }
-            Listed::Others(principal) => match Clients::read(principal)? {
-                Clients::Everybody => return Err(malformed("A statement that excepts everybody has no effect.")),
-                Clients::Keys { all, some } | Clients::AllExcept { all, some } => Clients::AllExcept { all, some },
-            },
+            Listed::Others(Clients::Everybody) => {
+                return Err(fault("A statement that excepts everybody has no effect.").in_member("NotPrincipal"));
+            }
+            Listed::Others(Clients::Keys { all, some } | Clients::AllExcept { all, some }) => {
+                Clients::AllExcept { all, some }
+            }
         };
-        let message = "Missing required field Action";
-        let actions = one_of(statement, ["Action", "NotAction"], message)?.try_map(|actions| {
-            let actions = texts(actions).ok_or_else(|| malformed(message))?;
-            actions.into_iter().map(action_pattern).collect::<Result<Vec<_>, _>>()
-        })?;
-        let message = "Missing required field Resource";
-        let resources = one_of(statement, ["Resource", "NotResource"], message)?.try_map(|resources| {
-            let resources = texts(resources).ok_or_else(|| malformed(message))?;
-            resources.into_iter().map(|resource| resource_pattern(resource, bucket)).collect::<Result<Vec<_>, _>>()
-        })?;
-        let mut conditions = Vec::new();
-        if let Some(all) = statement.get("Condition") {
-            let all = all.as_object().ok_or_else(|| malformed("Condition must be a JSON object."))?;
-            for (operator, tests) in all {
-                let tests = tests.as_object().ok_or_else(|| malformed("An operator must have a JSON object."))?;
-                for (key, values) in tests {
-                    conditions.push(Condition::read(operator, key, values)?);
-                }
-            }
-        }
+        let actions = one_of(statement, ACTIONS, |actions| each_text(actions, action_pattern))?;
+        let resources =
+            one_of(statement, RESOURCES, |resources| each_text(resources, |text| resource_pattern(text, bucket)))?;
+        let conditions = each_condition(statement, Condition::read)?;
         Ok(Self { effect, clients, actions, resources, conditions })
     }
 
@@ -126,36 +144,53 @@ impl Statement {
         resources.iter().chain(of_conditions).map(|pattern| slow_bytes(pattern)).sum()
     }
 
-    /// Refuses what would have no effect.
-    fn check(&self, bucket: &Bucket) -> Result<(), S3Error> {
-        let (Listed::These(resources) | Listed::Others(resources)) = &self.resources;
-        resources.iter().try_for_each(|resource| variables::check(resource))?;
-        let (Listed::These(actions) | Listed::Others(actions)) = &self.actions;
-        for pattern in actions {
-            let named: Vec<_> = action::all().filter(|(name, _)| fits_action(pattern, name)).collect();
-            if named.is_empty() {
-                return Err(malformed("Policy has invalid action"));
-            }
-            if matches!(self.actions, Listed::Others(_)) {
-                continue;
-            }
-            let is_public = self.effect == Effect::Allow && self.clients == Clients::Everybody;
-            if is_public && named.iter().all(|(_, scope)| *scope == Scope::Settings) {
-                return Err(malformed(
-                    "The settings of a bucket cannot be given to everybody: name the keys, or all keys with \
-                     arn:aws:iam::000000000000:root.",
-                ));
-            }
-            if !named.iter().any(|(_, scope)| self.has_resource_for(*scope)) {
+    /// Refuses what would have no effect. `source` is what the statement was read from.
+    fn check(&self, source: &Object, bucket: &Bucket) -> Result<(), Fault> {
+        one_of(source, RESOURCES, |resources| each_text(resources, variables::check))?;
+        one_of(source, ACTIONS, |actions| each_text(actions, |action| self.check_action(action, bucket)))?;
+        let actions = source.get("Action").and_then(texts).unwrap_or_default();
+        each_condition(source, |operator, key, values| {
+            let condition = Condition::read(operator, key, values)?;
+            if !condition.can_hold() {
                 return Err(malformed(alloc::format!(
-                    "Action does not apply to any resource(s) in statement: {RESOURCE}{bucket}/* stands for the objects, and \
-                     {RESOURCE}{bucket} for the bucket."
+                    "No request here has the condition key {}, so the statement would never apply.",
+                    quoted(key)
                 )));
             }
-            let is_without = |condition: &Condition| !named.iter().any(|(name, _)| condition.key.is_about(name));
-            if self.conditions.iter().any(is_without) {
-                return Err(malformed("Conditions do not apply to combination of actions and resources in statement"));
+            for action in &actions {
+                if !actions_named(action)?.iter().any(|(name, _)| condition.key.is_about(name)) {
+                    return Err(malformed(alloc::format!(
+                        "Conditions do not apply to combination of actions and resources in statement: {} does not have the \
+                         condition key {}.",
+                        quoted(action),
+                        quoted(key)
+                    )));
+                }
             }
+            Ok(())
+        })?;
+        Ok(())
+    }
+
+    fn check_action(&self, action: &str, bucket: &Bucket) -> Result<(), S3Error> {
+        let named = actions_named(action)?;
+        if matches!(self.actions, Listed::Others(_)) {
+            return Ok(());
+        }
+        let is_public = self.effect == Effect::Allow && self.clients == Clients::Everybody;
+        if is_public && named.iter().all(|(_, scope)| *scope == Scope::Settings) {
+            return Err(malformed(alloc::format!(
+                "The settings of a bucket cannot be given to everybody: for {}, name the keys, or all keys with \
+                 arn:aws:iam::000000000000:root.",
+                quoted(action)
+            )));
+        }
+        if !named.iter().any(|(_, scope)| self.has_resource_for(*scope)) {
+            return Err(malformed(alloc::format!(
+                "Action does not apply to any resource(s) in statement: {}. {RESOURCE}{bucket}/* stands for the objects, and \
+                 {RESOURCE}{bucket} for the bucket.",
+                quoted(action)
+            )));
         }
         Ok(())
     }
@@ -178,29 +213,31 @@ impl Statement {
 
 impl Clients {
     /// Parses `"*"`, `{"AWS": "arn:aws:iam::ACCOUNT:user/ID"}` and the like.
-    fn read(principal: &Value) -> Result<Self, S3Error> {
+    fn read(principal: &Value) -> Result<Self, Fault> {
         if principal == "*" {
             return Ok(Self::Everybody);
         }
-        let kinds = principal.as_object().ok_or_else(|| malformed("Invalid principal in policy"))?;
-        if kinds.keys().any(|kind| kind != "AWS") {
-            let message = "Invalid principal in policy: a principal is \"*\" or {\"AWS\": …}, with access keys.";
-            return Err(malformed(message));
-        }
-        let names = kinds.get("AWS").and_then(texts).ok_or_else(|| malformed("Invalid principal in policy"))?;
-        if names.contains(&"*") {
+        let only_kind = principal.as_object().filter(|kinds| kinds.len() == 1).and_then(|kinds| kinds.get("AWS"));
+        let Some(names) = only_kind else {
+            return Err(fault("Invalid principal in policy: a principal is \"*\" or {\"AWS\": …}, with access keys."));
+        };
+        if texts(names).is_some_and(|names| names.contains(&"*")) {
             return Ok(Self::Everybody);
         }
+        let read = |name: &str| {
+            Principal::read(name).ok_or_else(|| {
+                malformed(alloc::format!(
+                    "Invalid principal in policy: {}. Write arn:aws:iam::000000000000:user/ID with the id of an access key, or \
+                     arn:aws:iam::000000000000:root for all keys.",
+                    quoted(name)
+                ))
+            })
+        };
         let (mut all, mut some) = (false, BTreeSet::new());
-        for name in names {
-            match Principal::read(name) {
-                Some(Principal::AllKeys) => all = true,
-                Some(Principal::Key(key)) => _ = some.insert(key),
-                None => {
-                    let message = "Invalid principal in policy: write arn:aws:iam::000000000000:user/ID with the id of an \
-                                   access key, or arn:aws:iam::000000000000:root for all keys.";
-                    return Err(malformed(message));
-                }
+        for principal in each_text(names, read).map_err(|fault| fault.in_member("AWS"))? {
+            match principal {
+                Principal::AllKeys => all = true,
+                Principal::Key(key) => _ = some.insert(key),
             }
         }
         Ok(Self::Keys { all, some })
@@ -217,7 +254,7 @@ impl Principal {
     fn read(name: &str) -> Option<Self> {
         let is_account =
             |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
-        if name.len() == 12 && name.bytes().all(|byte| byte.is_ascii_digit()) {
+        if principal::is_account(name) {
             return Some(Self::AllKeys);
         }
         let (account, who) =
@@ -229,47 +266,78 @@ impl Principal {
     }
 }
 
-impl<T> Listed<T> {
-    fn try_map<U>(self, read: impl FnOnce(T) -> Result<U, S3Error>) -> Result<Listed<U>, S3Error> {
-        match self {
-            Self::These(these) => read(these).map(Listed::These),
-            Self::Others(others) => read(others).map(Listed::Others),
+/// Reads the element, or the one that excepts something. Exactly one of them must be there.
+fn one_of<T>(
+    statement: &Object,
+    [these, others]: [&str; 2],
+    read: impl FnOnce(&Value) -> Result<T, Fault>,
+) -> Result<Listed<T>, Fault> {
+    match (statement.get(these), statement.get(others)) {
+        (Some(value), None) => read(value).map(Listed::These).map_err(|fault| fault.in_member(these)),
+        (None, Some(value)) => read(value).map(Listed::Others).map_err(|fault| fault.in_member(others)),
+        (None, None) => Err(fault(alloc::format!("Missing required field {these}"))),
+        (Some(_), Some(_)) => {
+            Err(fault(alloc::format!("A statement cannot have both {these} and {others}.")).in_member(others))
         }
     }
 }
 
-/// The element, or the one that excepts something. Exactly one of them must be there.
-fn one_of<'v>(
-    statement: &'v Map<String, Value>,
-    [these, others]: [&str; 2],
-    missing: &'static str,
-) -> Result<Listed<&'v Value>, S3Error> {
-    match (statement.get(these), statement.get(others)) {
-        (Some(these), None) => Ok(Listed::These(these)),
-        (None, Some(others)) => Ok(Listed::Others(others)),
-        (None, None) => Err(malformed(missing)),
-        (Some(_), Some(_)) => Err(malformed("A statement cannot have an element and its opposite.")),
+/// Reads one text or several.
+fn each_text<T>(value: &Value, read: impl Fn(&str) -> Result<T, S3Error>) -> Result<Vec<T>, Fault> {
+    let texts = texts(value).ok_or_else(|| malformed("This element needs a text, or a list of texts."))?;
+    let read = |(index, text)| read(text).map_err(|error| Fault::from(error).in_item(index));
+    texts.into_iter().enumerate().map(read).collect()
+}
+
+/// Calls `read` with the operator, the key and the values of each condition.
+fn each_condition<T>(
+    statement: &Object,
+    read: impl Fn(&str, &str, &Value) -> Result<T, S3Error>,
+) -> Result<Vec<T>, Fault> {
+    let Some(all) = statement.get("Condition") else { return Ok(Vec::new()) };
+    let all = all.as_object().ok_or_else(|| fault("Condition must be a JSON object.").in_member("Condition"))?;
+    let mut conditions = Vec::new();
+    for (operator, tests) in all {
+        let in_operator = |fault: Fault| fault.in_member(operator).in_member("Condition");
+        let no_object = || fault(alloc::format!("The operator {} must have a JSON object.", quoted(operator)));
+        for (key, values) in tests.as_object().ok_or_else(|| in_operator(no_object()))? {
+            let in_key = |error| in_operator(Fault::from(error).in_member(key));
+            conditions.push(read(operator, key, values).map_err(in_key)?);
+        }
     }
+    Ok(conditions)
 }
 
 /// The part after `s3:`, in lower case.
 fn action_pattern(action: &str) -> Result<String, S3Error> {
-    let action = action.to_ascii_lowercase();
-    if action == "*" {
-        return Ok(action);
+    let pattern = action.to_ascii_lowercase();
+    if pattern == "*" {
+        return Ok(pattern);
     }
-    action.strip_prefix("s3:").map(String::from).ok_or_else(|| malformed("Policy has invalid action"))
+    pattern.strip_prefix("s3:").map(String::from).ok_or_else(|| invalid_action(action))
 }
 
-fn fits_action(pattern: &str, action: &str) -> bool {
-    matches(pattern, &action.to_ascii_lowercase())
+/// The actions that a text in a policy stands for. There is at least one.
+fn actions_named(action: &str) -> Result<Vec<(&'static str, Scope)>, S3Error> {
+    let pattern = action_pattern(action)?;
+    let named: Vec<_> = action::all().filter(|(name, _)| matches(&pattern, &name.to_ascii_lowercase())).collect();
+    if named.is_empty() { Err(invalid_action(action)) } else { Ok(named) }
+}
+
+fn invalid_action(action: &str) -> S3Error {
+    let action = quoted(action);
+    malformed(alloc::format!("Policy has invalid action: {action} is no action in a bucket, such as s3:GetObject."))
 }
 
 /// The part after `arn:aws:s3:::`, which must be about this bucket.
 fn resource_pattern(resource: &str, bucket: &Bucket) -> Result<String, S3Error> {
     let is_here = |pattern: &&str| matches(pattern.split_once('/').map_or(pattern, |(name, _)| name), bucket.as_str());
-    let pattern = resource.strip_prefix(RESOURCE).filter(is_here);
-    pattern.map(String::from).ok_or_else(|| malformed("Policy has invalid resource"))
+    resource.strip_prefix(RESOURCE).filter(is_here).map(String::from).ok_or_else(|| {
+        malformed(alloc::format!(
+            "Policy has invalid resource: {} is neither {RESOURCE}{bucket} nor an object in it.",
+            quoted(resource)
+        ))
+    })
 }
 
 /// One text or several.
@@ -283,9 +351,9 @@ fn texts(value: &Value) -> Option<Vec<&str>> {
     }
 }
 
-/// Whether an object in this JSON has two members of the same name. The parser would silently keep the last. The text
-/// must be valid.
-fn has_name_twice(text: &str) -> bool {
+/// The second of two members of an object that have the same name, with its quotes. The parser would silently keep the
+/// last. The text must be valid JSON.
+fn name_given_twice(text: &str) -> Option<&str> {
     let mut open: Vec<BTreeSet<String>> = Vec::new();
     let mut rest = text;
     while let Some(at) = rest.find(['{', '}', '"']) {
@@ -300,15 +368,15 @@ fn has_name_twice(text: &str) -> bool {
             let (name, after) = from.split_at(next);
             // Only the name of a member stands before a colon.
             if after.trim_start().starts_with(':') {
-                let name = serde_json::from_str::<String>(name).unwrap_or_default();
-                if open.last_mut().is_some_and(|names| !names.insert(name)) {
-                    return true;
+                let unescaped = serde_json::from_str::<String>(name).unwrap_or_default();
+                if open.last_mut().is_some_and(|names| !names.insert(unescaped)) {
+                    return Some(name);
                 }
             }
         }
         rest = from.get(next..).unwrap_or_default();
     }
-    false
+    None
 }
 
 /// The length of the JSON string at the beginning, with its quotes.
@@ -323,6 +391,15 @@ fn length_of_text(from: &str) -> usize {
         }
     }
     from.len()
+}
+
+/// A text of the policy, as an error shows it.
+pub(super) fn quoted(text: &str) -> String {
+    alloc::format!("{:?}", text.chars().take(120).collect::<String>())
+}
+
+fn fault(message: impl Into<Cow<'static, str>>) -> Fault {
+    malformed(message).into()
 }
 
 pub(super) fn malformed(message: impl Into<Cow<'static, str>>) -> S3Error {

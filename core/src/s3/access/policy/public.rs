@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use serde_json::Value;
 
-use super::{BucketPolicy, Clients, Condition, ConditionKey, Effect, Statement};
+use super::{BucketPolicy, Clients, Condition, Effect, Statement, document};
 use crate::catalog::{Bucket, BucketSettings};
 use crate::s3::access::BucketGuard;
 use crate::s3::call::BucketSetting;
@@ -40,11 +40,10 @@ pub fn settings_for_public(
 fn policy(old: Option<&str>, bucket: &Bucket, is_public: bool) -> Result<Option<String>, S3Error> {
     let public = is_public.then(|| BucketPolicy::public_read(bucket));
     let mut kept = statements(old)?;
-    let needs_key = |condition: &Condition| condition.key == ConditionKey::User && condition.names_clients();
     let opens = |statement: Statement| {
         statement.effect == Effect::Allow
             && statement.clients == Clients::Everybody
-            && !statement.conditions.iter().any(needs_key)
+            && !statement.conditions.iter().any(Condition::names_keys)
     };
     kept.retain(|statement| !Statement::read(statement, bucket).is_ok_and(opens));
     if kept.is_empty() {
@@ -57,9 +56,6 @@ fn policy(old: Option<&str>, bucket: &Bucket, is_public: bool) -> Result<Option<
 }
 
 fn statements(policy: Option<&str>) -> Result<Vec<Value>, S3Error> {
-    let mut document: Value = serde_json::from_str(policy.unwrap_or("{}")).map_err(|_| ErrorCode::MalformedPolicy)?;
-    Ok(match document.get_mut("Statement").map(Value::take) {
-        Some(Value::Array(statements)) => statements,
-        one => one.into_iter().collect(),
-    })
+    let (_, parsed) = document::parse(policy.unwrap_or("{}").as_bytes())?;
+    Ok(document::statements(&parsed).to_vec())
 }

@@ -8,6 +8,8 @@
 
 mod decisions;
 mod documents;
+mod errors;
+mod keys;
 mod laws;
 mod together;
 

@@ -1,27 +1,38 @@
-//! Variables in policies: `${aws:username}` and `${aws:userid}` stand for the id of the access key.
+//! Variables in policies: `${aws:username}` and `${aws:userid}`, in any case, stand for the id of the access key. Without a
+//! key, the first has no value, and the second is `anonymous`.
 //!
 //! An id contains neither `*` nor `?`, so it never acts as a pattern.
 
 use alloc::borrow::Cow;
-use alloc::string::ToString as _;
+use alloc::string::String;
 
-use super::document::not_implemented;
+use super::document::{not_implemented, quoted};
+use super::principal::ANONYMOUS;
 use crate::s3::access::KeyId;
 use crate::s3::error::S3Error;
 
-const NAMES: [&str; 2] = ["${aws:username}", "${aws:userid}"];
+/// Each variable, and its value for a client without a key.
+const VARIABLES: [(&str, Option<&str>); 2] = [("${aws:username}", None), ("${aws:userid}", Some(ANONYMOUS))];
+
+/// The variable with which the text begins.
+fn variable_at(text: &str) -> Option<(&'static str, Option<&'static str>)> {
+    VARIABLES.into_iter().find(|(name, _)| text.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name)))
+}
+
+/// The rest of the text from each place at which a variable could begin.
+fn beginnings(text: &str) -> impl Iterator<Item = &str> {
+    text.match_indices("${").filter_map(|(at, _)| text.get(at..))
+}
 
 pub(super) fn has_variable(text: &str) -> bool {
-    NAMES.iter().any(|name| text.contains(name))
+    beginnings(text).any(|rest| variable_at(rest).is_some())
 }
 
 /// Refuses variables that have no value here.
 pub(super) fn check(text: &str) -> Result<(), S3Error> {
-    let rest = NAMES.iter().fold(text.to_string(), |text, name| text.replace(name, ""));
-    if rest.contains("${") {
-        return Err(not_implemented("A variable in a policy other than ${aws:username} and ${aws:userid}".into()));
-    }
-    Ok(())
+    let Some(rest) = beginnings(text).find(|rest| variable_at(rest).is_none()) else { return Ok(()) };
+    let name = rest.split_inclusive('}').next().unwrap_or(rest);
+    Err(not_implemented(alloc::format!("The variable {}", quoted(name))))
 }
 
 /// The text for a client with this key. `None` if it needs a key, and the client has none.
@@ -29,6 +40,15 @@ pub(super) fn resolve<'t>(text: &'t str, key: Option<&KeyId>) -> Option<Cow<'t, 
     if !has_variable(text) {
         return Some(Cow::Borrowed(text));
     }
-    let key = key?;
-    Some(Cow::Owned(NAMES.iter().fold(text.to_string(), |text, name| text.replace(name, key.as_str()))))
+    let (mut resolved, mut rest) = (String::new(), text);
+    while let Some(at) = rest.find("${") {
+        let (before, from) = rest.split_at(at);
+        let (name, value) = match variable_at(from) {
+            Some((name, without_key)) => (name, key.map(KeyId::as_str).or(without_key)?),
+            None => ("${", "${"),
+        };
+        resolved.extend([before, value]);
+        rest = from.get(name.len()..).unwrap_or_default();
+    }
+    Some(Cow::Owned(resolved + rest))
 }

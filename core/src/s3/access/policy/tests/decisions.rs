@@ -113,8 +113,8 @@ const CASES: &[(&str, &str, Decision)] = &[
     // The client and its signature
     ("Allow * * photos/* StringEquals aws:username anna", "anna GET /photos/a", ALLOWED),
     ("Allow * * photos/* StringEquals aws:userid anna", "nobody GET /photos/a", SILENT),
-    ("Deny * * photos/* StringNotLike aws:userid an*", "ben GET /photos/a", DENIED),
-    ("Deny * * photos/* StringNotLike aws:userid an*", "nobody GET /photos/a", DENIED),
+    ("Deny * * photos/* StringNotLike aws:userid ann*", "ben GET /photos/a", DENIED),
+    ("Deny * * photos/* StringNotLike aws:userid ann*", "nobody GET /photos/a", DENIED),
     ("Deny * * photos/* StringNotEquals s3:authType REST-HEADER", "anna GET /photos/a via=query", DENIED),
     ("Deny * * photos/* StringNotEquals s3:authType REST-HEADER", "anna GET /photos/a", SILENT),
     ("Deny * * photos/* StringEquals s3:signatureversion AWS", "anna GET /photos/a via=version-2", DENIED),
@@ -257,7 +257,7 @@ const CASES: &[(&str, &str, Decision)] = &[
     (
         "Allow * GetObject photos/* StringEquals s3:ExistingObjectTag/is public",
         "nobody GET /photos/a has=Is=public",
-        SILENT,
+        ALLOWED,
     ),
     ("Allow * GetObject photos/* StringEquals s3:ExistingObjectTag/is public", "nobody GET /photos/a", SILENT),
     ("Deny * GetObject photos/* StringNotEquals s3:ExistingObjectTag/is public", "anna GET /photos/a", DENIED),

@@ -1,16 +1,31 @@
 //! Ranges of IP addresses.
 
 use core::net::IpAddr;
+use core::str::FromStr;
 
 /// The addresses that have the same first bits: `192.0.2.0/24`. An address alone stands for itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Network {
+pub struct Network {
     address: IpAddr,
     bits: u32,
 }
 
+/// A text is not a network.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("write an IP address such as 192.0.2.7, or a range such as 192.0.2.0/24 or 2001:db8::/32")]
+#[non_exhaustive]
+pub struct NetworkError;
+
+impl FromStr for Network {
+    type Err = NetworkError;
+
+    fn from_str(text: &str) -> Result<Self, NetworkError> {
+        Self::read(text).ok_or(NetworkError)
+    }
+}
+
 impl Network {
-    pub(super) fn read(text: &str) -> Option<Self> {
+    pub(crate) fn read(text: &str) -> Option<Self> {
         let (address, bits) = text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
         let address = address.parse::<IpAddr>().ok()?;
         // Clients have the address within this one, so it would fit none of them.
@@ -25,7 +40,7 @@ impl Network {
         Some(Self { address, bits })
     }
 
-    pub(super) fn contains(self, address: IpAddr) -> bool {
+    pub(crate) fn contains(self, address: IpAddr) -> bool {
         let same_bits = match (self.address, address.to_canonical()) {
             (IpAddr::V4(own), IpAddr::V4(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
             (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
@@ -35,7 +50,7 @@ impl Network {
     }
 
     /// Whether S3 takes this for certain clients, and not for everybody.
-    pub(super) const fn is_narrow(self) -> bool {
+    pub(crate) const fn is_narrow(self) -> bool {
         match self.address {
             IpAddr::V4(_) => self.bits >= 8,
             IpAddr::V6(_) => self.bits >= 32,
