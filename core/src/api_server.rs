@@ -20,10 +20,12 @@ mod get;
 mod locate;
 mod locate_queries;
 pub mod messages;
+mod patience;
 mod pending;
 mod probe;
 mod put;
 mod readiness;
+mod redundancy;
 mod requests;
 pub mod upkeep;
 mod versions;
@@ -42,9 +44,11 @@ use self::locate::LocateRequest;
 use self::locate_queries::LocateQueries;
 use self::messages::versions::{VersionInput, VersionOperation};
 use self::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse};
+use self::patience::WaitingWrites;
 use self::pending::{Look, Owner, Pending, SecondTries};
 use self::probe::probe;
 use self::put::Put;
+pub use self::redundancy::{Shortfall, Survival};
 use self::requests::{ActiveRequest, Completion};
 use self::upkeep::report::{ForeignCopies, UpkeepReport};
 use self::upkeep::{Tasks, Upkeep, UpkeepContext};
@@ -67,6 +71,7 @@ pub struct ApiServer {
     locate_queries: LocateQueries,
     requests: BTreeMap<RequestId, Box<ActiveRequest>>,
     pending: Pending,
+    waiting_writes: WaitingWrites,
     second_tries: SecondTries,
     /// Writes that arrived before the catalog was compared with what the data servers know. They wait for that.
     held_writes: Vec<(RequestId, ApiOperation)>,
@@ -92,6 +97,7 @@ impl ApiServer {
             locate_queries: LocateQueries::new(&config),
             requests: BTreeMap::new(),
             pending: Pending::default(),
+            waiting_writes: WaitingWrites::default(),
             second_tries: SecondTries::new(),
             held_writes: Vec::new(),
             deadline: upkeep.as_ref().and_then(|upkeep| upkeep.next_deadline()),
@@ -148,7 +154,7 @@ impl ApiServer {
     /// How many requests are being served.
     #[must_use]
     pub fn requests_under_way(&self) -> usize {
-        self.requests.len() + self.held_writes.len()
+        self.requests.len() + self.held_writes.len() + self.waiting_writes.len()
     }
 
     /// How many locate queries are running.
@@ -210,6 +216,7 @@ impl ApiServer {
             self.held_writes.push((request, operation));
             return;
         }
+        let Some(operation) = self.unless_it_waits_for_disks(now, request, operation) else { return };
         let mut context = self.context(now, effects);
         let active = match operation {
             ApiOperation::Put { name, declared_bytes } => {
@@ -223,7 +230,7 @@ impl ApiServer {
                 ActiveRequest::Get(get)
             }
             ApiOperation::Delete { name } => {
-                let delete = Delete::new(request, name);
+                let mut delete = Delete::new(request, name);
                 delete.locate(&mut context);
                 ActiveRequest::Delete(delete)
             }
@@ -330,6 +337,7 @@ impl ApiServer {
     fn request_gone(&mut self, request: RequestId, effects: &mut Effects<ApiEffect>) {
         self.requests.remove(&request);
         self.held_writes.retain(|(held, _)| *held != request);
+        self.waiting_writes.forget(request);
         for id in self.pending.of(request) {
             self.pending.withdraw(id, &mut self.membership);
             self.locate_queries.cancel(id, effects);
@@ -357,6 +365,7 @@ impl ApiServer {
         }
         self.keep_up(now, effects, |upkeep, context| upkeep.wake(context));
         self.look_at_work(now, effects);
+        self.begin_waiting_writes(now, effects);
         loop {
             let ended = self.locate_queries.wake(now, &self.membership, &mut self.ids, effects);
             if ended.is_empty() {
@@ -387,6 +396,7 @@ impl ApiServer {
     fn earliest_deadline(&self) -> Option<Instant> {
         let upkeep = self.upkeep.as_ref().and_then(|upkeep| upkeep.next_deadline());
         let of_work = earliest(self.pending.next_look(&self.membership), self.membership.next_probe());
+        let of_work = earliest(of_work, self.waiting_writes.next_deadline());
         earliest(
             earliest(self.membership.next_deadline(), self.locate_queries.next_deadline()),
             earliest(upkeep, of_work),
@@ -466,6 +476,11 @@ impl Machine for ApiServer {
             ApiInput::Upkeep(input) => {
                 if let Some(Owner::Upkeep(task)) = self.pending.upkeep_ends(now, &input, &mut self.membership) {
                     self.keep_up(now, effects, |upkeep, context| upkeep.heard(task, input, context));
+                }
+            }
+            ApiInput::Forget { server } => {
+                if self.membership.forget(&server) {
+                    self.keep_up(now, effects, |upkeep, context| upkeep.forgotten(server, context));
                 }
             }
             ApiInput::Ending => {

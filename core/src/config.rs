@@ -133,7 +133,7 @@ pub struct ApiConfig {
     pub upkeep: Option<UpkeepConfig>,
     /// The maximum number of data servers tried for one request.
     pub max_attempts: usize,
-    /// How long a data server may take to answer a GET, or a PUT whose body was buffered.
+    /// How long a data server may take to answer a question, or a request that another server could serve as well.
     pub short_patience: Duration,
     /// How long a data server may take to answer after it has received a body of any length. It must sync the body to
     /// disk first.
@@ -141,6 +141,13 @@ pub struct ApiConfig {
 }
 
 impl ApiConfig {
+    /// How long a request waits for a live data server if no other one can do the work: half of `long_patience`, and at
+    /// least `short_patience`. The default of 30 s is what clients wait, and lets a sleeping disk spin up.
+    #[must_use]
+    pub fn last_patience(&self) -> Duration {
+        self.short_patience.max(self.long_patience / 2)
+    }
+
     /// Checks the settings.
     ///
     /// # Errors

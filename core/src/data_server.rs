@@ -48,6 +48,7 @@ use crate::heartbeat::HeartbeatSender;
 use crate::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::inventory::CommittedBlob;
 use crate::machine::{Effects, Machine};
+use crate::placement::hardware::Hardware;
 use crate::refusal::Refusal;
 use crate::select::{ObjectHead, Selection};
 use crate::space::Space;
@@ -60,6 +61,7 @@ pub struct DataServer {
     address: ServerAddress,
     ids: OperationIds,
     heartbeat: HeartbeatSender,
+    hardware: Option<Hardware>,
     guard: Option<ClusterGuard>,
     /// How many heartbeats were sealed with the cluster key. Each gets a number of its own, on the bus and over HTTP.
     sealed: Cell<u64>,
@@ -138,6 +140,7 @@ impl DataServer {
         config.check()?;
         let mut server = Self {
             heartbeat: HeartbeatSender::new(config.heartbeat_period),
+            hardware: None,
             guard: None,
             sealed: Cell::new(0),
             questions_of_strangers: 0,

@@ -15,9 +15,10 @@
 //! of the members look sick at the same time, the problem is probably on our side. They then count only as doubted,
 //! except those that report a disk problem themselves.
 
+pub mod former;
 mod member;
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::cell::OnceCell;
 use core::time::Duration;
@@ -26,6 +27,8 @@ pub use self::member::Member;
 use crate::address::ServerAddress;
 pub use crate::health::Trust;
 use crate::health::{Health, Pace, Symptom, Work};
+use crate::placement::hardware::Hardware;
+use crate::placement::position::Position;
 use crate::placement::sampler::Sampler;
 use crate::placement::spread::Spot;
 use crate::time::{Instant, earliest};
@@ -44,8 +47,10 @@ pub struct Membership {
     sampler: OnceCell<Sampler>,
     /// Ordered by expiry time, then member number. The keys are short because each heartbeat moves one entry.
     expiries: BTreeMap<(Instant, u64), ServerAddress>,
-    /// Members that expired and have not come back, with the time of their last heartbeat.
-    missed: BTreeMap<ServerAddress, Instant>,
+    /// Members that expired and have not come back.
+    missed: BTreeMap<ServerAddress, Missed>,
+    /// Servers that were drained or declared lost, until they take part again.
+    forgotten: BTreeSet<ServerAddress>,
     /// Servers that send heartbeats but could not join.
     turned_away: BTreeMap<ServerAddress, TurnedAway>,
     joins: u64,
@@ -57,6 +62,12 @@ pub struct Membership {
     /// The number of members that are sick, judged by their work.
     sick: usize,
     next_probe: Option<Instant>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Missed {
+    last_heard: Instant,
+    is_of_the_seed: bool,
 }
 
 /// A server that sends heartbeats and is no member, because it and this one do not accept each other.
@@ -109,6 +120,7 @@ impl Membership {
             sampler: OnceCell::new(),
             expiries: BTreeMap::new(),
             missed: BTreeMap::new(),
+            forgotten: BTreeSet::new(),
             turned_away: BTreeMap::new(),
             joins: 0,
             bus: BusState::Down { since: Instant::START },
@@ -122,6 +134,9 @@ impl Membership {
     /// Handles a heartbeat.
     pub fn heard(&mut self, now: Instant, heartbeat: Heartbeat) -> Heard {
         let Heartbeat { address, details } = heartbeat;
+        if !details.as_ref().is_some_and(|details| details.draining) {
+            self.forgotten.remove(&address);
+        }
         let expires = now + self.expiry;
         let Some(member) = self.members.get_mut(&address) else {
             return self.take_in(now, address, details);
@@ -135,7 +150,7 @@ impl Membership {
         // A new process starts with a clean record.
         let health = if heard == Heard::Restarted { Health::default() } else { known.clone() };
         self.sick -= usize::from(known.is_sick() && !health.is_sick());
-        let renewed = Member { number, last_heard: now, expires, health, details };
+        let renewed = Member { number, last_heard: now, expires, health, details, hardware: member.hardware.take() };
         if member.weighted() != renewed.weighted() {
             self.sampler.take();
         }
@@ -238,6 +253,45 @@ impl Membership {
         self.judge(address, |health, _| health.says(now, trouble));
     }
 
+    /// Records the machine and the disk that a server reports with each heartbeat.
+    pub fn hardware_told(&mut self, address: &ServerAddress, hardware: Option<Hardware>) {
+        if let Some(member) = self.members.get_mut(address).filter(|member| member.hardware != hardware) {
+            member.hardware = hardware;
+            self.sampler.take();
+        }
+    }
+
+    /// The server no longer belongs to the cluster: it was drained, or is lost. It is not missed from now on. Returns
+    /// whether that is news. A member that is not being drained is not forgotten, and one that takes part again is known
+    /// again.
+    pub fn forget(&mut self, address: &ServerAddress) -> bool {
+        if self.members.get(address).is_some_and(|member| !member.is_draining()) || self.is_forgotten(address) {
+            return false;
+        }
+        if self.forgotten.len() >= self.max_members {
+            self.forgotten.pop_first();
+        }
+        self.missed.remove(address);
+        self.forgotten.insert(address.clone())
+    }
+
+    /// Whether this server was [forgotten](Self::forget). A drained server may still be a member.
+    #[must_use]
+    pub fn is_forgotten(&self, address: &ServerAddress) -> bool {
+        self.forgotten.contains(address)
+    }
+
+    /// All servers that were [forgotten](Self::forget), ordered by address.
+    pub fn forgotten(&self) -> impl Iterator<Item = &ServerAddress> {
+        self.forgotten.iter()
+    }
+
+    /// Where this server stands. Nothing is known of a server that is no member.
+    pub(crate) fn position<'a>(&'a self, address: &'a ServerAddress) -> Position<'a> {
+        let unknown = || Spot { address, zone: None }.into();
+        self.members.get(address).map_or_else(unknown, |member| member.position(address))
+    }
+
     /// Checks which servers have stalled, and returns those to probe now. Call this regularly while any work is in
     /// progress, and when a probe is [due](Membership::next_probe). Set `was_away` if this process itself was paused
     /// and could not check for a while. Then no server is blamed for the delay.
@@ -337,8 +391,10 @@ impl Membership {
     #[must_use]
     pub fn sampler(&self) -> &Sampler {
         self.sampler.get_or_init(|| {
-            let takers = self.members.iter().filter_map(|(address, member)| Some((address, member.weighted()?)));
-            Sampler::new(takers.map(|(address, (zone, weight))| (Spot { address, zone }, weight)))
+            let members = self.members.iter();
+            Sampler::of_positions(
+                members.filter_map(|(address, member)| Some((member.position(address), member.weighted()?.1))),
+            )
         })
     }
 
@@ -349,11 +405,15 @@ impl Membership {
         self.sampler()
     }
 
-    /// The servers that expired and have not come back, with the time of their last heartbeat. This is for information
-    /// only; no decision depends on it. Servers that were being drained are not included, because they were supposed to
-    /// go.
+    /// The servers that expired and have not come back, with the time of their last heartbeat. Servers that were being
+    /// drained are not included, because they were supposed to go. Neither are [forgotten](Self::forget) ones.
     pub fn missed(&self) -> impl Iterator<Item = (&ServerAddress, Instant)> {
-        self.missed.iter().map(|(address, last_heard)| (address, *last_heard))
+        self.missed.iter().map(|(address, missed)| (address, missed.last_heard))
+    }
+
+    /// The [missed](Self::missed) servers that can hold versions.
+    pub(crate) fn missed_of_ours(&self) -> impl Iterator<Item = &ServerAddress> {
+        self.missed.iter().filter(|(_, missed)| !missed.is_of_the_seed).map(|(address, _)| address)
     }
 
     /// A server has sent a heartbeat, but it and this one do not accept each other. An earlier run of it may still be a
@@ -438,7 +498,8 @@ impl Membership {
         self.turned_away.remove(&address);
         self.joins += 1;
         let expires = now + self.expiry;
-        let member = Member { number: self.joins, last_heard: now, expires, health: Health::default(), details };
+        let member =
+            Member { number: self.joins, last_heard: now, expires, health: Health::default(), details, hardware: None };
         self.expiries.insert((expires, self.joins), address.clone());
         self.members.insert(address, member);
         self.sampler.take();
@@ -476,7 +537,8 @@ impl Membership {
 
     fn miss(&mut self, address: &ServerAddress, member: &Member) {
         if !member.is_draining() && self.missed.len() < self.max_members {
-            self.missed.insert(address.clone(), member.last_heard);
+            let missed = Missed { last_heard: member.last_heard, is_of_the_seed: member.is_of_the_seed() };
+            self.missed.insert(address.clone(), missed);
         }
     }
 }

@@ -10,10 +10,13 @@
 //! with a fixed key, the logarithm comes from `libm`, and everything else is exact. So the ranks are the same on every
 //! platform and in every version. A change to the hash or the logarithm would move everybody's data.
 //!
-//! [`spread`] walks the ranked list to place several copies in different zones. If the catalog records which servers
-//! hold a blob, its place need not be computed again. Then [`sampler`] picks the servers at random, in proportion to
-//! their free space.
+//! [`spread`] walks the ranked list to place several copies in different zones. API servers also keep copies apart
+//! by [`hardware`]. If the catalog records which servers hold a blob, its place need not be computed again. Then
+//! [`sampler`] picks the servers at random, in proportion to their free space.
 
+pub(crate) mod domains;
+pub mod hardware;
+pub(crate) mod position;
 pub mod sampler;
 pub mod spread;
 

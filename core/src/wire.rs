@@ -8,6 +8,8 @@
 //! | `lode-total-bytes` | heartbeat | size of the file system, decimal |
 //! | `lode-accepts-writes` | heartbeat | `yes` or `no` |
 //! | `lode-zone` | heartbeat | the sender's zone; missing if none is configured |
+//! | `lode-machine` | heartbeat | the sender's [machine](crate::placement::hardware); missing if it is not known |
+//! | `lode-device` | heartbeat | its disk within that machine; missing if it is not known |
 //! | `lode-draining` | heartbeat | `yes` if the sender is being drained; otherwise `no` or missing |
 //! | `lode-damaged-blobs` | heartbeat | damaged blobs that are not yet replaced, decimal; missing if there are none |
 //! | `lode-disk` | heartbeat | `stuck` or `broken` if the sender's disk is ([`DiskTrouble`]); otherwise missing |

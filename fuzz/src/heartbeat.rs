@@ -2,6 +2,7 @@
 
 use lode_core::bus::BusMessage;
 use lode_core::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
+use lode_core::placement::hardware::Hardware;
 use lode_core::wire::seal::Sealed;
 use lode_core::wire::{Heartbeat, decode_text};
 
@@ -18,7 +19,9 @@ pub fn heartbeat(data: &[u8]) {
     check_address(&heartbeat.address);
     let of_the_seed = !message.headers.keys().any(|header| OURS.contains(&header));
     assert_eq!(heartbeat.details.is_none(), of_the_seed, "a node of the seed is one that says nothing of itself");
-    let sent = heartbeat.to_message();
+    let (mut sent, hardware) = (heartbeat.to_message(), Hardware::told_by(&message));
+    hardware.iter().for_each(|hardware| hardware.tell(&mut sent));
+    assert_eq!(Hardware::told_by(&sent), hardware);
     assert_eq!(sent.body, format!("\"{address}\"").into_bytes(), "byte for byte as the seed writes it");
     assert_eq!(Heartbeat::parse(&sent), Ok(heartbeat));
 }

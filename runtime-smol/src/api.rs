@@ -7,11 +7,13 @@ mod buckets;
 mod client_body;
 mod cluster;
 mod denials;
+mod departures;
 mod door;
 mod effects;
 mod failure;
 mod fetch;
 mod figures;
+mod forget;
 mod heartbeats;
 mod held;
 mod keys;
@@ -49,7 +51,7 @@ pub(crate) use self::objects_bucket::add_from as add_from_bucket;
 pub(crate) use self::quotas::check as check_quota;
 pub(crate) use self::replies::told;
 pub(crate) use self::serve::readyz;
-pub(crate) use self::upkeep::exchange_memory;
+pub(crate) use self::upkeep::{exchange_former, exchange_memory};
 pub(crate) use self::versions::{
     CopiesBody, Sent, Source, StoredBody, ask, carry_out, encrypted_sources, manifest_of, send_pieces,
 };
@@ -385,6 +387,7 @@ impl ApiServer {
             let served = serve_tls(listener, Arc::new(service), limits.clone(), threads, shutdown.clone(), tls);
             let served = join(served, served_s3).map(|_| ());
             let beside = smol::future::or(members::watch(&engine), heartbeats::ask_when_none_come(&engine));
+            let beside = smol::future::or(beside, departures::watch(&engine));
             let beside = smol::future::or(beside, lifecycle::watch(&engine));
             let beside = smol::future::or(beside, door.watch(&engine, address));
             let mut copier = Copier::new(&engine, root.as_ref());

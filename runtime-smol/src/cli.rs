@@ -18,6 +18,7 @@ mod drain;
 mod encryption_key;
 mod exit;
 mod failure;
+mod forget;
 mod get;
 mod key;
 mod keys_in_use;
@@ -89,6 +90,7 @@ fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
         Command::EncryptionKey => encryption_key::print_new(),
         Command::Scrub(args) => smol::block_on(scrub::run(&args, output)),
         Command::Drain(args) => smol::block_on(drain::run(&args, output)),
+        Command::Forget(args) => smol::block_on(forget::run(&args, output)),
         Command::Catalog(args) => catalog::run(&args, output),
         Command::RebuildCatalog(args) => rebuild::run(&args, output),
         Command::Bench(args) => bench::run(&args, output),
@@ -109,6 +111,7 @@ fn output_args(command: &Command) -> OutputArgs {
         Command::Status(args) => args.output,
         Command::Scrub(args) => args.output,
         Command::Drain(args) => args.output,
+        Command::Forget(args) => args.output,
         Command::Catalog(args) => args.output(),
         Command::RebuildCatalog(args) => args.output,
         Command::Bench(args) => args.output,

@@ -5,6 +5,7 @@ mod catalogs;
 mod door;
 mod errands;
 mod figures;
+mod hardware;
 mod maintenance;
 mod node;
 mod receive;
@@ -19,6 +20,7 @@ use futures::future::BoxFuture;
 use lode_core::address::ServerAddress;
 use lode_core::config::DataConfig;
 use lode_core::data_server::DataServer as Machine;
+use lode_core::placement::hardware::{Hardware, HardwareName};
 use smol::{Async, Executor};
 
 use self::door::Door;
@@ -68,6 +70,8 @@ pub struct DataServerBuilder {
     root: PathBuf,
     bus: Arc<dyn Bus>,
     advertise: Option<ServerAddress>,
+    machine: Option<HardwareName>,
+    disk: Option<HardwareName>,
     credentials: Option<Credentials>,
     tls: Option<ServerTls>,
     config: DataConfig,
@@ -81,6 +85,21 @@ impl DataServerBuilder {
     #[must_use]
     pub fn advertise(mut self, address: ServerAddress) -> Self {
         self.advertise = Some(address);
+        self
+    }
+
+    /// The name of the machine. Copies of a blob go to different machines. By default, all servers under one running
+    /// kernel have the same name, also in containers.
+    #[must_use]
+    pub fn machine(mut self, name: HardwareName) -> Self {
+        self.machine = Some(name);
+        self
+    }
+
+    /// The name of the disk within the machine. By default, this is the device that holds the folder.
+    #[must_use]
+    pub fn disk(mut self, name: HardwareName) -> Self {
+        self.disk = Some(name);
         self
     }
 
@@ -148,6 +167,12 @@ impl DataServerBuilder {
         store.keep_free(self.config.reserve_bytes / 4 * 3);
         let machine = Machine::new(self.config, advertised, fresh_incarnation(), space)?;
         let mut machine = machine.draining(store.is_draining()).scrubbed(store.scrub_record()).measuring_from_start();
+        match self.machine.or_else(hardware::machine) {
+            Some(name) => {
+                machine = machine.running_on(Hardware::new(name, self.disk.or_else(|| hardware::disk(&self.root))));
+            }
+            None => tracing::warn!("the machine is unknown, so all copies may end up on it: name it with --machine"),
+        }
         if let Some(tls) = &self.tls {
             tls.set_host(machine.address().host());
         }
@@ -181,6 +206,8 @@ impl DataServer {
             root,
             bus,
             advertise: None,
+            machine: None,
+            disk: None,
             credentials: None,
             tls: None,
             config: DataConfig::default(),

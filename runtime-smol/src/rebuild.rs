@@ -20,6 +20,7 @@
 mod difference;
 mod error;
 mod find;
+mod former;
 mod lineage;
 mod locks;
 mod put_back;
@@ -32,6 +33,8 @@ mod tests;
 pub use self::difference::{Difference, Renumbered, compare, retentions, uploaders};
 pub use self::error::ReconcileError;
 pub use self::find::{AskError, Found, find};
+pub(crate) use self::former::tell_current;
+pub use self::former::{recollection, tell_former};
 pub use self::lineage::{Lineage, lineage, tell_successor};
 pub use self::put_back::{PutBackError, Scope, assert_new, put_back};
 pub use self::reconcile::{

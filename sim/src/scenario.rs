@@ -35,6 +35,7 @@ mod failures {
     pub(super) mod disks;
     pub(super) mod transfers;
 }
+mod hardware;
 mod lasting;
 mod membership;
 mod mixed;
@@ -173,6 +174,10 @@ pub const ALL: &[Scenario] = &[
     upkeep::ROT,
     upkeep::RETIRED_UNHEARD,
     upkeep::DISK_FAILED,
+    hardware::ALL_ASLEEP,
+    hardware::LAST_ASLEEP,
+    hardware::ASLEEP_WITHOUT_CATALOG,
+    hardware::MACHINES,
     lasting::DISK_HANGS,
     lasting::NO_QUORUM,
     lasting::HALF_OPEN,

@@ -11,6 +11,7 @@ use crate::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
 use crate::id::OperationId;
 use crate::machine::Effects;
 use crate::membership::Heard;
+use crate::placement::hardware::Hardware;
 use crate::time::Instant;
 use crate::transfer::TransferFailure;
 use crate::wire::seal::Sealed;
@@ -86,6 +87,7 @@ impl ApiServer {
         let heard = self.membership.heard(now, heartbeat);
         let (is_draining, damaged) = self.to_be_moved(&address);
         self.membership.disk_told(now, &address, DiskTrouble::told_by(message));
+        self.membership.hardware_told(&address, Hardware::told_by(message));
         match heard {
             Heard::Joined => self.counters.joined += 1,
             Heard::Restarted | Heard::Renewed => {}
@@ -104,6 +106,7 @@ impl ApiServer {
             }
             upkeep.review(&address, context);
         });
+        self.begin_waiting_writes(now, effects);
     }
 
     /// Whether a server is being drained, and how many of its blobs are damaged. In both cases copies must be made

@@ -4,6 +4,8 @@
 //! |----------|------------|---------|------------|---------------------------------------------------------------|
 //! | locating | → removing | 404     | 503        | -                                                             |
 //! | removing | -          | -       | -          | 204; 503 if a copy may be left; 501 if a holder cannot delete |
+//!
+//! While a silent server may be waiting for its disk to spin up, the search is repeated before it counts as unanswered.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -11,6 +13,7 @@ use alloc::vec::Vec;
 use super::context::Context;
 use super::locate_queries::Wanted;
 use super::messages::{ApiEffect, ApiResponse};
+use super::patience::{Search, dead, patience_with_the_only};
 use crate::address::ServerAddress;
 use crate::id::{OperationId, RequestId};
 use crate::locate::{Collect, LocateOutcome};
@@ -23,6 +26,9 @@ use crate::transfer::RemoveOutcome;
 pub(super) struct Delete {
     request: RequestId,
     name: ObjectName,
+    search: Search,
+    /// Servers that were asked, and have expired without an answer.
+    dead: BTreeSet<ServerAddress>,
     removing: BTreeMap<OperationId, ServerAddress>,
     left: Vec<ServerAddress>,
     cannot: Option<ServerAddress>,
@@ -30,14 +36,23 @@ pub(super) struct Delete {
 
 impl Delete {
     pub(super) const fn new(request: RequestId, name: ObjectName) -> Self {
-        Self { request, name, removing: BTreeMap::new(), left: Vec::new(), cannot: None }
+        Self {
+            request,
+            name,
+            search: Search::NEW,
+            dead: BTreeSet::new(),
+            removing: BTreeMap::new(),
+            left: Vec::new(),
+            cannot: None,
+        }
     }
 
     /// LocateQueries all copies.
-    pub(super) fn locate(&self, context: &mut Context<'_>) {
+    pub(super) fn locate(&mut self, context: &mut Context<'_>) {
+        self.search.asks(context.now);
         let nobody = BTreeSet::new();
         let wanted =
-            Wanted { name: &self.name, collect: Collect::All, known_not_to_hold: &nobody, known_to_fail: &nobody };
+            Wanted { name: &self.name, collect: Collect::All, known_not_to_hold: &nobody, known_to_fail: &self.dead };
         context.locate_for(self.request, &wanted);
     }
 
@@ -51,6 +66,10 @@ impl Delete {
                 }
             }
             LocateOutcome::Missing => context.refuse(self.request, Refusal::NotFound),
+            LocateOutcome::Unanswered { silent } if self.search.goes_on(silent.iter(), context) => {
+                self.dead.extend(dead(silent, context));
+                self.locate(context);
+            }
             LocateOutcome::Unanswered { silent } => context.refuse_unanswered(self.request, silent),
         }
     }
@@ -73,7 +92,7 @@ impl Delete {
     fn remove(&mut self, server: ServerAddress, context: &mut Context<'_>) {
         let removal = context.await_for(self.request);
         self.removing.insert(removal, server.clone());
-        let (name, patience) = (self.name.clone(), context.config.short_patience);
+        let (name, patience) = (self.name.clone(), patience_with_the_only(&server, context));
         context.effects.push(ApiEffect::Remove { removal, server, name, patience });
     }
 

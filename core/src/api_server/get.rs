@@ -5,6 +5,7 @@
 //! |----------|--------------------------------------------|-------------------------------|
 //! | locating | a holder is found                          | fetching                      |
 //! | locating | no server has the object                   | done, 404                     |
+//! | locating | a server's disk may be spinning up         | locating, for up to 30 s      |
 //! | locating | a server that may have it did not answer   | done, 503                     |
 //! | fetching | the holder sends the object                | relaying                      |
 //! | fetching | the holder does not have it, or has failed | locating, without this holder |
@@ -15,6 +16,7 @@ use alloc::collections::BTreeSet;
 use super::context::Context;
 use super::locate_queries::Wanted;
 use super::messages::{ApiEffect, RelayBody, RelayFailure};
+use super::patience::{Search, dead, patience_with_the_only};
 use crate::address::ServerAddress;
 use crate::etag::ETag;
 use crate::id::RequestId;
@@ -32,6 +34,7 @@ pub(super) struct Get {
     selection: Selection,
     holder: Option<ServerAddress>,
     attempts: usize,
+    search: Search,
     not_holding: BTreeSet<ServerAddress>,
     failing: BTreeSet<ServerAddress>,
 }
@@ -44,6 +47,7 @@ impl Get {
             selection,
             holder: None,
             attempts: 0,
+            search: Search::NEW,
             not_holding: BTreeSet::new(),
             failing: BTreeSet::new(),
         }
@@ -56,6 +60,11 @@ impl Get {
                 .refuse(self.request, Refusal::Unanswered { silent: self.failing.iter().cloned().collect() });
         }
         self.attempts += 1;
+        self.ask_all(context);
+    }
+
+    fn ask_all(&mut self, context: &mut Context<'_>) {
+        self.search.asks(context.now);
         let wanted = Wanted {
             name: &self.name,
             collect: Collect::First,
@@ -75,7 +84,14 @@ impl Get {
                 self.fetch(holder.address, context);
             }
             LocateOutcome::Missing => context.refuse(self.request, Refusal::NotFound),
-            LocateOutcome::Unanswered { silent } => context.refuse_unanswered(self.request, silent),
+            LocateOutcome::Unanswered { silent } => {
+                if self.search.goes_on(silent.iter().filter(|server| !self.failing.contains(*server)), context) {
+                    self.failing.extend(dead(silent, context));
+                    self.ask_all(context);
+                } else {
+                    context.refuse_unanswered(self.request, silent);
+                }
+            }
         }
     }
 
@@ -117,13 +133,14 @@ impl Get {
         // headers.
         let knows_head = context.membership.member(&server).is_none_or(|member| !member.is_of_the_seed());
         self.holder = Some(server.clone());
+        let patience = patience_with_the_only(&server, context);
         context.effects.push(ApiEffect::Fetch {
             fetch,
             request: self.request,
             server,
             name: self.name.clone(),
             head_only: self.selection.head_only && knows_head,
-            patience: context.config.short_patience,
+            patience,
         });
     }
 

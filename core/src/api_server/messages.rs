@@ -41,6 +41,10 @@ pub enum ApiInput {
         /// As numbered by the driver in [`ApiInput::Request`].
         request: RequestId,
     },
+    /// This data server no longer belongs to the cluster: its drain has finished, or an operator has declared it lost.
+    /// It is not missed any more, and its copies are replaced at once. This is ignored for a member that is not being
+    /// drained.
+    Forget { server: ServerAddress },
     /// Completes [`ApiEffect::AskDirectly`].
     AnsweredDirectly {
         /// Links the effect to its completion.

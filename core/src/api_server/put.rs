@@ -39,7 +39,12 @@ impl Put {
         };
         let upload = context.await_for(self.request);
         self.target = Some((upload, server.clone()));
-        let terms = UploadTerms::of(self.declared_bytes, context.config);
+        let mut terms = UploadTerms::of(self.declared_bytes, context.config);
+        let has_others = self.attempts.len() + 1 < context.config.max_attempts
+            && context.membership.members().any(|(other, member)| *other != server && self.is_usable(other, member));
+        if !has_others {
+            terms.held_patience = context.config.last_patience();
+        }
         let name = self.name.clone();
         context.effects.push(ApiEffect::Upload { upload, request: self.request, server, name, terms });
     }
@@ -78,19 +83,20 @@ impl Put {
 
     /// Returns the best ranked server that accepts objects and was not tried yet, among the most trusted ones.
     fn best_target(&self, context: &Context<'_>) -> Option<ServerAddress> {
-        let is_usable = |address: &ServerAddress, member: &Member| {
-            member.accepts_writes() && self.fits(member) && !self.attempts.iter().any(|(tried, _)| tried == address)
-        };
         [Trust::Healthy, Trust::Doubted, Trust::Sick].into_iter().find_map(|trust| {
             let members = context.membership.members();
-            let wanted =
-                members.filter(|(address, member)| is_usable(address, member) && context.trust_in(member) == trust);
+            let wanted = members
+                .filter(|(address, member)| self.is_usable(address, member) && context.trust_in(member) == trust);
             let candidates = wanted.map(|(address, member)| {
                 let space = member.details().map(|details| details.space);
                 Candidate { address, weight: Weight::of(space) }
             });
             best(self.name.as_bytes(), candidates).cloned()
         })
+    }
+
+    fn is_usable(&self, address: &ServerAddress, member: &Member) -> bool {
+        member.accepts_writes() && self.fits(member) && !self.attempts.iter().any(|(tried, _)| tried == address)
     }
 
     /// Whether the body fits on the server, if both sizes are known.

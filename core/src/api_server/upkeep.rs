@@ -59,7 +59,7 @@ use self::lifecycle::Lifecycles;
 use self::pace::Pace;
 use self::repair::{Next, Progress, Repair};
 use self::repairs::Repairs;
-use self::report::{ForeignCopies, UpkeepCounters, UpkeepReport};
+use self::report::{Backlog, ForeignCopies, UpkeepCounters, UpkeepReport};
 use self::sickness::SickServers;
 use self::staleness::{LastCommits, Staleness};
 use self::sweep::Sweep;
@@ -71,6 +71,8 @@ use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure};
 use crate::config::{ApiConfig, UpkeepConfig};
 use crate::id::{Incarnation, OperationId};
 use crate::inventory::CommittedBlob;
+use crate::membership::Membership;
+use crate::placement::domains::Domains;
 use crate::refusal::Refusal;
 use crate::time::Instant;
 use crate::transfer::{DirectAnswer, RemoveOutcome};
@@ -140,6 +142,8 @@ impl Upkeep {
             agreement: Agreement::new(first_at, upkeep.repair_after),
             last_commits: LastCommits::default(),
             uploaders: BTreeSet::new(),
+            absent_holders: BTreeSet::new(),
+            short_writes: 0,
             pace: Pace::new(upkeep.repair_bytes_per_second),
             backoff: Backoff::default(),
             counters: UpkeepCounters::default(),
@@ -151,19 +155,37 @@ impl Upkeep {
     /// Reports the state of the upkeep.
     pub(super) fn report(&self, config: &ApiConfig) -> UpkeepReport {
         let Tasks { audit, repairs, sweep, lifecycles, .. } = &self.tasks;
-        let bytes_to_copy = repairs.bytes_to_copy();
+        let Backlog { blobs, bytes: bytes_to_copy, .. } = self.backlog();
+        let at_their_speed = repairs.time_for(blobs, &self.state.config).unwrap_or_default();
         UpkeepReport {
             copies: config.copies.most(),
-            audited: audit.last().cloned(),
+            audited: audit.last(),
             auditing: audit.progress(),
             under_repair: repairs.under_way(),
             waiting: repairs.waiting(),
             bytes_to_copy,
-            time_left: self.state.pace.time_for(bytes_to_copy),
+            time_left: self.state.pace.time_for(bytes_to_copy).max(at_their_speed),
             counters: self.state.counters,
             set_aside: sweep.set_aside(),
             lifecycle: lifecycles.last(),
         }
+    }
+
+    /// What the repairs have yet to do.
+    pub(super) fn backlog(&self) -> Backlog {
+        let Tasks { audit, repairs, .. } = &self.tasks;
+        let queued = ((repairs.under_way() + repairs.waiting()) as u64, repairs.bytes_to_copy());
+        let counted = audit.left_to_repair(repairs.ended()).filter(|(blobs, _)| *blobs > queued.0);
+        let is_all = counted.is_some() || !audit.may_find_more();
+        let (blobs, bytes) = counted.unwrap_or(queued);
+        let time = repairs.time_for(blobs, &self.state.config).filter(|_| is_all);
+        Backlog { blobs, bytes, time: time.map(|time| time.max(self.state.pace.time_for(bytes))) }
+    }
+
+    /// Over how many disks, machines and zones each blob is spread at least. `None` before the first count, and
+    /// `Some(None)` if that has found no copy.
+    pub(super) fn least_spread(&self, now: Instant, membership: &Membership) -> Option<Option<Domains>> {
+        self.tasks.audit.least_spread(now, membership)
     }
 
     /// Copies on the data servers that were stored with another catalog, if any were found.
@@ -413,6 +435,10 @@ impl Tasks {
             self.audit.figures_change(context.now);
         }
         let config = &context.state.config;
+        // A repair that has failed must not start again so soon.
+        if over.is_some_and(|next| next != Next::TryAgain) {
+            self.audit.repair_has_ended(blob, context.now, config.max_waiting);
+        }
         let again_at = match over {
             None => return,
             Some(Next::Nothing) => None,

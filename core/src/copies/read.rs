@@ -9,7 +9,7 @@
 //! | has not answered for a while        | ask the next one as well, and use the one that answers first |
 //!
 //! The servers on record as holders are asked first. If none of them can serve the blob, all servers are asked once who
-//! has a copy. No server is asked again after it failed.
+//! has a copy. A server that has failed is asked again only if the caller says so.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -111,6 +111,16 @@ impl CopyRead {
     /// This server answered first. The others are asked again only if it fails.
     pub fn first_is(&mut self, server: &ServerAddress) {
         self.to_try.extend(self.asked.extract_if(.., |asked| asked != server));
+    }
+
+    /// A server that has failed is being asked again.
+    pub(crate) fn again(&mut self, server: &ServerAddress) {
+        self.asked.extend(self.failing.take(server));
+    }
+
+    /// Allows one more question to all servers.
+    pub(crate) const fn may_locate_again(&mut self) {
+        self.has_asked_all = false;
     }
 
     /// These servers answered that they hold a copy.

@@ -150,6 +150,11 @@ impl QuorumWrite {
         quorum_of(self.copies)
     }
 
+    /// How many copies the upload is to have.
+    pub(crate) const fn copies(&self) -> usize {
+        self.copies
+    }
+
     /// Whether a copy was sent to this server, whatever became of it.
     #[must_use]
     pub fn was_tried(&self, server: &ServerAddress) -> bool {

@@ -9,6 +9,7 @@ use super::messages::DataEffect;
 use crate::bus::{BusCommand, BusEvent, BusMessage};
 use crate::cluster_key::ClusterGuard;
 use crate::machine::Effects;
+use crate::placement::hardware::Hardware;
 use crate::time::Instant;
 use crate::wire::seal::Sealed;
 use crate::wire::{Heartbeat, HeartbeatDetails, Hello};
@@ -20,6 +21,14 @@ impl DataServer {
     pub fn guarded(mut self, guard: ClusterGuard) -> Self {
         self.holdings.set_guard(guard.clone());
         self.guard = Some(guard);
+        self
+    }
+
+    /// Sets the machine and the disk, which heartbeats announce. Without them, API servers may put all copies of a blob
+    /// on servers that fail together.
+    #[must_use]
+    pub fn running_on(mut self, hardware: Hardware) -> Self {
+        self.hardware = Some(hardware);
         self
     }
 
@@ -43,6 +52,9 @@ impl DataServer {
             software: self.config.software.clone(),
         };
         let mut message = Heartbeat { address: self.address.clone(), details: Some(details) }.to_message();
+        if let Some(hardware) = &self.hardware {
+            hardware.tell(&mut message);
+        }
         if let Some(trouble) = self.disk_trouble() {
             trouble.tell(&mut message);
         }

@@ -1,8 +1,11 @@
 //! What an API server knows of one data server.
 
+use crate::address::ServerAddress;
 use crate::health::{Health, Trust};
 use crate::placement::Weight;
-use crate::placement::spread::Zone;
+use crate::placement::hardware::Hardware;
+use crate::placement::position::Position;
+use crate::placement::spread::{Spot, Zone};
 use crate::time::Instant;
 use crate::wire::HeartbeatDetails;
 
@@ -15,6 +18,7 @@ pub struct Member {
     pub(super) expires: Instant,
     pub(super) health: Health,
     pub(super) details: Option<HeartbeatDetails>,
+    pub(super) hardware: Option<Hardware>,
 }
 
 impl Member {
@@ -65,6 +69,16 @@ impl Member {
     #[must_use]
     pub fn zone(&self) -> Option<&Zone> {
         self.details.as_ref()?.zone.as_ref()
+    }
+
+    /// Its machine and disk, if it reports them.
+    #[must_use]
+    pub const fn hardware(&self) -> Option<&Hardware> {
+        self.hardware.as_ref()
+    }
+
+    pub(super) fn position<'a>(&'a self, address: &'a ServerAddress) -> Position<'a> {
+        Position { spot: Spot { address, zone: self.zone() }, hardware: self.hardware() }
     }
 
     /// Whether it is being drained, so its copies must be re-created elsewhere.

@@ -11,8 +11,10 @@ use alloc::vec::Vec;
 use siphasher::sip::SipHasher24;
 
 use super::Weight;
-use super::spread::{Spot, Zone, neighbours};
+use super::position::{self, OwnedPosition, Position};
+use super::spread::Spot;
 use crate::address::ServerAddress;
+use crate::copies::MAX_COPIES;
 
 /// After this many draws, the caller must look at all servers. If half of them are unsuitable, this happens once in
 /// 2^64 blobs. If nine in ten are, for example because only one small zone is left, it happens about once in a
@@ -23,66 +25,96 @@ const MOST_DRAWS: u64 = 64;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sampler {
     /// Each server with the sum of the shares up to and including its own.
-    servers: Vec<(u64, ServerAddress, Option<Zone>)>,
-    /// Sorted, without duplicates.
-    zones: Vec<Zone>,
-    /// How many servers have no known zone.
-    alone: usize,
+    servers: Vec<(u64, OwnedPosition)>,
+    /// The best places for the most copies that a blob can have. Wherever some copies are, one of these is as good a
+    /// place for the next one as any other server, so the others need not be looked at to know how good that is.
+    furthest_apart: Vec<OwnedPosition>,
 }
 
 impl Sampler {
     /// Creates a sampler. Pass each server once.
     pub fn new<'a>(servers: impl IntoIterator<Item = (Spot<'a>, Weight)>) -> Self {
+        Self::of_positions(servers.into_iter().map(|(spot, weight)| (spot.into(), weight)))
+    }
+
+    /// Like [`new`](Self::new), for servers whose machines and disks may be known.
+    pub(crate) fn of_positions<'a>(servers: impl IntoIterator<Item = (Position<'a>, Weight)>) -> Self {
         let mut end = 0_u64;
-        let with_end = servers.into_iter().map(|(spot, weight)| {
+        let with_end = servers.into_iter().map(|(position, weight)| {
             end = end.saturating_add(weight.share());
-            (end, spot.address.clone(), spot.zone.cloned())
+            (end, position.keep())
         });
         let servers: Vec<_> = with_end.collect();
-        let mut zones: Vec<_> = servers.iter().filter_map(|(_, _, zone)| zone.clone()).collect();
-        zones.sort_unstable();
-        zones.dedup();
-        let alone = servers.iter().filter(|(_, _, zone)| zone.is_none()).count();
-        Self { servers, zones, alone }
+        let best = position::choose(servers.iter().map(|(_, server)| server.get()), MAX_COPIES);
+        let furthest_apart = best.into_iter().map(|(position, _)| position.keep()).collect();
+        Self { servers, furthest_apart }
     }
 
     /// Picks a server for the next copy of the blob `key`. `taken` lists the servers that have a copy or will get one.
     /// The result is `usable` and in a zone with the fewest copies. `None` means that no such server was drawn; one may
     /// still exist.
     pub fn draw(&self, key: &[u8], taken: &[Spot<'_>], usable: impl Fn(&ServerAddress) -> bool) -> Option<Spot<'_>> {
-        let fewest = self.fewest_copies(taken);
+        let taken: Vec<_> = taken.iter().copied().map(Position::from).collect();
+        self.draw_position(key, &taken, usable).map(|position| position.spot)
+    }
+
+    /// Like [`draw`](Self::draw). Within the zones, the result is on a machine and a disk with the fewest copies.
+    pub(crate) fn draw_position(
+        &self,
+        key: &[u8],
+        taken: &[Position<'_>],
+        usable: impl Fn(&ServerAddress) -> bool,
+    ) -> Option<Position<'_>> {
+        let least = position::next(self.furthest_apart(), taken)?.crowding(taken);
+        self.draws(key)
+            .find(|drawn| !drawn.is_among(taken) && drawn.crowding(taken) <= least && usable(drawn.address()))
+    }
+
+    /// Whether a `usable` server is known to be a better place for one of the copies on `holders`.
+    pub(crate) fn has_better_place(&self, holders: &[Position<'_>], usable: impl Fn(&ServerAddress) -> bool) -> bool {
+        let is_better = |target: Position<'_>| position::is_better(target, holders) && usable(target.address());
+        position::is_crowded(holders) && self.furthest_apart().take(holders.len()).any(is_better)
+    }
+
+    /// Picks a `usable` server that is a better place for one of the copies of the blob `key`.
+    pub(crate) fn draw_better_place(
+        &self,
+        key: &[u8],
+        holders: &[Position<'_>],
+        usable: impl Fn(&ServerAddress) -> bool,
+    ) -> Option<Position<'_>> {
+        if !self.has_better_place(holders, |_| true) {
+            return None;
+        }
+        let mut targets = self.draws(key).chain(self.furthest_apart());
+        targets.find(|target| position::is_better(*target, holders) && usable(target.address()))
+    }
+
+    /// Servers that are as far apart as possible. That also holds for the first few of them.
+    pub(crate) fn furthest_apart(&self) -> impl Iterator<Item = Position<'_>> {
+        self.furthest_apart.iter().map(OwnedPosition::get)
+    }
+
+    /// The servers that are drawn for a blob, one after the other.
+    fn draws(&self, key: &[u8]) -> impl Iterator<Item = Position<'_>> + use<'_> {
         let of_blob = SipHasher24::new_with_key(b"lode lots drawn1").hash(key);
-        (0..MOST_DRAWS).filter_map(|number| self.at(SipHasher24::new_with_keys(of_blob, number).hash(&[]))).find(
-            |spot| {
-                taken.iter().all(|other| other.address != spot.address)
-                    && neighbours(spot, taken) <= fewest
-                    && usable(spot.address)
-            },
-        )
+        (0..MOST_DRAWS).filter_map(move |number| self.at(SipHasher24::new_with_keys(of_blob, number).hash(&[])))
     }
 
     /// Maps a random number to a server. Each server gets numbers in proportion to its share.
-    fn at(&self, number: u64) -> Option<Spot<'_>> {
-        let (sum, _, _) = self.servers.last()?;
+    fn at(&self, number: u64) -> Option<Position<'_>> {
+        let (sum, _) = self.servers.last()?;
         let at = u64::try_from((u128::from(number) * u128::from(*sum)) >> 64).ok()?;
-        let (_, address, zone) = self.servers.get(self.servers.partition_point(|(end, _, _)| *end <= at))?;
-        Some(Spot { address, zone: zone.as_ref() })
-    }
-
-    /// The number of copies in the zone with the fewest. A server without a zone counts as its own zone.
-    fn fewest_copies(&self, taken: &[Spot<'_>]) -> usize {
-        let alone = taken.iter().filter(|spot| spot.zone.is_none()).count();
-        if self.alone > alone || self.zones.len() > taken.len() - alone {
-            return 0;
-        }
-        let copies = |zone| taken.iter().filter(|spot| spot.zone == Some(zone)).count();
-        self.zones.iter().map(copies).min().unwrap_or(0)
+        let (_, server) = self.servers.get(self.servers.partition_point(|(end, _)| *end <= at))?;
+        Some(server.get())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::placement::position::tests::{any_servers, positions};
+    use crate::placement::spread::Zone;
     use alloc::collections::BTreeMap;
     use alloc::format;
     use proptest::collection::vec;
@@ -93,6 +125,10 @@ mod tests {
     fn server(number: usize, zone: Option<u8>, exponent: u32) -> Server {
         let zone = zone.map(|zone| format!("zone-{zone}").parse().unwrap());
         (format!("10.0.0.{number}:22345").parse().unwrap(), zone, Weight::from_bytes(1 << exponent))
+    }
+
+    fn neighbours(spot: &Spot<'_>, taken: &[Spot<'_>]) -> usize {
+        taken.iter().filter(|other| spot.zone.is_some() && other.zone == spot.zone).count()
     }
 
     fn sampler(servers: &[Server]) -> Sampler {
@@ -145,6 +181,21 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn a_few_servers_tell_how_good_the_best_place_is(servers in any_servers(), held in 0_usize..6, blob: [u8; 8]) {
+            let all = positions(&servers);
+            let sampler = Sampler::of_positions(all.iter().map(|position| (*position, Weight::UNKNOWN)));
+            let taken: Vec<_> = all.iter().rev().take(held).copied().collect();
+            let best = position::next(all.iter().copied(), &taken).map(|best| best.crowding(&taken));
+            let of_few = position::next(sampler.furthest_apart(), &taken).map(|best| best.crowding(&taken));
+            prop_assert_eq!(of_few, best);
+            if let Some(drawn) = sampler.draw_position(&blob, &taken, |_| true) {
+                prop_assert_eq!(Some(drawn.crowding(&taken)), best);
+            }
+            let has_better = all.iter().any(|target| position::is_better(*target, &taken));
+            prop_assert_eq!(sampler.draw_better_place(&blob, &taken, |_| true).is_some(), has_better);
+        }
+
         #[test]
         fn copies_are_apart(
             zones in vec((prop::option::of(0_u8..4), 40_u32..42), 1..12),

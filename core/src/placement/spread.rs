@@ -5,9 +5,11 @@
 //! zones, the result is the ranked list itself.
 
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
+use super::position::{self, Position};
 use crate::address::ServerAddress;
 
 /// The maximum length of a zone name, in bytes.
@@ -28,24 +30,8 @@ pub struct Spot<'a> {
 /// Picks the server for the next copy from `ranked`, best first. `taken` lists the servers that have a copy or will get
 /// one.
 pub fn next<'a>(ranked: impl IntoIterator<Item = Spot<'a>>, taken: &[Spot<'_>]) -> Option<Spot<'a>> {
-    let is_free = |spot: &Spot<'_>| taken.iter().all(|other| other.address != spot.address);
-    // Take the first server whose zone has the fewest copies. Once we find a zone without any, we can stop.
-    let mut fewest = None;
-    for spot in ranked.into_iter().filter(is_free) {
-        let has = neighbours(&spot, taken);
-        if has == 0 {
-            return Some(spot);
-        }
-        if fewest.is_none_or(|(before, _)| has < before) {
-            fewest = Some((has, spot));
-        }
-    }
-    fewest.map(|(_, spot)| spot)
-}
-
-/// How many servers in `taken` are in the same zone as this one.
-pub(super) fn neighbours(spot: &Spot<'_>, taken: &[Spot<'_>]) -> usize {
-    taken.iter().filter(|other| spot.zone.is_some() && other.zone == spot.zone).count()
+    let taken: Vec<_> = taken.iter().copied().map(Position::from).collect();
+    position::next(ranked.into_iter().map(Position::from), &taken).map(|position| position.spot)
 }
 
 impl Zone {
@@ -87,7 +73,6 @@ mod tests {
     use super::*;
     use alloc::collections::BTreeSet;
     use alloc::format;
-    use alloc::vec::Vec;
     use proptest::collection::vec;
     use proptest::prelude::*;
 

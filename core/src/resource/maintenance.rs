@@ -1,5 +1,5 @@
-//! `/cluster/<address>/drain` and `/cluster/<address>/scrub`: requests of operators that an API server passes on to a data
-//! server.
+//! `/cluster/<address>/drain`, `/scrub` and `/forget`: requests of operators about one data server, which an API server
+//! carries out or passes on.
 
 use alloc::string::String;
 
@@ -16,6 +16,8 @@ pub enum Maintenance {
     Drain,
     /// Checking all data for damage.
     Scrub,
+    /// Ending its membership. The other data servers are told, at their path for this.
+    Forget,
 }
 
 impl Maintenance {
@@ -25,11 +27,12 @@ impl Maintenance {
         match self {
             Self::Drain => "/drain",
             Self::Scrub => "/scrub",
+            Self::Forget => "/forget",
         }
     }
 }
 
-/// The drain or the scrub of one data server, as a resource of API servers.
+/// Work on one data server, as a resource of API servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MaintenanceResource {
     /// The address that the data server advertises.
@@ -42,7 +45,7 @@ impl MaintenanceResource {
     #[must_use]
     pub fn parse(target: &[u8]) -> Option<Self> {
         let rest = path_and_query(target).0.strip_prefix(PREFIX.as_bytes())?;
-        [Maintenance::Drain, Maintenance::Scrub].into_iter().find_map(|work| {
+        [Maintenance::Drain, Maintenance::Scrub, Maintenance::Forget].into_iter().find_map(|work| {
             let address = unescape(rest.strip_suffix(work.path().as_bytes())?).ok()?;
             Some(Self { server: str::from_utf8(&address).ok()?.parse().ok()?, work })
         })

@@ -13,7 +13,7 @@ use crate::catalog::Bucket;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Operation {
     /// The first part of the path, such as `objects`; `list` for a listing, and `unknown` for a path that does not exist.
-    /// Work on a data server is `drain` or `scrub`.
+    /// Work on a data server is `drain`, `scrub` or `forget`.
     pub name: &'static str,
     pub bucket: Option<Bucket>,
     /// The name of the object, the prefix of a listing, the id of an access key, or the address of a data server.

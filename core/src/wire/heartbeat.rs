@@ -10,6 +10,7 @@ use super::text::{encode_text, read_text};
 use crate::address::ServerAddress;
 use crate::bus::BusMessage;
 use crate::id::Incarnation;
+use crate::placement::hardware::Hardware;
 use crate::placement::spread::Zone;
 use crate::space::Space;
 
@@ -71,6 +72,24 @@ impl DiskTrouble {
             Self::Broken => "broken",
         };
         header::set(heartbeat, header::DISK, text.into());
+    }
+}
+
+impl Hardware {
+    /// Reads the sender's hardware from a heartbeat. Earlier versions neither send nor read it. A name that is not valid
+    /// counts as missing: the server is alive all the same.
+    #[must_use]
+    pub fn told_by(heartbeat: &BusMessage) -> Option<Self> {
+        let name = |header| header::text(heartbeat, header)?.parse().ok();
+        Some(Self::new(name(header::MACHINE)?, name(header::DEVICE)))
+    }
+
+    /// Adds the hardware to a heartbeat.
+    pub fn tell(&self, heartbeat: &mut BusMessage) {
+        header::set(heartbeat, header::MACHINE, self.machine.to_string());
+        if let Some(disk) = &self.disk {
+            header::set(heartbeat, header::DEVICE, disk.to_string());
+        }
     }
 }
 
@@ -236,6 +255,20 @@ mod tests {
         }
         message.headers.insert("lode-disk".to_owned(), "haunted".to_owned());
         assert_eq!(DiskTrouble::told_by(&message), None);
+    }
+
+    #[test]
+    fn the_hardware_stands_beside_the_rest() {
+        let mut message = ours().to_message();
+        assert_eq!(Hardware::told_by(&message), None);
+        for disk in [None, "sda".parse().ok()] {
+            let hardware = Hardware::new("node-1".parse().unwrap(), disk);
+            hardware.tell(&mut message);
+            assert_eq!((Hardware::told_by(&message), Heartbeat::parse(&message)), (Some(hardware), Ok(ours())));
+        }
+        assert_eq!(message.body, ours().to_message().body);
+        message.headers.insert("lode-machine".to_owned(), "a b".to_owned());
+        assert_eq!((Hardware::told_by(&message), Heartbeat::parse(&message)), (None, Ok(ours())));
     }
 
     #[test]

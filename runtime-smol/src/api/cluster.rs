@@ -24,10 +24,34 @@ pub(super) struct Cluster {
     /// `None` without a catalog. There are no versions or copies then.
     catalog: Option<Catalog>,
     data_servers: Vec<DataServer>,
-    /// Data servers that went silent and were forgotten since this server started, and have not come back.
+    /// Data servers that went silent since this server started, and have neither come back nor been forgotten.
     gone: Vec<Gone>,
+    /// Data servers on which the catalog lists copies, and that this server has never heard.
+    absent: Vec<String>,
+    /// `None` without a catalog, and until the copies are counted.
+    survives: Option<Survival>,
+    /// `None` unless new versions get fewer copies than usual.
+    shortfall: Option<Shortfall>,
     /// Who was ignored because they do not know the cluster key. `None` if no key is required.
     strangers: Option<Strangers>,
+}
+
+/// How many disks, or machines, or zones may be lost without losing data.
+#[derive(Debug, Serialize)]
+struct Survival {
+    disks: usize,
+    machines: usize,
+    zones: Option<usize>,
+    servers_without_machine: usize,
+}
+
+#[derive(Debug, Serialize)]
+struct Shortfall {
+    copies: usize,
+    usual: usize,
+    /// How many versions this server has written with too few copies, since its start.
+    versions_written: u64,
+    warning: String,
 }
 
 #[derive(Debug, Serialize)]
@@ -95,9 +119,13 @@ struct DataServer {
     last_heard_ms: u64,
     accepts_writes: bool,
     draining: bool,
+    /// Whether its drain has finished, so that it no longer belongs to the cluster.
+    drained: bool,
     /// Blobs that the data server has found damaged and that have not been replaced yet.
     damaged_blobs: u64,
     zone: Option<String>,
+    machine: Option<String>,
+    disk: Option<String>,
     free_bytes: Option<u64>,
     total_bytes: Option<u64>,
     software: Option<String>,
@@ -122,7 +150,7 @@ impl Cluster {
                 queries: machine.queries_under_way(),
                 obstacle: machine.obstacle(now).map(|obstacle| obstacle.to_string()),
             },
-            upkeep: machine.upkeep().map(|report| Upkeep::of(&report, now)),
+            upkeep: machine.upkeep().zip(machine.backlog()).map(|(report, backlog)| Upkeep::of(&report, backlog, now)),
             catalog: catalog.map(|view| Catalog {
                 place: view.place,
                 state: if view.trouble.is_none() { "up" } else { "down" },
@@ -132,6 +160,19 @@ impl Cluster {
             }),
             data_servers: data_servers(machine, now),
             gone: missed(machine.membership(), now),
+            absent: absent(machine, now),
+            survives: machine.survival(now).map(|survival| Survival {
+                disks: survival.disks,
+                machines: survival.machines,
+                zones: survival.zones,
+                servers_without_machine: survival.servers_without_machine,
+            }),
+            shortfall: machine.shortfall(now).map(|shortfall| Shortfall {
+                copies: shortfall.copies,
+                usual: shortfall.usual,
+                versions_written: machine.short_writes(),
+                warning: shortfall.to_string(),
+            }),
             strangers: machine.strangers().map(|strangers| Strangers {
                 messages: strangers.messages(),
                 repeated_heartbeats: strangers.repeated(),
@@ -163,6 +204,15 @@ fn missed(membership: &Membership, now: Instant) -> Vec<Gone> {
     missed.map(|(address, last_heard)| gone(address, last_heard, now)).collect()
 }
 
+fn absent(machine: &Machine, now: Instant) -> Vec<String> {
+    let (membership, mut absent) = (machine.membership(), machine.missing_servers());
+    let listed = membership.missed().map(|(server, _)| server);
+    for server in listed.chain(membership.turned_away(now).map(|(server, _)| server)) {
+        absent.remove(server);
+    }
+    absent.into_iter().map(ToString::to_string).collect()
+}
+
 fn row_without_details(address: &ServerAddress, known: &TurnedAway, now: Instant) -> DataServer {
     DataServer {
         address: address.to_string(),
@@ -174,8 +224,11 @@ fn row_without_details(address: &ServerAddress, known: &TurnedAway, now: Instant
         last_heard_ms: since_ms(now, known.last_heard),
         accepts_writes: false,
         draining: false,
+        drained: false,
         damaged_blobs: 0,
         zone: None,
+        machine: None,
+        disk: None,
         free_bytes: None,
         total_bytes: None,
         software: None,
@@ -202,8 +255,11 @@ fn row(address: &ServerAddress, member: &Member, machine: &Machine, now: Instant
         last_heard_ms: since_ms(now, member.last_heard()),
         accepts_writes: member.accepts_writes() && !is_distrusted,
         draining: member.is_draining(),
+        drained: machine.membership().is_forgotten(address),
         damaged_blobs: member.damaged_blobs(),
         zone: member.zone().map(ToString::to_string),
+        machine: member.hardware().map(|hardware| hardware.machine.to_string()),
+        disk: member.hardware().and_then(|hardware| hardware.disk.as_ref()).map(ToString::to_string),
         free_bytes: details.map(|details| details.space.free_bytes),
         total_bytes: details.map(|details| details.space.total_bytes),
         software: details.map(|details| details.software.to_string()),

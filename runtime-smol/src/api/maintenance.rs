@@ -4,10 +4,12 @@
 use std::time::Duration;
 
 use http_types::{Method, StatusCode};
+use lode_core::address::ServerAddress;
 use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
 use serde_json::Value;
 
 use super::door::Door;
+use super::forget;
 use super::node::Node;
 use crate::engine::Engine;
 use crate::http::client::{HttpClient, Request};
@@ -36,6 +38,7 @@ pub(super) async fn answer(
         return Ok(*refused);
     }
     let method = match (request::command_method(exchange)?, resource.work) {
+        (_, Maintenance::Forget) => return forget::answer(engine, exchange, &resource.server).await,
         (CommandMethod::Tell, _) => Method::Get,
         (CommandMethod::Begin, _) => Method::Post,
         (CommandMethod::Cancel, Maintenance::Drain) => Method::Delete,
@@ -56,6 +59,14 @@ pub(super) async fn answer(
             Reply::error(StatusCode::BadGateway, "data_server_failed", &message)
         }
     })
+}
+
+/// Whether the data server says that it is being drained and has nothing left.
+pub(super) async fn is_drained(client: &HttpClient, server: &ServerAddress) -> bool {
+    let drain = MaintenanceResource { server: server.clone(), work: Maintenance::Drain };
+    let report = pass_on(client, Method::Get, &drain).await.unwrap_or_default();
+    let is_none = |name| report.get(name).and_then(Value::as_u64) == Some(0);
+    report.get("draining") == Some(&Value::Bool(true)) && is_none("blobs") && is_none("objects")
 }
 
 /// Returns the report of the data server, or why there is none.

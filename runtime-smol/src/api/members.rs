@@ -1,12 +1,12 @@
 //! Logs when data servers appear, disappear or become sick, when the catalog is found to be stale, when there is data of
-//! another catalog, and when strangers without the cluster key announce themselves.
+//! another catalog, when new versions get too few copies, and when strangers without the cluster key announce themselves.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_io::Timer;
 use lode_core::address::ServerAddress;
-use lode_core::api_server::{ApiServer as Machine, Strangers};
+use lode_core::api_server::{ApiServer as Machine, Shortfall, Strangers};
 use lode_core::id::Incarnation;
 use lode_core::membership::{Member, Membership, Trust};
 use lode_core::refusal::Refusal;
@@ -67,10 +67,41 @@ impl StrangerLog {
     }
 }
 
+/// What the log has said about new versions with too few copies.
+#[derive(Debug, Default)]
+struct ShortfallLog {
+    /// The shortfall at the last check.
+    before: Option<Shortfall>,
+    /// How many such versions are in the log, and when that was said.
+    logged: Option<(u64, Instant)>,
+}
+
+impl ShortfallLog {
+    /// Logs each change, and once per [`flood_log::PERIOD`] that more versions were written.
+    fn look(&mut self, shortfall: Option<Shortfall>, versions_so_far: u64, now: Instant) {
+        let has_changed = std::mem::replace(&mut self.before, shortfall) != shortfall;
+        let has_more = self.logged.map_or(versions_so_far > 0, |(logged, at)| {
+            versions_so_far > logged && (logged == 0 || now >= at + flood_log::PERIOD)
+        });
+        if !has_changed && !has_more {
+            return;
+        }
+        self.logged = Some((versions_so_far, now));
+        match shortfall {
+            Some(shortfall) if shortfall.copies == 1 => tracing::error!(versions_so_far, "{shortfall}"),
+            Some(shortfall) => tracing::warn!(versions_so_far, "{shortfall}"),
+            None if has_changed => {
+                tracing::info!(versions_so_far, "versions are no longer written with too few copies")
+            }
+            None => tracing::warn!(versions_so_far, "versions were written with fewer copies than usual"),
+        }
+    }
+}
+
 /// Checks for changes and logs them. Never returns.
 pub(super) async fn watch(engine: &Engine<Node>) {
     let (mut seen, mut was_stale, mut has_warned) = (Seen::default(), false, false);
-    let mut stranger_log = StrangerLog::default();
+    let (mut stranger_log, mut shortfall_log) = (StrangerLog::default(), ShortfallLog::default());
     loop {
         Timer::after(PERIOD).await;
         let look = |machine: &Machine, now| stranger_log.look(machine.strangers()?, now);
@@ -96,7 +127,27 @@ pub(super) async fn watch(engine: &Engine<Node>) {
         for (server, change) in engine.driver.look(|machine, now| seen.look(machine.membership(), now)) {
             change.log(&server);
         }
+        let (shortfall, written, now) =
+            engine.driver.look(|machine, now| (machine.shortfall(now), machine.short_writes(), now));
+        shortfall_log.look(shortfall, written, now);
     }
+}
+
+/// Waits for `work` of a data server. Returns `None` if the server's heartbeats stop first: long time limits are meant
+/// for disks that spin up, not for dead processes.
+pub(super) async fn while_alive<T>(
+    engine: &Engine<Node>,
+    server: &ServerAddress,
+    work: impl Future<Output = T>,
+) -> Option<T> {
+    smol::future::or(async { Some(work.await) }, async {
+        Timer::after(engine.driver.look(|machine, _| machine.config().short_patience)).await;
+        while engine.driver.look(|machine, _| machine.membership().member(server).is_some()) {
+            Timer::after(PERIOD).await;
+        }
+        None
+    })
+    .await
 }
 
 impl Seen {

@@ -14,6 +14,7 @@ use lode_core::resource::maintenance::MaintenanceResource;
 use lode_core::resource::versions::{VersionResource, VersionResourceError};
 use lode_core::resource::{self, Resource};
 use lode_core::select::ObjectHead;
+use lode_core::transfer::{FetchOutcome, TransferFailure};
 
 use super::client_body::ClientBody;
 use super::cluster::Cluster;
@@ -236,8 +237,10 @@ impl RequestTask<'_> {
                 }
                 ApiEffect::Fetch { fetch, server, name, head_only, patience, .. } => {
                     let client = &self.engine.own.client;
+                    let fetched = fetch::fetch(&exchange, client, &server, &name, head_only, patience);
+                    let fetched = super::members::while_alive(self.engine, &server, fetched).await;
                     let (outcome, response) =
-                        fetch::fetch(&exchange, client, &server, &name, head_only, patience).await;
+                        fetched.unwrap_or((FetchOutcome::Failed(TransferFailure::TimedOut), None));
                     self.fetched = response;
                     self.engine.feed(ApiInput::Fetched { fetch, outcome });
                 }

@@ -11,8 +11,9 @@ use lode_core::api_server::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepI
 use lode_core::catalog::stale::Memory;
 
 use self::copy::{copy_blob, verify_blob};
-pub(crate) use self::questions::exchange_memory;
-use self::questions::{ask_held, list_blobs, list_versions};
+pub(super) use self::questions::ask_held;
+pub(crate) use self::questions::{exchange_former, exchange_memory};
+use self::questions::{list_blobs, list_versions};
 use super::node::Node;
 use super::versions;
 use crate::engine::Engine;

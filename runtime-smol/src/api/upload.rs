@@ -14,9 +14,10 @@ use super::ask::{finish, target_of};
 use super::client_body::ClientBody;
 use super::failure::{etag_of, failure_of_status, transfer_failure};
 use super::held::HeldBody;
+use super::members::while_alive;
 use super::node::Node;
 use crate::engine::Engine;
-use crate::http::client::{ClientError, HttpClient, Request, Response, Upload, UploadState};
+use crate::http::client::{ClientError, Request, Response, Upload, UploadState};
 use crate::http::server::Exchange;
 use crate::pieces::PieceRoom;
 
@@ -70,12 +71,15 @@ impl UploadBody {
         match self.progress {
             Progress::HeldWhole => {
                 let request = request.body(self.held.bytes()).head_limit(terms.held_patience);
-                self.conclude(client.send(server, &request).await).await
+                match while_alive(engine, server, client.send(server, &request)).await {
+                    Some(answered) => self.conclude(answered).await,
+                    None => self.failed(TransferFailure::TimedOut),
+                }
             }
             Progress::Held => {
                 // Until the server takes the body, another one can get it. A server with a hung disk never does.
                 let request = request.header("expect", "100-continue").head_limit(terms.streamed_patience);
-                self.stream(exchange, client, server, request, terms.held_patience).await
+                self.stream(exchange, engine, server, request, terms.held_patience).await
             }
             Progress::Streaming => self.failed(TransferFailure::BrokenOff {
                 reason: "the body was already passed on and cannot be sent again".to_owned(),
@@ -93,19 +97,20 @@ impl UploadBody {
     async fn stream(
         &mut self,
         exchange: &mut Exchange,
-        client: &HttpClient,
+        engine: &Engine<Node>,
         server: &ServerAddress,
         request: Request<'_>,
         consent_patience: Duration,
     ) -> UploadOutcome {
-        let mut upload = match client.upload(server, &request, self.body.declared_bytes()).await {
+        let mut upload = match engine.own.client.upload(server, &request, self.body.declared_bytes()).await {
             Ok(upload) => upload,
             Err(error) => return self.failed(transfer_failure(&error)),
         };
-        match upload.await_consent(consent_patience).await {
-            Ok(UploadState::Open) => {}
-            Ok(UploadState::Answered) => return self.conclude(upload.finish().await).await,
-            Err(error) => return self.failed(transfer_failure(&error)),
+        match while_alive(engine, server, upload.await_consent(consent_patience)).await {
+            Some(Ok(UploadState::Open)) => {}
+            Some(Ok(UploadState::Answered)) => return self.conclude(upload.finish().await).await,
+            Some(Err(error)) => return self.failed(transfer_failure(&error)),
+            None => return self.failed(TransferFailure::TimedOut),
         }
         match self.pass_on(exchange, &mut upload).await {
             Ok(()) | Err(Broken::Answered) => self.conclude(upload.finish().await).await,

@@ -32,7 +32,7 @@ pub(super) use self::dev::DevArgs;
 pub(super) use self::encryption_key::EncryptionKeyArgs;
 pub(super) use self::key::{CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
 pub(super) use self::list::{ListArgs, VersionsArgs};
-pub(super) use self::operate::{DrainArgs, RouteArgs, ScrubArgs};
+pub(super) use self::operate::{DrainArgs, ForgetArgs, RouteArgs, ScrubArgs};
 pub(super) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
 pub(super) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
 pub(super) use self::tls::{CommandTlsArgs, Interfaces};
@@ -92,6 +92,7 @@ pub(super) enum Command {
     Key(KeyArgs),
     Status(StatusArgs),
     Drain(DrainArgs),
+    Forget(ForgetArgs),
     Scrub(ScrubArgs),
     Catalog(CatalogArgs),
     RebuildCatalog(RebuildArgs),

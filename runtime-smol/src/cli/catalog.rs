@@ -81,6 +81,7 @@ async fn reconcile(args: &ReconcileArgs, output: Output) -> Result<(), Failure> 
     let client = with_tls(HttpClient::new(limits), &args.tls);
     let client = proving(client, cluster_key::of_command(&args.cluster_key)?);
     assert_admitted(&client, &servers.asked).await?;
+    let servers = servers.without_former(&client).await;
     let Some((commits, lineage)) = stale_commits(&*catalog, &client, &servers, args).await? else {
         warn_of_left_out(&servers.without);
         let told = format!("{} is up to date: nothing to do\n", args.place.catalog);

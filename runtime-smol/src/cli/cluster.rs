@@ -42,6 +42,11 @@ impl Cluster {
         self
     }
 
+    /// The client, for requests to other servers.
+    pub(super) const fn client(&self) -> &HttpClient {
+        &self.client
+    }
+
     /// Whom to trust to be this server, if it speaks TLS.
     pub(super) fn trust(&self, server: &ServerAddress) -> Option<Trust> {
         self.client.trust(server)

@@ -26,6 +26,12 @@ pub(super) fn run(args: &DataArgs) -> Result<(), Failure> {
     if let Some(advertised) = advertised {
         server = server.advertise(advertised);
     }
+    if let Some(machine) = &args.machine {
+        server = server.machine(machine.clone());
+    }
+    if let Some(disk) = &args.disk {
+        server = server.disk(disk.clone());
+    }
     if let Some(credentials) = &credentials {
         server = server.cluster_key(credentials.clone());
     }

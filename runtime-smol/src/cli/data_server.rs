@@ -1,12 +1,15 @@
 //! A data server whose address an operator has given.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use http_types::Method;
 use lode_core::address::ServerAddress;
+use lode_core::heartbeat::HEARTBEAT_TARGET;
 use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
 use lode_smol::cluster_key::Credentials;
 use lode_smol::http::client::{HttpClient, Request};
+use lode_smol::rebuild::{recollection, tell_former};
 use serde::de::DeserializeOwned;
 
 use super::api_servers::ApiServers;
@@ -15,6 +18,7 @@ use super::client_key::KEY_REQUIRED;
 use super::cluster::{Cluster, ask_data_server, refusal, small_body};
 use super::cluster_key;
 use super::failure::Failure;
+use super::forget::Forgotten;
 
 /// How long a data server may take to say whether it serves a command.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -98,6 +102,29 @@ impl DataServer<'_> {
         let request = Request::new(method, &target);
         let response = if method == Method::Get { servers.read(&request).await } else { servers.send(&request).await };
         serde_json::from_slice(&small_body(response?).await?).map_err(|error| Failure::Nonsense(error.to_string()))
+    }
+
+    /// Tells the other data servers that this one, which is drained, has left. Returns those that could not be told. API
+    /// servers do this by themselves, but only if the server still runs when they next look.
+    ///
+    /// # Errors
+    /// If this server or the API server does not answer.
+    pub(super) async fn end_membership(&self) -> Result<Vec<String>, Failure> {
+        let Client::Direct(cluster) = &self.client else {
+            return Ok(self.ask::<Forgotten>(Method::Post, Maintenance::Forget).await?.not_told);
+        };
+        // The others know it by the address that it advertises.
+        let advertised: String = ask_data_server(cluster, Method::Get, HEARTBEAT_TARGET).await?;
+        let advertised: ServerAddress = advertised.parse().map_err(|_| Failure::Nonsense(advertised.clone()))?;
+        // It may not have heard of all the others, but those it knows have.
+        let mut servers = vec![self.address.clone()];
+        for _ in 0..2 {
+            let (known, _) = recollection(cluster.client(), &servers).await;
+            let others = known.current().iter().filter(|other| ![&advertised, &self.address].contains(other));
+            servers = others.chain([&self.address]).cloned().collect();
+        }
+        let failed = tell_former(cluster.client(), &servers, &BTreeSet::from([advertised])).await;
+        Ok(failed.into_iter().map(|(server, _)| server.to_string()).collect())
     }
 
     async fn ask_directly<T: DeserializeOwned>(

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::args::DrainArgs;
 use super::data_server::{DataServer, Route};
 use super::failure::Failure;
+use super::forget::remark_on_untold;
 use super::output::{Output, remark};
 use super::progress::Counting;
 
@@ -41,6 +42,13 @@ pub(super) async fn run(args: &DrainArgs, output: Output) -> Result<(), Failure>
     let report = wait(&server, output).await?;
     if report.objects > 0 {
         return Err(Failure::ObjectsLeft { server: args.data_server.clone(), objects: report.objects });
+    }
+    match server.end_membership().await {
+        Ok(not_told) => remark_on_untold(&args.data_server, &not_told),
+        Err(failure) => remark(&format!(
+            "the other data servers may still count on {0} ({failure}): run `lode forget {0}` when it is stopped",
+            args.data_server
+        )),
     }
     let told = format!("{} is empty and can be stopped\n", args.data_server);
     output.done(&told, &json(&args.data_server, report))

@@ -70,6 +70,9 @@ pub(super) enum Failure {
          them and store them again before you stop the server"
     )]
     ObjectsLeft { server: ServerAddress, objects: u64 },
+    /// A data server is not forgotten, because of what it may hold.
+    #[error("{0}. Nothing was changed: bring the data servers back that are gone, or give this up with --force")]
+    WouldLose(String),
 
     #[error("{0}")]
     Start(String),
@@ -122,6 +125,7 @@ impl Failure {
             Self::Changed { .. } => "changed",
             Self::Local { .. } => "local_io",
             Self::ObjectsLeft { .. } => "objects_left",
+            Self::WouldLose(_) => "would_lose",
             Self::DamageFound { .. } => "damage_found",
             Self::NotMeasured(_) => "not_measured",
             Self::RequestsFailed { .. } => "requests_failed",
@@ -153,6 +157,7 @@ impl Failure {
             Self::Nonsense(_)
             | Self::Local { .. }
             | Self::ObjectsLeft { .. }
+            | Self::WouldLose(_)
             | Self::Cancelled(_)
             | Self::DamageFound { .. }
             | Self::PutBack(PutBackError::NotNew { .. } | PutBackError::Nonsense(_))

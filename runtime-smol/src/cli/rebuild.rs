@@ -29,6 +29,8 @@ use super::tls::with_tls;
 pub(super) struct Servers {
     pub(super) asked: Vec<ServerAddress>,
     pub(super) without: Vec<ServerAddress>,
+    /// Servers that were drained or declared lost. A backup of the catalog may still list copies on them.
+    pub(super) former: BTreeSet<ServerAddress>,
 }
 
 /// Result of the command.
@@ -51,6 +53,7 @@ pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
     let client = with_tls(HttpClient::new(limits), &args.tls);
     let client = proving(client, cluster_key::of_command(&args.cluster_key)?);
     smol::block_on(assert_admitted(&client, &servers.asked))?;
+    let servers = smol::block_on(servers.without_former(&client));
     smol::block_on(assert_all_known_are_named(&client, &servers))?;
     let found = smol::block_on(find(&client, &servers.asked, output))?;
     let (copies, blobs) = (found.copies, found.rebuild.blobs());
@@ -143,14 +146,25 @@ impl Servers {
                 "no data server is left to read: give at least one that is not in --without".to_owned(),
             ));
         }
-        Ok(Self { asked, without: without.into_iter().collect() })
+        Ok(Self { asked, without: without.into_iter().collect(), former: BTreeSet::new() })
+    }
+
+    /// Leaves out the servers that no longer belong to the cluster, because nothing is missing without them. One that is
+    /// named and answers is read all the same.
+    pub(super) async fn without_former(mut self, client: &HttpClient) -> Self {
+        let (known, silent) = rebuild::recollection(client, &self.asked).await;
+        self.former = known.former();
+        self.asked.retain(|server| !(silent.contains(server) && self.former.contains(server)));
+        self.without.retain(|server| !self.former.contains(server));
+        self
     }
 
     /// # Errors
     /// If the cluster has a data server that is neither read nor explicitly left out. Objects that only this server
     /// holds would be missing.
     pub(super) fn assert_named(&self, known: &BTreeSet<ServerAddress>) -> Result<(), Failure> {
-        let forgotten = known.iter().filter(|server| !self.asked.contains(server) && !self.without.contains(server));
+        let known = known.difference(&self.former);
+        let forgotten = known.filter(|server| !self.asked.contains(server) && !self.without.contains(server));
         let forgotten: Vec<String> = forgotten
             .map(|server| {
                 format!("{server} is a data server of this cluster, but is neither in --data nor in --without")
@@ -271,7 +285,7 @@ mod tests {
             Servers::of(&args.data_servers, &args.without)
         };
         let servers = |more: &str| {
-            let Servers { asked, without } = of(more)?;
+            let Servers { asked, without, .. } = of(more)?;
             Ok::<_, Failure>((asked.len(), without.len()))
         };
         assert_eq!(servers("").unwrap(), (2, 0));

@@ -1,5 +1,6 @@
 //! `lode status`: the cluster as an API server sees it.
 
+mod survival;
 mod upkeep;
 
 use std::io;
@@ -10,6 +11,7 @@ use lode_smol::http::client::Request;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use self::survival::Survival;
 use self::upkeep::Upkeep;
 use super::api_servers::ApiServers;
 use super::args::StatusArgs;
@@ -52,8 +54,20 @@ struct View {
     /// Empty from older servers that do not remember such data servers.
     #[serde(default)]
     gone: Vec<Gone>,
+    /// Data servers with copies that the API server has never heard.
+    #[serde(default)]
+    absent: Vec<String>,
+    survives: Option<Survival>,
+    shortfall: Option<Shortfall>,
     /// `None` if the cluster requires no key, and from older servers that know none.
     strangers: Option<Strangers>,
+}
+
+/// New versions get fewer copies than usual.
+#[derive(Debug, Deserialize)]
+struct Shortfall {
+    versions_written: u64,
+    warning: String,
 }
 
 /// Senders that are ignored because they do not know the cluster key.
@@ -117,8 +131,12 @@ struct DataServer {
     #[serde(default)]
     draining: bool,
     #[serde(default)]
+    drained: bool,
+    #[serde(default)]
     damaged_blobs: u64,
     zone: Option<String>,
+    machine: Option<String>,
+    disk: Option<String>,
     free_bytes: Option<u64>,
     total_bytes: Option<u64>,
     software: Option<String>,
@@ -126,7 +144,7 @@ struct DataServer {
 
 impl View {
     fn render(&self, colours: bool) -> String {
-        let Self { bus, api, catalog, upkeep, data_servers, gone, strangers } = self;
+        let Self { bus, api, catalog, upkeep, data_servers, gone, absent, survives, shortfall, strangers } = self;
         let bus_tone = if bus.state == "up" { Tone::Good } else { Tone::Bad };
         let mut text = format!(
             "API server   {} ({}), up {}; {} and {} in progress\n",
@@ -145,6 +163,12 @@ impl View {
             None => text += "catalog      none: objects have one copy and are found by asking all data servers\n",
             Some(catalog) => text += &catalog.render(colours),
         }
+        if let Some(Shortfall { versions_written, warning }) = shortfall {
+            let written = counted(*versions_written, "version", "versions");
+            let warning = format!("{warning}. This server has written {written} with too few copies");
+            text += &format!("WARNING      {}\n", Tone::Bad.paint(&warning, colours));
+        }
+        text += &survives.as_ref().map(|survives| survives.render(colours)).unwrap_or_default();
         let sick = data_servers.iter().filter(|server| server.health.as_deref() == Some("sick"));
         let losses = upkeep::Losses {
             gone_ms: gone.iter().map(|gone| gone.last_heard_ms).min(),
@@ -152,14 +176,25 @@ impl View {
         };
         text += &upkeep.as_ref().map(|upkeep| upkeep.render(losses, colours)).unwrap_or_default();
         text += "\n";
-        if data_servers.is_empty() && gone.is_empty() {
+        if data_servers.is_empty() && gone.is_empty() && absent.is_empty() {
             let none = "no data server is known: nothing can be stored or read";
             return text + &Tone::Bad.paint(none, colours) + "\n";
         }
-        let mut table =
-            Table::new(&["DATA SERVER", "STATE", "LAST HEARD", "WRITES", "ZONE", "FREE", "TOTAL", "SOFTWARE"]);
+        let mut table = Table::new(&[
+            "DATA SERVER",
+            "STATE",
+            "LAST HEARD",
+            "WRITES",
+            "ZONE",
+            "MACHINE",
+            "DISK",
+            "FREE",
+            "TOTAL",
+            "SOFTWARE",
+        ]);
         data_servers.iter().for_each(|server| table.row(server.row()));
-        gone.iter().for_each(|server| table.row(server.row()));
+        gone.iter().for_each(|server| table.row(row_of_gone(&server.address, Some(server.last_heard_ms))));
+        absent.iter().for_each(|address| table.row(row_of_gone(address, None)));
         text += &table.render(colours);
         let mut troubles = data_servers.iter().filter_map(|server| server.told_trouble(colours)).peekable();
         if troubles.peek().is_some() {
@@ -199,20 +234,20 @@ impl Catalog {
     }
 }
 
-impl Gone {
-    fn row(&self) -> Vec<Cell> {
-        let [unknown, nothing] = [|| Cell::right("?"), || Cell::left("-")];
-        vec![
-            Cell::left(&self.address),
-            Cell::left("gone").tone(Tone::Bad),
-            Cell::right(format!("{} ago", duration(self.last_heard_ms))),
-            Cell::left("no").tone(Tone::Bad),
-            nothing(),
-            unknown(),
-            unknown(),
-            nothing(),
-        ]
-    }
+fn row_of_gone(address: &str, last_heard_ms: Option<u64>) -> Vec<Cell> {
+    let [unknown, nothing] = [|| Cell::right("?"), || Cell::left("-")];
+    vec![
+        Cell::left(address),
+        Cell::left("gone").tone(Tone::Bad),
+        last_heard_ms.map_or_else(unknown, |ms| Cell::right(format!("{} ago", duration(ms)))),
+        Cell::left("no").tone(Tone::Bad),
+        nothing(),
+        nothing(),
+        nothing(),
+        unknown(),
+        unknown(),
+        nothing(),
+    ]
 }
 
 impl DataServer {
@@ -233,6 +268,7 @@ impl DataServer {
             damaged => (format!("{state}, {damaged} damaged"), Tone::Doubtful),
         };
         let (writes, writes_tone) = match (self.accepts_writes, self.draining) {
+            (_, true) if self.drained => ("drained", Tone::Plain),
             (_, true) => ("draining", Tone::Doubtful),
             (true, false) => ("yes", Tone::Plain),
             (false, false) => ("no", Tone::Doubtful),
@@ -245,6 +281,8 @@ impl DataServer {
             Cell::right(format!("{} ago", duration(self.last_heard_ms))),
             Cell::left(writes).tone(writes_tone),
             Cell::left(self.zone.as_deref().unwrap_or("-")),
+            Cell::left(self.machine.as_deref().unwrap_or("?")),
+            Cell::left(self.disk.as_deref().unwrap_or("?")),
             bytes(self.free_bytes),
             bytes(self.total_bytes),
             Cell::left(software),
@@ -274,7 +312,7 @@ mod tests {
         "api": {"address": "127.0.0.1:7401", "software": "lode/0.1.0", "incarnation": "x", "uptime_ms": 3100, "requests": 1, "queries": 0},
         "data_servers": [
             {"address": "127.0.0.1:7501", "state": "live", "last_heard_ms": 1250, "kind": "lode", "accepts_writes": true,
-             "draining": true, "zone": "rack-7",
+             "draining": true, "zone": "rack-7", "machine": "3f9a12c4", "disk": "sda",
              "free_bytes": 1073741824, "total_bytes": 2147483648, "software": "lode/0.1.0", "incarnation": "y"},
             {"address": "127.0.0.1:7502", "state": "suspected", "last_heard_ms": 7000, "kind": "seed", "accepts_writes": false,
              "free_bytes": null, "total_bytes": null, "software": null, "incarnation": null}
@@ -311,11 +349,11 @@ mod tests {
 catalog      none: objects have one copy and are found by asking all \
                         data servers
 
-DATA SERVER     STATE      LAST HEARD  WRITES    ZONE       FREE    TOTAL  \
+DATA SERVER     STATE      LAST HEARD  WRITES    ZONE    MACHINE   DISK     FREE    TOTAL  \
                         SOFTWARE
-127.0.0.1:7501  live        1.2 s ago  draining  rack-7  1.0 GiB  2.0 GiB  lode/0.1.0
+127.0.0.1:7501  live        1.2 s ago  draining  rack-7  3f9a12c4  sda   1.0 GiB  2.0 GiB  lode/0.1.0
 \
-                        127.0.0.1:7502  suspected   7.0 s ago  no        -             ?        ?  seed
+                        127.0.0.1:7502  suspected   7.0 s ago  no        -       ?         ?           ?        ?  seed
 ";
         assert_eq!(view.render(false), expected);
         assert!(view.render(true).contains("\u{1b}[33msuspected\u{1b}[0m"));
@@ -327,10 +365,12 @@ DATA SERVER     STATE      LAST HEARD  WRITES    ZONE       FREE    TOTAL  \
         view.data_servers[0].damaged_blobs = 2;
         view.data_servers.truncate(1);
         view.gone = vec![Gone { address: "127.0.0.1:7503".to_owned(), last_heard_ms: 61_000 }];
+        view.absent = vec!["127.0.0.1:7504".to_owned()];
         let expected = "
-DATA SERVER     STATE            LAST HEARD  WRITES    ZONE       FREE    TOTAL  SOFTWARE
-127.0.0.1:7501  live, 2 damaged   1.2 s ago  draining  rack-7  1.0 GiB  2.0 GiB  lode/0.1.0
-127.0.0.1:7503  gone              1m 1s ago  no        -             ?        ?  -
+DATA SERVER     STATE            LAST HEARD  WRITES    ZONE    MACHINE   DISK     FREE    TOTAL  SOFTWARE
+127.0.0.1:7501  live, 2 damaged   1.2 s ago  draining  rack-7  3f9a12c4  sda   1.0 GiB  2.0 GiB  lode/0.1.0
+127.0.0.1:7503  gone              1m 1s ago  no        -       -         -           ?        ?  -
+127.0.0.1:7504  gone                      ?  no        -       -         -           ?        ?  -
 ";
         let told = view.render(false);
         assert!(told.ends_with(expected), "{told}");
@@ -343,7 +383,7 @@ DATA SERVER     STATE            LAST HEARD  WRITES    ZONE       FREE    TOTAL 
         (server.health, server.trouble) = (Some("sick".to_owned()), Some("its work stands still".to_owned()));
         server.trouble_ms = Some(61_000);
         let expected = "
-127.0.0.1:7502  sick    7.0 s ago  no        -             ?        ?  seed
+127.0.0.1:7502  sick    7.0 s ago  no        -       ?         ?           ?        ?  seed
 
 127.0.0.1:7502 is sick for 1m 1s: its work stands still
 ";

@@ -1,11 +1,11 @@
 //! `/catalogs/<id>`: the last commits to a catalog, and the data servers of the cluster, as far as this data server
-//! knows them.
+//! knows them. `/forget`: the data servers that have left.
 
 use http_types::StatusCode;
 use lode_core::catalog::stale::{CatalogId, Memory};
 use lode_core::refusal::Refusal;
 
-use crate::disk::BlobStore;
+use crate::disk::{BlobStore, StoreError};
 use crate::http::server::Exchange;
 use crate::reply::{Misunderstood, Reply};
 use crate::request::{self, CommandMethod};
@@ -22,17 +22,33 @@ pub(super) async fn exchange(
     store: &BlobStore,
     catalog: CatalogId,
 ) -> Result<Reply, Misunderstood> {
-    let told = match request::command_method(exchange)? {
-        CommandMethod::Tell => Memory::default(),
+    Ok(reply(store.exchange_memory(catalog, told(exchange).await?).await))
+}
+
+/// The same for the addresses of former data servers.
+///
+/// # Errors
+/// As for [`exchange`].
+pub(super) async fn exchange_former(exchange: &mut Exchange, store: &BlobStore) -> Result<Reply, Misunderstood> {
+    let former = store.exchange_former(told(exchange).await?.servers).await;
+    Ok(reply(former.map(|servers| Memory { servers, ..Memory::default() })))
+}
+
+async fn told(exchange: &mut Exchange) -> Result<Memory, Misunderstood> {
+    match request::command_method(exchange)? {
+        CommandMethod::Tell => Ok(Memory::default()),
         CommandMethod::Begin => {
             let unreadable = |reason: String| Misunderstood::Body { reason };
             let body = exchange.read_whole_body(BODY_BYTES).await.map_err(|error| unreadable(error.to_string()))?;
-            Memory::from_text(&body).map_err(|error| unreadable(error.to_string()))?
+            Memory::from_text(&body).map_err(|error| unreadable(error.to_string()))
         }
-        CommandMethod::Cancel => return Err(request::not_served(exchange.method(), "GET, HEAD, POST")),
-    };
-    Ok(match store.exchange_memory(catalog, told).await {
+        CommandMethod::Cancel => Err(request::not_served(exchange.method(), "GET, HEAD, POST")),
+    }
+}
+
+fn reply(remembered: Result<Memory, StoreError>) -> Reply {
+    match remembered {
         Ok(remembered) => Reply::text(StatusCode::Ok, "text/plain", remembered.to_text()),
         Err(error) => Reply::refusal(&Refusal::DiskFailed { reason: error.to_string() }),
-    })
+    }
 }

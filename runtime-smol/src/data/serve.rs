@@ -13,6 +13,7 @@ use lode_core::inventory::text::held_to_text;
 use lode_core::name::ObjectName;
 use lode_core::resource::Resource;
 use lode_core::resource::data::DataResource;
+use lode_core::resource::maintenance::Maintenance;
 use lode_core::select::ObjectHead;
 
 use super::node::{Node, described, report_unlabeled};
@@ -54,6 +55,9 @@ impl Service {
         }
         if let Some(catalog) = CatalogId::of_target(exchange.target().as_bytes()) {
             return catalogs::exchange(exchange, &self.engine.own.store, catalog).await.map(Asked::Page);
+        }
+        if exchange.target().path() == Maintenance::Forget.path().as_bytes() {
+            return catalogs::exchange_former(exchange, &self.engine.own.store).await.map(Asked::Page);
         }
         if let Some(resource) = DataResource::parse(exchange.target().as_bytes())? {
             return maintenance::operation(exchange, resource).await.map(Box::new).map(Asked::Operation);

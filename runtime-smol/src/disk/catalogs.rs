@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `ROOT/catalogs/<id>` | a blob that was committed to this catalog, the latest first; or [a later id](CatalogId::successors) of a catalog |
 //! | `ROOT/catalogs/data-servers` | the address of a data server, and the day when it was last mentioned, counted from 1970 |
+//! | `ROOT/catalogs/former-data-servers` | the address of a data server that [has left](lode_core::membership::former) |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -23,6 +24,7 @@ use crate::clock::time_of_day;
 
 const FOLDER: &str = "catalogs";
 const SERVERS: &str = "data-servers";
+const FORMER_SERVERS: &str = "former-data-servers";
 
 /// For how many days we remember a data server that is no longer mentioned. That is longer than a repair takes.
 const REMEMBERED_DAYS: u64 = 30;
@@ -49,6 +51,22 @@ impl BlobStore {
         })
         .await
     }
+
+    /// Remembers, durably, that these data servers have left the cluster. Returns all that are remembered as such.
+    pub(crate) async fn exchange_former(
+        &self,
+        told: BTreeSet<ServerAddress>,
+    ) -> Result<BTreeSet<ServerAddress>, StoreError> {
+        if !told.is_empty() && self.is_failing() {
+            return Err(StoreError::Failing);
+        }
+        let folder = self.shared.layout.root().join(FOLDER);
+        smol::unblock(move || {
+            let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+            exchange_former(&folder, &told)
+        })
+        .await
+    }
 }
 
 fn exchange_commits(folder: &Path, catalog: CatalogId, told: &[BlobId]) -> Result<Vec<BlobId>, StoreError> {
@@ -67,13 +85,7 @@ fn exchange_servers(
     today: u64,
     told: &BTreeSet<ServerAddress>,
 ) -> Result<BTreeSet<ServerAddress>, StoreError> {
-    let path = folder.join(SERVERS);
-    let text = String::from_utf8(read(&path)?).unwrap_or_default();
-    let line = |line: &str| {
-        let (server, day) = line.split_once(' ')?;
-        Some((server.parse::<ServerAddress>().ok()?, day.parse::<u64>().ok()?))
-    };
-    let known: BTreeMap<ServerAddress, u64> = text.lines().filter_map(line).collect();
+    let known = read_servers(folder)?;
     let mut remembered = known.clone();
     remembered.extend(told.iter().map(|server| (server.clone(), today)));
     remembered.retain(|_, day| *day + REMEMBERED_DAYS >= today);
@@ -81,9 +93,54 @@ fn exchange_servers(
         remembered.pop_last();
     }
     if remembered != known && !told.is_empty() {
-        write(folder, &path, &remembered.iter().map(|(server, day)| format!("{server} {day}\n")).collect::<String>())?;
+        write_servers(folder, &remembered)?;
+        change_former(folder, |former| former.retain(|server| !told.contains(server)))?;
     }
     Ok(remembered.into_keys().collect())
+}
+
+/// After a crash between the two writes, an address is in both lists. It then still counts, which is the safe side.
+fn exchange_former(folder: &Path, told: &BTreeSet<ServerAddress>) -> Result<BTreeSet<ServerAddress>, StoreError> {
+    let former = change_former(folder, |former| {
+        former.retain(|server| !told.contains(server));
+        while former.len() + told.len() > MAX_SERVERS_AT_A_TIME && former.pop_last().is_some() {}
+        former.extend(told.iter().cloned());
+    })?;
+    let mut known = read_servers(folder)?;
+    if known.extract_if(.., |server, _| told.contains(server)).count() > 0 {
+        write_servers(folder, &known)?;
+    }
+    Ok(former)
+}
+
+fn read_servers(folder: &Path) -> Result<BTreeMap<ServerAddress, u64>, StoreError> {
+    let text = String::from_utf8(read(&folder.join(SERVERS))?).unwrap_or_default();
+    let line = |line: &str| {
+        let (server, day) = line.split_once(' ')?;
+        Some((server.parse::<ServerAddress>().ok()?, day.parse::<u64>().ok()?))
+    };
+    Ok(text.lines().filter_map(line).collect())
+}
+
+fn write_servers(folder: &Path, servers: &BTreeMap<ServerAddress, u64>) -> Result<(), StoreError> {
+    let text: String = servers.iter().map(|(server, day)| format!("{server} {day}\n")).collect();
+    write(folder, &folder.join(SERVERS), &text)
+}
+
+/// Returns the former servers after a change, which is written only if it makes a difference.
+fn change_former(
+    folder: &Path,
+    change: impl FnOnce(&mut BTreeSet<ServerAddress>),
+) -> Result<BTreeSet<ServerAddress>, StoreError> {
+    let path = folder.join(FORMER_SERVERS);
+    let text = String::from_utf8(read(&path)?).unwrap_or_default();
+    let known: BTreeSet<ServerAddress> = text.lines().filter_map(|line| line.parse().ok()).collect();
+    let mut former = known.clone();
+    change(&mut former);
+    if former != known {
+        write(folder, &path, &former.iter().map(|server| format!("{server}\n")).collect::<String>())?;
+    }
+    Ok(former)
 }
 
 /// Reads a file. Returns nothing if there is no file.
@@ -126,6 +183,17 @@ mod tests {
         assert_eq!(exchange(1, vec![blob(1, 2), blob(1, 1)]), [blob(1, 2), blob(1, 1)]);
         assert_eq!(exchange(1, vec![blob(2, 1)]), [blob(2, 1), blob(1, 2), blob(1, 1)]);
         assert_eq!((exchange(1, vec![]).len(), exchange(2, vec![]).len()), (3, 0));
+    }
+
+    #[test]
+    fn a_data_server_is_a_former_one_until_it_is_mentioned_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let of = |servers: &[&str]| -> BTreeSet<_> { servers.iter().map(|server| server.parse().unwrap()).collect() };
+        let current = |told: &[&str]| exchange_servers(folder.path(), 100, &of(told)).unwrap();
+        let former = |told: &[&str]| exchange_former(folder.path(), &of(told)).unwrap();
+        current(&["a:1", "b:1"]);
+        assert_eq!((former(&["b:1"]), current(&["a:1"]), former(&[])), (of(&["b:1"]), of(&["a:1"]), of(&["b:1"])));
+        assert_eq!((current(&["b:1"]), former(&[])), (of(&["a:1", "b:1"]), of(&[])));
     }
 
     #[test]

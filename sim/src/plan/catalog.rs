@@ -87,7 +87,8 @@ pub struct UpkeepSetup {
     pub page_pause_us: u64,
     /// Number of blobs per page.
     pub page: u32,
-    /// Number of zones. The data servers are assigned to them in turn. 0 means no zones.
+    /// Number of zones. The data servers are assigned to them in turn, and two of a zone share a machine. 0 means no
+    /// zones, and no machines.
     pub zones: u16,
     /// Interval between scrubs, in which a data server reads all its blobs. If absent, it scrubs only on request.
     #[serde(default, skip_serializing_if = "Option::is_none")]

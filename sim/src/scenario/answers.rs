@@ -27,8 +27,8 @@ pub(super) const ONE_ROUND_TRIP: Scenario = Scenario {
 pub(super) const NO_404_WHILE_ONE_IS_SILENT: Scenario = Scenario {
     name: "no-404-while-one-is-silent",
     story: "One of three data servers is cut off from all other nodes, but still counts as alive. Nobody knows which \
-            objects it has. So requests for objects that the others do not have get 503 within a second. The answer to \
-            a search for all holders names the silent server, and a DELETE is not confirmed.",
+            objects it has. So a read of an object that the others do not have waits for it, and a search gets 503. \
+            The answer to a search for all holders names the silent server, and a DELETE is not confirmed.",
     plan: || {
         Story::of(1, 3)
             .at(7.0)
@@ -48,8 +48,8 @@ pub(super) const NO_404_WHILE_ONE_IS_SILENT: Scenario = Scenario {
     },
     expect: |run| {
         let seen = Seen::of(run);
-        seen.refused(11.0, 503, "unanswered")?;
-        seen.within(11.0, 1.001)?;
+        seen.missing(11.0)?;
+        seen.took_between(11.0, 4.0, 5.1)?;
         seen.refused(12.0, 503, "unanswered")?;
         let one_silent = Outcome::Located { holders: vec![Data(1)], unanswered: vec![Data(3)] };
         seen.outcome(12.5, &one_silent)?;

@@ -154,7 +154,7 @@ pub(super) const ONE_WAY: Scenario = Scenario {
     name: "one-way-partition",
     story: "An API server can no longer reach a data server, but still receives its heartbeats over the bus. The first \
             write that belongs there takes 5 s and then goes to another data server. The next ones go there at once. \
-            Objects on the unreachable data server get 503 from this API server, and are complete from another one.",
+            Reads from the unreachable data server wait until it can be reached, but not at another API server.",
     plan: || {
         let story = Story::of(2, 3);
         let home = story.home_of(0);
@@ -177,7 +177,9 @@ pub(super) const ONE_WAY: Scenario = Scenario {
         seen.took_between(10.5, 5.0, 5.1)?;
         seen.all_served(10.0, 20.0)?;
         seen.all_within(16.0, 20.0, 0.01)?;
-        seen.refused(22.0, 503, "unanswered")?;
+        seen.whole(22.0, 7.0)?;
+        seen.not_before(22.0, 8.0)?;
+        seen.within(23.0, 0.01)?;
         seen.whole(23.0, 7.0)
     },
 };

@@ -50,10 +50,10 @@ pub(super) const DISK_HANGS: Scenario = Scenario {
 pub(super) const NO_QUORUM: Scenario = Scenario {
     name: "hung-disks-do-not-lower-the-quorum",
     story: "The disks of two of three data servers hang for good, and their servers say so. A new version would have a \
-            single copy. It is refused, and the old one stays.",
+            single copy. It is refused: at once, when the disks are known not to be spinning up. The old one stays.",
     plan: || {
         let story = Story::of(1, 3).with_catalog(CatalogSetup::usual()).at(7.0).put(Api(1), 1, SMALL);
-        let story = story.at(25.0).put(Api(1), 1, SMALL).at(30.0).get(Api(1), 1);
+        let story = story.at(25.0).put(Api(1), 1, SMALL).at(55.0).put(Api(1), 1, SMALL).at(60.0).get(Api(1), 1);
         story
             .fault_for_ever(12.0, FaultKind::DiskHangs { node: Data(1) })
             .fault_for_ever(12.0, FaultKind::DiskHangs { node: Data(2) })
@@ -62,8 +62,10 @@ pub(super) const NO_QUORUM: Scenario = Scenario {
     expect: |run| {
         let seen = Seen::of(run);
         seen.refused(25.0, 503, "too_few_data_servers")?;
-        seen.within(25.0, 1.0)?;
-        seen.whole(30.0, 7.0)
+        seen.within(25.0, 30.0)?;
+        seen.refused(55.0, 503, "too_few_data_servers")?;
+        seen.within(55.0, 1.0)?;
+        seen.whole(60.0, 7.0)
     },
 };
 
@@ -87,19 +89,19 @@ pub(super) const HALF_OPEN: Scenario = Scenario {
 };
 
 pub(super) const SLOW_START: Scenario = Scenario {
-    name: "one-slow-answer-does-not-hide-a-hung-server",
+    name: "one-slow-answer-does-not-delay-a-refusal",
     story: "The first work that an API server ever gives out takes 0.4 seconds. Later the disk with the only copy of an \
-            object hangs. The API server does not take such delays for usual, and refuses a read within two seconds.",
+            object hangs. A read waits for it as long as a client does, and no longer.",
     plan: || {
         let story = Story::of(1, 2).with_catalog(CatalogSetup { copies: 1, ..CatalogSetup::usual() });
         let story = story.at(7.0).put(Api(1), 1, SMALL).at(12.0).get(Api(1), 1);
         let hangs = |number| FaultKind::DiskHangs { node: Data(number) };
-        story.fault(6.9, 7.4, hangs(1)).fault(6.9, 7.4, hangs(2)).fault(11.9, 30.0, hangs(2)).plan()
+        story.fault(6.9, 7.4, hangs(1)).fault(6.9, 7.4, hangs(2)).fault(11.9, 50.0, hangs(2)).plan()
     },
     expect: |run| {
         let seen = Seen::of(run);
         seen.refused(12.0, 503, "no_copy")?;
-        seen.within(12.0, 2.0)
+        seen.took_between(12.0, 29.9, 30.5)
     },
 };
 
@@ -159,7 +161,7 @@ pub(super) const DEAD_WITHOUT_BROKER: Scenario = Scenario {
 pub(super) const NEEDED: Scenario = Scenario {
     name: "a-write-needs-a-server-that-takes-no-bodies",
     story: "Each object must have three copies before a PUT succeeds, and there are three data servers. No body moves to \
-            one of them, for good. The PUT is refused as soon as that server is found sick.",
+            one of them, for good. The PUT waits for it as long as a client does, and is refused.",
     plan: || {
         let setup = CatalogSetup { copies: 4, exactly: true, ..CatalogSetup::usual() };
         let story = Story::of(2, 3).with_catalog(setup).fault_for_ever(12.0, FaultKind::NoBodies { node: Data(3) });
@@ -169,7 +171,7 @@ pub(super) const NEEDED: Scenario = Scenario {
         let seen = Seen::of(run);
         seen.touched(Point::FaultNoBodies)?;
         seen.refused(20.0, 503, "not_stored")?;
-        seen.all_within(20.0, 21.0, 1.5)
+        seen.took_between(20.0, 29.9, 30.5)
     },
 };
 

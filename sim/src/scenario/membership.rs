@@ -141,7 +141,7 @@ pub(super) const RESTARTED: Scenario = Scenario {
 
 pub(super) const PAUSED: Scenario = Scenario {
     name: "a-paused-data-server",
-    story: "A data server is suspended for 18 s. Its objects get 503 while it is believed to be alive. After it has \
+    story: "A data server is suspended for 18 s. Reads of its objects wait until it is removed, and get 503. After it has \
             been removed they get 404, because all known data servers answer no. When it continues, they are complete. \
             The first write waits 5 s for it, and no write fails.",
     plan: || {
@@ -165,7 +165,7 @@ pub(super) const PAUSED: Scenario = Scenario {
         let paused = Story::of(1, 3).home_of(0);
         seen.touched(Point::FaultPause)?;
         seen.refused(12.5, 503, "unanswered")?;
-        seen.within(12.5, 1.01)?;
+        seen.within(12.5, 10.5)?;
         for put in seen.calls(13.0, 30.0).filter(|call| call.name.0 > 0) {
             expect_outcome(put, &Outcome::Stored)?;
         }

@@ -120,6 +120,8 @@ pub(super) const REPAIRED_BEFORE_GIVEN_UP: Scenario = Scenario {
             removed, and the repair, which learned late of its success, released another copy for it.",
     plan: || {
         cluster(1, 3)
+            // The upload is given up after half of this time.
+            .with(|cluster| cluster.long_patience_us = 10_000_000)
             .fault(17.9, 27.5, FaultKind::OneWay { from: Data(2), to: Api(1) })
             .at(18.0)
             .put(Api(1), 1, SMALL)

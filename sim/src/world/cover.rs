@@ -36,6 +36,7 @@ impl World<'_> {
             ApiInput::BodyHeld { .. } => Point::BodyHeld,
             ApiInput::RequestGone { .. } => Point::ApiRequestGone,
             ApiInput::Challenged { .. } => unreachable!("there is no cluster key here"),
+            ApiInput::Forget { .. } => unreachable!("no server is forgotten here"),
             ApiInput::Ending => Point::ApiEnding,
             ApiInput::AnsweredDirectly { answer, .. } => match answer {
                 DirectAnswer::Held { .. } => Point::ApiAskedHeld,

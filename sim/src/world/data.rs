@@ -18,6 +18,7 @@ use lode_core::data_server::receiving::refusal_of;
 use lode_core::digest::RequestedDigests;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::machine::{Effects, Machine as _};
+use lode_core::placement::hardware::Hardware;
 use lode_core::select::ObjectHead;
 use lode_core::space::Space;
 use lode_core::time::Instant;
@@ -99,23 +100,36 @@ impl World<'_> {
         self.data_mut(node)?.tasks.get_mut(request.0)
     }
 
+    /// The number of zones, and the number of this server.
+    fn zones_and_number(&self, node: Node) -> (u16, u16) {
+        let zones = self.catalog.as_ref().and_then(|catalog| catalog.setup().upkeep).map_or(0, |upkeep| upkeep.zones);
+        (zones, u16::try_from(self.data_slot(node)).unwrap_or(0))
+    }
+
     /// The servers are assigned to the zones in turn.
     fn data_config_of(&self, node: Node) -> DataConfig {
-        let zones = self.catalog.as_ref().and_then(|catalog| catalog.setup().upkeep).map_or(0, |upkeep| upkeep.zones);
-        let number = u16::try_from(self.data_slot(node)).unwrap_or(0);
+        let (zones, number) = self.zones_and_number(node);
         let zone = number.checked_rem(zones).and_then(|zone| format!("zone-{zone}").parse().ok());
         DataConfig { zone, ..self.data_config.clone() }
+    }
+
+    /// In a zone, two servers share a machine. Servers without zones do not tell theirs, like those of earlier releases.
+    fn hardware_of(&self, node: Node) -> Option<Hardware> {
+        let (zones, number) = self.zones_and_number(node);
+        let machine = format!("machine-{}-{}", number.checked_rem(zones)?, number / zones / 2);
+        Some(Hardware::new(machine.parse().ok()?, format!("disk-{number}").parse().ok()))
     }
 
     pub(crate) fn data_starts(&mut self, node: Node) {
         let incarnation = self.fresh_incarnation(node);
         let (config, address) = (self.data_config_of(node), self.address_of(node));
-        let scrub = self.kept_scrub(node);
+        let (scrub, hardware) = (self.kept_scrub(node), self.hardware_of(node));
         let Some(data) = self.data_mut(node) else { return };
         data.disk.temporary.clear();
         data.labels_to_come.clear();
         let (space, draining) = (data.disk.space(), data.disk.draining);
         let machine = DataServer::new(config, address, incarnation, space).ok();
+        let machine = machine.map(|machine| hardware.into_iter().fold(machine, DataServer::running_on));
         data.machine = machine.map(|machine| machine.draining(draining).scrubbed(scrub));
         data.tasks.clear();
         (data.beats, data.last_beat, data.bus_came) = (0, None, None);

@@ -341,7 +341,7 @@ pub(super) fn longest_request_of(plan: &Plan, config: &ApiConfig, body: Duration
         return request_with_catalog(plan, config, body, attempts);
     }
     let attempt = config.timing.locate_deadline() + config.short_patience.max(exchange::STALL_LIMIT);
-    attempts * (attempt + body) + body + config.long_patience + 4 * exchange::STALL_LIMIT
+    attempts * (attempt + body) + body + config.long_patience + 2 * config.last_patience() + 4 * exchange::STALL_LIMIT
 }
 
 /// The same for a cluster with a catalog. A read asks each data server once for each version that it tries. A write
@@ -352,5 +352,5 @@ fn request_with_catalog(plan: &Plan, config: &ApiConfig, body: Duration, attempt
     let servers = u32::from(plan.cluster.datas) + u32::try_from(twins_of(plan).len()).unwrap_or(0);
     let read = attempts * (catalog + config.timing.locate_deadline() + servers * one);
     let write = catalog + (attempts + servers) * one + config.long_patience + body;
-    read.max(write) + 4 * exchange::STALL_LIMIT + body
+    read.max(write) + 2 * config.last_patience() + 4 * exchange::STALL_LIMIT + body
 }

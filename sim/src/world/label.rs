@@ -87,6 +87,7 @@ pub(crate) fn api_input(input: &ApiInput) -> String {
         ApiInput::RequestGone { request } => format!("the client of request {} has disconnected", request.0),
         ApiInput::BodyHeld { request } => format!("the body of request {} is held in memory", request.0),
         ApiInput::Challenged { .. } => "challenged".to_owned(),
+        ApiInput::Forget { server } => format!("forget {server}"),
         ApiInput::Ending => "shut down".to_owned(),
         ApiInput::AnsweredDirectly { answer, .. } => match answer {
             DirectAnswer::Held { .. } => "asked directly: held".to_owned(),

@@ -106,6 +106,7 @@ impl Noticed {
             | ApiInput::Removed { .. }
             | ApiInput::Upkeep(_)
             | ApiInput::Challenged { .. }
+            | ApiInput::Forget { .. }
             | ApiInput::Ending => Self::Nothing,
         }
     }

@@ -11,13 +11,15 @@ use lode_tests::broker::Broker;
 use lode_tests::cluster::{Cluster, is_ready};
 use lode_tests::disk::Disk;
 use lode_tests::ext4::Ext4;
-use lode_tests::http;
+use lode_tests::http::{self, Connection, Request};
 use lode_tests::load::{Kind, Load, Outcome, Plan, Record, Records};
 use lode_tests::lode::Server;
 use lode_tests::wait;
 
 /// For how long clients may notice the fault.
 const NOTICED: Duration = Duration::from_secs(2);
+/// After this time, a paused process has expired. Until then, requests that depend on it wait.
+const EXPIRED: Duration = Duration::from_secs(12);
 /// How long the load runs before the fault.
 const BEFORE: Duration = Duration::from_secs(6);
 
@@ -89,8 +91,11 @@ fn without_a_catalog_objects_on_a_disk_that_hangs_are_not_missing() {
     cluster.wait_until_ready();
     disk.hang();
     let began = Instant::now();
-    while began.elapsed() < Duration::from_secs(25) {
-        http::get(api, "/objects/kept").expect(503);
+    while began.elapsed() < Duration::from_secs(35) {
+        // The first request waits for 30 s, in case the disk is spinning up.
+        let mut connection = Connection::open(api, Duration::from_secs(60)).expect("the API server listens");
+        let get = Request { method: "GET", target: "/objects/kept", ..Request::default() };
+        connection.exchange(&get).expect("an answer").expect(503);
         thread::sleep(Duration::from_millis(500));
     }
     assert!(says_stuck(api, &sick), "{:?}", trouble(api, &sick));
@@ -171,7 +176,7 @@ pub(super) fn disk_hangs(demands: &Demands) {
     thread::sleep(demands.lasts.saturating_sub(load.elapsed() - hung_at));
     let records = load.stop_after(100);
     let ended = records.0.last().map_or(hung_at, |last| last.began);
-    hold(&records, hung_at, ended, demands);
+    hold(&records, hung_at, hung_at + NOTICED, ended, demands);
     records.assert_no_failure(100);
     disk.go_on();
     wait::until_true(Duration::from_secs(20), "it is well again", || trouble(api, &sick).is_none());
@@ -190,10 +195,13 @@ pub(super) fn three_stand_still(demands: &Demands) {
     thread::sleep(BEFORE);
     (0..3).for_each(|index| cluster.datas[index].process().pause());
     let hung_at = load.elapsed();
-    thread::sleep(demands.lasts);
+    thread::sleep(EXPIRED + demands.lasts);
     let records = load.stop();
     let ended = records.0.last().map_or(hung_at, |last| last.began);
-    hold(&records, hung_at, ended, demands);
+    hold(&records, hung_at, hung_at + EXPIRED, ended, demands);
+    let served = records.0.iter().filter(|record| record.outcome == Outcome::Good && record.began > hung_at + NOTICED);
+    let slow: Vec<_> = served.filter(|record| record.took > demands.request).take(5).collect();
+    assert!(slow.is_empty(), "these waited although others could serve them: {slow:?}");
     let failed = records.failed();
     println!("{} of {} requests were refused", failed.len(), records.0.len());
     let readable: BTreeSet<String> = cluster.datas[3..].iter().flat_map(names_on).collect();
@@ -232,7 +240,7 @@ fn trouble(api: SocketAddr, server: &str) -> Option<String> {
     server["trouble"].as_str().map(str::to_owned)
 }
 
-fn hold(records: &Records, hung_at: Duration, ended: Duration, demands: &Demands) {
+fn hold(records: &Records, hung_at: Duration, noticed_at: Duration, ended: Duration, demands: &Demands) {
     let during = |from: Duration, to: Duration| {
         let of_then = records.0.iter().filter(|record| (from..to).contains(&record.began)).cloned().collect();
         let records = Records(of_then);
@@ -242,8 +250,8 @@ fn hold(records: &Records, hung_at: Duration, ended: Duration, demands: &Demands
         (per_second, longest, records)
     };
     let (before, ..) = during(NOTICED, hung_at);
-    during(hung_at, hung_at + NOTICED);
-    let (after, longest, records) = during(hung_at + NOTICED, ended);
+    during(hung_at, noticed_at);
+    let (after, longest, records) = during(noticed_at, ended);
     let limit =
         |record: &Record| if record.outcome == Outcome::Good { demands.request } else { demands.request.max(NOTICED) };
     let slow: Vec<_> = records.0.iter().filter(|record| record.took > limit(record)).take(5).collect();

@@ -27,6 +27,7 @@ mod foreign_among_themselves;
 mod foreign_nodes;
 mod gray_failures;
 mod http_surface;
+mod placement;
 mod plain_keys;
 mod programs;
 mod proxies;

@@ -191,7 +191,8 @@ fn failure_14_paused_data_servers_are_not_waited_for_without_end_and_come_back()
     let api = &cluster.apis[0];
     let asked = Instant::now();
     let _ = api.get("/objects/o1").expect(503);
-    assert!(asked.elapsed() < Duration::from_secs(10), "a GET took {:?}", asked.elapsed());
+    // Until their heartbeats are missed, their disks may be spinning up.
+    assert!(asked.elapsed() < Duration::from_secs(20), "a GET took {:?}", asked.elapsed());
     let asked = Instant::now();
     let _ = api.put("/objects/new", b"x").expect(503);
     assert!(asked.elapsed() < Duration::from_secs(25), "a PUT took {:?}", asked.elapsed());

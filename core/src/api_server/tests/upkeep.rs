@@ -4,6 +4,7 @@ mod agreement;
 mod cluster;
 mod lifecycle;
 mod random;
+mod redundancy;
 mod scheduling;
 mod staleness;
 mod stories;

@@ -10,12 +10,13 @@
 //! If some blobs of the page have no copy on their listed holders, all other servers are asked once.
 //!
 //! `agenda.rs` decides what to check, and in which order. `page.rs` counts the copies of one page; for a blob that
-//! needs nothing this takes a single comparison. All other blobs are queued for repair. If the queue is full, the audit
+//! needs nothing this takes a few comparisons. All other blobs are queued for repair. If the queue is full, the audit
 //! continues anyway, so that it soon finds blobs with only one copy left, and comes back to the others later.
 //!
 //! A count of all blobs meets every tombstone, so it also offers these to the catalog, which lets old ones expire.
 
 mod agenda;
+mod census;
 mod page;
 
 use alloc::boxed::Box;
@@ -24,14 +25,17 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::agenda::{Agenda, Scope};
+use self::census::Census;
 use self::page::Page;
 use super::Task;
 use super::context::UpkeepContext;
 use super::repairs::Repairs;
-use super::report::{Audited, Tally};
+use super::report::Audited;
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath};
 use crate::id::OperationId;
+use crate::membership::Membership;
+use crate::placement::domains::Domains;
 use crate::time::{Instant, earliest};
 use crate::transfer::TransferFailure;
 
@@ -47,7 +51,8 @@ pub(super) struct Audit {
     agenda: Agenda,
     /// The running count of all blobs, if any.
     count: Option<Count>,
-    last: Option<Audited>,
+    /// The last complete count, and when it ended.
+    last: Option<(Count, Instant)>,
     /// Data servers that have just expired, and when to count again unless all of them are back.
     silent: Option<(BTreeSet<ServerAddress>, Instant)>,
     /// The keys with tombstones on the page that was counted last.
@@ -64,7 +69,9 @@ enum Step {
 #[derive(Debug, Clone)]
 struct Count {
     began: Instant,
-    tally: Tally,
+    census: Census,
+    /// How many repairs had ended when the count began.
+    repairs_before: Option<u64>,
     /// Whether something has changed since the count began.
     is_outdated: bool,
 }
@@ -106,10 +113,30 @@ impl Audit {
         if let Some(count) = &mut self.count {
             count.is_outdated = true;
         }
-        if let Some(last) = &mut self.last {
+        if let Some((last, at)) = &mut self.last {
             last.is_outdated = true;
-            self.agenda.all_by((now + RECOUNT_AFTER).max(last.at + last.took * TIMES_AS_LONG));
+            self.agenda.all_by((now + RECOUNT_AFTER).max(*at + (*at - last.began) * TIMES_AS_LONG));
         }
+    }
+
+    /// This member is healthy. If the last count had to do without it, a new one follows.
+    pub(super) fn works(&mut self, server: &ServerAddress, now: Instant) {
+        if self.count.is_none() && self.last.as_mut().is_some_and(|(last, _)| last.census.unheard.remove(server)) {
+            self.figures_change(now);
+        }
+    }
+
+    /// The repair of this blob has ended. If it was counted with too few copies, that may be wrong by now.
+    pub(super) fn repair_has_ended(&mut self, blob: BlobId, now: Instant, most: usize) {
+        if self.censuses().map(|census| census.takes_second_look(blob)).fold(false, |any, takes| any | takes) {
+            self.agenda.add_blob_at(now + RECOUNT_AFTER, blob, most);
+        }
+    }
+
+    /// The figures of the last count and of the running one.
+    fn censuses(&mut self) -> impl Iterator<Item = &mut Census> {
+        let last = self.last.as_mut().map(|(last, _)| last);
+        last.into_iter().chain(&mut self.count).map(|count| &mut count.census)
     }
 
     /// A data server has expired. Perhaps only a heartbeat was lost, so the next count waits `until` then.
@@ -128,13 +155,32 @@ impl Audit {
     }
 
     /// The result of the last full count.
-    pub(super) const fn last(&self) -> Option<&Audited> {
-        self.last.as_ref()
+    pub(super) fn last(&self) -> Option<Audited> {
+        let (Count { began, census, is_outdated, .. }, at) = self.last.as_ref()?;
+        Some(Audited { at: *at, took: *at - *began, tally: census.tally().clone(), is_outdated: *is_outdated })
+    }
+
+    /// See [`Census::least_spread`]. `None` before the first count has ended.
+    pub(super) fn least_spread(&self, now: Instant, membership: &Membership) -> Option<Option<Domains>> {
+        self.last.as_ref().map(|(last, _)| last.census.least_spread(now, membership))
+    }
+
+    /// Whether blobs that are not in the repair queue may need a repair.
+    pub(super) fn may_find_more(&self) -> bool {
+        !self.has_checked_servers()
+    }
+
+    /// About how many of the blobs that the last count has found still need a repair, and their bytes. `ended` is the
+    /// number of all repairs so far. `None` if the queue has all of these blobs.
+    pub(super) fn left_to_repair(&self, ended: u64) -> Option<(u64, u64)> {
+        let (Count { census, repairs_before, .. }, _) = self.last.as_ref().filter(|_| self.may_find_more())?;
+        let left = census.to_repair.checked_sub(ended - (*repairs_before)?)?;
+        Some((left, census.bytes_to_repair.checked_div(census.to_repair)?.saturating_mul(left)))
     }
 
     /// How many blobs the running full count has checked.
     pub(super) fn progress(&self) -> Option<u64> {
-        self.count.as_ref().map(|count| count.tally.blobs)
+        self.count.as_ref().map(|count| count.census.tally().blobs)
     }
 
     /// Whether the blobs of all scheduled servers were checked. Checks of single blobs do not count: they may never end.
@@ -165,7 +211,8 @@ impl Audit {
         let Some(scope) = self.agenda.next(context.now, self.count.is_some(), has_room) else { return };
         if scope == Scope::All(None) && self.count.is_none() {
             self.silent = None;
-            self.count = Some(Count { began: context.now, tally: Tally::default(), is_outdated: false });
+            self.count =
+                Some(Count { began: context.now, census: Census::default(), repairs_before: None, is_outdated: false });
         }
         let (on, after) = scope.place();
         let limit = context.state.config.page;
@@ -193,7 +240,9 @@ impl Audit {
         let Ok(CatalogAnswer::Blobs(mut blobs)) = outcome else { return self.agenda.failed(scope) };
         context.state.uploaders.extend(blobs.iter().map(|held| held.record.blob.uploader()));
         let is_last = blobs.len() < context.state.config.page;
-        self.agenda.turned(&scope, &mut blobs, is_last);
+        for deleted in self.agenda.turned(&scope, &mut blobs, is_last) {
+            self.censuses().for_each(|census| census.correct(deleted, None));
+        }
         if !blobs.is_empty() {
             let page = Page::of(blobs, context);
             self.step = Step::Asking(scope, Box::new(page));
@@ -226,9 +275,16 @@ impl Audit {
         if scope.is_all() {
             self.tombstones = page.tombstones();
         }
-        let (tally, jobs) = page.count(context);
-        if let Some(count) = self.count.as_mut().filter(|_| scope.is_all()) {
-            count.tally.add(tally);
+        let (sightings, jobs) = page.count(context);
+        for (blob, seen) in &sightings {
+            self.censuses().for_each(|census| census.correct(*blob, Some(*seen)));
+        }
+        if let Some(Count { census, repairs_before, .. }) = self.count.as_mut().filter(|_| scope.is_all()) {
+            repairs_before.get_or_insert(repairs.ended());
+            sightings.into_iter().for_each(|(blob, seen)| census.count(blob, seen));
+            page.note_servers(census, context);
+            census.to_repair += jobs.len() as u64;
+            census.bytes_to_repair += jobs.iter().map(|job| job.size_bytes).sum::<u64>();
         }
         let retry_at = context.now + context.state.config.claim_lasts;
         for job in jobs {
@@ -241,8 +297,9 @@ impl Audit {
 
     /// All blobs have been checked.
     fn counted(&mut self, context: &UpkeepContext<'_>) {
-        let Some(Count { began, tally, is_outdated }) = self.count.take() else { return };
-        self.last = Some(Audited { at: context.now, took: context.now - began, tally, is_outdated });
+        let Some(count) = self.count.take() else { return };
+        let is_outdated = count.is_outdated;
+        self.last = Some((count, context.now));
         self.agenda.all_by(context.now + context.state.config.audit_every);
         if is_outdated {
             self.figures_change(context.now);

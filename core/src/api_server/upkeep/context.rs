@@ -48,6 +48,10 @@ pub(in crate::api_server) struct UpkeepState {
     /// The API servers whose versions an audit has found in the catalog. In a catalog that was rebuilt from some of the
     /// data servers, they are not registered.
     pub(super) uploaders: BTreeSet<Incarnation>,
+    /// Servers that are no members and were not forgotten, and on which the catalog lists copies.
+    pub(in crate::api_server) absent_holders: BTreeSet<ServerAddress>,
+    /// How many versions were written with fewer copies than usual.
+    pub(in crate::api_server) short_writes: u64,
     pub(super) pace: Pace,
     pub(super) backoff: Backoff,
     pub(super) counters: UpkeepCounters,
@@ -201,8 +205,13 @@ impl<'a> UpkeepContext<'a> {
     pub(super) fn awaits(&mut self, server: &ServerAddress) -> bool {
         match self.membership.member(server) {
             Some(member) => !member.is_draining() && !self.state.sick.has_given_up(server),
-            None => self.state.absences.awaits(self.now, server),
+            None => !self.membership.is_forgotten(server) && self.state.absences.awaits(self.now, server),
         }
+    }
+
+    /// Whether this server is gone and was forgotten.
+    pub(super) fn is_lost(&self, server: &ServerAddress) -> bool {
+        self.membership.is_forgotten(server) && self.membership.member(server).is_none()
     }
 
     /// Chooses the most trusted holder as the source of a copy.

@@ -1,8 +1,12 @@
 //! What the upkeep does when data servers come, go, or stay sick.
 
+use alloc::vec::Vec;
+
 use super::Tasks;
 use super::context::UpkeepContext;
 use crate::address::ServerAddress;
+use crate::membership::Trust;
+use crate::placement::domains::Domains;
 
 impl Tasks {
     /// A data server was removed from the members because its heartbeats stopped.
@@ -28,6 +32,7 @@ impl Tasks {
         let was_given_up = context.state.absences.has_given_up(server);
         let somebody_was_missed = context.state.absences.is_anybody_missed();
         context.state.absences.heard(server);
+        context.state.absent_holders.remove(server);
         let details = context.membership.member(server).and_then(|member| member.details());
         let process = details.map(|details| details.incarnation);
         let is_the_same = process.is_some() && self.processes.get(server).copied() == process && !was_given_up;
@@ -39,6 +44,9 @@ impl Tasks {
             // It is the same process, so only its heartbeats were lost for a while. It still holds the same blobs.
             return;
         }
+        if self.has_other_places(context) {
+            self.audit.figures_change(context.now);
+        }
         if let Some(process) = process {
             if self.processes.len() >= context.config.max_members {
                 self.processes.pop_first();
@@ -48,6 +56,23 @@ impl Tasks {
         self.telling.forget(server);
         self.audit.look_at(server.clone());
         self.sweep.look_at(server.clone());
+    }
+
+    /// Whether copies can be spread differently than they were counted, for example because there is a new machine.
+    fn has_other_places(&self, context: &UpkeepContext<'_>) -> bool {
+        self.audit.least_spread(context.now, context.membership).flatten().is_some_and(|counted| {
+            let best: Vec<_> =
+                context.membership.sampler().furthest_apart().take(context.config.copies.most()).collect();
+            Domains::at_least(&best) != counted
+        })
+    }
+
+    /// A data server no longer belongs to the cluster, so nobody waits for its copies.
+    pub(in crate::api_server) fn forgotten(&mut self, server: ServerAddress, context: &mut UpkeepContext<'_>) {
+        context.state.absences.heard(&server);
+        context.state.absent_holders.remove(&server);
+        self.audit.look_at(server);
+        self.audit.figures_change(context.now);
     }
 
     /// Copies on this server must be replaced elsewhere, because it is being drained or has found damage.
@@ -66,6 +91,9 @@ impl Tasks {
 
     /// Treats a member that has been sick for long enough as gone, until it recovers. Each of its heartbeats calls this.
     pub(in crate::api_server) fn review(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
+        if context.membership.trust(context.now, server) == Trust::Healthy {
+            self.audit.works(server, context.now);
+        }
         let found_since = context.membership.found_sick_since(server);
         context.state.agreement.finds(server, found_since.is_some());
         let Some((gone_at, word)) = context.gone_at(server, found_since) else {

@@ -19,7 +19,9 @@ use alloc::vec::Vec;
 
 use crate::address::ServerAddress;
 use crate::copies::Copies;
-use crate::placement::spread::{self, Spot};
+use crate::placement::hardware::Hardware;
+use crate::placement::position::{self, Position};
+use crate::placement::spread::Spot;
 
 /// The former name of [`BlobCopies`].
 pub use self::BlobCopies as Situation;
@@ -83,17 +85,25 @@ pub enum Need {
     },
 }
 
-impl BlobCopies<'_> {
+/// Looks up the machine and the disk of a server.
+type HardwareOf<'a, 'b> = &'b dyn Fn(&ServerAddress) -> Option<&'a Hardware>;
+
+impl<'a> BlobCopies<'a> {
     /// Returns what the blob needs next.
     #[must_use]
     pub fn need(&self) -> Need {
-        let counting = self.counting();
+        self.need_on(&|_| None)
+    }
+
+    /// Like [`need`](Self::need), and keeps the copies on different machines and disks, too.
+    pub(super) fn need_on(&self, hardware: HardwareOf<'a, '_>) -> Need {
+        let counting = self.counting(hardware);
         let wanted = self.wanted();
         if self.held.is_empty() && self.retired.is_empty() {
             return if self.awaited.is_empty() { Need::Lost } else { Need::Patience };
         }
         if counting.len() + self.awaited.len() < wanted {
-            return self.another_copy(&counting);
+            return self.another_copy(&counting, hardware);
         }
         if counting.len() < wanted {
             return Need::Patience;
@@ -112,18 +122,18 @@ impl BlobCopies<'_> {
     }
 
     /// The copies that count, best place first.
-    fn counting(&self) -> Vec<Spot<'_>> {
+    fn counting(&self, hardware: HardwareOf<'a, '_>) -> Vec<Position<'a>> {
         let holding = self.ranked.iter().filter(|place| self.held.contains(place.spot.address));
-        holding.map(|place| place.spot).collect()
+        holding.map(|place| place.position(hardware)).collect()
     }
 
-    fn another_copy(&self, counting: &[Spot<'_>]) -> Need {
+    fn another_copy(&self, counting: &[Position<'_>], hardware: HardwareOf<'a, '_>) -> Need {
         let others = self.awaited.iter().chain(self.retired).chain(self.held).chain(self.refused);
         let taken: Vec<_> =
-            counting.iter().copied().chain(others.map(|address| Spot { address, zone: None })).collect();
-        let places = self.ranked.iter().filter(|place| place.takes_it).map(|place| place.spot);
-        match spread::next(places, &taken) {
-            Some(spot) => {
+            counting.iter().copied().chain(others.map(|address| Spot { address, zone: None }.into())).collect();
+        let places = self.ranked.iter().filter(|place| place.takes_it).map(|place| place.position(hardware));
+        match position::next(places, &taken) {
+            Some(Position { spot, .. }) => {
                 Need::Copy { from: self.held.iter().chain(self.retired).cloned().collect(), to: spot.address.clone() }
             }
             None => self.retired_in_the_way().map_or(Need::Room, |server| Need::Remove { server: server.clone() }),
@@ -138,16 +148,17 @@ impl BlobCopies<'_> {
         places.find(|place| is_in_the_way(place.spot.address)).map(|place| place.spot.address)
     }
 
-    fn superfluous(&self, counting: &[Spot<'_>]) -> Option<Need> {
-        let mut keep: Vec<Spot<'_>> = Vec::new();
-        while keep.len() < self.copies.most()
-            && let Some(next) = spread::next(counting.iter().copied(), &keep)
-        {
-            keep.push(next);
-        }
-        let is_kept = |server: &ServerAddress| keep.iter().any(|spot| spot.address == server);
-        let victim = self.held.iter().find(|server| !is_kept(server))?;
-        Some(Need::Retire { server: victim.clone(), keep: keep.iter().map(|spot| spot.address.clone()).collect() })
+    fn superfluous(&self, counting: &[Position<'_>]) -> Option<Need> {
+        let keep = position::choose(counting.iter().copied(), self.copies.most());
+        let keep: Vec<_> = keep.into_iter().map(|(kept, _)| kept.address().clone()).collect();
+        let victim = self.held.iter().find(|server| !keep.contains(server))?;
+        Some(Need::Retire { server: victim.clone(), keep })
+    }
+}
+
+impl<'a> Place<'a> {
+    fn position(&self, hardware: HardwareOf<'a, '_>) -> Position<'a> {
+        Position { spot: self.spot, hardware: hardware(self.spot.address) }
     }
 }
 

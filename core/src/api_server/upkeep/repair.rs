@@ -20,6 +20,9 @@
 //! none of the asked servers holds the blob → asking all other servers, once. Otherwise the repair is over. The catalog
 //! records what is known about the holders before any decision is based on it.
 //!
+//! A blob whose copies are closer together than they need to be gets one more copy. Then the worst placed one is
+//! superfluous.
+//!
 //! If only one copy will remain, it may have damage that was not discovered yet. So no other copy is given up before
 //! the remaining one was read completely or has just been written: → pacing.
 //!
@@ -39,7 +42,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use self::known::{Known, News};
-use self::places::places;
+use self::places::{better_place, places};
 use super::Task;
 use super::context::UpkeepContext;
 use super::need::{BlobCopies, Need};
@@ -55,6 +58,7 @@ use crate::transfer::{RemoveOutcome, TransferFailure};
 #[derive(Debug, Clone)]
 pub(super) struct Repair {
     what: RepairJob,
+    began: Instant,
     step: Step,
     /// When to renew the claim, if it is still needed then.
     renew_at: Instant,
@@ -119,6 +123,7 @@ impl Repair {
     pub(super) fn begin(what: RepairJob, context: &mut UpkeepContext<'_>) -> Self {
         let mut repair = Self {
             what,
+            began: context.now,
             step: Step::Claiming,
             renew_at: context.now,
             known: Known::default(),
@@ -129,6 +134,10 @@ impl Repair {
         };
         repair.claim(context);
         repair
+    }
+
+    pub(super) const fn began(&self) -> Instant {
+        self.began
     }
 
     /// The size of the blob, as far as it is known.
@@ -347,6 +356,7 @@ impl Repair {
 
     /// Updates the list of holders in the catalog.
     fn note(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
+        self.known.leave_out(|server| context.is_lost(server));
         let Some(News { held, gone }) = self.known.take_news() else { return self.go_on(context) };
         context.ask_catalog(Task::Repair(self.blob()), CatalogRequest::NoteHolders { blob: self.blob(), held, gone });
         self.step = Step::Noting;
@@ -364,7 +374,13 @@ impl Repair {
             refused: &refused,
             ranked: places(self.blob(), self.what.size_bytes, &self.known, &awaited, &refused, context),
         };
-        let need = copies.need();
+        let membership = context.membership;
+        let mut need = copies.need_on(&|server| membership.member(server)?.hardware());
+        if need == Need::Nothing
+            && let Some(to) = better_place(self.blob(), self.what.size_bytes, &self.known, &refused, context)
+        {
+            need = Need::Copy { from: self.known.held().iter().cloned().collect(), to };
+        }
         if self.is_stale && self.is_to_do(&need) {
             self.is_stale = false;
             self.claim(context);

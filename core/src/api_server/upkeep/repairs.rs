@@ -4,6 +4,7 @@
 //! when an audit finds very many others. The audit comes back for blobs that did not fit.
 
 use alloc::collections::BTreeMap;
+use core::time::Duration;
 
 use super::context::UpkeepContext;
 use super::repair::{Next, Progress, Repair};
@@ -11,6 +12,9 @@ use crate::catalog::{BlobId, HeldBlob, State, VersionRecord};
 use crate::config::UpkeepConfig;
 use crate::inventory::CommittedBlob;
 use crate::time::Instant;
+
+/// About how many of the latest repairs say how long a repair takes.
+const AVERAGE_OF: u32 = 256;
 
 /// A blob that may lack copies.
 #[derive(Debug, Clone)]
@@ -29,6 +33,10 @@ pub(super) struct Repairs {
     /// The position of each waiting blob in the queue.
     turns: BTreeMap<BlobId, Turn>,
     added: u64,
+    /// How many repairs have ended.
+    ended: u64,
+    /// How long a repair takes: a moving average.
+    usual: Option<Duration>,
 }
 
 /// The order of the repairs: most urgent first, and among equally urgent ones first come, first served.
@@ -90,6 +98,16 @@ impl Repairs {
         waiting.chain(self.under_way.values().map(Repair::size_bytes)).sum()
     }
 
+    pub(super) const fn ended(&self) -> u64 {
+        self.ended
+    }
+
+    /// How long this many repairs take, judged by the latest ones. `None` until one has ended.
+    pub(super) fn time_for(&self, blobs: u64, config: &UpkeepConfig) -> Option<Duration> {
+        let rounds = blobs.div_ceil(config.max_repairs as u64);
+        Some(self.usual?.saturating_mul(u32::try_from(rounds).unwrap_or(u32::MAX)))
+    }
+
     /// Whether the queue has room for a large part of what an audit may find.
     pub(super) fn have_room(&self, config: &UpkeepConfig) -> bool {
         self.waiting.len() <= most_of(Urgency::NoCopy, config) / 2
@@ -134,7 +152,11 @@ impl Repairs {
         match step(self.under_way.get_mut(&blob)?, context) {
             Progress::GoesOn => None,
             Progress::Over(next) => {
-                self.under_way.remove(&blob);
+                let took = context.now - self.under_way.remove(&blob)?.began();
+                self.ended += 1;
+                // The plain average at first, so that the very first repair does not count for too much.
+                let of = u32::try_from(self.ended).unwrap_or(u32::MAX).min(AVERAGE_OF);
+                self.usual = Some(self.usual.map_or(took, |usual| usual - usual / of + took / of));
                 Some(next)
             }
         }

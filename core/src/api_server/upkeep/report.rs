@@ -50,7 +50,7 @@ pub struct UpkeepReport {
     pub waiting: usize,
     /// How many bytes the repairs have yet to copy, as far as is known.
     pub bytes_to_copy: u64,
-    /// How long that takes at the configured bandwidth.
+    /// How long that takes, at the configured bandwidth and the speed of the latest repairs. See also [`Backlog`].
     pub time_left: Duration,
     /// Counters since the start.
     pub counters: UpkeepCounters,
@@ -58,6 +58,19 @@ pub struct UpkeepReport {
     pub set_aside: SetAside,
     /// The last pass that carried out lifecycle rules.
     pub lifecycle: LifecyclePass,
+}
+
+/// What the repairs have yet to do, including blobs that did not fit into their queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Backlog {
+    /// About how many blobs need a repair.
+    pub blobs: u64,
+    /// About how many bytes they have.
+    pub bytes: u64,
+    /// About how long that takes. `None` before a repair has ended, and while there are more blobs that nobody has
+    /// counted.
+    pub time: Option<Duration>,
 }
 
 /// Copies of blobs that the catalog has never known as a version. They are kept for some time, because the catalog may
@@ -145,15 +158,14 @@ pub struct LifecyclePass {
 }
 
 impl Tally {
-    /// Adds the tally of another page.
-    pub(super) fn add(&mut self, other: Self) {
-        self.blobs += other.blobs;
-        self.short += other.short;
-        self.without_copy += other.without_copy;
-        self.awaited += other.awaited;
-        for (copies, blobs) in other.by_copies {
-            *self.by_copies.entry(copies).or_default() += blobs;
-        }
+    /// Takes back what [`count`](Self::count) has added for these values.
+    pub(super) fn uncount(&mut self, copies: usize, wanted: usize, awaits_others: bool) {
+        self.blobs -= 1;
+        self.by_copies.entry(copies).and_modify(|blobs| *blobs -= 1);
+        self.by_copies.retain(|_, blobs| *blobs > 0);
+        self.short -= u64::from(copies < wanted);
+        self.without_copy -= u64::from(copies == 0);
+        self.awaited -= u64::from(copies < wanted && awaits_others);
     }
 
     /// Counts a blob with `copies` copies on live servers, out of `wanted`. `awaits_others` says whether silent servers

@@ -181,7 +181,9 @@ impl Staleness {
                 Step::Listing { server }
             }
             None => {
-                let others = context.servers().map(|(other, _)| other.clone()).take(MAX_SERVERS_AT_A_TIME).collect();
+                // A drained server must not be brought to mind again once it is forgotten.
+                let others = context.servers().filter(|(_, member)| !member.is_draining());
+                let others = others.map(|(other, _)| other.clone()).take(MAX_SERVERS_AT_A_TIME).collect();
                 context.exchange_commits(Task::Staleness, server.clone(), standing.id, Vec::new(), others);
                 Step::Asking { server }
             }

@@ -13,13 +13,19 @@
 //! | rereading   | the catalog returns the same blob              | locating                                       |
 //! | rereading   | a server sends the blob after all              | relaying                                       |
 //! | locating    | a server sends the blob after all              | relaying                                       |
-//! | locating    | all servers have answered                      | fetching; done with 503, if no copy is left    |
+//! | locating    | all servers have answered                      | fetching; waiting, if no other copy is left    |
+//! | waiting     | a server sends the blob after all              | relaying                                       |
+//! | waiting     | a server no longer has the blob                | rereading                                      |
+//! | waiting     | all have failed or are dead, or time is over   | done, 503                                      |
 //! | relaying    | the body was sent, or the client broke off     | done                                           |
 //! | relaying    | the server broke off                           | fetching the rest elsewhere                    |
 //! | (re)reading | there is no such version, or it is a tombstone | done, 404; 503 if the catalog is stale         |
 //! | (re)reading | the catalog fails                              | done, 503                                      |
 //!
 //! Several servers may be asked in parallel. The first one that sends the blob is used, and the others are dropped.
+//!
+//! A server that is late is given up early while others may have a copy. If none has, the disks may only be asleep. So
+//! the late servers are asked once more, and get the rest of [`last_patience`](crate::config::ApiConfig::last_patience).
 //!
 //! The catalog is read again before all servers are asked, because a version that was overwritten in the meantime has
 //! no copies left. In that case the new version is sent, unless a part of the old one was already sent. If no server is
@@ -28,6 +34,7 @@
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::super::context::Context;
 use super::super::locate_queries::Wanted;
@@ -46,7 +53,8 @@ use crate::locate::{Collect, LocateOutcome};
 use crate::membership::Trust;
 use crate::refusal::Refusal;
 use crate::select::{ObjectHead, Selection};
-use crate::transfer::FetchOutcome;
+use crate::time::Instant;
+use crate::transfer::{FetchOutcome, TransferFailure};
 
 /// A running GET or HEAD of a version.
 #[derive(Debug, Clone)]
@@ -70,6 +78,7 @@ enum Step {
     Fetching,
     Rereading,
     Locating,
+    Waiting,
     Relaying,
 }
 
@@ -86,6 +95,17 @@ struct Sending {
     head: Option<VersionHead>,
     first: u64,
     length_bytes: u64,
+    late: Late,
+}
+
+/// The holders that have not answered in time.
+#[derive(Debug, Clone)]
+struct Late {
+    /// Since when the client has received nothing.
+    since: Instant,
+    servers: BTreeSet<ServerAddress>,
+    /// The servers that were asked a second time since then.
+    asked_again: BTreeSet<ServerAddress>,
 }
 
 impl GetVersion {
@@ -128,7 +148,7 @@ impl GetVersion {
         match self.step {
             Step::Reading | Step::Rereading => {}
             // A server has sent the blob in the meantime.
-            Step::Fetching | Step::Locating | Step::Relaying => return,
+            Step::Fetching | Step::Locating | Step::Waiting | Step::Relaying => return,
         }
         match outcome {
             Ok(CatalogAnswer::Found(Some(found))) => {
@@ -169,10 +189,18 @@ impl GetVersion {
             FetchOutcome::Whole { .. } | FetchOutcome::Part { .. } => return self.relay(&holder, context),
             FetchOutcome::Missing | FetchOutcome::PreconditionFailed | FetchOutcome::Unsatisfiable { .. } => {
                 sending.read.of(&holder).missing();
+                if self.step == Step::Waiting && sending.head.is_some() {
+                    // The version may have been overwritten during the wait.
+                    sending.read.may_locate_again();
+                }
+            }
+            FetchOutcome::Failed(TransferFailure::TimedOut) => {
+                sending.read.of(&holder).failed(0);
+                sending.late.servers.insert(holder);
             }
             FetchOutcome::NotModified { .. } | FetchOutcome::Failed(_) => sending.read.of(&holder).failed(0),
         }
-        if self.step == Step::Fetching && sending.fetches.is_empty() {
+        if self.step == Step::Waiting || (self.step == Step::Fetching && sending.fetches.is_empty()) {
             self.fetch_next(context);
         }
     }
@@ -180,6 +208,10 @@ impl GetVersion {
     /// A holder takes too long to answer. Another known holder is asked as well. If there is none and all being asked
     /// are sick, the search for other holders starts.
     pub(in super::super) fn stalls(&mut self, fetch: OperationId, context: &mut Context<'_>) {
+        if self.step == Step::Waiting {
+            // The servers may have died in the meantime.
+            return self.fetch_next(context);
+        }
         let Some(sending) = self.sending.as_mut().filter(|_| self.step == Step::Fetching) else { return };
         // The server that was asked last gets its full time, too.
         let Some((_, server)) = sending.fetches.last().filter(|(last, _)| *last == fetch) else { return };
@@ -205,6 +237,11 @@ impl GetVersion {
             Err(BrokenRelay { failure: RelayFailure::Server(failure), passed_on_bytes }) => {
                 if let Some(holder) = sending.read.asked().last() {
                     context.membership.note_failure(context.now, holder, &failure);
+                    sending.late.servers.extend((failure == TransferFailure::TimedOut).then(|| holder.clone()));
+                }
+                if passed_on_bytes > 0 {
+                    sending.late.since = context.now;
+                    sending.late.asked_again.clear();
                 }
                 sending.head = None;
                 sending.read.failed(passed_on_bytes);
@@ -278,14 +315,19 @@ impl GetVersion {
         self.versions_tried += 1;
         let read = CopyRead::new(best_first(holders, context));
         let (blob, fetches, head) = (record.blob, Vec::new(), Some(head));
-        let sending = Sending { blob, size_bytes, checksum, read, fetches, head, first, length_bytes };
+        let late = Late { since: context.now, servers: BTreeSet::new(), asked_again: BTreeSet::new() };
+        let sending = Sending { blob, size_bytes, checksum, read, fetches, head, first, length_bytes, late };
         (self.step, self.sending) = (Step::Fetching, Some(Box::new(sending)));
         self.fetch_next(context);
     }
 
     fn fetch_next(&mut self, context: &mut Context<'_>) {
-        let Some(sending) = &mut self.sending else { return };
-        match sending.read.next_step() {
+        let Some(next) = self.sending.as_mut().map(|sending| sending.read.next_step()) else { return };
+        if next == NextRead::GiveUp && self.waits_for_the_late(context) {
+            return;
+        }
+        let Some(sending) = &self.sending else { return };
+        match next {
             NextRead::Fetch(server) => self.ask(server, context),
             NextRead::Locate if sending.head.is_some() => {
                 self.step = Step::Rereading;
@@ -304,24 +346,44 @@ impl GetVersion {
         }
     }
 
+    /// No other server has a copy, so the late ones are asked again. Returns whether a live server is being asked.
+    fn waits_for_the_late(&mut self, context: &mut Context<'_>) -> bool {
+        let Some(sending) = &mut self.sending else { return false };
+        let left = context.config.last_patience().saturating_sub(context.now - sending.late.since);
+        let mut again = core::mem::take(&mut sending.late.servers);
+        again.retain(|server| {
+            let is_alive = context.membership.member(server).is_some();
+            is_alive && !left.is_zero() && sending.late.asked_again.insert(server.clone())
+        });
+        again.iter().for_each(|server| sending.read.again(server));
+        let is_awaited = |(_, server): &(_, ServerAddress)| context.membership.member(server).is_some();
+        let waits = !again.is_empty() || sending.fetches.iter().any(is_awaited);
+        self.step = Step::Waiting;
+        for server in again {
+            self.fetch(server, left.max(context.config.short_patience), context);
+        }
+        waits
+    }
+
     /// Asks this server. If it is sick, the next one is asked at once as well, because no client should wait for a sick
     /// server.
     fn ask(&mut self, server: ServerAddress, context: &mut Context<'_>) {
         let mut next = Some(server);
         while let Some(server) = next {
             let is_sick = context.trust(&server) == Trust::Sick;
-            self.fetch(server, context);
+            let has_others = self.sending.as_ref().is_some_and(|sending| sending.read.knows_more());
+            let patience =
+                if has_others { patience_with_others(context.config) } else { context.config.short_patience };
+            self.fetch(server, patience, context);
             next = self.sending.as_mut().filter(|_| is_sick).and_then(|sending| sending.read.next_known());
         }
     }
 
-    fn fetch(&mut self, server: ServerAddress, context: &mut Context<'_>) {
+    fn fetch(&mut self, server: ServerAddress, patience: Duration, context: &mut Context<'_>) {
         let Some(sending) = &mut self.sending else { return };
         let (request, fetch) = (self.request, context.await_for(self.request));
         sending.fetches.push((fetch, server.clone()));
         let passed_on_bytes = sending.read.passed_on_bytes();
-        let (config, has_others) = (context.config, sending.read.knows_more());
-        let patience = if has_others { patience_with_others(config) } else { config.short_patience };
         context.effects.push(
             VersionEffect::Fetch {
                 fetch,

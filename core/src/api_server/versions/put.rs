@@ -304,7 +304,8 @@ impl PutVersion {
         for garbage in written.garbage {
             garbage.holders.into_iter().for_each(|server| context.remove_copy(garbage.blob, server));
         }
-        if self.write.is_short() {
+        context.note_written(self.write.copies());
+        if self.write.is_short() || self.targets().are_too_close(context) {
             context.look_at_blob(blob);
         }
         self.leave_uploads(Some(Committed { size_bytes, checksum, note }), context);

@@ -6,8 +6,8 @@ use super::super::context::Context;
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, Described};
 use crate::copies::QuorumWrite;
-use crate::membership::{Member, Membership, Trust};
-use crate::placement::spread::{self, Spot};
+use crate::membership::{Member, Trust};
+use crate::placement::position::{self, Position};
 use crate::placement::{Candidate, Weight, rank};
 
 /// What the choice depends on, besides the members.
@@ -28,20 +28,25 @@ impl Targets<'_> {
             let fits = |member: &Member| context.trust_in(member) == Trust::Healthy && self.fits(member);
             membership.member(address).is_some_and(fits) && !self.write.was_tried(address)
         };
-        let mut taken: Vec<_> = self.write.taken().map(|address| spot(address, membership)).collect();
+        let mut taken: Vec<_> = self.write.taken().map(|address| membership.position(address)).collect();
         let before = taken.len();
         while taken.len() - before < wanted {
-            let drawn = membership.sampler().draw(name.as_bytes(), &taken, is_fine);
+            let drawn = membership.sampler().draw_position(name.as_bytes(), &taken, is_fine);
             let is_needed = taken.len() < self.write.quorum();
             let Some(next) = drawn.or_else(|| self.next_of_all(&taken, is_needed, context)) else { break };
             taken.push(next);
         }
-        taken.into_iter().skip(before).map(|spot| spot.address.clone()).collect()
+        taken.into_iter().skip(before).map(|position| position.address().clone()).collect()
     }
 
     /// Chooses the most trusted server if no lot fell on a suitable one. Servers that accept no objects come last; they
     /// are candidates only for tombstones. A sick server is chosen only if there is no other and the copy is needed.
-    fn next_of_all<'a>(&self, taken: &[Spot<'_>], is_needed: bool, context: &'a Context<'_>) -> Option<Spot<'a>> {
+    fn next_of_all<'a>(
+        &self,
+        taken: &[Position<'_>],
+        is_needed: bool,
+        context: &'a Context<'_>,
+    ) -> Option<Position<'a>> {
         let membership = &*context.membership;
         let trusts = [Trust::Healthy, Trust::Doubted, Trust::Sick];
         let classes = [true, false].into_iter().flat_map(|accepting| trusts.map(|trust| (accepting, trust)));
@@ -57,8 +62,15 @@ impl Targets<'_> {
                 Candidate { address, weight: Weight::of_free(free_bytes) }
             });
             let ranked = rank(self.blob.name().as_bytes(), candidates);
-            spread::next(ranked.into_iter().map(|address| spot(address, membership)), taken)
+            position::next(ranked.into_iter().map(|address| membership.position(address)), taken)
         })
+    }
+
+    /// Whether a server that was passed over is a better place for one of the copies.
+    pub(super) fn are_too_close(&self, context: &Context<'_>) -> bool {
+        let membership = &*context.membership;
+        let taken: Vec<_> = self.write.taken().map(|address| membership.position(address)).collect();
+        membership.sampler().has_better_place(&taken, |server| context.trust(server) != Trust::Sick)
     }
 
     fn fits(&self, member: &Member) -> bool {
@@ -75,8 +87,4 @@ pub(super) fn has_room(member: &Member, what: &Described, declared_bytes: Option
         Some(details) => details.accepts_writes && declared_bytes.unwrap_or(0) <= details.space.free_bytes,
         None => false,
     }
-}
-
-fn spot<'a>(address: &'a ServerAddress, membership: &'a Membership) -> Spot<'a> {
-    Spot { address, zone: membership.member(address).and_then(Member::zone) }
 }

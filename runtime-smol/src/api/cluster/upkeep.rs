@@ -1,6 +1,6 @@
 //! How many copies the stored blobs have, as counted by this API server.
 
-use lode_core::api_server::upkeep::report::{Audited, SetAside as Reported, UpkeepReport};
+use lode_core::api_server::upkeep::report::{Audited, Backlog, SetAside as Reported, UpkeepReport};
 use lode_core::time::Instant;
 use serde::Serialize;
 
@@ -50,8 +50,12 @@ struct AtCopies {
 struct Repair {
     under_way: usize,
     waiting: usize,
+    /// About how many blobs need a repair, including those for which the queue has no room.
+    blobs_left: u64,
     bytes_to_copy: u64,
     time_left_ms: u64,
+    /// If not, the time left is only a lower limit.
+    time_is_known: bool,
     /// This and all following values count from the start of this server.
     copies_made: u64,
     bytes_copied: u64,
@@ -62,7 +66,7 @@ struct Repair {
 
 impl Upkeep {
     /// Converts the report as of `now`.
-    pub(super) fn of(report: &UpkeepReport, now: Instant) -> Self {
+    pub(super) fn of(report: &UpkeepReport, backlog: Backlog, now: Instant) -> Self {
         let counters = report.counters;
         let Reported { copies, bytes } = report.set_aside;
         Self {
@@ -72,8 +76,10 @@ impl Upkeep {
             repair: Repair {
                 under_way: report.under_repair,
                 waiting: report.waiting,
+                blobs_left: backlog.blobs,
                 bytes_to_copy: report.bytes_to_copy,
                 time_left_ms: millis(report.time_left),
+                time_is_known: backlog.time.is_some(),
                 copies_made: counters.copies_made,
                 bytes_copied: counters.bytes_copied,
                 copies_failed: counters.copies_failed,

@@ -1,5 +1,6 @@
 //! Requests about many blobs at a time that API servers send to data servers.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use http_types::Method;
@@ -9,6 +10,7 @@ use lode_core::catalog::stale::{CatalogId, Memory};
 use lode_core::inventory::text::{committed_to_text, held_from_text};
 use lode_core::inventory::{CommittedBlob, FullPage, HELD_TARGET, InventoryPage};
 use lode_core::resource::data::InventoryQuery;
+use lode_core::resource::maintenance::Maintenance;
 use lode_core::transfer::TransferFailure;
 
 use super::super::failure::{failure_of_status, transfer_failure};
@@ -30,7 +32,7 @@ pub(crate) const MEMORY_BYTES: usize = 512 * 1024;
 ///
 /// # Errors
 /// If the server does not answer in time. Nothing is known about any of the blobs then.
-pub(super) async fn ask_held(
+pub(in crate::api) async fn ask_held(
     client: &HttpClient,
     server: &ServerAddress,
     blobs: &[CommittedBlob],
@@ -98,6 +100,26 @@ pub(crate) async fn exchange_memory(
         Err(TransferFailure::Refused { status: 404 }) => Ok(Memory::default()),
         Err(failure) => Err(failure),
     }
+}
+
+/// Tells a data server which others have left the cluster. Returns all that it remembers as such.
+///
+/// # Errors
+/// If the server does not answer in time. One of an earlier release refuses with status 404.
+pub(crate) async fn exchange_former(
+    client: &HttpClient,
+    server: &ServerAddress,
+    told: &BTreeSet<ServerAddress>,
+    patience: Duration,
+) -> Result<BTreeSet<ServerAddress>, TransferFailure> {
+    let (target, text) = (Maintenance::Forget.path(), Memory { servers: told.clone(), ..Memory::default() }.to_text());
+    let question = if text.is_empty() {
+        Request::new(Method::Get, target)
+    } else {
+        Request::new(Method::Post, target).body(text.as_bytes()).repeatable()
+    };
+    let answer = ask_for(client, server, question, patience, MEMORY_BYTES).await?;
+    Ok(Memory::from_text(&answer).map_err(|error| nonsense(&error))?.servers)
 }
 
 /// Sends the request and returns the body of the response. The time limit applies to both together.

@@ -16,7 +16,7 @@ use crate::cli::exit::EXIT_STATUS_HELP;
 ///
 /// The server accepts no new objects, and API servers with a catalog copy its objects to other data servers. The
 /// command waits until the server is empty. You can interrupt the command: draining continues, even after a restart of
-/// the server, until you stop it with --cancel.
+/// the server, until you stop it with --cancel. Once it is empty, the server no longer belongs to the cluster.
 #[derive(Debug, Args)]
 #[command(after_help = DRAIN_EXAMPLES, after_long_help = format!("{DRAIN_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(in crate::cli) struct DrainArgs {
@@ -30,6 +30,33 @@ pub(in crate::cli) struct DrainArgs {
 
     #[command(flatten)]
     pub(in crate::cli) route: RouteArgs,
+
+    #[command(flatten)]
+    pub(in crate::cli) output: OutputArgs,
+}
+
+/// Declare a data server lost, so that the cluster no longer counts on it
+///
+/// Its copies are replaced at once, `lode status` no longer lists it, and a recovery of the catalog does not ask for it.
+/// If it has the last copy of anything, the command says so and changes nothing. Nothing is deleted: if the server comes
+/// back, it joins again with its data. This needs an access key that may do everything.
+#[derive(Debug, Args)]
+#[command(after_help = FORGET_EXAMPLES, after_long_help = format!("{FORGET_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(in crate::cli) struct ForgetArgs {
+    /// Address of the data server, as `lode status` shows it
+    #[arg(value_name = "HOST:PORT", value_parser = server_address)]
+    pub(in crate::cli) data_server: ServerAddress,
+
+    /// Only say what would be lost
+    #[arg(long, conflicts_with = "force")]
+    pub(in crate::cli) dry_run: bool,
+
+    /// Forget the server even if it has the last copy of something
+    #[arg(long)]
+    pub(in crate::cli) force: bool,
+
+    #[command(flatten)]
+    pub(in crate::cli) cluster: ClusterArgs,
 
     #[command(flatten)]
     pub(in crate::cli) output: OutputArgs,
@@ -95,6 +122,11 @@ impl RouteArgs {
         })
     }
 }
+
+const FORGET_EXAMPLES: &str = "\
+Examples:
+  lode forget 10.0.0.11:7501 --server 10.0.0.1:7401 --key-file admin.key
+";
 
 const SCRUB_EXAMPLES: &str = "\
 Examples:

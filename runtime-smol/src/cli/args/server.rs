@@ -8,6 +8,7 @@ use bytesize::ByteSize;
 use clap::Args;
 use humantime::Duration;
 use lode_core::address::ServerAddress;
+use lode_core::placement::hardware::HardwareName;
 use lode_core::placement::spread::Zone;
 use lode_smol::catalog::CatalogUrl;
 use lode_smol::http::server::Limits;
@@ -166,10 +167,23 @@ pub(in crate::cli) struct DataArgs {
 
     /// Group of servers that can fail together, such as a rack or a room
     ///
-    /// With a catalog, the copies of an object are kept in different zones if there are enough. A server without a zone
-    /// counts as a zone of its own.
+    /// With a catalog, the copies of an object are kept in different zones if there are enough. Within the zones they are
+    /// kept on different machines, and within these on different disks.
     #[arg(long, value_name = "NAME")]
     pub(in crate::cli) zone: Option<Zone>,
+
+    /// Name of this machine [default: found out, also in containers]
+    ///
+    /// Needed for virtual machines and system containers (LXC) that share a host. Give the same name to all data servers
+    /// of that host.
+    #[arg(long, value_name = "NAME", env = "LODE_MACHINE")]
+    pub(in crate::cli) machine: Option<HardwareName>,
+
+    /// Name of the disk within the machine [default: the device that holds --root]
+    ///
+    /// Needed for virtual disks that share a real one.
+    #[arg(long, value_name = "NAME")]
+    pub(in crate::cli) disk: Option<HardwareName>,
 
     #[command(flatten)]
     pub(in crate::cli) bus: BusArgs,

@@ -47,8 +47,13 @@ struct AtCopies {
 struct Repair {
     under_way: usize,
     waiting: usize,
+    /// Including those for which the queue has no room. Zero from older servers.
+    #[serde(default)]
+    blobs_left: usize,
     bytes_to_copy: u64,
     time_left_ms: u64,
+    /// `None` from older servers.
+    time_is_known: Option<bool>,
     copies_made: u64,
     copies_failed: u64,
 }
@@ -120,13 +125,18 @@ impl Counted {
 
 impl Repair {
     fn render(&self, counted: Option<&Counted>, colours: bool) -> String {
-        let Self { under_way, waiting, bytes_to_copy, time_left_ms, copies_made, copies_failed } = self;
+        let Self { under_way, waiting, blobs_left, bytes_to_copy, time_left_ms, copies_made, copies_failed, .. } = self;
+        let waiting = blobs_left.saturating_sub(*under_way).max(*waiting);
         let mut text = match (under_way, waiting) {
             (0, 0) => counted.and_then(Counted::hindrance).unwrap_or_else(|| "nothing to do".to_owned()),
+            (_, _) if self.time_is_known == Some(false) => format!(
+                "{under_way} in progress, at least {waiting} waiting: {} or more to copy, the time is not known yet",
+                size(*bytes_to_copy)
+            ),
             (_, _) => format!(
                 "{under_way} in progress, {waiting} waiting: {} to copy, about {}",
                 size(*bytes_to_copy),
-                duration(*time_left_ms)
+                duration((*time_left_ms).max(1000))
             ),
         };
         text += &format!("; {copies_made} copies made");
@@ -172,6 +182,18 @@ mod tests {
         assert_eq!(render(&json), expected);
         let later = render(&json.replace("\"ago_ms\": 1000", "\"ago_ms\": 1001"));
         assert!(later.contains("counted 1.0 s ago, but a data server has gone since then\n"), "{later}");
+    }
+
+    #[test]
+    fn the_time_is_told_for_all_that_is_left_or_not_at_all() {
+        let told = |more: &str| {
+            let repair = REPAIR.replace(r#""waiting""#, &format!(r#"{more}, "waiting""#));
+            render(&format!(r#"{{"wanted": 3, "counting": null, {repair}, "counted": null}}"#))
+        };
+        let all = told(r#""blobs_left": 15000, "time_is_known": true"#);
+        assert!(all.contains("2 in progress, 14998 waiting: 1.0 MiB to copy, about 2.1 s;"), "{all}");
+        let some = told(r#""blobs_left": 5, "time_is_known": false"#);
+        assert!(some.contains("at least 3 waiting") && !some.contains("about"), "{some}");
     }
 
     /// Two versions have too few copies, and no repair is in progress.

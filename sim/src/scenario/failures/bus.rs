@@ -164,7 +164,7 @@ pub(in crate::scenario) const ALL_DATA_SERVERS_PAUSED: Scenario = Scenario {
         seen.refused(10.5, 503, "not_stored")?;
         seen.within(10.5, 15.1)?;
         seen.refused(11.0, 503, "unanswered")?;
-        seen.within(11.0, 1.01)?;
+        seen.within(11.0, 10.0)?;
         seen.refused(30.0, 503, "no_data_server")?;
         seen.within(30.0, 0.01)?;
         seen.stored(50.0)?;

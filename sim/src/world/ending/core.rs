@@ -2,7 +2,7 @@
 //!
 //! | checker | the rule |
 //! |---|---|
-//! | `core_answers_promptly` | no request waits long for a server that does not do its part ([`Demands::prompt`]) |
+//! | `core_answers_promptly` | no request waits long for a server that does not do its part, if another can do it ([`Demands::prompt`]) |
 //! | `core_takes_writes` | a write succeeds if the core is large enough for a quorum |
 //! | `core_has_copies` | a version with an intact copy in the core has all its copies, or as many as there are servers for |
 //! | `core_repairs_promptly` | these copies are complete in time ([`Demands::prompt_repair`]) |
@@ -35,27 +35,16 @@ impl World<'_> {
         self.hit(Point::CheckedCore);
         let (took, mut limit) = (ended - call.began, self.longest_core_call());
         let is_write = matches!(call.asked, Asked::Put { .. });
-        // A server that answers other requests is not sick. If it has the only copy, it gets its full time.
-        let is_late_at_times = |fault: &Fault| {
-            fault.is_lasting()
-                && matches!(
-                    fault.kind,
-                    FaultKind::Stall { permille: ..1000, .. } | FaultKind::SlowLink { .. } | FaultKind::SlowDisk { .. }
-                )
-        };
-        if !is_write
-            && self.has_catalog()
-            && self.plan.faults.iter().any(is_late_at_times)
-            && !self.core_can_send(call.name)
-        {
-            limit += self.api_config.short_patience;
+        // A live server that may have the only copy gets its full time, after all servers were asked for another one.
+        let is_in_core = if self.has_catalog() { self.core_can_send(call.name) } else { self.core_holds(call.name) };
+        if !is_write && !is_in_core {
+            limit += self.api_config.short_patience + self.api_config.last_patience();
         }
         // Some bodies cannot be retried with another server: an upload that is not buffered, and a download from the
         // only copy that has already begun.
         let can_go_elsewhere = if is_write {
-            // If the core is full and most servers do not work, the API server suspects itself and waits for them.
-            let has_nowhere_to_go = !self.has_room() && self.most_are_outside();
-            self.plan.cluster.held_body_bytes > 0 && self.core_has_quorum() && !has_nowhere_to_go
+            // If the core is full, the API server waits for the others.
+            self.plan.cluster.held_body_bytes > 0 && self.core_has_quorum() && self.has_room()
         } else {
             let has_copies = self.has_catalog() && self.api_config.copies.most() > 1;
             let can_continue = call.outcome != Outcome::CutBody || (has_copies && self.core_can_send(call.name));
@@ -80,6 +69,13 @@ impl World<'_> {
         let versions = self.kept_blobs().into_iter().filter(|held| held.path.key.as_str() == key);
         let current = versions.max_by_key(|held| held.record.version).map(|held| self.blob_id(held.record.blob));
         current.is_some_and(|blob| self.sound_copies(blob).iter().any(|node| !self.is_outside(*node)))
+    }
+
+    /// Whether only the core has the object, in a cluster without a catalog. Otherwise a read may go to another holder,
+    /// or wait for a server that may be one.
+    fn core_holds(&self, name: NameId) -> bool {
+        let copies = self.sound_copies(name);
+        !copies.is_empty() && copies.iter().all(|node| !self.is_outside(*node))
     }
 
     /// Whether an API server that sees which data servers do not work concludes that it is at fault itself.

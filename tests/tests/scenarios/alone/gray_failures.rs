@@ -13,7 +13,7 @@ fn after_two_seconds_a_disk_that_hangs_costs_no_request_a_second() {
 }
 
 #[test]
-fn after_two_seconds_three_of_six_that_stand_still_cost_no_request_a_second() {
+fn after_two_seconds_three_of_six_that_stand_still_cost_no_served_request_a_second() {
     three_stand_still(&ALONE);
 }
 

@@ -26,6 +26,7 @@ use crate::copies::Copies;
 use crate::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::inventory::{FullEntry, FullPage, InventoryEntry, InventoryPage};
 use crate::machine::{Effects, Machine as _};
+use crate::placement::hardware::Hardware;
 use crate::time::{Instant, WallTime};
 use crate::transfer::{DirectAnswer, RemoveOutcome, TransferFailure, UploadOutcome};
 
@@ -65,6 +66,8 @@ pub(super) struct Cluster {
     pub(super) unreadable: BTreeSet<ServerAddress>,
     /// Servers that are being drained.
     pub(super) drained: BTreeSet<ServerAddress>,
+    /// The machines and disks that servers tell.
+    pub(super) hardware: BTreeMap<ServerAddress, Hardware>,
     /// The latest commits that each data server has heard of, for each id of the catalog.
     remembered: BTreeMap<(ServerAddress, CatalogId), Vec<BlobId>>,
     /// The versions of the blobs, as recorded by the data servers.
@@ -117,6 +120,7 @@ impl Cluster {
             questions: 0,
             unreadable: BTreeSet::new(),
             drained: BTreeSet::new(),
+            hardware: BTreeMap::new(),
             remembered: BTreeMap::new(),
             labels: BTreeMap::new(),
             requests: BTreeMap::new(),
@@ -276,12 +280,14 @@ impl Cluster {
                     details.incarnation = Incarnation::new(2 + starts);
                     details.accepts_writes = !details.draining;
                 }
-                self.feed(api, ApiInput::Bus(BusEvent::Heartbeat(heartbeat.to_message().into())));
+                let mut message = heartbeat.to_message();
+                self.hardware.get(&server).inspect(|hardware| hardware.tell(&mut message));
+                self.feed(api, ApiInput::Bus(BusEvent::Heartbeat(message.into())));
             }
         }
     }
 
-    fn feed(&mut self, api: usize, input: ApiInput) {
+    pub(super) fn feed(&mut self, api: usize, input: ApiInput) {
         let mut effects = Effects::new();
         self.apis[api].handle(self.now, input, &mut effects);
         self.pending.extend(effects.drain().map(|effect| (api, effect)));

@@ -6,7 +6,7 @@ use alloc::string::ToString as _;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::super::bench::{Bench, address, of_ours};
+use super::super::bench::{Bench, address, of_ours, unreachable_server};
 use crate::address::ServerAddress;
 use crate::api_server::ApiServer;
 use crate::api_server::messages::upkeep::{UpkeepEffect, UpkeepInput};
@@ -270,7 +270,8 @@ impl Cluster {
                         }
                     }
                     (Trouble::None | Trouble::Late, _) => FetchOutcome::Missing,
-                    (_, _) => FetchOutcome::Failed(TransferFailure::TimedOut),
+                    (Trouble::RequestLost, _) => FetchOutcome::Failed(TransferFailure::TimedOut),
+                    (_, _) => FetchOutcome::Failed(unreachable_server()),
                 };
                 let input = ApiInput::Fetched { fetch, outcome };
                 if is_late {

@@ -48,21 +48,48 @@ fn one_that_sends_late_is_still_taken_if_nobody_else_does() {
 }
 
 #[test]
-fn what_lies_on_hung_servers_alone_is_503_within_seconds_and_soon_once_they_are_known() {
+fn what_lies_on_hung_servers_alone_is_waited_for_until_their_heartbeats_stop() {
     let mut cluster = Cluster::of(7);
     cluster.put("a", &[]);
     let holders = cluster.holders("a");
     cluster.silent.extend(holders.iter().cloned());
-    for limit in [5 * HALF_A_SECOND, HALF_A_SECOND] {
-        cluster.fetches.extend([Trouble::Late; 3]);
-        cluster.responses.clear();
-        cluster.get("a", None);
-        cluster.pass(limit);
-        let failing = holders.iter().cloned().collect();
-        assert_eq!(cluster.last_refusal(), &Refusal::NoCopy { failing }, "within {limit:?}");
-        let now = cluster.bench.now;
-        assert!(holders.iter().all(|holder| cluster.bench.server.membership().trust(now, holder) == Trust::Sick));
-    }
+    cluster.fetches.extend([Trouble::Late; 3]);
+    cluster.responses.clear();
+    cluster.get("a", None);
+    cluster.pass(14 * HALF_A_SECOND);
+    let now = cluster.bench.now;
+    assert!(holders.iter().all(|holder| cluster.bench.server.membership().trust(now, holder) == Trust::Sick));
+    assert!(cluster.responses.is_empty(), "their disks may be spinning up");
+    cluster.pass(7 * HALF_A_SECOND);
+    assert_eq!(cluster.last_refusal(), &Refusal::NoCopy { failing: holders.into_iter().collect() });
+}
+
+#[test]
+fn a_holder_that_was_given_up_early_is_asked_again_if_the_others_fail() {
+    let mut cluster = Cluster::of(3);
+    cluster.put("a", &[]);
+    cluster.fetches.extend([Trouble::RequestLost, Trouble::Fails, Trouble::Fails]);
+    cluster.get("a", None);
+    assert_eq!(received(&cluster), SIZE);
+}
+
+#[test]
+fn a_late_holder_is_asked_again_only_once() {
+    let mut cluster = Cluster::of(1);
+    cluster.put("a", &[]);
+    cluster.fetches.extend([Trouble::RequestLost; 3]);
+    cluster.get("a", None);
+    assert!(matches!(cluster.last_refusal(), Refusal::NoCopy { .. }));
+    assert_eq!(cluster.fetches.len(), 1);
+}
+
+#[test]
+fn a_body_that_stalls_on_the_only_copy_goes_on_there() {
+    let mut cluster = Cluster::of(1);
+    cluster.put("a", &[]);
+    cluster.relays.extend([Trouble::BreaksOffAfter(10), Trouble::BreaksOffAfter(10)]);
+    cluster.get("a", None);
+    assert_eq!((received(&cluster), cluster.broken_off), (SIZE, 0));
 }
 
 #[test]
@@ -95,15 +122,15 @@ fn a_copy_that_replaces_a_late_one_is_replaced_as_well() {
 }
 
 #[test]
-fn a_write_that_needs_a_hung_server_is_refused_once_that_is_sick() {
+fn a_write_that_needs_a_hung_server_is_refused_once_its_heartbeats_stop() {
     let mut cluster = Cluster::of(3);
     cluster.bench.server.config.copies = Copies::Exactly(4);
     cluster.uploads.extend([Trouble::None, Trouble::None, Trouble::Late]);
     cluster.put("a", &[]);
     cluster.bench.feed(ApiInput::BodyHeld { request: RequestId(1) });
-    cluster.pass(HALF_A_SECOND);
+    cluster.pass(18 * HALF_A_SECOND);
     assert!(cluster.responses.is_empty(), "it may still be stored");
-    cluster.pass(2 * HALF_A_SECOND);
+    cluster.pass(3 * HALF_A_SECOND);
     let Refusal::NotStored { attempts } = cluster.last_refusal() else { panic!("{:?}", cluster.last_refusal()) };
     assert!(matches!(attempts.as_slice(), [(_, TransferFailure::TimedOut)]), "{attempts:?}");
     // What was stored, or still is, is removed.

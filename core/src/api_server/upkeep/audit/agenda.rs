@@ -179,8 +179,9 @@ impl Agenda {
         }
     }
 
-    /// Advances the position past this page, and removes the blobs from it that need no check.
-    pub(super) fn turned(&mut self, scope: &Scope, page: &mut Vec<HeldBlob>, is_last: bool) {
+    /// Advances the position past this page, and removes the blobs from it that need no check. Returns the blobs
+    /// that were to be checked and have become garbage.
+    pub(super) fn turned(&mut self, scope: &Scope, page: &mut Vec<HeldBlob>, is_last: bool) -> Vec<BlobId> {
         let last = page.last().map(|held| held.record.blob);
         match scope {
             Scope::Blobs(blobs) => {
@@ -188,6 +189,8 @@ impl Agenda {
                 let is_behind = |blob: &&BlobId| !is_last && last.is_some_and(|last| **blob > last);
                 self.blobs.extend(blobs.iter().filter(is_behind));
                 page.retain(|held| blobs.contains(&held.record.blob));
+                let is_listed = |blob: &BlobId| page.binary_search_by_key(blob, |held| held.record.blob).is_ok();
+                return blobs.iter().filter(|blob| !is_behind(blob) && !is_listed(blob)).copied().collect();
             }
             // If the server was scheduled again in the meantime, keep that: its blobs are checked from the first one
             // on.
@@ -196,6 +199,7 @@ impl Agenda {
             Scope::All(_) => self.all = last,
             Scope::On(..) | Scope::LeftOut(..) => {}
         }
+        Vec::new()
     }
 
     /// The repair queue had no room for this blob. The audit resumes here later. A single blob is checked again at

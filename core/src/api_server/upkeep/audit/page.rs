@@ -3,14 +3,16 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
+use super::census::{Census, Sighting};
 use crate::address::ServerAddress;
+use crate::api_server::redundancy::usual_copies;
 use crate::api_server::upkeep::Task;
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::need::CopyCounts;
 use crate::api_server::upkeep::repairs::{RepairJob, committed, size_of};
-use crate::api_server::upkeep::report::Tally;
 use crate::catalog::{BlobId, CatalogRequest, HeldBlob, ObjectPath, tombstones};
 use crate::id::OperationId;
+use crate::placement::domains::Domains;
 use crate::transfer::TransferFailure;
 
 /// How many servers are asked in parallel.
@@ -28,16 +30,24 @@ pub(super) struct Page {
     /// blobs these are.
     others: Option<Vec<ServerAddress>>,
     without_copy: Vec<usize>,
+    /// Servers that have confirmed a copy.
+    confirming: BTreeSet<ServerAddress>,
+    /// Members that are listed as holders, but are sick or have not answered.
+    unheard: BTreeSet<ServerAddress>,
 }
 
 #[derive(Debug, Clone)]
 struct Counted {
     held: HeldBlob,
     copies: CopyCounts,
+    /// The servers that have confirmed a copy.
+    on: Vec<ServerAddress>,
     /// How many of the servers whose copies count would accept this blob if they did not have it.
     taking: usize,
     /// Whether the catalog lists a server that does not have the blob.
     is_noted_wrongly: bool,
+    /// Whether the catalog lists a server that was forgotten.
+    is_noted_on_lost: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -51,23 +61,32 @@ impl Page {
     /// Determines which servers to ask.
     pub(super) fn of(page: Vec<HeldBlob>, context: &mut UpkeepContext<'_>) -> Self {
         let mut holders: BTreeMap<ServerAddress, Vec<usize>> = BTreeMap::new();
-        let mut blobs = Vec::with_capacity(page.len());
+        let (mut blobs, mut unheard) = (Vec::with_capacity(page.len()), BTreeSet::new());
         for (number, held) in page.into_iter().enumerate() {
             let retired = held.retired.iter().filter(|server| context.live(server).is_some()).count();
             let mut copies = CopyCounts { retired, ..CopyCounts::default() };
+            let mut is_noted_on_lost = false;
             for holder in &held.holders {
                 if context.is_asked(holder) {
                     match holders.get_mut(holder) {
                         Some(blobs) => blobs.push(number),
                         None => _ = holders.insert(holder.clone(), alloc::vec![number]),
                     }
-                } else if context.awaits(holder) {
-                    copies.awaited += 1;
+                    continue;
+                }
+                copies.awaited += usize::from(context.awaits(holder));
+                if context.is_lost(holder) {
+                    is_noted_on_lost = true;
+                } else if context.membership.member(holder).is_some() {
+                    unheard.insert(holder.clone());
+                } else if context.state.absent_holders.len() < context.config.max_members {
+                    context.state.absent_holders.insert(holder.clone());
                 }
             }
-            blobs.push(Counted { held, copies, taking: 0, is_noted_wrongly: false });
+            blobs.push(Counted { held, copies, on: Vec::new(), taking: 0, is_noted_wrongly: false, is_noted_on_lost });
         }
-        Self { blobs, asked: BTreeMap::new(), holders, others: None, without_copy: Vec::new() }
+        let (asked, confirming) = (BTreeMap::new(), BTreeSet::new());
+        Self { blobs, asked, holders, others: None, without_copy: Vec::new(), confirming, unheard }
     }
 
     fn ask_server(&mut self, server: ServerAddress, blobs: Vec<usize>, context: &mut UpkeepContext<'_>) {
@@ -89,6 +108,7 @@ impl Page {
         let Ok(held) = outcome else {
             if is_noted && context.awaits(&server) {
                 blobs.into_iter().for_each(|number| self.count_one(number, |blob| blob.copies.awaited += 1));
+                self.unheard.insert(server);
             }
             return;
         };
@@ -103,10 +123,14 @@ impl Page {
                     return;
                 }
                 blob.copies.held += 1;
+                blob.on.push(server.clone());
                 blob.copies.counting += usize::from(counts);
                 blob.taking += usize::from(counts && free_bytes.is_some_and(|free| blob.size_bytes() <= free));
                 found.push(blob.held.record.blob);
             });
+        }
+        if !found.is_empty() {
+            self.confirming.insert(server.clone());
         }
         if !is_noted && !found.is_empty() {
             context.tell_catalog(CatalogRequest::Settle { blobs: found, held_on: Some(server) });
@@ -163,15 +187,22 @@ impl Page {
         all.filter(|held| tombstones::may_expire(held)).map(|held| held.path.clone()).collect()
     }
 
-    /// Returns the tally of the page, and the blobs to repair.
-    pub(super) fn count(self, context: &UpkeepContext<'_>) -> (Tally, Vec<RepairJob>) {
-        let copies = context.config.copies;
-        let (mut tally, mut jobs) = (Tally::default(), Vec::new());
+    /// Tells a count which servers have confirmed copies, and which have not answered.
+    pub(super) fn note_servers(&self, census: &mut Census, context: &UpkeepContext<'_>) {
+        self.confirming.iter().for_each(|server| census.note_holder(context.membership.position(server)));
+        census.unheard.extend(self.unheard.iter().cloned());
+    }
+
+    /// Returns what was seen of each blob, and the blobs to repair.
+    pub(super) fn count(&self, context: &UpkeepContext<'_>) -> (Vec<(BlobId, Sighting)>, Vec<RepairJob>) {
+        let (copies, membership) = (context.config.copies, context.membership);
+        let usual = usual_copies(context.config, membership, &context.state.absent_holders);
+        let (mut sightings, mut jobs, mut on) = (Vec::with_capacity(self.blobs.len()), Vec::new(), Vec::new());
         // The free space of each server that accepts blobs. It is computed only if some blob has fewer copies than
         // usual.
         let mut free: Option<Vec<u64>> = None;
-        for blob in self.blobs {
-            let Counted { copies: counts, taking, .. } = blob;
+        for blob in &self.blobs {
+            let Counted { copies: counts, taking, .. } = *blob;
             let wanted = if counts.counting >= copies.most() {
                 copies.most()
             } else {
@@ -179,15 +210,25 @@ impl Page {
                 let takers = free.len() - free.partition_point(|free| *free < blob.size_bytes());
                 copies.among(counts.counting + takers.saturating_sub(taking))
             };
-            tally.count(counts.held, wanted, counts.awaited > 0);
+            on.clear();
+            on.extend(blob.on.iter().map(|server| membership.position(server)));
+            let (awaits_others, spread) = (counts.awaited > 0, Domains::at_least(&on));
+            // Copies are missing even if no server is left to take them.
+            let seen = Sighting { copies: counts.held, wanted: wanted.max(usual), awaits_others, spread };
+            sightings.push((blob.held.record.blob, seen));
             // If no copy was found, all servers have been asked. All that is left to fix is the list of holders in the
             // catalog.
             let is_settled = counts.held + counts.retired == 0 || counts.are_settled(wanted, copies.most());
-            if !is_settled || blob.is_noted_wrongly {
+            let is_noted_wrongly = blob.is_noted_wrongly || (blob.is_noted_on_lost && counts.held > 0);
+            let is_too_close = || {
+                let takes = |server: &ServerAddress| context.takes(server, blob.size_bytes());
+                counts.counting >= wanted && membership.sampler().has_better_place(&on, takes)
+            };
+            if !is_settled || is_noted_wrongly || is_too_close() {
                 jobs.push(RepairJob::of(&blob.held, counts.held));
             }
         }
-        (tally, jobs)
+        (sightings, jobs)
     }
 }
 

@@ -121,6 +121,13 @@ impl Known {
         self.unreadable.insert(server);
     }
 
+    /// Forgotten servers are no longer listed as holders, unless that is the only hint of where the blob was.
+    pub(super) fn leave_out(&mut self, is_forgotten: impl Fn(&ServerAddress) -> bool) {
+        if !self.held.is_empty() {
+            self.denied.extend(self.noted.iter().filter(|server| is_forgotten(server)).cloned());
+        }
+    }
+
     /// This server failed to store a copy.
     pub(super) fn refuses(&mut self, server: ServerAddress) {
         self.refused.insert(server);

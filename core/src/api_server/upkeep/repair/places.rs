@@ -30,21 +30,45 @@ pub(super) fn places<'a>(
     let mut places = ranked(key, size_bytes, known.held().union(known.retired()), context);
     let counting = places.iter().filter(|place| known.held().contains(place.spot.address)).count();
     let others = known.held().iter().chain(known.retired()).chain(awaited);
-    let mut taken: Vec<Spot<'a>> =
-        others.map(|address| Spot { address, zone: membership.member(address).and_then(Member::zone) }).collect();
+    // A copy that is about to go must not keep its replacement away from its machine.
+    let position = |address: &'a ServerAddress| {
+        let position = membership.position(address);
+        let is_draining = membership.member(address).is_some_and(Member::is_draining);
+        if is_draining || known.retired().contains(address) { Spot { address, zone: None }.into() } else { position }
+    };
+    let mut taken: Vec<_> = others.map(position).collect();
     let is_fine = |address: &ServerAddress| {
         membership.trust(now, address) == Trust::Healthy
             && !refused.contains(address)
             && context.takes(address, size_bytes)
     };
     for _ in counting..context.config.copies.most() {
-        let Some(spot) = membership.lots().draw(key, &taken, is_fine) else {
+        let Some(drawn) = membership.sampler().draw_position(key, &taken, is_fine) else {
             return ranked(key, size_bytes, context.servers().map(|(address, _)| address), context);
         };
-        taken.push(spot);
-        places.push(Place { spot, takes_it: true });
+        taken.push(drawn);
+        places.push(Place { spot: drawn.spot, takes_it: true });
     }
     places
+}
+
+/// Returns a server for one more copy of a blob that has enough, if the copies are further apart once the surplus is
+/// removed.
+pub(super) fn better_place(
+    blob: BlobId,
+    size_bytes: u64,
+    known: &Known,
+    refused: &BTreeSet<ServerAddress>,
+    context: &UpkeepContext<'_>,
+) -> Option<ServerAddress> {
+    let membership = context.membership;
+    let holders: Vec<_> = known.held().iter().map(|holder| membership.position(holder)).collect();
+    let is_fine = |address: &ServerAddress| {
+        let is_silent = known.silent().any(|silent| silent == address);
+        !is_silent && !refused.contains(address) && context.takes(address, size_bytes)
+    };
+    let target = membership.sampler().draw_better_place(blob.name().as_bytes(), &holders, is_fine)?;
+    Some(target.address().clone())
 }
 
 /// Filters the servers whose copies count, and sorts them by how well they suit the blob. Less trusted servers come

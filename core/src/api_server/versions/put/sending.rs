@@ -1,7 +1,8 @@
 //! Sends the copies of a new version, until a quorum is stored or none can be reached any more.
 //!
 //! If a copy stalls and the others may be too few for a quorum, the body is sent to another server as well, as long as
-//! it is held in memory. If there is no other server, and the stalled ones have become sick, the request is refused.
+//! it is held in memory. If there is no other server, the request waits for the stalled ones while their processes live:
+//! their disks may be spinning up.
 
 use alloc::vec::Vec;
 
@@ -15,7 +16,6 @@ use crate::api_server::versions::targets::Targets;
 use crate::catalog::CatalogRequest;
 use crate::copies::NextWrite;
 use crate::id::OperationId;
-use crate::membership::Trust;
 use crate::refusal::Refusal;
 use crate::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
@@ -76,21 +76,22 @@ impl PutVersion {
     /// One upload takes too long.
     pub(in crate::api_server) fn stalls(&mut self, upload: OperationId, context: &mut Context<'_>) {
         let Some(server) = self.uploads.get(&upload).filter(|_| self.resendable) else { return };
-        if matches!(self.state, Progress::Sending) && context.may_try_beside(server) {
+        let is_overdue = context.pending.lasts(context.now, upload) >= Some(context.config.short_patience);
+        if matches!(self.state, Progress::Sending) && (is_overdue || context.may_try_beside(server)) {
             self.write.stalls(server);
             self.go_on(context);
         }
         if matches!(self.state, Progress::Sending) {
-            self.give_up_on_sick(context);
+            self.give_up_on_dead(context);
         }
     }
 
-    /// Refuses the request if a quorum depends on servers that have become sick: no client should wait for them.
-    fn give_up_on_sick(&mut self, context: &mut Context<'_>) {
+    /// Refuses the request if a quorum depends on servers whose heartbeats have stopped.
+    fn give_up_on_dead(&mut self, context: &mut Context<'_>) {
         let patience = context.membership.probe_patience();
         let has_failed = |(upload, server): &(&OperationId, &ServerAddress)| {
             let lasts = context.pending.lasts(context.now, **upload).unwrap_or_default();
-            lasts >= patience && context.trust(server) == Trust::Sick
+            lasts >= patience && context.membership.member(server).is_none()
         };
         let failed: Vec<_> = self.uploads.iter().filter(has_failed).map(|(_, server)| server.clone()).collect();
         if self.write.can_succeed_with(self.uploads.len() - failed.len()) {
@@ -145,7 +146,7 @@ impl PutVersion {
     fn store(&self, copies: Vec<(OperationId, ServerAddress)>, context: &mut Context<'_>) {
         let (request, blob, description) = (self.request, self.blob, self.description.clone());
         let effect = if self.is_tombstone() {
-            let patience = context.config.short_patience;
+            let patience = context.config.last_patience();
             VersionEffect::StoreMarker { copies, blob, description, patience }
         } else {
             let (quorum, terms) = (self.write.quorum(), self.terms(context));
@@ -164,7 +165,7 @@ impl PutVersion {
         upload
     }
 
-    fn targets(&self) -> Targets<'_> {
+    pub(super) fn targets(&self) -> Targets<'_> {
         let (blob, what, declared_bytes) = (self.blob, &self.description.what, self.declared_bytes);
         Targets { blob, what, declared_bytes, write: &self.write }
     }
@@ -175,7 +176,9 @@ impl PutVersion {
 
     fn terms(&self, context: &Context<'_>) -> UploadTerms {
         let standstill_patience = patience_with_others(context.config);
-        UploadTerms { standstill_patience, ..UploadTerms::of(self.declared_bytes, context.config) }
+        // Any copy may turn out to be needed. One that stalls is replaced long before this time is over.
+        let held_patience = context.config.last_patience();
+        UploadTerms { held_patience, standstill_patience, ..UploadTerms::of(self.declared_bytes, context.config) }
     }
 
     fn refusal(&self, context: &Context<'_>) -> Refusal {

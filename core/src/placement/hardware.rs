@@ -1,0 +1,58 @@
+//! The machine and the disk of a data server. Servers that share them fail together.
+
+use alloc::sync::Arc;
+use core::fmt;
+use core::str::FromStr;
+
+/// The maximum length of the name of a machine or a disk, in bytes.
+pub const MAX_NAME_BYTES: usize = 64;
+
+/// The name of a machine or a disk: 1 to 64 visible ASCII characters. Names are only compared.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct HardwareName(Arc<str>);
+
+/// What a data server runs on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Hardware {
+    /// The same for all data servers of one machine, and for no others.
+    pub machine: HardwareName,
+    /// The disk within that machine, if it is known.
+    pub disk: Option<HardwareName>,
+}
+
+impl Hardware {
+    /// This disk of this machine.
+    #[must_use]
+    pub const fn new(machine: HardwareName, disk: Option<HardwareName>) -> Self {
+        Self { machine, disk }
+    }
+}
+
+impl HardwareName {
+    /// The name as a string slice.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Display for HardwareName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl FromStr for HardwareName {
+    type Err = ParseHardwareNameError;
+
+    fn from_str(text: &str) -> Result<Self, ParseHardwareNameError> {
+        let is_sound = (1..=MAX_NAME_BYTES).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
+        if is_sound { Ok(Self(Arc::from(text))) } else { Err(ParseHardwareNameError) }
+    }
+}
+
+/// The error for a text that is not a valid name of a machine or a disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the name of a machine or a disk must have 1 to {MAX_NAME_BYTES} visible ASCII characters")]
+pub struct ParseHardwareNameError;

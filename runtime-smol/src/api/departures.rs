@@ -1,0 +1,135 @@
+//! Keeps all servers informed of data servers that no longer belong to the cluster.
+//!
+//! An API server forgets a data server when an operator says so, when its drain has finished, or when it misses the
+//! server and all others remember it as a former one. It passes on what it has forgotten to every data server, also to
+//! those that come later. So the knowledge lasts without the catalog.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use async_io::Timer;
+use lode_core::address::ServerAddress;
+use lode_core::api_server::ApiServer as Machine;
+use lode_core::api_server::messages::ApiInput;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::id::Incarnation;
+use lode_core::membership::Trust;
+use lode_core::time::Instant;
+
+use super::maintenance::is_drained;
+use super::node::Node;
+use super::upkeep::exchange_former;
+use crate::engine::Engine;
+use crate::rebuild::{recollection, tell_current, tell_former};
+
+/// The pause between two rounds. In a cluster where no server is missing, drained or forgotten, a round sends nothing.
+const PERIOD: Duration = Duration::from_secs(3);
+
+/// Time limit for the first question about missing servers.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+/// What the state machine knows at the start of a round.
+struct View {
+    /// The members that can be asked, with the runs of their processes.
+    working: BTreeMap<ServerAddress, Incarnation>,
+    /// Those of them that are being drained and are not forgotten yet.
+    draining: Vec<ServerAddress>,
+    missing: BTreeSet<ServerAddress>,
+    forgotten: BTreeSet<ServerAddress>,
+}
+
+/// Which data servers know what this server has forgotten.
+#[derive(Default)]
+struct Told {
+    forgotten: BTreeSet<ServerAddress>,
+    servers: BTreeMap<ServerAddress, Incarnation>,
+}
+
+/// Runs the rounds. Never returns.
+pub(super) async fn watch(engine: &Engine<Node>) {
+    let mut told = Told::default();
+    loop {
+        Timer::after(PERIOD).await;
+        let view = engine.driver.look(View::of);
+        told.pass_on(engine, &view).await;
+        for server in &view.draining {
+            // The catalog comes first, because a data server counts all of its files to answer.
+            if has_no_copies(engine, server).await && is_drained(&engine.own.client, server).await {
+                tracing::info!(%server, "a data server is drained, and no longer belongs to the cluster");
+                engine.feed(ApiInput::Forget { server: server.clone() });
+            }
+        }
+        for server in missing_but_former(engine, &view).await {
+            tracing::info!(%server, "a data server that is gone no longer belongs to the cluster");
+            engine.feed(ApiInput::Forget { server });
+        }
+    }
+}
+
+/// The members that can be asked.
+pub(super) fn working(machine: &Machine, now: Instant) -> Vec<ServerAddress> {
+    View::of(machine, now).working.into_keys().collect()
+}
+
+impl View {
+    fn of(machine: &Machine, now: Instant) -> Self {
+        let membership = machine.membership();
+        let working = || membership.members().filter(|(_, member)| membership.trust_in(now, member) != Trust::Sick);
+        let runs = working().filter_map(|(server, member)| Some((server.clone(), member.details()?.incarnation)));
+        let draining = working().filter(|(server, member)| member.is_draining() && !membership.is_forgotten(server));
+        Self {
+            working: runs.collect(),
+            draining: draining.map(|(server, _)| server.clone()).collect(),
+            missing: machine.missing_servers().into_iter().cloned().collect(),
+            forgotten: membership.forgotten().cloned().collect(),
+        }
+    }
+}
+
+impl Told {
+    async fn pass_on(&mut self, engine: &Engine<Node>, view: &View) {
+        let client = &engine.own.client;
+        let is_back = |server: &&ServerAddress| view.working.contains_key(*server);
+        let back: BTreeSet<_> = self.forgotten.difference(&view.forgotten).filter(is_back).cloned().collect();
+        if !back.is_empty() {
+            // The upkeep repeats this, but slowly: one of them may already hold new copies.
+            for server in view.working.keys() {
+                let _repeated_anyway = tell_current(client, server, back.clone()).await;
+            }
+        }
+        if self.forgotten != view.forgotten {
+            *self = Self { forgotten: view.forgotten.clone(), servers: BTreeMap::new() };
+        }
+        if self.forgotten.is_empty() {
+            return;
+        }
+        let untold = view.working.iter().filter(|(server, run)| self.servers.get(*server) != Some(*run));
+        let untold: Vec<_> = untold.map(|(server, _)| server.clone()).collect();
+        let failed = tell_former(client, &untold, &self.forgotten).await;
+        self.servers.clone_from(&view.working);
+        // An earlier release is told when it restarts, which an upgrade includes.
+        for (server, _) in failed.iter().filter(|(_, failure)| !super::forget::is_of_earlier_release(failure)) {
+            self.servers.remove(server);
+        }
+    }
+}
+
+/// Whether the catalog answers, and lists no copy on this server.
+async fn has_no_copies(engine: &Engine<Node>, server: &ServerAddress) -> bool {
+    let answer =
+        engine.own.ask_catalog(CatalogRequest::Blobs { on: Some(server.clone()), after: None, limit: 1 }).await;
+    matches!(answer, Ok(CatalogAnswer::Blobs(blobs)) if blobs.is_empty())
+}
+
+/// The missing servers that were forgotten through another API server, or before this one started.
+async fn missing_but_former(engine: &Engine<Node>, view: &View) -> BTreeSet<ServerAddress> {
+    let client = &engine.own.client;
+    let servers: Vec<_> = view.working.keys().cloned().collect();
+    // A server may be missing for weeks. So one data server is asked, and all only if there is a reason.
+    let Some(any) = fastrand::choice(&servers).filter(|_| !view.missing.is_empty()) else { return BTreeSet::new() };
+    let former = exchange_former(client, any, &BTreeSet::new(), PATIENCE).await.unwrap_or_default();
+    if former.is_disjoint(&view.missing) {
+        return BTreeSet::new();
+    }
+    recollection(client, &servers).await.0.former().intersection(&view.missing).cloned().collect()
+}

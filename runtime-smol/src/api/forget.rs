@@ -1,0 +1,174 @@
+//! `/cluster/<address>/forget`: ends the membership of a data server that is lost or drained.
+//!
+//! GET tells what only that server has, a page at a time. POST forgets the server, whatever it has.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures::future::join_all;
+use http_types::StatusCode;
+use lode_core::address::ServerAddress;
+use lode_core::api_server::messages::ApiInput;
+use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest, HeldBlob};
+use lode_core::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
+use lode_core::refusal::Refusal;
+use lode_core::transfer::TransferFailure;
+use serde_json::json;
+
+use super::departures::working;
+use super::maintenance::is_drained;
+use super::node::Node;
+use super::upkeep::ask_held;
+use crate::engine::Engine;
+use crate::http::server::Exchange;
+use crate::rebuild::{recollection, tell_former};
+use crate::reply::{Misunderstood, Reply};
+use crate::request::{self, CommandMethod};
+
+/// How many of the versions without another copy a page names. All are counted.
+const NAMED: usize = 10;
+
+/// Time limit for a data server's answer about a page.
+const PATIENCE: Duration = Duration::from_secs(30);
+
+/// Answers the request of an operator.
+///
+/// # Errors
+/// If the resource does not support the method.
+pub(super) async fn answer(
+    engine: &Engine<Node>,
+    exchange: &Exchange,
+    server: &ServerAddress,
+) -> Result<Reply, Misunderstood> {
+    let is_question = match request::command_method(exchange)? {
+        CommandMethod::Tell => true,
+        CommandMethod::Begin => false,
+        CommandMethod::Cancel => return Err(request::not_served(exchange.method(), "GET, HEAD, POST")),
+    };
+    let Ok(after) = exchange.target().query().map(after_of).transpose() else {
+        return Ok(Reply::error(StatusCode::BadRequest, "bad_target", "the only parameter is after=BLOB"));
+    };
+    let is_member = engine.driver.look(|machine, _| machine.membership().member(server).is_some());
+    if is_member && !is_drained(&engine.own.client, server).await {
+        let message = format!(
+            "{server} is a live data server: `lode drain {server}` takes it out of the cluster without a loss. If it \
+             does not work, stop it, and try again when `lode status` shows it as gone"
+        );
+        return Ok(Reply::error(StatusCode::Conflict, "server_is_live", &message));
+    }
+    if !is_question {
+        return Ok(forget(engine, server).await);
+    }
+    Ok(losses(engine, server, after).await.unwrap_or_else(|refusal| Reply::refusal(&refusal)))
+}
+
+/// Whether a data server has refused to record former servers because it does not know the path.
+pub(super) fn is_of_earlier_release(failure: &TransferFailure) -> bool {
+    *failure == TransferFailure::Refused { status: 404 }
+}
+
+fn after_of(query: &[u8]) -> Result<BlobId, ()> {
+    str::from_utf8(query).ok().and_then(|query| query.strip_prefix("after=")?.parse().ok()).ok_or(())
+}
+
+async fn forget(engine: &Engine<Node>, server: &ServerAddress) -> Reply {
+    engine.feed(ApiInput::Forget { server: server.clone() });
+    tracing::info!(%server, "an operator has ended the membership of a data server");
+    let (servers, all) = engine.driver.look(|machine, now| {
+        let ours = machine.membership().members().filter(|(_, member)| !member.is_of_the_seed());
+        let all: Vec<_> = ours.map(|(other, _)| other).chain(machine.missing_servers()).cloned().collect();
+        (working(machine, now), all)
+    });
+    let failed = tell_former(&engine.own.client, &servers, &BTreeSet::from([server.clone()])).await;
+    let away = all.iter().filter(|other| !servers.contains(other));
+    let untold: Vec<_> = away.chain(failed.iter().map(|(other, _)| other)).map(ServerAddress::as_str).collect();
+    Reply::json(StatusCode::Ok, &json!({ "not_told": untold }))
+}
+
+/// One page of the versions that the catalog lists on this server, and which of them no live server has.
+async fn losses(engine: &Engine<Node>, server: &ServerAddress, after: Option<BlobId>) -> Result<Reply, Refusal> {
+    let page = listed(engine, server, after).await?;
+    let is_unlisted = after.is_none() && page.is_empty();
+    if is_unlisted && !is_known(engine, server).await {
+        let message = format!("{server} is not a data server of this cluster: `lode status` shows their addresses");
+        return Ok(Reply::error(StatusCode::NotFound, "no_such_server", &message));
+    }
+    let is_unknown = is_unlisted && may_hold_unlisted(engine, server).await?;
+    let held = held_elsewhere(engine, &page).await;
+    let lost: Vec<_> = page.iter().filter(|version| !held.contains(&version.record.blob)).collect();
+    let named = lost.iter().take(NAMED).map(|HeldBlob { path, record, .. }| {
+        json!({ "bucket": path.bucket.as_str(), "name": path.key.as_str(), "version": record.version.number() })
+    });
+    let next = page.last().map(|last| last.record.blob.to_string());
+    let report = json!({
+        "versions": page.len(), "without_copy": lost.len(), "examples": named.collect::<Vec<_>>(),
+        "content_is_unknown": is_unknown, "next": next,
+    });
+    Ok(Reply::json(StatusCode::Ok, &report))
+}
+
+async fn listed(
+    engine: &Engine<Node>,
+    server: &ServerAddress,
+    after: Option<BlobId>,
+) -> Result<Vec<HeldBlob>, Refusal> {
+    if engine.own.catalog.is_none() {
+        return Ok(Vec::new());
+    }
+    if engine.driver.look(|machine, _| machine.catalog_standing().is_some_and(|standing| standing.is_stale)) {
+        return Err(Refusal::StaleCatalog);
+    }
+    let page = CatalogRequest::Blobs { on: Some(server.clone()), after, limit: MAX_BLOBS_AT_A_TIME };
+    let CatalogAnswer::Blobs(page) = ask_catalog(engine, page).await? else { return Err(nonsense()) };
+    Ok(page)
+}
+
+/// Whether any server has heard of this address. If none has, it is mistyped.
+async fn is_known(engine: &Engine<Node>, server: &ServerAddress) -> bool {
+    let (is_known_here, servers) = engine.driver.look(|machine, now| {
+        let membership = machine.membership();
+        let is_known = membership.member(server).is_some() || membership.is_forgotten(server);
+        (is_known || machine.missing_servers().contains(server), working(machine, now))
+    });
+    is_known_here || recollection(&engine.own.client, &servers).await.0.mentions(server)
+}
+
+/// Whether the server may hold objects although the catalog lists none: there is no catalog, or it was recovered without
+/// this server.
+async fn may_hold_unlisted(engine: &Engine<Node>, server: &ServerAddress) -> Result<bool, Refusal> {
+    let is_empty = engine
+        .driver
+        .look(|machine, _| machine.membership().member(server).is_some() || machine.membership().is_forgotten(server));
+    if is_empty || engine.own.catalog.is_none() {
+        return Ok(!is_empty);
+    }
+    let CatalogAnswer::Reading(reading) = ask_catalog(engine, CatalogRequest::Reading).await? else {
+        return Err(nonsense());
+    };
+    Ok(reading.is_some_and(|reading| !reading.servers.contains(server)))
+}
+
+/// The blobs of which a live server confirms a copy.
+async fn held_elsewhere(engine: &Engine<Node>, page: &[HeldBlob]) -> BTreeSet<BlobId> {
+    let servers = engine.driver.look(working).into_iter();
+    let mut questions: BTreeMap<_, Vec<CommittedBlob>> = servers.map(|server| (server, Vec::new())).collect();
+    for HeldBlob { record, holders, .. } in page {
+        for holder in holders {
+            if let Some(blobs) = questions.get_mut(holder) {
+                blobs.push(CommittedBlob { blob: record.blob, version: record.version, written: record.written });
+            }
+        }
+    }
+    questions.retain(|_, blobs| !blobs.is_empty());
+    let answers: Vec<_> =
+        questions.iter().map(|(server, blobs)| ask_held(&engine.own.client, server, blobs, PATIENCE)).collect();
+    join_all(answers).await.into_iter().flatten().flatten().collect()
+}
+
+async fn ask_catalog(engine: &Engine<Node>, what: CatalogRequest) -> Result<CatalogAnswer, Refusal> {
+    engine.own.ask_catalog(what).await.map_err(|failure| Refusal::CatalogUnavailable { reason: failure.to_string() })
+}
+
+fn nonsense() -> Refusal {
+    Refusal::CatalogUnavailable { reason: "its answer does not fit the question".to_owned() }
+}

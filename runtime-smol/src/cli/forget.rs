@@ -1,0 +1,125 @@
+//! `lode forget`: ending the membership of a data server that is lost.
+
+use http_types::Method;
+use lode_core::address::ServerAddress;
+use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
+use lode_smol::http::client::Request;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::api_servers::ApiServers;
+use super::args::ForgetArgs;
+use super::cluster::small_body;
+use super::failure::Failure;
+use super::output::{Output, remark};
+use super::progress::Counting;
+
+/// How many versions a message names.
+const NAMED: usize = 10;
+
+/// What the catalog lists on the server: one page, or the sum of all.
+#[derive(Debug, Default, Deserialize)]
+struct Losses {
+    versions: u64,
+    /// How many of them no live server has.
+    without_copy: u64,
+    examples: Vec<Example>,
+    content_is_unknown: bool,
+    next: Option<String>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+struct Example {
+    bucket: String,
+    name: String,
+    version: u64,
+}
+
+/// The answer to the request to forget a server.
+#[derive(Debug, Deserialize)]
+pub(super) struct Forgotten {
+    /// Data servers that still count on it.
+    pub(super) not_told: Vec<String>,
+}
+
+/// Carries out the command.
+pub(super) async fn run(args: &ForgetArgs, output: Output) -> Result<(), Failure> {
+    let (servers, server) = (ApiServers::new(&args.cluster), &args.data_server);
+    let target = MaintenanceResource { server: server.clone(), work: Maintenance::Forget }.target();
+    let losses = Losses::of(&servers, &target, output).await?;
+    let loss = losses.text(server);
+    let mut not_told = Vec::new();
+    if !args.dry_run {
+        if let Some(loss) = loss.as_ref().filter(|_| !args.force) {
+            return Err(Failure::WouldLose(loss.clone()));
+        }
+        not_told = read::<Forgotten>(servers.send(&Request::new(Method::Post, &target)).await?).await?.not_told;
+        remark_on_untold(server, &not_told);
+    }
+    let Losses { versions, without_copy, examples, content_is_unknown, .. } = &losses;
+    let told = match (loss, args.dry_run) {
+        (Some(loss), true) => format!("{loss}\n"),
+        (Some(loss), false) => format!("{server} is forgotten, although {loss}\n"),
+        (None, true) => format!("nothing would be lost: all {versions} versions on {server} have another copy\n"),
+        (None, false) => format!("{server} is forgotten. Nothing is lost, and its {versions} copies are replaced\n"),
+    };
+    let json = json!({
+        "server": server.as_str(), "dry_run": args.dry_run, "versions": versions, "without_copy": without_copy,
+        "examples": examples, "content_is_unknown": content_is_unknown, "not_told": not_told,
+    });
+    if args.dry_run { output.answer(&told, &json) } else { output.done(&told, &json) }
+}
+
+/// Tells the user of data servers that have not learned that `server` has left.
+pub(super) fn remark_on_untold(server: &ServerAddress, not_told: &[String]) {
+    if !not_told.is_empty() {
+        remark(&format!(
+            "not all data servers know yet that {server} has left, because these are down or run an earlier release: {}. \
+             API servers tell them later",
+            not_told.join(", ")
+        ));
+    }
+}
+
+async fn read<T: DeserializeOwned>(response: lode_smol::http::client::Response) -> Result<T, Failure> {
+    serde_json::from_slice(&small_body(response).await?).map_err(|error| Failure::Nonsense(error.to_string()))
+}
+
+impl Losses {
+    async fn of(servers: &ApiServers, target: &str, output: Output) -> Result<Self, Failure> {
+        let progress = Counting::without_end(output, "checking", "versions");
+        let (mut all, mut page_target) = (Self::default(), target.to_owned());
+        loop {
+            let page: Self = read(servers.read(&Request::new(Method::Get, &page_target)).await?).await?;
+            all.versions += page.versions;
+            all.without_copy += page.without_copy;
+            all.content_is_unknown |= page.content_is_unknown;
+            all.examples.extend(page.examples);
+            all.examples.truncate(NAMED);
+            progress.done(all.versions);
+            let Some(next) = page.next else { return Ok(all) };
+            page_target = format!("{target}?after={next}");
+        }
+    }
+
+    /// What is lost with the server; `None` if nothing is.
+    fn text(&self, server: &ServerAddress) -> Option<String> {
+        if self.content_is_unknown {
+            return Some(format!(
+                "nobody knows what {server} holds: there is no catalog, or it was recovered without this server"
+            ));
+        }
+        let named = self.examples.iter();
+        let named = named.map(|Example { bucket, name, version }| format!("{name:?} version {version} in {bucket}"));
+        let more = if self.without_copy > self.examples.len() as u64 { ", …" } else { "" };
+        (self.without_copy > 0).then(|| {
+            format!(
+                "no live data server has a copy of {} of the {} versions on {server}: {}{more}",
+                self.without_copy,
+                self.versions,
+                named.collect::<Vec<_>>().join(", ")
+            )
+        })
+    }
+}

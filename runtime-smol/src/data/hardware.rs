@@ -1,0 +1,118 @@
+//! Finds out on which machine and disk a data server runs.
+//!
+//! The name of the machine comes from the random number that the kernel draws when it boots. Containers of one machine
+//! share it, although each has its own host name. Clones of a virtual machine do not, although they may have the same
+//! `/etc/machine-id` and host name. The name changes with each boot, which does no harm: it is stored nowhere, and all
+//! data servers of the machine start anew.
+//!
+//! The disk is the device below the partitions and logical volumes. In case of doubt, two folders get the same name.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use lode_core::placement::hardware::HardwareName;
+
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+const MOUNTS: &str = "/proc/self/mountinfo";
+const SYS: &str = "/sys";
+
+/// How many layers of partitions, encryption, volumes and RAID are looked through.
+const MOST_LAYERS: usize = 8;
+
+/// The name of this machine; `None` if the system does not tell it.
+pub(super) fn machine() -> Option<HardwareName> {
+    let boot = fs::read_to_string(BOOT_ID).ok()?;
+    // Heartbeats are no place for the number itself: other programs derive secrets from it.
+    blake3::hash(boot.trim().as_bytes()).to_hex().get(..8)?.parse().ok()
+}
+
+/// The name of the disk with this folder; `None` if the system does not tell it.
+pub(super) fn disk(folder: &Path) -> Option<HardwareName> {
+    let device = fs::metadata(folder).ok()?.dev();
+    let number = format!("{}:{}", rustix::fs::major(device), rustix::fs::minor(device));
+    let name = below(&Path::new(SYS).join("dev/block").join(number), MOST_LAYERS)
+        .or_else(|| of_mount(Path::new(SYS), &fs::read_to_string(MOUNTS).ok()?, &folder.canonicalize().ok()?));
+    name?.parse().ok()
+}
+
+/// The disk below a block device, which is given as its folder in `/sys`. Of several disks, the first one is taken.
+fn below(device: &Path, layers: usize) -> Option<String> {
+    let mut device = device.canonicalize().ok()?;
+    if device.join("partition").exists() {
+        device.pop();
+    }
+    let lower = fs::read_dir(device.join("slaves")).into_iter().flatten().flatten();
+    let first = lower.filter_map(|lower| below(&lower.path(), layers.checked_sub(1)?)).min();
+    first.or_else(|| Some(device.file_name()?.to_str()?.to_owned()))
+}
+
+/// The disk of a file system that has a device number of its own, such as Btrfs, ZFS or the overlay of a container.
+fn of_mount(sys: &Path, mounts: &str, folder: &Path) -> Option<String> {
+    let mounts = mounts.lines().filter_map(|line| {
+        let (own, of_file_system) = line.split_once(" - ")?;
+        let place = PathBuf::from(own.split(' ').nth(4)?.replace("\\040", " "));
+        let mut words = of_file_system.split(' ');
+        folder.starts_with(&place).then_some((place, words.next()?, words.next()?))
+    });
+    // A later mount hides an earlier one in the same place.
+    let (_, kind, source) = mounts.max_by_key(|(place, ..)| place.components().count())?;
+    if kind == "zfs" {
+        return source.split('/').next().map(|pool| format!("zfs-{pool}"));
+    }
+    if !source.starts_with("/dev/") {
+        return Some(kind.to_owned());
+    }
+    // A container has no such device file, but the name may be in `/sys` all the same.
+    let source = Path::new(source).canonicalize().unwrap_or_else(|_| source.into());
+    let name = source.file_name()?.to_str()?;
+    below(&sys.join("class/block").join(name), MOST_LAYERS).or_else(|| Some(name.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    /// A disk `sda` with two partitions, of which the second one has a logical volume.
+    fn sys() -> tempfile::TempDir {
+        let sys = tempfile::tempdir().unwrap();
+        let at = |path: &str| sys.path().join(path);
+        for folder in ["devices/sda/sda1", "devices/sda/sda2", "devices/dm-0/slaves", "class/block"] {
+            fs::create_dir_all(at(folder)).unwrap();
+        }
+        for partition in ["sda1", "sda2"] {
+            fs::write(at(&format!("devices/sda/{partition}/partition")), "1").unwrap();
+        }
+        symlink(at("devices/sda/sda2"), at("devices/dm-0/slaves/sda2")).unwrap();
+        symlink(at("devices/sda/sda1"), at("class/block/sda1")).unwrap();
+        sys
+    }
+
+    #[test]
+    fn partitions_and_volumes_of_one_disk_have_its_name() {
+        let sys = sys();
+        for device in ["devices/sda", "class/block/sda1", "devices/dm-0"] {
+            assert_eq!(below(&sys.path().join(device), MOST_LAYERS).as_deref(), Some("sda"), "{device}");
+        }
+        assert_eq!(below(&sys.path().join("devices/sdb"), MOST_LAYERS), None);
+    }
+
+    #[test]
+    fn file_systems_without_a_device_are_named_by_what_is_below_them() {
+        let mounts = "1 0 0:30 / / rw - overlay overlay rw\n\
+                      2 1 0:31 /a /srv/my\\040data rw shared:1 - btrfs /dev/sda1 rw\n\
+                      3 1 0:32 / /tank/a rw - zfs tank/a rw\n\
+                      4 1 0:33 / /tank/b rw - zfs tank/b rw\n";
+        let sys = sys();
+        for (folder, disk) in [
+            ("/srv/lode", "overlay"),
+            ("/srv/my data/lode", "sda"),
+            ("/tank/a", "zfs-tank"),
+            ("/tank/b/lode", "zfs-tank"),
+        ] {
+            assert_eq!(of_mount(sys.path(), mounts, Path::new(folder)).as_deref(), Some(disk), "{folder}");
+        }
+    }
+}
