@@ -145,6 +145,11 @@ impl Conditions {
         self.if_match.is_some() || self.if_none_match.is_some() || self.if_range.is_some()
     }
 
+    /// Whether there is an `If-Match`, and whether there is an `If-None-Match`.
+    pub(crate) const fn have_tags(&self) -> (bool, bool) {
+        (self.if_match.is_some(), self.if_none_match.is_some())
+    }
+
     /// Sets the current S3 entity tag of the object. Conditions by tag then accept either tag.
     pub fn note_s3_tag(&mut self, tag: S3ETag) {
         if self.ask_for_a_tag() {

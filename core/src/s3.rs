@@ -16,6 +16,10 @@
 //! The headers in step 1 include `Content-Length` and `Expect`. Steps 1 to 5 do not need the body. If one fails, refuse
 //! the request before sending `100 Continue`.
 //!
+//! [`members`] says what becomes of each header, parameter and element of a request. Before step 2,
+//! [`refuse_other_apis`](call::refuse_other_apis) refuses what is no S3 at all. In step 7, an
+//! [`ErrorSubject`](error::ErrorSubject) adds to an error what it is about.
+//!
 //! ## Bodies
 //!
 //! - Pass a [`Payload::Chunked`](signature::Payload::Chunked) through a [`ChunkedBody`](chunked::ChunkedBody). Decide
@@ -111,6 +115,7 @@ pub mod kept;
 pub mod lifecycle;
 pub mod lock;
 pub mod manifest;
+pub mod members;
 pub mod request;
 #[cfg(test)]
 mod samples;

@@ -10,7 +10,8 @@ use lode_core::s3::tags::Tags;
 
 /// Accepted documents keep within S3's limits, and tags, rules and settings that we write are read back unchanged.
 pub fn s3_documents(data: &[u8]) {
-    if let Ok(delete) = DeleteObjects::read(data) {
+    if let Ok((delete, conditions)) = DeleteObjects::read_with_conditions(data) {
+        assert_eq!(conditions.len(), delete.objects.len());
         assert!((1..=MAX_DELETED_KEYS).contains(&delete.objects.len()));
         assert!(delete.objects.iter().all(|object| (1..=1024).contains(&object.key.as_str().len())));
     }

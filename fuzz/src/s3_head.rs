@@ -5,8 +5,9 @@ use std::net::IpAddr;
 use lode_core::proxy::TrustedProxies;
 use lode_core::s3::call::{S3Call, VersionId};
 use lode_core::s3::checksum::RequestedChecksum;
-use lode_core::s3::conditions::{conditions, source_conditions};
+use lode_core::s3::conditions::{DeleteConditions, conditions, source_conditions};
 use lode_core::s3::encryption::{CustomerKey, Requested};
+use lode_core::s3::error::{ErrorCode, ErrorSubject};
 use lode_core::s3::kept::UploadChecksum;
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::signature::{Claim, Payload, SecretKey, SigningKey};
@@ -32,6 +33,8 @@ pub fn s3_head(data: &[u8]) {
         Ok(call) => check_call(&head, &call),
         Err(error) => assert!(error.to_xml("/", "1").ends_with("</Error>") && error.status() >= 400),
     }
+    let subject = ErrorSubject::of(&head, &DOMAINS);
+    assert!(subject.complete(ErrorCode::NoSuchVersion.into()).to_xml("/", "1").ends_with("</Error>"));
     check_signature(&head);
     check_forwarded(&head);
     if let Ok(upload) = UploadHeaders::read(&head) {
@@ -42,7 +45,7 @@ pub fn s3_head(data: &[u8]) {
         assert!(upload.tags.len() <= 10);
     }
     let _parsed_or_refused = (RequestedChecksum::read(&head), UploadChecksum::read(&head), content_md5(&head));
-    let _parsed_or_refused = (conditions(&head), source_conditions(&head));
+    let _parsed_or_refused = (conditions(&head), source_conditions(&head), DeleteConditions::read(&head));
     let _parsed_or_refused = (CustomerKey::of_read(&head), CustomerKey::of_source(&head));
     if let Ok(requested) = Requested::read(&head) {
         assert!(requested.is_explicit() || CustomerKey::of_upload(&head) == Ok(None));

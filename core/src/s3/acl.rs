@@ -209,12 +209,8 @@ impl CannedAcl {
     /// Reads the header `x-amz-acl`; `None` if it is missing or empty.
     ///
     /// # Errors
-    /// `InvalidArgument` if S3 has no such list; `AccessControlListNotSupported` if other headers list grants.
+    /// `InvalidArgument` if S3 has no such list; `AccessControlListNotSupported` if it is for services of Amazon.
     pub fn read(head: &RequestHead<'_>) -> Result<Option<Self>, S3Error> {
-        if !head.stated_names_with("x-amz-grant-").is_empty() {
-            let message = "Grants in headers are not supported: send an ACL in the body of PUT ?acl.";
-            return Err(S3Error::new(ErrorCode::AccessControlListNotSupported).with_message(message));
-        }
         head.field("x-amz-acl")?.map(|name| Self::named(&name)).transpose()
     }
 

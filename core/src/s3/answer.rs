@@ -10,12 +10,15 @@ mod upload;
 use alloc::string::String;
 
 pub use self::listing::{ListedBucket, ListedObject, ListedUpload, ListedVersion, NextVersions, Page};
-pub use self::upload::{Attributes, ListedPart, ObjectPartsPage, parts, upload_completed, upload_created};
+pub use self::upload::{
+    Attributes, ListedPart, ObjectPartsPage, parts, parts_with_checksum, upload_completed, upload_created,
+};
 use super::body::{DeleteObjects, Versioning};
 use super::call::{Owner, VersionId};
 use super::checksum::ObjectChecksum;
 use super::error::S3Error;
 use super::etag::S3ETag;
+use super::kept::UploadChecksum;
 use super::time::XmlTime;
 use super::xml::{Element, NAMESPACE};
 use crate::catalog::Key;
@@ -53,6 +56,7 @@ pub fn copied(is_part: bool, etag: &S3ETag, last_modified: WallTime, checksum: O
         root.shown("ETag", etag);
         if let Some(checksum) = checksum {
             root.shown(checksum.checksum.algorithm().element(), checksum);
+            root.optional("ChecksumType", (!is_part).then(|| checksum.type_name()));
         }
     })
 }
@@ -102,6 +106,12 @@ fn owner(element: &mut Element<'_>, owner: Option<&Owner>) {
     if let Some(owner) = owner {
         element.owner("Owner", owner);
     }
+}
+
+/// Adds the checksum that an upload will get, if its client has chosen one.
+fn chosen_checksum(element: &mut Element<'_>, chosen: Option<UploadChecksum>) {
+    element.optional("ChecksumAlgorithm", chosen.map(|chosen| chosen.algorithm.name()));
+    element.optional("ChecksumType", chosen.map(UploadChecksum::type_name));
 }
 
 #[cfg(test)]

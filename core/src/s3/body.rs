@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use super::call::{PartNumber, VersionId};
 use super::checksum::{ChecksumAlgorithm, S3Checksum};
+use super::conditions::DeleteConditions;
 use super::error::{ErrorCode, S3Error};
 use super::etag::S3ETag;
 use super::tags::Tags;
@@ -68,6 +69,7 @@ pub struct CompletedPart {
     pub number: PartNumber,
     /// `None` for a tag that none of our parts can have. The response is then `InvalidPart`.
     pub etag: Option<S3ETag>,
+    /// One of its checksums. [`CompleteUpload::read_with_checksums`] returns all.
     pub checksum: Option<S3Checksum>,
 }
 
@@ -81,10 +83,6 @@ impl CreateBucket {
             return Ok(Self::default());
         }
         document(body, "CreateBucketConfiguration", |root| {
-            if root.one("Bucket")?.is_some() || root.one("Location")?.is_some() {
-                let message = "Directory buckets are not implemented.";
-                return Err(S3Error::new(ErrorCode::NotImplemented).with_message(message));
-            }
             let tags = root.one("Tags")?.map_or_else(|| Ok(Tags::default()), Tags::of_set)?;
             Ok(Self { region: root.word("LocationConstraint")?, tags })
         })
@@ -95,8 +93,21 @@ impl DeleteObjects {
     /// Parses a `Delete` document.
     ///
     /// # Errors
-    /// `MalformedXML`, also for more than [`MAX_DELETED_KEYS`]; or the error for an invalid key.
+    /// `MalformedXML`, also for more than [`MAX_DELETED_KEYS`]; or the error for an invalid key. `NotImplemented` for conditions
+    /// that only [`read_with_conditions`](Self::read_with_conditions) returns.
     pub fn read(body: &[u8]) -> Result<Self, S3Error> {
+        let (request, conditions) = Self::read_with_conditions(body)?;
+        if conditions.iter().all(DeleteConditions::is_empty) {
+            return Ok(request);
+        }
+        Err(S3Error::new(ErrorCode::NotImplemented).with_message("Size and LastModifiedTime are not implemented."))
+    }
+
+    /// Like [`read`](Self::read), and also returns the conditions on size and time: one entry for each object.
+    ///
+    /// # Errors
+    /// `MalformedXML`, also for more than [`MAX_DELETED_KEYS`]; `InvalidArgument` for an invalid key or condition.
+    pub fn read_with_conditions(body: &[u8]) -> Result<(Self, Vec<DeleteConditions>), S3Error> {
         document(body, "Delete", |root| {
             let quiet = root.word("Quiet")?.is_some_and(|text| text.eq_ignore_ascii_case("true"));
             let objects: Vec<_> =
@@ -104,7 +115,8 @@ impl DeleteObjects {
             if objects.is_empty() || objects.len() > MAX_DELETED_KEYS {
                 return Err(malformed());
             }
-            Ok(Self { quiet, objects })
+            let conditions = root.all("Object").map(DeleteConditions::of_element).collect::<Result<_, _>>()?;
+            Ok((Self { quiet, objects }, conditions))
         })
     }
 }
@@ -131,35 +143,41 @@ impl CompleteUpload {
     /// `MalformedXML`, also if there are no parts; `InvalidPartOrder` if the numbers are not in ascending order. If a
     /// client has uploaded a part again and lists both, the last one counts.
     pub fn read(body: &[u8]) -> Result<Self, S3Error> {
+        Self::read_with_checksums(body).map(|(upload, _)| upload)
+    }
+
+    /// Like [`read`](Self::read), and also returns all checksums that the client lists: one entry for each part.
+    ///
+    /// # Errors
+    /// The same as [`read`](Self::read).
+    pub fn read_with_checksums(body: &[u8]) -> Result<(Self, Vec<Vec<S3Checksum>>), S3Error> {
         document(body, "CompleteMultipartUpload", |root| {
             let mut parts: Vec<_> = root.all("Part").map(CompletedPart::read).collect::<Result<_, _>>()?;
             if parts.is_empty() {
                 return Err(malformed());
             }
-            if !parts.is_sorted_by_key(|part| part.number) {
+            if !parts.is_sorted_by_key(|(part, _)| part.number) {
                 return Err(ErrorCode::InvalidPartOrder.into());
             }
             parts.reverse();
-            parts.dedup_by_key(|part| part.number);
-            parts.reverse();
-            Ok(Self { parts })
+            parts.dedup_by_key(|(part, _)| part.number);
+            let (parts, checksums) = parts.into_iter().rev().unzip();
+            Ok((Self { parts }, checksums))
         })
     }
 }
 
 impl CompletedPart {
-    fn read(part: Received<'_, '_>) -> Result<Self, S3Error> {
-        let mut checksum = None;
+    fn read(part: Received<'_, '_>) -> Result<(Self, Vec<S3Checksum>), S3Error> {
+        let mut checksums = Vec::new();
         for algorithm in ChecksumAlgorithm::ALL {
             if let Some(text) = part.word(algorithm.element())? {
-                checksum = Some(S3Checksum::read(algorithm, &text)?);
+                checksums.push(S3Checksum::read(algorithm, &text)?);
             }
         }
-        Ok(Self {
-            number: PartNumber::read(&part.word("PartNumber")?.ok_or_else(malformed)?)?,
-            etag: part.word("ETag")?.ok_or_else(malformed)?.parse().ok(),
-            checksum,
-        })
+        let number = PartNumber::read(&part.word("PartNumber")?.ok_or_else(malformed)?)?;
+        let etag = part.word("ETag")?.ok_or_else(malformed)?.parse().ok();
+        Ok((Self { number, etag, checksum: checksums.last().copied() }, checksums))
     }
 }
 
@@ -167,26 +185,13 @@ impl Versioning {
     /// Parses a `VersioningConfiguration`.
     ///
     /// # Errors
-    /// `MalformedXML`; `IllegalVersioningConfigurationException` if the status is missing.
+    /// `MalformedXML`; `IllegalVersioningConfigurationException` if the status is missing; `NotImplemented` for MFA delete.
     pub fn read(body: &[u8]) -> Result<Self, S3Error> {
-        document(body, "VersioningConfiguration", |root| {
-            if root.word("MfaDelete")?.is_some_and(|text| text == "Enabled") {
-                let message = "MFA Delete is not implemented.";
-                return Err(S3Error::new(ErrorCode::NotImplemented).with_message(message));
-            }
-            // MinIO's clients can send these.
-            if root.all("ExcludedPrefixes").next().is_some()
-                || root.word("ExcludeFolders")?.is_some_and(|text| text == "true")
-            {
-                let message = "Versioning is for the whole bucket: prefixes and folders cannot be excluded.";
-                return Err(S3Error::new(ErrorCode::NotImplemented).with_message(message));
-            }
-            match root.word("Status")?.as_deref() {
-                Some("Enabled") => Ok(Self::Enabled),
-                Some("Suspended") => Ok(Self::Suspended),
-                Some(_) => Err(malformed()),
-                None => Err(ErrorCode::IllegalVersioningConfigurationException.into()),
-            }
+        document(body, "VersioningConfiguration", |root| match root.word("Status")?.as_deref() {
+            Some("Enabled") => Ok(Self::Enabled),
+            Some("Suspended") => Ok(Self::Suspended),
+            Some(_) => Err(malformed()),
+            None => Err(ErrorCode::IllegalVersioningConfigurationException.into()),
         })
     }
 }

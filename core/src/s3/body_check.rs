@@ -1,6 +1,7 @@
 //! Checks a body against what the request says about it: the signed hash, `Content-MD5`, and a checksum in a header or
 //! after the body.
 
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use super::checksum::{ChecksumAlgorithm, ChecksumHasher, RequestedChecksum, S3Checksum};
@@ -79,14 +80,10 @@ impl BodyCheck {
             return Err(S3Error::new(ErrorCode::IncompleteBody).with_message("The announced checksum is missing."));
         }
         let computed: Vec<_> = self.hashers.into_iter().map(|(_, hasher)| hasher.finish()).collect();
-        for (expected, code) in &self.expected {
-            if !computed.contains(expected) {
-                let message =
-                    alloc::format!("The {} you specified did not match what we received.", expected.algorithm().name());
-                return Err(S3Error::new(*code).with_message(message));
-            }
-        }
         let of = |algorithm| computed.iter().find(|checksum| checksum.algorithm() == algorithm);
+        if let Some((expected, code)) = self.expected.iter().find(|(expected, _)| !computed.contains(expected)) {
+            return Err(mismatch(*code, expected, of(expected.algorithm())));
+        }
         Ok(BodySums {
             md5: of(ChecksumAlgorithm::Md5).and_then(|md5| md5.as_bytes().try_into().ok()),
             checksum: self.kept.and_then(of).copied(),
@@ -103,6 +100,18 @@ impl BodyCheck {
             self.hashers.push((algorithm, ChecksumHasher::new(algorithm)));
         }
     }
+}
+
+/// The error for a body with another checksum than expected. As on S3, it has both in the notation of the request.
+fn mismatch(code: ErrorCode, expected: &S3Checksum, computed: Option<&S3Checksum>) -> S3Error {
+    let message = alloc::format!("The {} you specified did not match what we received.", expected.algorithm().name());
+    let error = S3Error::new(code).with_message(message);
+    let Some(computed) = computed else { return error };
+    if code == ErrorCode::XAmzContentSHA256Mismatch {
+        let hex = |sum: &S3Checksum| sum.as_bytes().iter().map(|byte| alloc::format!("{byte:02x}")).collect::<String>();
+        return error.with("ClientComputedContentSHA256", hex(expected)).with("S3ComputedContentSHA256", hex(computed));
+    }
+    error.with("ExpectedDigest", expected.to_string()).with("CalculatedDigest", computed.to_string())
 }
 
 #[cfg(test)]

@@ -10,14 +10,15 @@
 //! Slashes, dots and spaces in it have no special meaning.
 //!
 //! A parameter without a value selects a *sub-resource*: `?acl` means the access control list of an object and not its
-//! content. We know all names that S3 uses and refuse any other, so that an unknown sub-resource is never mistaken for
-//! the object itself.
+//! content. A name that we do not know may be a new sub-resource, and is refused so that it is never mistaken for the object
+//! itself. Only reads of objects ignore it: web pages add such names to get past caches.
 
 mod accept;
 mod address;
 mod bucket;
 mod object;
 mod operation;
+mod other_api;
 mod parameters;
 mod setting;
 mod source;
@@ -31,10 +32,13 @@ pub(super) use self::address::{bucket_of_host, key_of};
 pub(super) use self::bucket::continuation_token;
 pub use self::bucket::{BucketCall, ListBuckets, ListObjects, ListStart, ListUploads, ListVersions};
 pub use self::object::{ObjectCall, Overrides, PartNumber, UploadId};
+pub(super) use self::other_api::OtherApi;
+pub use self::other_api::refuse_other_apis;
 use self::parameters::Parameters;
 pub use self::setting::{BucketSetting, ObjectSetting, Owner, SettingAction};
 pub use self::source::CopySource;
 use super::error::{ErrorCode, S3Error};
+use super::members;
 use super::request::RequestHead;
 use crate::catalog::{Bucket, ObjectPath, Version};
 
@@ -69,6 +73,8 @@ impl S3Call {
     pub fn read(head: &RequestHead<'_>, domains: &[&str]) -> Result<Self, S3Error> {
         let address = Address::read(head, domains)?;
         let mut parameters = Parameters::read(head)?;
+        let is_object = matches!(address, Address::Object(_));
+        parameters.refuse_missing_operations(head.method, is_object)?;
         let call = match address {
             Address::Service => Self::service(head, &mut parameters)?,
             Address::Bucket(bucket) => {
@@ -85,7 +91,8 @@ impl S3Call {
                 Self::Object { path, version, call }
             }
         };
-        parameters.finish(head.method)?;
+        parameters.finish(head.method, is_object)?;
+        members::check_head(&call.operation(), head)?;
         Ok(call)
     }
 

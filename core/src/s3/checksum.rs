@@ -12,6 +12,7 @@ use sha1::Sha1;
 use sha2::Sha256;
 
 use super::error::{ErrorCode, S3Error};
+use super::members::is_missing_checksum;
 use super::request::RequestHead;
 
 /// The algorithm of a checksum.
@@ -121,7 +122,7 @@ impl ChecksumAlgorithm {
     /// Finds an algorithm by its name, in any case.
     ///
     /// # Errors
-    /// If the algorithm is unknown. S3 has some that are not supported here.
+    /// `InvalidRequest` if the algorithm is unknown; `NotImplemented` if only Amazon S3 has it.
     pub fn named(name: &str) -> Result<Self, S3Error> {
         Self::ALL.into_iter().find(|algorithm| algorithm.name().eq_ignore_ascii_case(name)).ok_or_else(|| unknown(name))
     }
@@ -348,11 +349,12 @@ fn several() -> S3Error {
 }
 
 fn unknown(name: &str) -> S3Error {
+    let code = if is_missing_checksum(name) { ErrorCode::NotImplemented } else { ErrorCode::InvalidRequest };
     let name: String = name.chars().take(80).collect();
     let message = alloc::format!(
         "The checksum algorithm {name} is not supported: use CRC32, CRC32C, CRC64NVME, SHA1, SHA256 or MD5."
     );
-    S3Error::new(ErrorCode::InvalidRequest).with_message(message)
+    S3Error::new(code).with_message(message)
 }
 
 #[cfg(test)]
@@ -407,11 +409,11 @@ mod tests {
         for headers in [
             &[("x-amz-checksum-crc32", &b"y/Q5Jg=="[..]), ("x-amz-checksum-crc32c", b"4waSgw==")][..],
             &[("x-amz-checksum-crc32", b"y/Q5Jg=="), ("x-amz-trailer", b"x-amz-checksum-crc32")],
-            &[("x-amz-checksum-xxhash64", b"AAAAAAAAAAA=")],
             &[("x-amz-trailer", b"x-amz-checksum-new")],
         ] {
             assert_eq!(read(b"/", headers), Err(ErrorCode::InvalidRequest), "{headers:?}");
         }
+        assert_eq!(read(b"/", &[("x-amz-trailer", b"x-amz-checksum-sha512")]), Err(ErrorCode::NotImplemented));
         assert_eq!(read(b"/", &[("x-amz-checksum-crc32", b"?")]), Err(ErrorCode::BadDigest));
     }
 

@@ -1,12 +1,14 @@
 //! S3 errors: a code for programs, an HTTP status, and a message.
 
 mod refusal;
+mod subject;
 
 use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
+pub use self::subject::ErrorSubject;
 use super::xml::Element;
 
 /// The error codes with their HTTP statuses and default messages. Codes and statuses are the same as on S3.

@@ -120,8 +120,9 @@ impl Form {
     /// [`UploadHeaders::read`](super::upload::UploadHeaders::read).
     ///
     /// # Errors
-    /// If the tags are malformed.
+    /// If the tags are malformed; `NotImplemented` for a field that is [refused](super::members).
     pub fn headers(&self) -> Result<Vec<(&str, Cow<'_, str>)>, S3Error> {
+        super::members::check_form(|name| self.get(name))?;
         let mut headers = Vec::new();
         for (name, value) in &self.fields {
             let is_header = HEADERS.contains(&name.as_str())

@@ -144,8 +144,14 @@ impl Lifecycle {
     /// When an unfinished upload to this key is aborted.
     #[must_use]
     pub fn upload_expiry(&self, key: &str, begun: WallTime, calendar: Calendar) -> Option<WallTime> {
-        let days = self.fitting(key, None).filter_map(|rule| rule.abort_after).min();
-        days.map(|days| calendar.after(begun, days))
+        self.upload_abort(key, begun, calendar).map(|expiry| expiry.at)
+    }
+
+    /// Like [`upload_expiry`](Self::upload_expiry), and by which rule.
+    #[must_use]
+    pub fn upload_abort(&self, key: &str, begun: WallTime, calendar: Calendar) -> Option<Expiry<'_>> {
+        let (days, rule) = self.fitting(key, None).filter_map(|rule| Some((rule.abort_after?, &rule.id))).min()?;
+        Some(Expiry { at: calendar.after(begun, days), rule })
     }
 
     /// The earliest time at which any upload that began then is aborted, whatever its key. `None` if none is.

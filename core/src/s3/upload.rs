@@ -53,17 +53,12 @@ const STORAGE_CLASSES: [&str; 9] = [
     "SNOW",
 ];
 
-/// Headers that would change how the object is handled but are not implemented yet.
-const NOT_IMPLEMENTED: [&str; 2] = ["x-amz-website-redirect-location", "x-amz-write-offset-bytes"];
-
 impl UploadHeaders {
     /// Reads the headers of an upload, except those about [encryption](super::encryption::Requested).
     ///
     /// # Errors
-    /// If a header is malformed, if there is too much metadata, or if a header asks for a feature that is not
-    /// implemented.
+    /// If a header is malformed, or if there is too much metadata.
     pub fn read(head: &RequestHead<'_>) -> Result<Self, S3Error> {
-        refuse_what_is_missing(head)?;
         let mut standard = Vec::new();
         // In the query of links with signature version 2, `Expires` is the end of the link.
         let is_version_2 = head.parameter("awsaccesskeyid")?.is_some();
@@ -129,15 +124,6 @@ fn storage_class(head: &RequestHead<'_>) -> Result<Option<&'static str>, S3Error
             class.map(Some).ok_or_else(|| ErrorCode::InvalidStorageClass.into())
         }
     }
-}
-
-fn refuse_what_is_missing(head: &RequestHead<'_>) -> Result<(), S3Error> {
-    let begins = |prefix| !head.stated_names_with(prefix).is_empty();
-    if let Some(name) = NOT_IMPLEMENTED.into_iter().find(|name| begins(name)) {
-        let message = alloc::format!("A header you provided implies functionality that is not implemented: {name}");
-        return Err(S3Error::new(ErrorCode::NotImplemented).with_message(message).with("Header", name));
-    }
-    Ok(())
 }
 
 /// Removes `aws-chunked`, which describes the transfer and not the object. The rest stays as the client wrote it.
@@ -235,7 +221,6 @@ mod tests {
             ("x-amz-meta-a", &long[..], ErrorCode::MetadataTooLarge),
             ("x-amz-meta-a b", b"", ErrorCode::InvalidArgument),
             ("x-amz-storage-class", b"COLD", ErrorCode::InvalidStorageClass),
-            ("x-amz-website-redirect-location", b"/a", ErrorCode::NotImplemented),
             ("x-amz-object-lock-mode", b"GOVERNANCE", ErrorCode::InvalidArgument),
         ] {
             assert_eq!(read(&[(name, value)]), Err(code), "{name}");

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use super::answer::{ListedUpload, Page};
 use super::call::{ListUploads, Owner, UploadId};
+use super::kept::UploadChecksum;
 use crate::catalog::{Bucket, Key};
 use crate::time::WallTime;
 
@@ -20,12 +21,15 @@ pub struct OpenUpload {
     pub storage_class: &'static str,
 }
 
+/// An upload, and the checksum that its client has chosen.
+type Entry = (OpenUpload, Option<UploadChecksum>);
+
 /// Collects a page. It holds at most one entry more than that, however many uploads there are.
 #[derive(Debug)]
 pub struct UploadListing<'a> {
     list: &'a ListUploads,
     /// Uploads by key and ID. A common prefix has neither an ID nor an upload.
-    entries: BTreeMap<(String, Option<UploadId>), Option<OpenUpload>>,
+    entries: BTreeMap<(String, Option<UploadId>), Option<Entry>>,
 }
 
 impl<'a> UploadListing<'a> {
@@ -36,12 +40,17 @@ impl<'a> UploadListing<'a> {
 
     /// Adds an upload to the bucket, if it belongs on the page.
     pub fn add(&mut self, upload: OpenUpload) {
+        self.add_with_checksum(upload, None);
+    }
+
+    /// Like [`add`](Self::add), with the checksum that the client has chosen for the upload.
+    pub fn add_with_checksum(&mut self, upload: OpenUpload, checksum: Option<UploadChecksum>) {
         let ListUploads { prefix, delimiter, key_marker, upload_marker, max_uploads, .. } = self.list;
         let Some(rest) = upload.key.as_str().strip_prefix(prefix) else { return };
         let folder = delimiter.as_deref().and_then(|end| Some([prefix, rest.split_once(end)?.0, end].concat()));
         let (name, id, upload) = match folder {
             Some(folder) => (folder, None, None),
-            None => (upload.key.as_str().into(), Some(upload.id.clone()), Some(upload)),
+            None => (upload.key.as_str().into(), Some(upload.id.clone()), Some((upload, checksum))),
         };
         let is_behind =
             |marker: &String| name > *marker || (name == *marker && upload_marker.is_some() && id > *upload_marker);
@@ -56,17 +65,18 @@ impl<'a> UploadListing<'a> {
     /// The XML response.
     #[must_use]
     pub fn answer(&self, bucket: &Bucket) -> String {
-        let (mut entries, mut prefixes, mut last) = (Vec::new(), Vec::new(), None);
+        let (mut entries, mut checksums, mut prefixes, mut last) = (Vec::new(), Vec::new(), Vec::new(), None);
         for ((name, id), upload) in self.entries.iter().take(self.list.max_uploads) {
             last = Some((name.as_str(), id.as_ref()));
             match upload {
-                Some(OpenUpload { id, initiated, by, storage_class, .. }) => {
+                Some((OpenUpload { id, initiated, by, storage_class, .. }, checksum)) => {
+                    checksums.push(*checksum);
                     entries.push(ListedUpload { key: name, upload: id, initiated: *initiated, by, storage_class });
                 }
                 None => prefixes.push(name.clone()),
             }
         }
         let next = last.filter(|_| self.entries.len() > self.list.max_uploads);
-        self.list.answer(bucket, &Page { entries: &entries, prefixes: &prefixes, next })
+        self.list.answer_with_checksums(bucket, &Page { entries: &entries, prefixes: &prefixes, next }, &checksums)
     }
 }

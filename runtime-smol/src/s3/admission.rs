@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use lode_core::catalog::Bucket;
 use lode_core::s3::access::{Access, AccessKey, SignaturePlace, Signer};
-use lode_core::s3::call::{BucketCall, S3Call};
+use lode_core::s3::call::{BucketCall, S3Call, refuse_other_apis};
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::signature::{Claim, Payload, Scope};
@@ -108,6 +108,7 @@ impl Service {
         found: Option<Arc<AccessKey>>,
     ) -> Result<Examined, S3Error> {
         let domains: Vec<&str> = self.domains.iter().map(String::as_str).collect();
+        refuse_other_apis(head, &domains)?;
         let Some(claim) = Claim::read(head, &domains, time_of_day())? else {
             self.check_owner(head)?;
             return examine_anonymous(head, &domains).map(Examined::Done);
@@ -128,7 +129,7 @@ impl Service {
 
     /// Refuses a request for a bucket that must belong to somebody else. Numbers of accounts have no meaning here, as in
     /// policies.
-    fn check_owner(&self, head: &RequestHead<'_>) -> Result<(), S3Error> {
+    pub(super) fn check_owner(&self, head: &RequestHead<'_>) -> Result<(), S3Error> {
         for name in ["x-amz-expected-bucket-owner", "x-amz-source-expected-bucket-owner"] {
             let expected = head.field(name)?;
             let is_account = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_digit());

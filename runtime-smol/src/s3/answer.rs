@@ -1,16 +1,18 @@
 //! Responses in the format of S3.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use http_types::StatusCode;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::VersionResponse;
 use lode_core::s3::call::VersionId;
-use lode_core::s3::error::{ErrorCode, S3Error};
+use lode_core::s3::error::{ErrorCode, ErrorSubject, S3Error};
 use lode_core::time::WallTime;
 
 use super::encryption::{EncryptionHeaders, told as told_encryption};
 use super::expiration::EXPIRATION;
+use super::head::with_head;
 use crate::api::told;
 use crate::clock::within;
 use crate::http::server::{ErrorSaid, Exchange, Outcome, ResponseHead};
@@ -111,7 +113,7 @@ pub(super) fn xml(document: String) -> Reply {
 
 /// Sends the response, or the error as an S3 document.
 pub(super) async fn respond(exchange: Exchange, outcome: Result<Reply, S3Error>) {
-    let reply = outcome.unwrap_or_else(|error| refusal(&exchange, &error));
+    let reply = outcome.unwrap_or_else(|error| refusal(&exchange, error));
     request::respond(exchange, reply).await;
 }
 
@@ -127,6 +129,7 @@ pub(super) async fn respond_in_time<T: Into<Document>>(
         return respond(exchange, outcome.map(|document| document.into().into_reply())).await;
     }
     let resource = String::from_utf8_lossy(exchange.target().path()).into_owned();
+    let subject = subject_of(&exchange);
     let sent = async {
         let mut writer = exchange.start(head(200).header("content-type", "application/xml"), None)?;
         writer.write_all(DECLARATION.as_bytes()).await?;
@@ -139,8 +142,8 @@ pub(super) async fn respond_in_time<T: Into<Document>>(
         if let Err(error) = &outcome {
             writer.noted().note_outcome(Outcome::LateError(error.code().as_str()));
         }
-        let document =
-            outcome.map_or_else(|error| error.to_xml(&resource, &request_id()), |document| document.into().xml);
+        let failure = |error| subject.to_xml(&subject.complete(error), &resource, &request_id());
+        let document = outcome.map_or_else(failure, |document| document.into().xml);
         // The declaration was sent first, since no white space may precede it.
         writer.write_all(document.strip_prefix(DECLARATION).unwrap_or(&document).as_bytes()).await?;
         writer.finish().await
@@ -170,7 +173,22 @@ pub(super) fn unexpected() -> S3Error {
     ErrorCode::InternalError.into()
 }
 
-fn refusal(exchange: &Exchange, error: &S3Error) -> Reply {
+/// Notes the domains of the endpoint, for the case that the request is refused.
+pub(super) fn note_domains(exchange: &Exchange, domains: &Arc<[String]>) {
+    if !domains.is_empty() {
+        exchange.noted().s3_domains.get_or_init(|| Arc::clone(domains));
+    }
+}
+
+fn subject_of(exchange: &Exchange) -> ErrorSubject {
+    let noted = exchange.noted().s3_domains.get();
+    let domains: Vec<&str> = noted.iter().flat_map(|domains| domains.iter()).map(String::as_str).collect();
+    with_head(exchange, |head| ErrorSubject::of(head, &domains))
+}
+
+fn refusal(exchange: &Exchange, error: S3Error) -> Reply {
+    let subject = subject_of(exchange);
+    let error = subject.complete(error);
     let id = request_id();
     let status = StatusCode::try_from(error.status()).unwrap_or(StatusCode::InternalServerError);
     let said = ErrorSaid { code: error.code().as_str().into(), message: error.message().to_owned() };
@@ -181,14 +199,17 @@ fn refusal(exchange: &Exchange, error: &S3Error) -> Reply {
     if let Some(size) = error.detail("ActualObjectSize") {
         head = head.header("content-range", &format!("bytes */{size}"));
     }
+    let is_marker = error.detail("DeleteMarker") == Some("true");
     for (detail, name) in MARKER_HEADERS {
-        if let Some(value) = error.detail(detail) {
+        // The version that is missing is the client's own text, and no header.
+        if let Some(value) = error.detail(detail).filter(|_| detail != "VersionId" || is_marker) {
             head = head.header(name, value);
         }
     }
     let resource = String::from_utf8_lossy(exchange.target().path()).into_owned();
     tracing::debug!(%error, resource, id, "an S3 request is refused");
-    Reply { head: head.header("content-type", "application/xml"), body: error.to_xml(&resource, &id).into_bytes() }
+    let body = subject.to_xml(&error, &resource, &id).into_bytes();
+    Reply { head: head.header("content-type", "application/xml"), body }
 }
 
 fn request_id() -> String {

@@ -7,6 +7,8 @@
 //! It contains the ID of the upload. So completing an upload twice, or from several clients at the same time, has the
 //! same effect as once, and a late retry does not overwrite newer data.
 
+use std::borrow::Cow;
+use std::mem;
 use std::sync::Arc;
 
 use futures::future::{join_all, try_join_all};
@@ -17,7 +19,7 @@ use lode_core::conditions::{Access, Conditions, Current, Evaluated};
 use lode_core::etag::ETag;
 use lode_core::s3::answer as documents;
 use lode_core::s3::body::{CompleteUpload, CompletedPart, MAX_XML_BYTES};
-use lode_core::s3::call::UploadId;
+use lode_core::s3::call::{PartNumber, UploadId};
 use lode_core::s3::checksum::{ChecksumAlgorithm, ObjectChecksum, S3Checksum};
 use lode_core::s3::completion::{Attempts, MAX_ATTEMPTS, Turn, checksum_of_parts, fits_parts, is_made_by, unchanged};
 use lode_core::s3::conditions::conditions;
@@ -54,6 +56,8 @@ const OBJECT_SIZE: &str = "x-amz-mp-object-size";
 pub(super) struct Completion {
     conditions: Conditions,
     checksum: Option<ObjectChecksum>,
+    /// `COMPOSITE` or `FULL_OBJECT`.
+    checksum_type: Option<String>,
     size_bytes: Option<u64>,
     key: Option<CustomerKey>,
     origin: Origin,
@@ -65,12 +69,20 @@ impl Completion {
         let size_bytes = head.field(OBJECT_SIZE)?.map(|text| text.parse()).transpose().map_err(|_| {
             S3Error::new(ErrorCode::InvalidRequest).with_message(format!("{OBJECT_SIZE} must be a number."))
         })?;
-        Ok(Self { conditions: conditions(head)?, checksum, size_bytes, key, origin })
+        let checksum_type = head.field("x-amz-checksum-type")?.map(Cow::into_owned);
+        Ok(Self { conditions: conditions(head)?, checksum, checksum_type, size_bytes, key, origin })
     }
 }
 
+/// The client's list of parts.
+pub(super) struct PartList {
+    wanted: CompleteUpload,
+    /// The checksums that it gives for each part, until they are compared.
+    checksums: Vec<Vec<S3Checksum>>,
+}
+
 /// Reads the client's list of parts. A checksum in the head of its request is that of the object, and not of the list.
-pub(super) async fn list_of_parts(exchange: &mut Exchange, payload: Payload) -> Result<CompleteUpload, S3Error> {
+pub(super) async fn list_of_parts(exchange: &mut Exchange, payload: Payload) -> Result<PartList, S3Error> {
     let body_bytes = exchange.body_bytes();
     let body = with_head(exchange, |head| {
         let md5 = head.field("content-md5")?;
@@ -83,7 +95,8 @@ pub(super) async fn list_of_parts(exchange: &mut Exchange, payload: Payload) -> 
         let head = RequestHead { target: b"/", headers: &headers, ..*head };
         ReceivedBody::new(&head, payload, body_bytes, false)
     })?;
-    CompleteUpload::read(&body.whole(exchange, MAX_XML_BYTES).await?)
+    let (wanted, checksums) = CompleteUpload::read_with_checksums(&body.whole(exchange, MAX_XML_BYTES).await?)?;
+    Ok(PartList { wanted, checksums })
 }
 
 /// A part that the client has listed.
@@ -110,12 +123,12 @@ impl Service {
         &self,
         path: ObjectPath,
         upload: UploadId,
-        wanted: CompleteUpload,
+        mut list: PartList,
         mut completion: Completion,
     ) -> Result<Document, S3Error> {
         let mut attempts = Attempts::default();
         for _ in 0..MAX_ATTEMPTS {
-            let finished = match self.try_to_complete(&path, &upload, &wanted, &mut completion, &mut attempts).await {
+            let finished = match self.try_to_complete(&path, &upload, &mut list, &mut completion, &mut attempts).await {
                 Ok(finished) => finished,
                 // The parts may be missing because another client has completed the upload in the meantime.
                 Err(error) => {
@@ -124,7 +137,7 @@ impl Service {
                 }
             };
             if let Some(Finished { version, etag, checksum, encryption }) = finished {
-                if etag != S3ETag::of_parts(wanted.parts.iter().filter_map(|part| md5_of(part.etag.as_ref()?))) {
+                if etag != S3ETag::of_parts(list.wanted.parts.iter().filter_map(|part| md5_of(part.etag.as_ref()?))) {
                     let message = "The upload has been completed with another list of parts.";
                     return Err(S3Error::new(ErrorCode::NoSuchUpload).with_message(message));
                 }
@@ -146,7 +159,7 @@ impl Service {
         &self,
         path: &ObjectPath,
         upload: &UploadId,
-        wanted: &CompleteUpload,
+        list: &mut PartList,
         completion: &mut Completion,
         attempts: &mut Attempts,
     ) -> Result<Option<Finished>, S3Error> {
@@ -165,9 +178,15 @@ impl Service {
             Some(encryption) => encryption.check_completion(completion.key.as_ref(), chosen.is_some())?,
             None => check_unencrypted_upload(completion.key.as_ref())?,
         }
+        if let Some((chosen, given)) = chosen.zip(completion.checksum_type.as_deref())
+            && !given.eq_ignore_ascii_case(chosen.type_name())
+        {
+            let message = format!("The upload was begun with the checksum type {}.", chosen.type_name());
+            return Err(S3Error::new(ErrorCode::BadDigest).with_message(message));
+        }
         let layout = Layout::of(upload, path)?;
         let has_checksums = chosen.is_some() || completion.checksum.is_some();
-        let parts = self.wanted_parts((upload, layout), wanted, has_checksums).await?;
+        let parts = self.wanted_parts((upload, layout), &list.wanted, has_checksums).await?;
         let total_bytes = parts.iter().map(|part| part.stored.length_bytes).sum::<u64>();
         if completion.size_bytes.is_some_and(|given| given != total_bytes) {
             let message = format!("The parts have {total_bytes} bytes, which is not what {OBJECT_SIZE} says.");
@@ -175,6 +194,13 @@ impl Service {
         }
         judge(&completion.conditions, current.as_ref())?;
         // Once is enough: the ETags in the list fix the content of the parts.
+        for (part, listed) in parts.iter().zip(mem::take(&mut list.checksums)) {
+            for given in listed {
+                if self.checksum_of_wanted(part, given.algorithm(), layout).await? != given {
+                    return Err(invalid_part(part.stored.number, Some(part.stored.etag)));
+                }
+            }
+        }
         if let Some(given) = completion.checksum.take() {
             self.check_checksum(given, &parts, layout).await?;
         }
@@ -257,27 +283,33 @@ impl Service {
         }
     }
 
-    /// Compares the checksum that the client gives for the object. Parts that have none with its algorithm are read.
+    /// Compares the checksum that the client gives for the object.
     async fn check_checksum(&self, given: ObjectChecksum, parts: &[WantedPart], layout: Layout) -> Result<(), S3Error> {
         let algorithm = given.checksum.algorithm();
         let mut sums = Vec::with_capacity(parts.len());
         for part in parts {
-            let sum = match part.checksum_with(algorithm) {
-                Some(sum) => sum,
-                None if layout == Layout::Encrypted => {
-                    let name = algorithm.name();
-                    let message =
-                        format!("The encrypted parts have no {name}: name the algorithm when the upload begins.");
-                    return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
-                }
-                None => {
-                    let body = StoredBody::new(self.engine.clone(), part.sources(), Vec::new());
-                    body.checksum(algorithm).await.map_err(|_| ErrorCode::ServiceUnavailable)?
-                }
-            };
-            sums.push((sum, part.stored.length_bytes));
+            sums.push((self.checksum_of_wanted(part, algorithm, layout).await?, part.stored.length_bytes));
         }
         if fits_parts(given, &sums) { Ok(()) } else { Err(ErrorCode::BadDigest.into()) }
+    }
+
+    /// The checksum of a part. If the part has none with this algorithm, it is read.
+    async fn checksum_of_wanted(
+        &self,
+        part: &WantedPart,
+        algorithm: ChecksumAlgorithm,
+        layout: Layout,
+    ) -> Result<S3Checksum, S3Error> {
+        if let Some(sum) = part.checksum_with(algorithm) {
+            return Ok(sum);
+        }
+        if layout == Layout::Encrypted {
+            let name = algorithm.name();
+            let message = format!("The encrypted parts have no {name}: name the algorithm when the upload begins.");
+            return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
+        }
+        let body = StoredBody::new(self.engine.clone(), part.sources(), Vec::new());
+        body.checksum(algorithm).await.map_err(|_| ErrorCode::ServiceUnavailable.into())
     }
 
     /// Creates the manifest of the object. If it cannot refer to the source of a copied part, the part is stored first.
@@ -316,7 +348,7 @@ impl Service {
         Ok(found.map(|found| found.record))
     }
 
-    /// Finds the parts that the client lists, and checks their ETags and checksums.
+    /// Finds the parts that the client lists, by their numbers and ETags.
     async fn wanted_parts(
         &self,
         (upload, layout): (&UploadId, Layout),
@@ -334,8 +366,10 @@ impl Service {
                 parts.push(found?);
             }
         }
-        let small = parts.iter().rev().skip(1).any(|part| part.stored.length_bytes < MIN_PART_BYTES);
-        if small { Err(ErrorCode::EntityTooSmall.into()) } else { Ok(parts) }
+        match parts.iter().rev().skip(1).rfind(|part| part.stored.length_bytes < MIN_PART_BYTES) {
+            Some(small) => Err(too_small(&small.stored)),
+            None => Ok(parts),
+        }
     }
 
     async fn find_part(
@@ -344,10 +378,7 @@ impl Service {
         wanted: &CompletedPart,
         has_checksums: bool,
     ) -> Result<WantedPart, S3Error> {
-        let invalid = || {
-            let number = wanted.number.get().to_string();
-            S3Error::new(ErrorCode::InvalidPart).with("PartNumber", number)
-        };
+        let invalid = || invalid_part(wanted.number, wanted.etag);
         let first = stored.partition_point(|part| part.number < wanted.number);
         let with_number = stored.iter().skip(first).take_while(|part| part.number == wanted.number);
         let stored = with_number.into_iter().find(|part| wanted.etag == Some(part.etag)).ok_or_else(invalid)?;
@@ -361,11 +392,6 @@ impl Service {
             if is_gone { invalid() } else { error }
         })?;
         let checksum = kept::checksum(head.metadata.properties()).map(|sum| sum.checksum);
-        let is_other =
-            |(wanted, found): (S3Checksum, S3Checksum)| wanted.algorithm() == found.algorithm() && wanted != found;
-        if wanted.checksum.zip(checksum).is_some_and(is_other) {
-            return Err(invalid());
-        }
         let manifest = self.manifest(&stored.path, &head).await?;
         Ok(WantedPart { stored: stored.clone(), checksum, manifest })
     }
@@ -424,6 +450,19 @@ impl WantedPart {
         };
         Ok(UploadedPart { number, checksum: self.checksum, content })
     }
+}
+
+fn invalid_part(number: PartNumber, etag: Option<S3ETag>) -> S3Error {
+    let error = S3Error::new(ErrorCode::InvalidPart).with("PartNumber", number.get().to_string());
+    etag.into_iter().fold(error, |error, etag| error.with("ETag", etag.bare().to_string()))
+}
+
+fn too_small(part: &StoredPart) -> S3Error {
+    S3Error::new(ErrorCode::EntityTooSmall)
+        .with("ProposedSize", part.length_bytes.to_string())
+        .with("MinSizeAllowed", MIN_PART_BYTES.to_string())
+        .with("PartNumber", part.number.get().to_string())
+        .with("ETag", part.etag.bare().to_string())
 }
 
 /// The details of this version, if it was created by this upload.

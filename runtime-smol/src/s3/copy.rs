@@ -11,7 +11,7 @@ use lode_core::s3::body_check::BodySums;
 use lode_core::s3::call::{CopySource, VersionId};
 use lode_core::s3::checksum::{ChecksumAlgorithm, ObjectChecksum};
 use lode_core::s3::completion::unchanged;
-use lode_core::s3::conditions::{conditions, need_an_object, source_conditions};
+use lode_core::s3::conditions::{conditions, need_an_object, source_conditions, source_refusal};
 use lode_core::s3::encryption::kept::with_encryption;
 use lode_core::s3::encryption::{CustomerKey, Encryption, Requested};
 use lode_core::s3::error::{ErrorCode, S3Error};
@@ -120,7 +120,7 @@ impl Service {
         let selection = Selection { conditions: source_conditions.clone(), range: None, head_only: true };
         let from = self.look_at_source(source, *judged, selection).await?;
         if !matches!(from.object.content, Content::Whole { .. }) {
-            return Err(ErrorCode::PreconditionFailed.into());
+            return Err(source_refusal(source_conditions, &from.object.content));
         }
         let opened = self.open(from.metadata.properties(), source_key.as_ref())?;
         let changes_something =

@@ -3,17 +3,21 @@
 use futures::future::join_all;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
 use lode_core::catalog::version_listing::WhichVersion;
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, ObjectPath, Version, Versioning};
+use lode_core::catalog::{
+    Bucket, CatalogAnswer, CatalogRequest, ObjectPath, State, Version, VersionRecord, Versioning,
+};
 use lode_core::conditions::{Access, Conditions, Evaluated};
 use lode_core::s3::answer::{self as documents, Deletion};
 use lode_core::s3::body::{DeleteObjects, IfMatch, ObjectToDelete};
 use lode_core::s3::call::{ObjectCall, S3Call, VersionId};
+use lode_core::s3::conditions::DeleteConditions;
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::signature::Payload;
 
 use super::admission::Client;
 use super::answer;
 use super::buckets::document;
+use super::complete::judge;
 use super::policy::Details;
 use super::service::Service;
 use crate::api::ask;
@@ -22,6 +26,9 @@ use crate::reply::Reply;
 
 /// How many objects of one request are deleted concurrently.
 const AT_A_TIME: usize = 16;
+
+/// How often a deletion by size or time is tried while others replace the object.
+const ATTEMPTS: usize = 5;
 
 /// What was deleted. Nothing, if it did not exist.
 #[derive(Debug, Default)]
@@ -46,16 +53,42 @@ impl Service {
         &self,
         path: &ObjectPath,
         version: Option<&VersionId>,
-        conditions: Conditions,
+        conditions: (Conditions, DeleteConditions),
         bypasses: bool,
     ) -> Result<Deleted, S3Error> {
-        let Some(id) = version else { return self.mark_deleted(path, conditions).await };
+        let Some(id) = version else { return self.delete_current(path, conditions).await };
         // Where no versions are kept, the version `null` is the object.
         if *id == VersionId::NULL && self.current_settings(&path.bucket).await?.record.rules().mode().is_none() {
-            let deleted = self.mark_deleted(path, conditions).await?;
+            let deleted = self.delete_current(path, conditions).await?;
             return Ok(Deleted { version: Some(VersionId::NULL), ..deleted });
         }
         self.remove(path, id, conditions, bypasses).await
+    }
+
+    /// Deletes the current version if it meets all conditions. The catalog compares no sizes, so it is told to delete only
+    /// the version that was compared here.
+    async fn delete_current(
+        &self,
+        path: &ObjectPath,
+        (conditions, expected): (Conditions, DeleteConditions),
+    ) -> Result<Deleted, S3Error> {
+        if expected.is_empty() {
+            return self.mark_deleted(path, conditions).await;
+        }
+        self.require_bucket(&path.bucket).await?;
+        for _ in 0..ATTEMPTS {
+            let current = self.current(path).await?;
+            let Some(record @ VersionRecord { state: State::Object(stored), .. }) = &current else {
+                return Ok(Deleted::default());
+            };
+            judge(&conditions, Some(record))?;
+            expected.check(record)?;
+            match self.mark_deleted(path, Conditions::only_for(record.written, &stored.s3_tag())).await {
+                Err(error) if error.code() == ErrorCode::PreconditionFailed => {}
+                deleted => return deleted,
+            }
+        }
+        Err(ErrorCode::ConditionalRequestConflict.into())
     }
 
     /// Deletes the current version. If the bucket keeps versions, it stays behind a delete marker.
@@ -89,7 +122,7 @@ impl Service {
         &self,
         path: &ObjectPath,
         id: &VersionId,
-        conditions: Conditions,
+        (conditions, expected): (Conditions, DeleteConditions),
         bypasses: bool,
     ) -> Result<Deleted, S3Error> {
         let gone = || Deleted { version: Some(id.clone()), marker: None };
@@ -102,8 +135,8 @@ impl Service {
             }
             Err(error) => return Err(error),
         };
-        if conditions.restrict_writes() {
-            self.judge_version(path, version, conditions).await?;
+        if conditions.restrict_writes() || !expected.is_empty() {
+            self.judge_version(path, version, conditions, expected).await?;
         }
         let found = self.find_version(path, WhichVersion::Number(version)).await?;
         let is_marker = found.is_some_and(|found| found.content.is_none());
@@ -128,6 +161,7 @@ impl Service {
         path: &ObjectPath,
         version: Version,
         mut conditions: Conditions,
+        expected: DeleteConditions,
     ) -> Result<(), S3Error> {
         let read = CatalogRequest::Read { path: path.clone(), version: Some(version) };
         let CatalogAnswer::Found(found) = self.ask_catalog(read).await? else { return Err(answer::unexpected()) };
@@ -135,7 +169,7 @@ impl Service {
         conditions.note_last_modified(found.record.written);
         found.record.state.note_s3_tag(&mut conditions);
         match conditions.evaluate(Access::Write, found.record.state.as_current()) {
-            Evaluated::Proceed => Ok(()),
+            Evaluated::Proceed => expected.check(&found.record),
             Evaluated::PreconditionFailed | Evaluated::NotModified => Err(ErrorCode::PreconditionFailed.into()),
         }
     }
@@ -147,16 +181,16 @@ impl Service {
         bucket: &Bucket,
         client: &Client,
     ) -> Result<Reply, S3Error> {
-        let request = DeleteObjects::read(&document(exchange, payload).await?)?;
+        let (request, expected) = DeleteObjects::read_with_conditions(&document(exchange, payload).await?)?;
         let exchange = &*exchange;
         self.require_bucket(bucket).await?;
         // A policy can take a while to decide. Other tasks get their turn between any two decisions.
         let has_policy = !self.settings(bucket).await?.guard().is_idle();
         let mut outcomes = Vec::with_capacity(request.objects.len());
-        for objects in request.objects.chunks(AT_A_TIME) {
-            let deleted = objects.iter().enumerate().map(async |(place, object)| {
+        for (objects, expected) in request.objects.chunks(AT_A_TIME).zip(expected.chunks(AT_A_TIME)) {
+            let deleted = objects.iter().zip(expected).enumerate().map(async |(place, (object, expected))| {
                 wait_for_turns(if has_policy { place + 1 } else { 0 }).await;
-                self.delete_named(exchange, bucket, object, client).await
+                self.delete_named(exchange, bucket, object, *expected, client).await
             });
             outcomes.extend(join_all(deleted).await);
         }
@@ -170,6 +204,7 @@ impl Service {
         exchange: &Exchange,
         bucket: &Bucket,
         object: &ObjectToDelete,
+        expected: DeleteConditions,
         client: &Client,
     ) -> Deletion {
         let path = ObjectPath { bucket: bucket.clone(), key: object.key.clone() };
@@ -178,7 +213,7 @@ impl Service {
         let delete = async {
             allowed?;
             let bypasses = self.bypasses(exchange, client, &call).await?;
-            self.delete(&path, object.version.as_ref(), conditions(object.if_match)?, bypasses).await
+            self.delete(&path, object.version.as_ref(), (conditions(object.if_match)?, expected), bypasses).await
         };
         let deleted = delete.await;
         match deleted {

@@ -1,9 +1,10 @@
-//! The header `x-amz-expiration`, which says when a lifecycle rule will delete an object.
+//! The headers that say when a lifecycle rule will delete an object, or abort an upload.
 
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use lode_core::catalog::{Key, ObjectPath, Version};
+use lode_core::s3::call::UploadId;
 use lode_core::s3::kept;
 use lode_core::s3::lifecycle::{Calendar, Content};
 use lode_core::s3::tags::Tags;
@@ -13,6 +14,7 @@ use super::copy::head_only;
 use super::objects::size_of;
 use super::service::Service;
 use super::settings::KnownSettings;
+use crate::reply::Reply;
 
 /// The name of the header.
 pub(super) const EXPIRATION: &str = "x-amz-expiration";
@@ -40,6 +42,19 @@ impl Service {
         let tags = kept::tags(written.metadata.properties());
         expiration.header(size_of(&written.object.content), &tags, written.written)
     }
+
+    /// Adds the headers that say when and by which rule this upload is aborted, if it is.
+    pub(super) async fn with_abort_date(&self, reply: Reply, path: &ObjectPath, upload: &UploadId) -> Reply {
+        let abort = async {
+            let settings = self.settings(&path.bucket).await.ok()?;
+            let rules = settings.lifecycle()?;
+            let begun = self.find_upload(upload, path).await.ok()?;
+            let expiry = rules.upload_abort(path.key.as_str(), begun.written, self.calendar)?;
+            Some((http_date(expiry.at).to_string(), expiry.escaped_rule()))
+        };
+        let Some((date, rule)) = abort.await else { return reply };
+        reply.header("x-amz-abort-date", &date).header("x-amz-abort-rule-id", &rule)
+    }
 }
 
 impl Expiration {
@@ -47,7 +62,11 @@ impl Expiration {
     pub(super) fn header(&self, size_bytes: u64, tags: &Tags, written: WallTime) -> Option<String> {
         let object = Content { size_bytes, tags: Some(tags) };
         let expiry = self.settings.lifecycle()?.expiry(self.key.as_str(), object, written, self.calendar)?;
-        let date = httpdate::HttpDate::from(UNIX_EPOCH + Duration::from_millis(expiry.at.as_millis()));
+        let date = http_date(expiry.at);
         Some(format!("expiry-date=\"{date}\", rule-id=\"{}\"", expiry.escaped_rule()))
     }
+}
+
+fn http_date(time: WallTime) -> httpdate::HttpDate {
+    httpdate::HttpDate::from(UNIX_EPOCH + Duration::from_millis(time.as_millis()))
 }

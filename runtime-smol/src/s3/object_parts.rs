@@ -50,7 +50,7 @@ impl Service {
         let Some(manifest) = self.manifest_of_parts(path, &head).await? else {
             // An object whose data was copied counts as one part.
             if part.get() > 1 {
-                return Err(ErrorCode::InvalidPartNumber.into());
+                return Err(no_such_part(part, 1));
             }
             let count = matches!(etag(&head), S3ETag::Parts { count: 1, .. }).then_some(1);
             // Clients that download by parts learn the size of the object from `Content-Range`.
@@ -64,7 +64,7 @@ impl Service {
                 checksum: checksum.map(|sum| sum.checksum),
             });
         };
-        let (first, length_bytes) = manifest.part(part).ok_or(ErrorCode::InvalidPartNumber)?;
+        let (first, length_bytes) = manifest.part(part).ok_or_else(|| no_such_part(part, manifest.parts().len()))?;
         let is_empty = length_bytes == 0;
         let range = if is_empty { None } else { ByteRange::between(first, first + length_bytes - 1) };
         let listed = manifest.parts().iter().find(|listed| listed.number == part);
@@ -150,4 +150,9 @@ impl Service {
             if is_gone { ErrorCode::NoSuchUpload.into() } else { S3Error::from(&refusal) }
         })
     }
+}
+
+fn no_such_part(part: PartNumber, count: usize) -> S3Error {
+    let error = S3Error::new(ErrorCode::InvalidPartNumber).with("PartNumberRequested", part.get().to_string());
+    error.with("ActualPartCount", count.to_string())
 }

@@ -9,7 +9,7 @@ use lode_core::s3::acl::CannedAcl;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::call::{ObjectCall, ObjectSetting, Overrides, PartNumber, S3Call, SettingAction, VersionId};
 use lode_core::s3::checksum::ObjectChecksum;
-use lode_core::s3::conditions::{conditions, need_an_object};
+use lode_core::s3::conditions::{DeleteConditions, conditions, need_an_object};
 use lode_core::s3::encryption::{CustomerKey, Encryption, Requested, check_unencrypted};
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::etag::S3ETag;
@@ -266,7 +266,7 @@ impl Service {
     ) -> Result<Reply, S3Error> {
         match call {
             ObjectCall::Delete => {
-                let conditions = with_head(exchange, conditions)?;
+                let conditions = (with_head(exchange, conditions)?, with_head(exchange, DeleteConditions::read)?);
                 let call = S3Call::Object { path: path.clone(), version: version.clone(), call };
                 let bypasses = self.bypasses(exchange, client, &call).await?;
                 Ok(self.delete(&path, version.as_ref(), conditions, bypasses).await?.into_reply())

@@ -12,7 +12,7 @@ use lode_core::s3::answer::{self as documents, ListedPart, ObjectPartsPage};
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::call::{CopySource, PartNumber, UploadId};
 use lode_core::s3::checksum::{ChecksumAlgorithm, S3Checksum};
-use lode_core::s3::conditions::source_conditions;
+use lode_core::s3::conditions::{source_conditions, source_refusal};
 use lode_core::s3::encryption::CustomerKey;
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::etag::S3ETag;
@@ -161,7 +161,7 @@ impl Service {
         let from = self.look_at_source(source, terms.judged, selection).await?;
         let opened = self.open(from.metadata.properties(), terms.source_key.as_ref())?;
         let Content::Whole { size_bytes: Some(size_bytes) } = from.object.content else {
-            return Err(ErrorCode::PreconditionFailed.into());
+            return Err(source_refusal(&terms.conditions, &from.object.content));
         };
         let (first, length_bytes) = source.extent(size_bytes)?;
         self.check_quota(bucket, Some(length_bytes)).await?;
@@ -234,7 +234,10 @@ impl Service {
             }));
         }
         let page = ObjectPartsPage { parts: &parts, marker, max_parts, is_truncated };
-        Ok(answer::xml(documents::parts(path, upload, &by, kept::storage_class(begun.metadata.properties()), &page)))
+        let properties = begun.metadata.properties();
+        let (class, chosen) = (kept::storage_class(properties), kept::upload_checksum(properties));
+        let reply = answer::xml(documents::parts_with_checksum(path, upload, &by, class, chosen, &page));
+        Ok(self.with_abort_date(reply, path, upload).await)
     }
 
     async fn checksum_of_part(&self, part: &StoredPart) -> Result<Option<S3Checksum>, S3Error> {

@@ -35,6 +35,7 @@ impl Service {
             self.note_objects(&exchange, [NamedObject { key: key.to_string(), version: None, error: None }]);
             let path = ObjectPath { bucket, key };
             let (lengths, acl) = self.allow(&exchange, &form, &path).await?;
+            self.check_owner_in(&form)?;
             let (new, body, encryption) = new_version(&form, file, lengths, path, acl)?;
             self.check_lock(&new.path.bucket, &new.metadata).await?;
             Ok::<_, S3Error>((Success::of(&form), new, body, encryption))
@@ -48,6 +49,13 @@ impl Service {
             let location = self.url_of(&exchange.origin(), &path);
             answer::respond(*exchange, stored.map(|stored| told(&success, &path, &location, stored))).await;
         }
+    }
+
+    /// Refuses a form whose bucket must belong to somebody else.
+    fn check_owner_in(&self, form: &Form) -> Result<(), S3Error> {
+        let name = "x-amz-expected-bucket-owner";
+        let Some(owner) = form.get(name) else { return Ok(()) };
+        self.check_owner(&RequestHead { method: "POST", target: b"/", headers: &[(name, owner.as_bytes())] })
     }
 
     /// Checks the signature of the form, and what its client and its policy may do. Returns the allowed lengths of the file,

@@ -43,7 +43,7 @@ pub(crate) struct Service {
     pub(super) region: Region,
     pub(super) settings: RememberedSettings,
     pub(super) keys: Keys,
-    pub(super) domains: Vec<String>,
+    pub(super) domains: Arc<[String]>,
     /// How lifecycle rules count days.
     pub(super) calendar: Calendar,
 }
@@ -54,7 +54,7 @@ impl Service {
         let (settings, keys) = (RememberedSettings::new(), Keys::new(endpoint.root));
         let day = engine.driver.look(|machine, _| machine.config().upkeep.as_ref().map(|upkeep| upkeep.lifecycle_day));
         let calendar = day.map(Calendar::new).unwrap_or_default();
-        let (domains, region) = (endpoint.domains, endpoint.region.unwrap_or_default());
+        let (domains, region) = (endpoint.domains.into(), endpoint.region.unwrap_or_default());
         Self { engine, owner, region, settings, keys, domains, calendar }
     }
 
@@ -175,6 +175,7 @@ impl Handler for Service {
             let reply = readyz(&self.engine).await;
             return request::respond(exchange, reply).await;
         }
+        answer::note_domains(&exchange, &self.domains);
         if exchange.method() == Method::Options {
             let reply = Box::pin(self.preflight(&exchange)).await;
             return answer::respond(exchange, reply).await;

@@ -142,7 +142,8 @@ impl Service {
             }
             stored => _ = stored?,
         }
-        let mut reply = answer::xml(documents::upload_created(&path, &upload_id));
+        let reply = answer::xml(documents::upload_created(&path, &upload_id));
+        let mut reply = self.with_abort_date(reply, &path, &upload_id).await;
         if let Some(encrypting) = &encrypting {
             reply = told(reply, &encrypting.headers);
         }
@@ -208,7 +209,7 @@ impl Service {
             let page = page.unwrap_or_default();
             for some in page.objects.chunks(AT_A_TIME) {
                 let uploads = try_join_all(some.iter().map(|object| self.upload_in(object, &record))).await?;
-                uploads.into_iter().flatten().for_each(|upload| listing.add(upload));
+                uploads.into_iter().flatten().for_each(|(upload, chosen)| listing.add_with_checksum(upload, chosen));
             }
             after = page.next;
             if after.is_none() {
@@ -217,8 +218,12 @@ impl Service {
         }
     }
 
-    /// Reads an upload. `None` if it belongs to another bucket, has ended since it was listed, or has no readable copy.
-    async fn upload_in(&self, listed: &Listed, bucket: &BucketRecord) -> Result<Option<OpenUpload>, S3Error> {
+    /// Reads an upload and its checksum. `None` if it belongs to another bucket, has ended since it was listed, or has no readable copy.
+    async fn upload_in(
+        &self,
+        listed: &Listed,
+        bucket: &BucketRecord,
+    ) -> Result<Option<(OpenUpload, Option<UploadChecksum>)>, S3Error> {
         let path = ObjectPath { bucket: Bucket::uploads(), key: listed.key.clone() };
         // If the content cannot be read, the upload may just have ended or changed. The next look tells.
         let mut unreadable = None;
@@ -244,13 +249,9 @@ impl Service {
             let key = target.filter(|(name, _)| *name == bucket.bucket.as_str()).and_then(|(_, key)| key.parse().ok());
             let (id, by) = (UploadId::read(listed.key.as_str()).ok(), kept::acl(properties).owner.shown(&self.owner));
             let storage_class = kept::storage_class(properties);
-            return Ok(key.zip(id).map(|(key, id)| OpenUpload {
-                key,
-                id,
-                initiated: listed.written,
-                by,
-                storage_class,
-            }));
+            let open =
+                key.zip(id).map(|(key, id)| OpenUpload { key, id, initiated: listed.written, by, storage_class });
+            return Ok(open.map(|open| (open, kept::upload_checksum(properties))));
         }
     }
 }

@@ -105,7 +105,8 @@ impl Service {
             error
         } else {
             let modified = last_modified(marker.written);
-            S3Error::new(ErrorCode::MethodNotAllowed).with("Method", "GET").with("LastModified", modified)
+            let error = S3Error::new(ErrorCode::MethodNotAllowed).with("Method", "GET");
+            error.with("ResourceType", "DeleteMarker").with("LastModified", modified)
         };
         let id = VersionId::of(marker.version, marker.is_null);
         error.with("DeleteMarker", "true").with("VersionId", id.as_str().to_owned())

@@ -36,6 +36,7 @@ mod s3_browsers;
 mod s3_clients;
 mod s3_encryption;
 mod s3_lifecycle;
+mod s3_members;
 mod s3_object_lock;
 mod s3_ordinary;
 mod s3_pieces;

@@ -3,7 +3,7 @@
 use alloc::borrow::Cow;
 use alloc::string::String;
 
-use super::owner;
+use super::{chosen_checksum, owner};
 use crate::catalog::Bucket;
 use crate::catalog::version_listing::ListedContent;
 use crate::name::escape::escape_except;
@@ -12,6 +12,7 @@ use crate::s3::call::{
 };
 use crate::s3::checksum::ChecksumAlgorithm;
 use crate::s3::etag::S3ETag;
+use crate::s3::kept::UploadChecksum;
 use crate::s3::request::is_unreserved;
 use crate::s3::time::XmlTime;
 use crate::s3::xml::{Element, NAMESPACE};
@@ -184,6 +185,16 @@ impl ListUploads {
     /// The XML response. `next` is the last upload on this page, if there are more.
     #[must_use]
     pub fn answer(&self, bucket: &Bucket, page: &Page<'_, ListedUpload<'_>, (&str, Option<&UploadId>)>) -> String {
+        self.answer_with_checksums(bucket, page, &[])
+    }
+
+    /// `checksums` are those that were chosen for the uploads on the page, in the same order.
+    pub(in crate::s3) fn answer_with_checksums(
+        &self,
+        bucket: &Bucket,
+        page: &Page<'_, ListedUpload<'_>, (&str, Option<&UploadId>)>,
+        checksums: &[Option<UploadChecksum>],
+    ) -> String {
         let encode = Encode { url: self.url_encoded };
         Element::document("ListMultipartUploadsResult", Some(NAMESPACE), |root| {
             root.text("Bucket", bucket.as_str());
@@ -196,7 +207,7 @@ impl ListUploads {
             root.optional("EncodingType", encode.name());
             root.shown("MaxUploads", self.max_uploads);
             root.shown("IsTruncated", page.next.is_some());
-            for upload in page.entries {
+            for (at, upload) in page.entries.iter().enumerate() {
                 root.nested("Upload", |element| {
                     element.text("Key", &encode.text(upload.key));
                     element.text("UploadId", upload.upload.as_str());
@@ -204,6 +215,7 @@ impl ListUploads {
                     element.owner("Owner", upload.by);
                     element.text("StorageClass", upload.storage_class);
                     element.shown("Initiated", XmlTime(upload.initiated));
+                    chosen_checksum(element, checksums.get(at).copied().flatten());
                 });
             }
             encode.prefixes(root, page.prefixes);

@@ -2,11 +2,13 @@
 
 use alloc::string::String;
 
+use super::chosen_checksum;
 use crate::catalog::ObjectPath;
 use crate::s3::call::{Owner, UploadId};
 use crate::s3::checksum::{ObjectChecksum, S3Checksum};
 use crate::s3::error::S3Error;
 use crate::s3::etag::S3ETag;
+use crate::s3::kept::UploadChecksum;
 use crate::s3::request::RequestHead;
 use crate::s3::time::XmlTime;
 use crate::s3::xml::{Element, NAMESPACE};
@@ -79,6 +81,19 @@ pub fn parts(
     storage_class: &str,
     page: &ObjectPartsPage<'_>,
 ) -> String {
+    parts_with_checksum(path, upload, by, storage_class, None, page)
+}
+
+/// Like [`parts`], with the checksum that the client has chosen for the upload.
+#[must_use]
+pub fn parts_with_checksum(
+    path: &ObjectPath,
+    upload: &UploadId,
+    by: &Owner,
+    storage_class: &str,
+    chosen: Option<UploadChecksum>,
+    page: &ObjectPartsPage<'_>,
+) -> String {
     Element::document("ListPartsResult", Some(NAMESPACE), |root| {
         root.text("Bucket", path.bucket.as_str());
         root.text("Key", path.key.as_str());
@@ -86,6 +101,7 @@ pub fn parts(
         root.owner("Initiator", by);
         root.owner("Owner", by);
         root.text("StorageClass", storage_class);
+        chosen_checksum(root, chosen);
         page.write_place(root);
         for part in page.parts {
             root.nested("Part", |element| {

@@ -93,7 +93,7 @@ impl ObjectCall {
                 part_marker: marker(parameters.text("part-number-marker"), "part-number-marker")?,
             }),
             ("GET", None) if parameters.takes("attributes") => {
-                let header = |name| Ok::<_, S3Error>(head.header(name)?.map(String::from));
+                let header = |name| Ok::<_, S3Error>(head.field(name)?.map(String::from));
                 let max_parts = marker(header("x-amz-max-parts")?, "x-amz-max-parts")?;
                 Ok(Self::Attributes {
                     max_parts: usize::try_from(max_parts).map_or(MAX_PARTS_ON_PAGE, |most| match most {
@@ -123,6 +123,8 @@ impl ObjectCall {
             ("POST", None) if parameters.takes("uploads") => Ok(Self::CreateUpload),
             ("DELETE", Some(upload)) => Ok(Self::AbortUpload { upload }),
             ("DELETE", None) => Ok(Self::Delete),
+            // Any POST to an object needs a sub-resource, so this may be one that we do not know.
+            ("POST", None) => parameters.finish("POST", true).and(Err(not_allowed("POST", "OBJECT"))),
             (method, _) => Err(not_allowed(method, "OBJECT")),
         }
     }

@@ -100,7 +100,7 @@ fn a_bucket_can_be_in_the_host() {
 #[test]
 fn sub_resources_are_never_the_object() {
     let known = ["acl", "tagging", "retention", "legal-hold", "torrent", "attributes", "restore", "select", "uploads"];
-    let unknown = ["renameObject", "encryption", "annotation", "somethingNew", "delete", "versions", "acl&tagging"];
+    let unknown = ["renameObject", "encryption", "annotation", "delete", "versions", "acl&tagging"];
     for name in known.into_iter().chain(unknown) {
         for method in ["GET", "PUT", "POST", "DELETE"] {
             for target in [format!("/bucket/key?{name}"), format!("/bucket/key?{name}=&x-id=a")] {
@@ -114,11 +114,25 @@ fn sub_resources_are_never_the_object() {
 }
 
 #[test]
-fn parameters_without_a_meaning_stop_writes_alone() {
-    assert_eq!(object("GET", "/bucket/key?v=7&x-id=GetObject"), get());
-    assert_eq!(object("PUT", "/bucket/key?x-id=PutObject"), ObjectCall::Put);
-    assert_eq!(read("PUT", "/bucket/key?v=7").unwrap_err().code(), ErrorCode::NotImplemented);
-    assert_eq!(read("DELETE", "/bucket/key?uploadid=7").unwrap_err().code(), ErrorCode::NotImplemented);
+fn reads_of_objects_ignore_what_is_not_of_s3() {
+    for query in ["v=7&x-id=GetObject", "1493756821", "download", "v=", "part=2", "id", "Policy"] {
+        assert_eq!(object("GET", &format!("/bucket/a.css?{query}")), get());
+        assert!(matches!(object("HEAD", &format!("/bucket/a.css?{query}")), ObjectCall::Get { .. }));
+    }
+    assert!(read("GET", "/bucket?list-type=2&marker=&v=7").is_ok());
+    assert_eq!(read("GET", "/bucket?somethingNew").unwrap_err().code(), ErrorCode::NotImplemented);
+}
+
+#[test]
+fn writes_ignore_only_what_is_not_of_s3_and_has_a_value() {
+    assert_eq!(object("PUT", "/bucket/key?x-id=PutObject&v=7"), ObjectCall::Put);
+    assert_eq!(object("DELETE", "/bucket/key?v=7"), ObjectCall::Delete);
+    for query in ["somethingNew", "v=", "uploadid=7", "versionid=7", "partNumber=1", "restore=1", "If-None-Match=*"] {
+        for method in ["PUT", "POST", "DELETE"] {
+            let code = read(method, &format!("/bucket/key?{query}")).map_err(|error| error.code());
+            assert_eq!(code, Err(ErrorCode::NotImplemented), "{method} {query}");
+        }
+    }
 }
 
 #[test]
@@ -178,7 +192,7 @@ fn a_bucket_that_cannot_be_as_it_is_wanted_is_not_created() {
     assert_eq!(create("x-amz-acl", b"private"), created(CannedAcl::Private));
     assert_eq!(create("x-amz-acl", b"public-read"), created(CannedAcl::PublicRead));
     assert_eq!(create("x-amz-acl", b"mine"), Err(ErrorCode::InvalidArgument));
-    assert_eq!(create("x-amz-grant-read", b"id=1"), Err(ErrorCode::AccessControlListNotSupported));
+    assert_eq!(create("x-amz-grant-read", b"id=1"), Err(ErrorCode::NotImplemented));
     let locks = create("x-amz-bucket-object-lock-enabled", b"True");
     assert!(matches!(locks, Ok(S3Call::Bucket { call: BucketCall::Create { has_locks: true, .. }, .. })), "{locks:?}");
 }

@@ -5,6 +5,7 @@ use alloc::string::String;
 use roxmltree::{Document, Node, ParsingOptions};
 
 use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::members;
 
 /// The maximum size of a document. Read at most this plus one byte of a body before parsing it.
 pub const MAX_XML_BYTES: usize = 2 * 1024 * 1024;
@@ -57,6 +58,7 @@ pub(in crate::s3) fn document<T>(
     let element = document.root_element();
     let name = element.tag_name().name();
     if name == root || root == ANY_ROOT || OTHER_ROOTS.contains(&(root, name)) {
+        members::check_document(root, Received(element))?;
         return read(Received(element));
     }
     Err(malformed().with_message(alloc::format!("The root element of the XML you provided must be {root}.")))

@@ -80,7 +80,8 @@ impl From<StoredRange> for Source {
 }
 
 impl StoredBody {
-    /// Creates a body from these sources. Computes the checksums for these algorithms.
+    /// Creates a body from these sources. Computes the checksums for these algorithms. An MD5 in the first place is for the
+    /// entity tag. The next one is the checksum to keep, which may be an MD5 as well.
     pub(crate) fn new(engine: Arc<Engine<Node>>, sources: Vec<Source>, algorithms: Vec<ChecksumAlgorithm>) -> Self {
         let length_bytes = sources.iter().map(Source::length_bytes).sum();
         let hashers = algorithms.into_iter().map(ChecksumHasher::new).collect();
@@ -122,13 +123,10 @@ impl StoredBody {
         self.hashers.iter_mut().for_each(|hasher| hasher.update(taken));
         self.taken_bytes += count as u64;
         if self.sums.is_none() && self.taken_bytes == self.length_bytes {
-            let (md5, others): (Vec<_>, Vec<_>) = self
-                .hashers
-                .drain(..)
-                .map(ChecksumHasher::finish)
-                .partition(|sum| sum.algorithm() == ChecksumAlgorithm::Md5);
-            let md5 = md5.first().and_then(|md5| md5.as_bytes().try_into().ok());
-            self.sums = Some(BodySums { md5, checksum: others.first().copied() });
+            let mut sums = self.hashers.drain(..).map(ChecksumHasher::finish).peekable();
+            let md5 = sums.next_if(|sum| sum.algorithm() == ChecksumAlgorithm::Md5);
+            let md5 = md5.and_then(|md5| md5.as_bytes().try_into().ok());
+            self.sums = Some(BodySums { md5, checksum: sums.next() });
         }
         Ok(count)
     }

@@ -41,6 +41,8 @@ pub(crate) struct Noted {
     client: OnceLock<Box<str>>,
     request_id: OnceLock<Box<str>>,
     outcome: OnceLock<Box<Outcome>>,
+    /// The domains of the S3 endpoint, if it has any. An error needs them to tell the bucket from the key.
+    pub(crate) s3_domains: OnceLock<std::sync::Arc<[String]>>,
 }
 
 /// What a request asks for.

@@ -99,6 +99,28 @@ fn mc_mirrors_moves_and_restores() {
     assert!(!mc(&["ls", "two"]).contains("kept"));
 }
 
+#[test]
+#[ignore = "needs more programs: tests/run --all"]
+fn mc_tells_its_user_what_is_not_implemented() {
+    let store = Store::start();
+    let [(_, id), (_, secret), ..] = store.variables.as_slice() else { panic!("the store has no key") };
+    store.run(of_conda("mc").args(["alias", "set", "one", &store.endpoint(0), id, secret]));
+    let file = store.folder.join("a.csv");
+    fs::write(&file, "a,b\n").expect("the file can be written");
+    store.run(of_conda("mc").arg("cp").arg(&file).arg("one/photos/"));
+    for (arguments, expected) in [
+        (&["admin", "user", "list", "one"][..], "does not implement MinIO's administration"),
+        (&["watch", "one/photos"], "not supported"),
+        (&["sql", "--query", "select * from S3Object", "one/photos/a.csv"], "does not implement S3 Select"),
+        (&["rm", "--purge", "--force", "one/photos/a.csv"], "x-minio-force-delete"),
+    ] {
+        let mut mc = of_conda("mc");
+        let ran = mc.args(arguments).env("HOME", store.folder.path()).output().expect("mc runs");
+        let said = String::from_utf8_lossy(&ran.stderr);
+        assert!(said.contains(expected), "{arguments:?}: {said}");
+    }
+}
+
 /// A folder on which something is mounted. The program behind it leaves it mounted if it is killed.
 struct Mount(PathBuf);
 

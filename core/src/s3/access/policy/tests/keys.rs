@@ -37,7 +37,8 @@ const CASES: &[(&str, &[&str], &[&str])] = &[
         &["anna PUT /photos/a x-amz-tagging=Class=a"],
         &["anna PUT /photos/a"],
     ),
-    ("StringLike s3:x-amz-grant-read *", &["anna PUT /photos/a x-amz-grant-read=id=a"], &["anna PUT /photos/a"]),
+    // A request with such a grant is refused before any policy is asked.
+    ("Null s3:x-amz-grant-read true", &["anna PUT /photos/a"], &[]),
     (
         "NumericGreaterThan s3:signatureAge 600000",
         &["anna GET /photos/a?X-Amz-Date=20261220T114959Z via=query x-amz-date=20261220T120000Z"],

@@ -1,0 +1,111 @@
+//! Requests that clients send to an S3 endpoint, but that belong to another API. They are recognized before their signature
+//! is checked, because they are signed in other ways: a complaint about the key would mislead.
+
+use super::address::Address;
+use crate::catalog::ObjectPath;
+use crate::s3::error::S3Error;
+use crate::s3::members::not_implemented;
+use crate::s3::request::RequestHead;
+
+/// Services that share operations or an endpoint with S3, as signatures name them.
+const SERVICES: [&str; 5] = ["s3express", "s3-object-lambda", "s3-outposts", "s3tables", "s3vectors"];
+
+/// An API that Lode does not have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::s3) enum OtherApi {
+    /// STS, IAM and others whose requests are forms with an `Action`. Their errors have a format of their own.
+    Query,
+    /// One of [`SERVICES`].
+    Service(&'static str),
+    MinioAdmin,
+    MinioHealth,
+    MinioEvents,
+}
+
+/// Refuses a request for STS, for MinIO's administration, or for another API that is not S3. Call this before the signature
+/// is read. `domains` are the same as for [`S3Call::read`](super::S3Call::read).
+///
+/// # Errors
+/// `NotImplemented`.
+pub fn refuse_other_apis(head: &RequestHead<'_>, domains: &[&str]) -> Result<(), S3Error> {
+    OtherApi::of(head, domains).map_or(Ok(()), |api| Err(api.refusal()))
+}
+
+impl OtherApi {
+    pub(in crate::s3) fn of(head: &RequestHead<'_>, domains: &[&str]) -> Option<Self> {
+        let has = |wanted: &[u8]| head.raw_parameters().any(|(name, _)| name == wanted);
+        let address = || Address::read(head, domains).ok();
+        if (head.method == "POST" || has(b"Action")) && matches!(address(), Some(Address::Service)) {
+            return Some(Self::Query);
+        }
+        if head.method == "GET" && has(b"events") && matches!(address(), Some(Address::Service | Address::Bucket(_))) {
+            return Some(Self::MinioEvents);
+        }
+        let text = |name| head.header(name).ok().flatten().unwrap_or_default();
+        // Others can have a bucket `minio`, and these names in it.
+        if text("user-agent").contains("madmin-go")
+            && let Some(Address::Object(path)) = address()
+        {
+            return Self::at(&path);
+        }
+        let service = text("authorization").split('/').nth(3)?;
+        SERVICES.into_iter().find(|other| *other == service).map(Self::Service)
+    }
+
+    /// The API that MinIO has at the path of this object.
+    pub(in crate::s3) fn at(path: &ObjectPath) -> Option<Self> {
+        match (path.bucket.as_str(), path.key.as_str().split_once('/')?.0) {
+            ("minio", "admin" | "kms") => Some(Self::MinioAdmin),
+            ("minio", "health" | "metrics" | "v2") => Some(Self::MinioHealth),
+            _ => None,
+        }
+    }
+
+    pub(in crate::s3) fn refusal(self) -> S3Error {
+        match self {
+            Self::Query => not_implemented(
+                "Lode does not implement STS or IAM, and has no temporary keys. Create an access key with: lode key create",
+            ),
+            Self::Service(name) => not_implemented(alloc::format!("Lode implements S3, but not the service {name}.")),
+            Self::MinioAdmin => not_implemented(
+                "Lode does not implement MinIO's administration API. Use the commands lode status, lode key and lode bucket.",
+            ),
+            Self::MinioHealth => not_implemented(
+                "Lode does not implement MinIO's health checks and metrics. Ask this endpoint for /-/ready, and the plain \
+                 interface for /metrics.",
+            ),
+            Self::MinioEvents => not_implemented(
+                "Lode does not implement MinIO's stream of events, which mc watch needs. List the bucket.",
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_cannot_be_s3_is_another_api() {
+        let admin = ("User-Agent", "MinIO (linux; amd64) madmin-go/3.0.70 mc/1");
+        let express =
+            ("Authorization", "AWS4-HMAC-SHA256 Credential=key/20261220/eu/s3express/aws4_request, Signature=0");
+        let in_host = ("Host", "photos.s3.localhost");
+        let plain = ("Host", "localhost");
+        for (line, header, expected) in [
+            ("POST /", plain, Some(OtherApi::Query)),
+            ("GET /?Action=GetCallerIdentity", plain, Some(OtherApi::Query)),
+            ("POST /", in_host, None),
+            ("GET /photos/a?Action=show", plain, None),
+            ("GET /photos/?events=s3%3AObjectCreated%3A%2A&ping=10", plain, Some(OtherApi::MinioEvents)),
+            ("GET /photos/a?events=7", plain, None),
+            ("PUT /minio/admin/v3/add-user?accessKey=a", admin, Some(OtherApi::MinioAdmin)),
+            ("PUT /minio/admin/v3/add-user", plain, None),
+            ("GET /", express, Some(OtherApi::Service("s3express"))),
+        ] {
+            let (method, target) = line.split_once(' ').unwrap();
+            let head = RequestHead { method, target: target.as_bytes(), headers: &[(header.0, header.1.as_bytes())] };
+            assert_eq!(OtherApi::of(&head, &["s3.localhost"]), expected, "{line}");
+        }
+    }
+}
