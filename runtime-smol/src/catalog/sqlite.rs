@@ -66,6 +66,7 @@ use super::{Catalog, CatalogUrl};
 
 /// A catalog in a file. The writer thread ends once this is dropped and all queued requests are done.
 pub struct SqliteCatalog {
+    /// As it was given. It may be a symbolic link.
     path: PathBuf,
     file: Option<FileId>,
     readers: Arc<Readers>,
@@ -74,18 +75,23 @@ pub struct SqliteCatalog {
 
 impl SqliteCatalog {
     /// Opens the catalog at `path`, or creates one if there is no file. Migrates an older schema to the latest. Blocks
-    /// for some milliseconds, or up to five seconds if another process has the catalog locked.
+    /// for some milliseconds, or up to five seconds if another process has the catalog locked. A symbolic link is
+    /// followed, and must lead to a file.
     ///
     /// # Errors
     /// If the folder does not exist, if the file is not a catalog or was written by a later version of Lode, if it is
     /// not writable, or if the file system is unsuitable. An existing file is then left unchanged.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        let connection = open::for_writing(path)?;
-        sizes::count_later(&connection, path.to_owned());
-        let file = FileId::at(path);
-        let writer = Writer::new(connection, path, file);
+        let real = place::behind_links(path);
+        if let Some(reason) = place::unsafe_links(path, &real) {
+            return Err(OpenError::Link { path: path.to_owned(), reason });
+        }
+        let connection = open::for_writing(&real)?;
+        sizes::count_later(&connection, real.clone());
+        let file = FileId::at(&real);
+        let writer = Writer::new(connection, path, &real, file);
         let readers = std::thread::available_parallelism().map_or(1, usize::from).max(4);
-        let readers = Arc::new(Readers::open(path.to_owned(), readers)?);
+        let readers = Arc::new(Readers::open(real, readers)?);
         let (orders, waiting) = smol::channel::bounded(MOST_WAITING);
         let thread = std::thread::Builder::new().name("catalog".to_owned());
         let started = thread.spawn(move || writer.run(&waiting));

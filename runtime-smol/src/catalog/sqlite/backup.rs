@@ -13,15 +13,14 @@ use super::{OpenError, SqliteCatalog, place};
 impl SqliteCatalog {
     /// Copies the catalog at `path` to `copy`, as of one moment. This works while the catalog is in use. The copy is
     /// synced and complete without any other file, and only its owner can read it. An existing file at `copy` is replaced atomically at the end.
-    /// Blocks. Returns the size of the copy in bytes.
+    /// Symbolic links are followed. Blocks. Returns the size of the copy in bytes.
     ///
     /// # Errors
     /// If the catalog cannot be read, if the copy cannot be written, or if the copy would overwrite the catalog or its
     /// journal.
     pub fn backup(path: &Path, copy: &Path) -> Result<u64, OpenError> {
-        let mut new = copy.as_os_str().to_owned();
-        new.push(".new");
-        let new = Path::new(&new);
+        let copy = &*place::behind_links(copy);
+        let new = &*place::with_suffix(copy, ".new");
         let failed = |error: std::io::Error| OpenError::Other { path: copy.to_owned(), reason: error.to_string() };
         if [copy, new].into_iter().any(|file| place::is_part_of(path, file)) {
             let reason = "the backup would overwrite the catalog or its journal: choose another name".to_owned();

@@ -59,6 +59,14 @@ pub enum OpenError {
         /// The given path.
         path: PathBuf,
     },
+    /// The path is a symbolic link that leads nowhere, or the journal is not beside the file.
+    #[error("the catalog {} cannot be opened: {reason}", .path.display())]
+    Link {
+        /// The given path.
+        path: PathBuf,
+        /// What is wrong, and what to do.
+        reason: String,
+    },
     /// Any other error from SQLite or the operating system.
     #[error(
         "the catalog {} cannot be opened ({reason}): check its permissions, the free space on its disk, and whether \

@@ -1,5 +1,7 @@
 //! Identifies the file that contains a catalog. SQLite derives the journal's name from the file's name. It silently
 //! loses data if a file has several names, or if another file takes over the name while the catalog is in use.
+//!
+//! SQLite follows symbolic links, and keeps its other files beside the file that they lead to. So must we.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -9,6 +11,9 @@ use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags};
 
 /// Suffixes of the files that SQLite and Lode create for a catalog.
 pub(super) const PARTS: [&str; 5] = ["", "-wal", "-shm", "-journal", "-reserve"];
+
+/// Linux follows no more symbolic links for one path.
+const MOST_LINKS: usize = 40;
 
 /// Identifies a file regardless of its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,6 +27,52 @@ impl FileId {
     pub(super) fn at(path: &Path) -> Option<Self> {
         fs::metadata(path).ok().map(|found| Self { device: found.dev(), inode: found.ino() })
     }
+}
+
+/// Where `name` leads if it is a symbolic link, otherwise `name` itself. There need not be a file.
+pub(super) fn behind_links(name: &Path) -> PathBuf {
+    let mut path = name.to_owned();
+    for _ in 0..MOST_LINKS {
+        let Ok(target) = fs::read_link(&path) else { break };
+        // A relative target starts at the folder of the link.
+        path = resolved(&path.with_file_name("").join(target));
+    }
+    path
+}
+
+/// The path of the file with this suffix beside `file`.
+pub(super) fn with_suffix(file: &Path, suffix: &str) -> PathBuf {
+    let mut name = file.as_os_str().to_owned();
+    name.push(suffix);
+    name.into()
+}
+
+/// Whether changes are in the journal that are not in the catalog's file yet.
+pub(super) fn has_journal(file: &Path) -> bool {
+    fs::metadata(with_suffix(file, "-wal")).is_ok_and(|journal| journal.len() > 0)
+}
+
+/// Why symbolic links make it unsafe to open the catalog `name`, which leads to `file`. `None` if it is safe.
+pub(super) fn unsafe_links(name: &Path, file: &Path) -> Option<String> {
+    let [left, journal] = [name, file].map(|path| with_suffix(path, "-wal"));
+    if name != file && !file.exists() {
+        // A new catalog would hide the real one.
+        return Some(format!(
+            "it is a symbolic link to {}, which does not exist: mount its disk. To create a new catalog there, give \
+             that path instead of the link",
+            file.display()
+        ));
+    }
+    if has_journal(name) && FileId::at(&left) != FileId::at(&journal) {
+        return Some(format!(
+            "the catalog was moved without its journal {}, which may have the latest writes. If no server has used the \
+             catalog since, move the journal to {}; otherwise remove it",
+            left.display(),
+            journal.display()
+        ));
+    }
+    let link = ["-wal", "-shm"].map(|part| with_suffix(file, part)).into_iter().find(|part| part.is_symlink())?;
+    Some(format!("{} is a symbolic link, but must be in the same folder as the catalog: move it there", link.display()))
 }
 
 /// Why the existing file at this path must not be opened as a catalog. `None` if it is safe.
@@ -43,12 +94,9 @@ pub(super) fn unsafe_name(path: &Path) -> Option<&'static str> {
 /// Whether `other` is the catalog at `path` or one of the files that belong to it.
 pub(super) fn is_part_of(path: &Path, other: &Path) -> bool {
     let other_id = FileId::at(other);
-    PARTS.into_iter().any(|part| {
-        let mut name = path.as_os_str().to_owned();
-        name.push(part);
-        let part = Path::new(&name);
-        (other_id.is_some() && FileId::at(part) == other_id) || resolved(part) == resolved(other)
-    })
+    let mut parts =
+        [path.to_owned(), behind_links(path)].into_iter().flat_map(|file| PARTS.map(|part| with_suffix(&file, part)));
+    parts.any(|part| (other_id.is_some() && FileId::at(&part) == other_id) || resolved(&part) == resolved(other))
 }
 
 /// Resolves links in the folder of the path. The file itself need not exist.

@@ -44,6 +44,10 @@ impl Reserve {
     pub(super) fn of(path: &Path) -> Self {
         let mut file = path.as_os_str().to_owned();
         file.push("-reserve");
+        // A link would reserve space on another disk, and overwrite what it leads to.
+        if Path::new(&file).is_symlink() {
+            let _removed = std::fs::remove_file(&file);
+        }
         let size_bytes = part_of_disk(path).saturating_mul(TIMES_LITTLE).clamp(LEAST_BYTES, MOST_BYTES);
         let mut reserve = Self { path: file.into(), size_bytes, is_kept: false };
         reserve.is_kept = reserve.is_there() || reserve.keep();

@@ -2,6 +2,7 @@
 
 mod full_disk;
 mod growing;
+mod links;
 mod locks;
 mod migration;
 mod opening;

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use super::OpenError;
-use super::place::PARTS;
+use super::place::{PARTS, behind_links, has_journal, with_suffix};
 
 /// The suffix of the file while the catalog is being written.
 const SUFFIX: &str = ".unfinished";
@@ -19,10 +19,11 @@ pub struct UnfinishedCatalog {
 }
 
 impl UnfinishedCatalog {
-    /// Prepares for a catalog that will be at `name`. Removes what an interrupted attempt has left behind.
+    /// Prepares for a catalog that will be at `name`, or where this symbolic link leads. Removes what an interrupted attempt has left behind.
     #[must_use]
     pub fn new(name: &Path) -> Self {
-        let unfinished = Self { name: name.to_owned(), file: with_suffix(name, SUFFIX), is_complete: false };
+        let name = behind_links(name);
+        let unfinished = Self { file: with_suffix(&name, SUFFIX), name, is_complete: false };
         remove(&unfinished.file, &PARTS);
         unfinished
     }
@@ -74,22 +75,11 @@ impl Drop for UnfinishedCatalog {
     }
 }
 
-/// Whether changes are in the journal that are not in the catalog's file yet.
-fn has_journal(file: &Path) -> bool {
-    fs::metadata(with_suffix(file, "-wal")).is_ok_and(|journal| journal.len() > 0)
-}
-
 /// Removes the files whose names are `file` and one of these suffixes, if they exist.
 fn remove(file: &Path, suffixes: &[&str]) {
     for suffix in suffixes {
         let _removed = fs::remove_file(with_suffix(file, suffix));
     }
-}
-
-fn with_suffix(file: &Path, suffix: &str) -> PathBuf {
-    let mut name = file.as_os_str().to_owned();
-    name.push(suffix);
-    name.into()
 }
 
 #[cfg(test)]

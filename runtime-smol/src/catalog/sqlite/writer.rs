@@ -40,6 +40,8 @@ pub(super) struct Writer {
     connection: Connection,
     checkpoints: Checkpoints,
     reserve: Reserve,
+    /// The name that the catalog was opened with. It may be a symbolic link to `path`.
+    name: PathBuf,
     path: PathBuf,
     /// The file that was opened.
     file: Option<FileId>,
@@ -58,18 +60,18 @@ enum Broken {
 }
 
 impl Writer {
-    pub(super) fn new(connection: Connection, path: &Path, file: Option<FileId>) -> Self {
+    pub(super) fn new(connection: Connection, name: &Path, path: &Path, file: Option<FileId>) -> Self {
         let (checkpoints, reserve) = (Checkpoints::new(path), Reserve::of(path));
-        Self { connection, checkpoints, reserve, path: path.to_owned(), file }
+        Self { connection, checkpoints, reserve, name: name.to_owned(), path: path.to_owned(), file }
     }
 
     /// Fails if the file no longer has its name. SQLite would go on writing to it, and all of that would be lost when
     /// the process ends.
     fn check_file(&self) -> Result<(), String> {
-        if FileId::at(&self.path) == self.file {
+        if FileId::at(&self.name) == self.file {
             Ok(())
         } else {
-            Err(format!("the file {} was replaced or removed: restart this server", self.path.display()))
+            Err(format!("the file {} was replaced or removed: restart this server", self.name.display()))
         }
     }
 

@@ -1,6 +1,5 @@
 //! The catalog that is being rebuilt.
 
-use std::fs;
 use std::sync::Arc;
 
 use lode_smol::catalog::sqlite::UnfinishedCatalog;
@@ -28,9 +27,7 @@ impl NewCatalog {
     pub(super) fn open(url: &CatalogUrl) -> Result<Self, Failure> {
         let (file, left_behind) = match url {
             CatalogUrl::None => (None, None),
-            CatalogUrl::Sqlite(path) => {
-                (fs::symlink_metadata(path).is_err().then(|| UnfinishedCatalog::new(path)), None)
-            }
+            CatalogUrl::Sqlite(path) => ((!path.exists()).then(|| UnfinishedCatalog::new(path)), None),
             CatalogUrl::Postgres(url) => {
                 let told = "warning: the new catalog in PostgreSQL is empty or incomplete. Start no API server with it: remove \
                             it first (DROP SCHEMA lode CASCADE)";
