@@ -5,6 +5,7 @@ mod ledger;
 mod migration;
 mod opening;
 mod outages;
+mod plans;
 mod pooler;
 mod standbys;
 mod starting;

@@ -20,7 +20,26 @@ use crate::clock::time_of_day;
 
 /// Runs when the catalog is opened, which servers do one at a time. Only the first time does it wait for running writes.
 /// Buckets of a catalog that has no such tables yet may keep fewer versions than before, and are gone through once.
+///
+/// Without its `OFFSET 0`, PostgreSQL may search all keys of uploads for the ID. An earlier function is replaced.
 pub(super) const MAKE: &str = "
+    DO $$ BEGIN
+        IF EXISTS (SELECT FROM pg_proc WHERE oid = to_regproc('lode.version_removed') AND prosrc LIKE '%by_id%') THEN
+            RETURN;
+        END IF;
+        CREATE OR REPLACE FUNCTION lode.version_removed() RETURNS trigger LANGUAGE plpgsql AS $f$ BEGIN
+            INSERT INTO lode.uploads_to_clear AS u (upload, noted)
+            SELECT upload, 1 FROM (
+                SELECT upload FROM lode.piece_references WHERE blob = OLD.blob
+                UNION
+                SELECT key FROM (SELECT bucket, key FROM lode.keys WHERE id = OLD.key_id OFFSET 0) by_id
+                WHERE bucket = 'lode.uploads' AND length(key) = 48
+            ) noted ORDER BY upload
+            ON CONFLICT (upload) DO UPDATE SET noted = u.noted + 1;
+            DELETE FROM lode.piece_references WHERE blob = OLD.blob;
+            RETURN NULL;
+        END $f$;
+    END $$;
     DO $$ BEGIN
         IF EXISTS (SELECT FROM pg_trigger WHERE tgname = 'version_removed' AND tgrelid = 'lode.versions'::regclass) THEN
             RETURN;
@@ -52,17 +71,6 @@ pub(super) const MAKE: &str = "
         CREATE TRIGGER bucket_keeps_fewer AFTER UPDATE OF retention ON lode.buckets FOR EACH ROW
             WHEN (NEW.retention IS NOT NULL AND (OLD.retention IS NULL OR NEW.retention < OLD.retention))
             EXECUTE FUNCTION lode.bucket_keeps_fewer();
-        CREATE FUNCTION lode.version_removed() RETURNS trigger LANGUAGE plpgsql AS $f$ BEGIN
-            INSERT INTO lode.uploads_to_clear AS u (upload, noted)
-            SELECT upload, 1 FROM (
-                SELECT upload FROM lode.piece_references WHERE blob = OLD.blob
-                UNION
-                SELECT key FROM lode.keys WHERE id = OLD.key_id AND bucket = 'lode.uploads' AND length(key) = 48
-            ) noted ORDER BY upload
-            ON CONFLICT (upload) DO UPDATE SET noted = u.noted + 1;
-            DELETE FROM lode.piece_references WHERE blob = OLD.blob;
-            RETURN NULL;
-        END $f$;
         CREATE TRIGGER version_removed AFTER DELETE ON lode.versions FOR EACH ROW EXECUTE FUNCTION lode.version_removed();
         INSERT INTO lode.buckets_to_clear (bucket, after)
         SELECT bucket, '' FROM lode.buckets
@@ -134,8 +142,8 @@ const REMOVE: &str = concat!(
         WHERE k.id = seen.key_id AND k.revision = seen.revision AND b.bucket = $4 AND b.retention IS NOT DISTINCT FROM $5
         RETURNING k.id
     ), removed AS (
-        DELETE FROM lode.versions v USING given, key
-        WHERE given.key_id = key.id AND v.key_id = key.id AND v.version = given.version RETURNING v.blob
+        DELETE FROM lode.versions v USING (SELECT * FROM given WHERE key_id = ANY (ARRAY(SELECT id FROM key)) OFFSET 0) due
+        WHERE v.key_id = due.key_id AND v.version = due.version RETURNING v.blob
     ), garbage AS (",
     make_garbage!("removed"),
     "

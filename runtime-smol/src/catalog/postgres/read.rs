@@ -5,15 +5,18 @@ use lode_core::catalog::listing::{ListQuery, Listing};
 use lode_core::catalog::{BlobId, CatalogAnswer, Found, ObjectPath, Version};
 
 use super::bind;
+use super::limits::ANSWER_LIMIT;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
 
+/// The limit is inside the join. Outside, PostgreSQL would join and sort all versions of the key.
 const CURRENT: &str = "
     SELECT v.*, p.properties, l.holders
-    FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id JOIN lode.blobs l ON l.blob = v.blob
-    LEFT JOIN lode.properties p ON p.blob = v.blob
-    WHERE k.bucket = $1 AND k.key = $2 ORDER BY v.version DESC LIMIT 1";
+    FROM lode.keys k
+    CROSS JOIN LATERAL (SELECT * FROM lode.versions v WHERE v.key_id = k.id ORDER BY v.version DESC LIMIT 1) v
+    JOIN lode.blobs l ON l.blob = v.blob LEFT JOIN lode.properties p ON p.blob = v.blob
+    WHERE k.bucket = $1 AND k.key = $2";
 
 const THIS_ONE: &str = "
     SELECT v.*, p.properties, l.holders
@@ -22,9 +25,11 @@ const THIS_ONE: &str = "
     WHERE k.bucket = $1 AND k.key = $2 AND v.version = $3";
 
 const ALL: &str = "
-    SELECT v.*, p.properties FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id
+    SELECT v.*, p.properties FROM lode.keys k
+    CROSS JOIN LATERAL
+        (SELECT * FROM lode.versions v WHERE v.key_id = k.id AND v.version < $3 ORDER BY v.version DESC LIMIT $4) v
     LEFT JOIN lode.properties p ON p.blob = v.blob
-    WHERE k.bucket = $1 AND k.key = $2 AND v.version < $3 ORDER BY v.version DESC LIMIT $4";
+    WHERE k.bucket = $1 AND k.key = $2 ORDER BY v.version DESC";
 
 const BUCKET: &str = "SELECT FROM lode.buckets WHERE bucket = $1";
 
@@ -67,10 +72,14 @@ const KEPT: &str = "
           AND ($3::text IS NULL OR holders @> ARRAY[$3] OR (retired <> '{}' AND retired @> ARRAY[$3]))
         ORDER BY blob LIMIT $2
     ) page
-    JOIN lode.versions v ON v.key_id = page.key_id AND v.version = page.version
+    CROSS JOIN LATERAL
+        (SELECT * FROM lode.versions v WHERE v.key_id = page.key_id AND v.version = page.version LIMIT 1) v
     JOIN lode.keys k ON k.id = page.key_id
     LEFT JOIN lode.properties p ON p.blob = page.blob
     ORDER BY page.blob";
+
+/// The indexes of holders and retired copies can be read in no other way.
+const ALLOW_BITMAPS: &str = "SET LOCAL enable_bitmapscan = on";
 
 /// Returns the current version, or the given one.
 pub(super) async fn read(
@@ -146,6 +155,11 @@ pub(super) async fn blobs(
 ) -> Result<CatalogAnswer, Trouble> {
     let on = on.map(ServerAddress::as_str);
     let statement = sqlx::query(KEPT).bind(bind::behind(after)).bind(bind::limit(limit)).bind(on).persistent(false);
+    if on.is_some() {
+        session.begin_reading().await?;
+        session.script(ALLOW_BITMAPS, ANSWER_LIMIT).await?;
+    }
     let rows = session.rows(statement).await?;
+    session.roll_back().await?;
     Ok(CatalogAnswer::Blobs(each(&rows, |row| row.held_blob())?))
 }

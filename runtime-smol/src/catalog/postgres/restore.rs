@@ -10,8 +10,9 @@ use lode_core::catalog::uploads::OfUpload;
 use lode_core::catalog::{CatalogAnswer, HeldBlob, ObjectPath, Version};
 
 use super::bind::{self, StateColumns};
+use super::limits::ANSWER_LIMIT;
 use super::row::each;
-use super::session::Session;
+use super::session::{PLAN_FREELY, Session};
 use super::trouble::Trouble;
 use super::{locks, uploads};
 
@@ -87,6 +88,7 @@ const MAY_HAVE_ENDED: &str = "
 /// Restores the versions whose bucket exists and whose number and blob are both unknown.
 pub(super) async fn restore(session: &mut Session, versions: &[HeldBlob]) -> Result<CatalogAnswer, Trouble> {
     session.begin().await?;
+    session.script(PLAN_FREELY, ANSWER_LIMIT).await?;
     session.rows(sqlx::query(HOLD_ALL_KEYS).persistent(false)).await?;
     let unknown = unknown(session, versions).await?;
     put_back(session, &unknown).await?;

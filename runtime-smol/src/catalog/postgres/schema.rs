@@ -4,7 +4,7 @@
 use sqlx::Row as _;
 
 use super::limits::MIGRATION_LIMIT;
-use super::session::Session;
+use super::session::{PLAN_FREELY, Session};
 use super::trouble::{Trouble, sentence};
 use super::{
     access_keys, bucket, clearing, identity, lifecycle, locks, properties, settings, sick_reports, sizes, versioning,
@@ -65,6 +65,7 @@ impl From<Trouble> for SchemaTrouble {
 pub(super) async fn migrate(session: &mut Session) -> Result<(), SchemaTrouble> {
     session.begin().await?;
     session.script(TAKE_TURNS, MIGRATION_LIMIT).await?;
+    session.script(PLAN_FREELY, MIGRATION_LIMIT).await?;
     let found = version(session).await?;
     let known = i64::try_from(MIGRATIONS.len()).unwrap_or(i64::MAX);
     if found > known {

@@ -17,11 +17,20 @@ use crate::clock::within;
 /// A statement with its bound values.
 pub(super) type Statement<'q> = Query<'q, Postgres, PgArguments>;
 
+/// For a transaction that works on many rows at once: undoes until its end what [`set_up`] tells the planner.
+pub(super) const PLAN_FREELY: &str = "
+    SET LOCAL enable_seqscan = on; SET LOCAL enable_bitmapscan = on;
+    SET LOCAL enable_hashjoin = on; SET LOCAL enable_mergejoin = on";
+
 /// Reads the setting that contains the mark of the connection.
 const READ_MARK: &str = "SELECT coalesce(current_setting('lode.mark', true), '') AS mark";
 
 /// Commits must be synced, whatever the server's default is. `remote_apply` is stricter than `on` and is kept. With
 /// another default isolation level, the server would refuse writes unnecessarily.
+///
+/// Every statement follows indexes from a few rows to a few others. PostgreSQL would rather read whole tables if one key
+/// has most versions, or if the tables were small when it made the plan. So it is told not to. It then takes a scan that
+/// it cannot avoid for very costly, and would compile it if `jit` were on.
 ///
 /// Everything is sent in one message without a prepared statement, so that a pooler also treats it as one transaction.
 fn set_up(mark: &Mark) -> AssertSqlSafe<String> {
@@ -33,6 +42,11 @@ fn set_up(mark: &Mark) -> AssertSqlSafe<String> {
                 set_config('statement_timeout', '{STATEMENT_LIMIT_MS}', false),
                 set_config('idle_in_transaction_session_timeout', '{IDLE_TRANSACTION_LIMIT_MS}', false),
                 set_config('default_transaction_isolation', 'read committed', false),
+                set_config('enable_seqscan', 'off', false),
+                set_config('enable_bitmapscan', 'off', false),
+                set_config('enable_hashjoin', 'off', false),
+                set_config('enable_mergejoin', 'off', false),
+                set_config('jit', 'off', false),
                 pg_backend_pid() AS process,
                 pg_is_in_recovery() AS standby,
                 current_setting('transaction_read_only') = 'on' AS read_only,

@@ -11,7 +11,7 @@ use lode_core::catalog::{BucketSize, CatalogAnswer};
 
 use super::limits::MIGRATION_LIMIT;
 use super::row::{Reading, each};
-use super::session::Session;
+use super::session::{PLAN_FREELY, Session};
 use super::trouble::Trouble;
 
 /// Runs when the catalog is opened, which servers do one at a time. Only the first time does it wait for running writes.
@@ -77,6 +77,7 @@ pub(super) async fn count(session: &mut Session) -> Result<(), Trouble> {
         return Ok(());
     }
     session.begin().await?;
+    session.script(PLAN_FREELY, MIGRATION_LIMIT).await?;
     session.script(COUNT, MIGRATION_LIMIT).await?;
     session.commit().await
 }

@@ -22,11 +22,12 @@ const SHARE: &str = "SELECT pg_advisory_xact_lock_shared(1819239525, hashtext($1
 /// Does not wait. Otherwise all later writers would have to wait as well.
 const HOLD: &str = "SELECT pg_try_advisory_xact_lock(1819239525, hashtext($1)) AS is_held";
 
+/// `OFFSET 0` keeps PostgreSQL from reading all uploads into a hash table instead of looking up the given ones.
 const LOOK: &str = "
-    SELECT EXISTS (SELECT FROM lode.keys WHERE bucket = 'lode.uploads' AND key = given.upload AND is_listed)
-               OR EXISTS (SELECT FROM lode.uploads_to_clear u WHERE u.upload = 'g' || given.upload) AS is_there,
-           EXISTS (SELECT FROM lode.piece_references r WHERE r.upload = given.upload) AS is_referred_to,
-           EXISTS (SELECT FROM lode.keys WHERE bucket = 'lode.uploads' AND key = given.upload) AS was_there
+    SELECT EXISTS (SELECT FROM lode.keys WHERE bucket = 'lode.uploads' AND key = given.upload AND is_listed OFFSET 0)
+               OR EXISTS (SELECT FROM lode.uploads_to_clear u WHERE u.upload = 'g' || given.upload OFFSET 0) AS is_there,
+           EXISTS (SELECT FROM lode.piece_references r WHERE r.upload = given.upload OFFSET 0) AS is_referred_to,
+           EXISTS (SELECT FROM lode.keys WHERE bucket = 'lode.uploads' AND key = given.upload OFFSET 0) AS was_there
     FROM unnest($1::text[]) WITH ORDINALITY AS given (upload, number) ORDER BY number";
 
 const REFER: &str =

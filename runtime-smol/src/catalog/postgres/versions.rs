@@ -18,8 +18,11 @@ const RULES: &str = "
 pub(super) const VERSIONS_OF_KEY: &str = "
     SELECT k.key, v.version, v.written, v.size_bytes, v.checksum, p.properties,
            NOT EXISTS (SELECT FROM lode.versions later WHERE later.key_id = k.id AND later.version > v.version) AS is_latest
-    FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id LEFT JOIN lode.properties p ON p.blob = v.blob
-    WHERE k.bucket = $1 AND k.key = $2 AND v.version < $3 ORDER BY v.version DESC LIMIT $4";
+    FROM lode.keys k
+    CROSS JOIN LATERAL
+        (SELECT * FROM lode.versions v WHERE v.key_id = k.id AND v.version < $3 ORDER BY v.version DESC LIMIT $4) v
+    LEFT JOIN lode.properties p ON p.blob = v.blob
+    WHERE k.bucket = $1 AND k.key = $2 ORDER BY v.version DESC";
 
 /// The inner limits keep PostgreSQL from reading the whole bucket in order to sort it. A key whose versions were all
 /// removed still has a row, and must not count towards the limit.

@@ -95,7 +95,9 @@ fn a_file_of_roots_replaces_those_of_the_system() {
     let stage = Stage::new("server", "trust");
     let run = |query: &str| {
         let mut command = lode::command();
-        command.args(["catalog", "encryption-keys", "--catalog", &stage.url(query)]);
+        command
+            .args(["catalog", "export-settings", "--replace", "--catalog", &stage.url(query)])
+            .arg(stage.files.join("settings"));
         let ended = command.env("SSL_CERT_FILE", stage.files.join("ca.crt")).output().expect("lode runs");
         (ended.status.success(), String::from_utf8_lossy(&ended.stderr).into_owned())
     };

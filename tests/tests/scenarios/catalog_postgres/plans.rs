@@ -1,0 +1,211 @@
+//! How many rows PostgreSQL goes through for the usual requests when the data is skewed. `auto_explain` logs each plan
+//! that is carried out, also those of triggers. So a new statement of these requests is looked at as well.
+
+use std::time::Duration;
+
+use lode_core::catalog::listing::ListQuery;
+use lode_core::catalog::stale::{CatalogId, HeldVersion};
+use lode_core::catalog::version_listing::{VersionQuery, WhichVersion};
+use lode_core::catalog::{
+    Bucket, CatalogRequest, Commit, KeyRequest, LifecycleRequest, LockChange, LockRequest, ObjectPath, State, Version,
+};
+use lode_core::id::Incarnation;
+use lode_smol::catalog::{Catalog as _, PostgresCatalog};
+use lode_tests::postgres::Postgres;
+use serde_json::Value;
+
+use super::{blob, commit, connect, path};
+
+const ID: CatalogId = CatalogId::new(1);
+
+/// The size of all pages.
+const PAGE: usize = 10;
+
+/// The most rows that one step of a plan may go through.
+const MOST_ROWS: f64 = 250.0;
+
+/// The key `hot` in the bucket `history` gets 20,000 versions, and `$KEYS` keys in `objects` get one each. Every version
+/// has properties and a row for a lock that has ended. There are also 2,000 blobs of garbage, and parts of uploads.
+const FILL: &str = "
+    INSERT INTO lode.keys (bucket, key, last, revision, is_listed, current, size_bytes, checksum, written)
+    SELECT bucket, key, last, 1, TRUE, last, 7, sha256(''), 1 FROM (
+        SELECT 'history', 'hot', 20000
+        UNION ALL SELECT 'objects', 'k' || n, 1 FROM generate_series(1, $KEYS) n
+        UNION ALL SELECT 'lode.uploads', lpad('', 48, 'a') || '/' || n, 1 FROM generate_series(1, $KEYS / 5) n
+    ) given (bucket, key, last);
+    CREATE TEMPORARY TABLE new AS
+    SELECT id, version, '0000000000000009-' || lpad(to_hex(row_number() OVER (ORDER BY id, version)), 16, '0') AS blob
+    FROM lode.keys, generate_series(1, last) version WHERE written = 1;
+    INSERT INTO lode.versions (key_id, version, blob, written, size_bytes, checksum, metadata_names, metadata_values)
+    SELECT id, version, blob, 1, 7, sha256(''), '{}', '{}' FROM new;
+    INSERT INTO lode.blobs (blob, key_id, version, holders) SELECT blob, id, version, '{10.0.0.1:1}' FROM new;
+    INSERT INTO lode.properties SELECT blob, '' FROM new;
+    INSERT INTO lode.locks SELECT blob, 0 FROM new;
+    INSERT INTO lode.blobs (blob, garbage_since, holders)
+    SELECT '0000000000000008-' || lpad(to_hex(n), 16, '0'), lode.now_millis(),
+           CASE n % 2 WHEN 0 THEN '{10.0.0.1:1}' ELSE '{}' END::text[]
+    FROM generate_series(1, 2000) n";
+
+fn history() -> Bucket {
+    "history".parse().expect("a name")
+}
+
+fn version(number: u64) -> Version {
+    Version::new(number).expect("a version")
+}
+
+/// What clients and the upkeep ask all the time. Each `round` has its own blobs and versions.
+fn requests(round: u64) -> Vec<CatalogRequest> {
+    let hot = ObjectPath { bucket: history(), key: "hot".parse().expect("a key") };
+    let (plain, gone) = (path(&format!("k{round}")), path(&format!("gone{round}")));
+    let (by, server) = (Incarnation::new(1), "10.0.0.1:1".parse().expect("an address"));
+    let (old, kept, lasting) = (version(100 * round), blob(9, round + 4), Duration::from_secs(60));
+    let CatalogRequest::Commit(delete) = commit(&gone, blob(round, 4), &[]) else { unreachable!() };
+    let mut requests = vec![
+        commit(&hot, blob(round, 1), &[]),
+        commit(&plain, blob(round, 2), &[("If-Match", "*")]),
+        commit(&gone, blob(round, 3), &[("If-None-Match", "*")]),
+        CatalogRequest::Commit(Commit { state: State::Tombstone, ..delete }),
+    ];
+    for path in [hot.clone(), plain.clone(), path("missing")] {
+        requests.extend([
+            CatalogRequest::Read { path: path.clone(), version: None },
+            CatalogRequest::Read { path: path.clone(), version: Some(old) },
+            CatalogRequest::Versions { path: path.clone(), before: None, limit: PAGE },
+            CatalogRequest::FindVersion { path: path.clone(), which: WhichVersion::Latest },
+            CatalogRequest::FindVersion { path: path.clone(), which: WhichVersion::Number(old) },
+            CatalogRequest::ChangeProperty { path: path.clone(), version: old, name: "s3-tagging", value: None },
+            CatalogRequest::Lock(LockRequest::Change {
+                path: path.clone(),
+                version: old,
+                change: LockChange::LegalHold(false),
+                bypasses: false,
+            }),
+            CatalogRequest::RemoveVersion { path: path.clone(), version: old },
+            CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path, version: version(100 * round + 1) }),
+        ]);
+    }
+    for bucket in [history(), Bucket::objects()] {
+        let list =
+            ListQuery { bucket: bucket.clone(), prefix: String::new(), delimiter: None, after: None, limit: PAGE };
+        let versions =
+            VersionQuery { bucket: bucket.clone(), prefix: String::new(), delimiter: None, after: None, limit: PAGE };
+        requests.extend([
+            CatalogRequest::List(list.clone()),
+            CatalogRequest::ListTagged(list),
+            CatalogRequest::ListVersions(versions),
+            CatalogRequest::BucketSettings { bucket },
+        ]);
+    }
+    let held = |path| HeldVersion { path, version: version(30_000), blob: blob(77, 1) };
+    requests.extend([
+        CatalogRequest::ListUploads { after: None, limit: PAGE },
+        CatalogRequest::AccessKeys(KeyRequest::Read { only: None }),
+        CatalogRequest::BucketSizes,
+        CatalogRequest::Settle {
+            blobs: vec![kept, blob(round, 9)],
+            held_on: Some("10.0.0.2:1".parse().expect("an address")),
+        },
+        CatalogRequest::Compare { catalog: Some(ID), commits: vec![kept, blob(round, 1)] },
+        CatalogRequest::CompareVersions { versions: vec![held(hot.clone()), held(plain)] },
+        CatalogRequest::Blobs { on: None, after: Some(kept), limit: PAGE },
+        CatalogRequest::ClaimRepair { blob: kept, by, lasting },
+        CatalogRequest::NoteHolders {
+            blob: kept,
+            held: vec!["10.0.0.3:1".parse().expect("an address")],
+            gone: Vec::new(),
+        },
+        CatalogRequest::ReleaseRepair { blob: kept, by },
+        CatalogRequest::Garbage { after: None, limit: PAGE },
+        CatalogRequest::NoteRemoved { server, blobs: vec![blob(8, 2 * round)] },
+        CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: PAGE },
+        CatalogRequest::ExpireTombstones { paths: vec![hot, gone], age: lasting },
+        CatalogRequest::Clear { limit: PAGE },
+    ]);
+    requests
+}
+
+fn ask_all(catalog: &PostgresCatalog, requests: impl IntoIterator<Item = CatalogRequest>) {
+    for request in requests {
+        let outcome = smol::block_on(catalog.ask(request.clone()));
+        assert!(outcome.is_ok(), "{request:?}: {outcome:?}");
+    }
+}
+
+/// The steps of this plan that have gone through too many rows.
+fn excesses(step: &Value, found: &mut Vec<String>) {
+    let number = |name: &str| step[name].as_f64().unwrap_or(0.0);
+    let each_time = ["Actual Rows", "Rows Removed by Filter", "Rows Removed by Join Filter"].map(number);
+    // These are rounded averages.
+    let rows = each_time.iter().sum::<f64>().max(1.0) * number("Actual Loops");
+    if rows > MOST_ROWS {
+        found.push(format!("{} {} {}: {rows} rows", step["Node Type"], step["Relation Name"], step["Index Name"]));
+    }
+    step["Plans"].as_array().into_iter().flatten().for_each(|step| excesses(step, found));
+}
+
+/// Makes the requests, and describes each statement that has gone through too many rows.
+fn costly(postgres: &Postgres, catalog: &PostgresCatalog, round: u64) -> Vec<String> {
+    let before = postgres.log().len();
+    ask_all(catalog, requests(round));
+    let log = postgres.log();
+    let logged = log[before..].split("plan:\n").skip(1);
+    let plans: Vec<Value> =
+        logged.filter_map(|text| serde_json::Deserializer::from_str(text).into_iter().next()?.ok()).collect();
+    assert!(plans.len() > requests(round).len(), "only {} plans were logged", plans.len());
+    let describe = |plan: &Value| {
+        let mut found = Vec::new();
+        excesses(&plan["Plan"], &mut found);
+        let text = plan["Query Text"].as_str().unwrap_or_default();
+        (!found.is_empty()).then(|| format!("{text}\n  => {}\n", found.join("\n  => ")))
+    };
+    plans.iter().filter_map(describe).collect()
+}
+
+/// An empty catalog with the bucket `history`. Its statistics change only when the test says so.
+fn prepare(postgres: &Postgres) -> String {
+    postgres.set("autovacuum", "off");
+    let database = postgres.database();
+    ask_all(&connect(&database), [CatalogRequest::Renew { id: ID }]);
+    postgres.sql(&database, "INSERT INTO lode.buckets (bucket, retention) VALUES ('history', NULL)");
+    database
+}
+
+/// A catalog whose plans are logged. `kind` is a value of `plan_cache_mode`.
+fn explained(database: &str, kind: &str) -> PostgresCatalog {
+    connect(&format!(
+        "{database}?options=-c session_preload_libraries=auto_explain -c plan_cache_mode={kind} -c log_min_messages=log \
+         -c auto_explain.log_min_duration=0 -c auto_explain.log_analyze=on -c auto_explain.log_timing=off \
+         -c auto_explain.log_nested_statements=on -c auto_explain.log_format=json"
+    ))
+}
+
+#[test]
+fn no_usual_request_goes_through_many_rows_after_analyze() {
+    let postgres = Postgres::start();
+    let mut found = Vec::new();
+    for keys in ["5", "5000"] {
+        let database = prepare(&postgres);
+        postgres.sql(&database, &format!("{}; ANALYZE", FILL.replace("$KEYS", keys)));
+        for (round, kind) in (1..).zip(["force_custom_plan", "force_generic_plan"]) {
+            let costly = costly(&postgres, &explained(&database, kind), round);
+            found.extend(costly.iter().map(|statement| format!("{keys} keys, {kind}: {statement}")));
+        }
+    }
+    assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+/// A prepared statement keeps its plan until the next `ANALYZE`.
+#[test]
+fn plans_that_were_made_for_a_small_catalog_suit_a_large_one() {
+    let postgres = Postgres::start();
+    let database = prepare(&postgres);
+    let catalog = explained(&database, "force_generic_plan");
+    // These rounds touch nothing of what is filled in later. The first request would create the key `hot`.
+    ask_all(&catalog, requests(30_000).into_iter().skip(1));
+    postgres.sql(&database, "ANALYZE");
+    ask_all(&catalog, requests(30_001).into_iter().skip(1));
+    postgres.sql(&database, &FILL.replace("$KEYS", "5000"));
+    let found = costly(&postgres, &catalog, 1);
+    assert!(found.is_empty(), "{}", found.join("\n"));
+}
