@@ -17,6 +17,7 @@ mod counters;
 mod delete;
 mod gate;
 mod get;
+mod held;
 mod locate;
 mod locate_queries;
 pub mod messages;
@@ -32,7 +33,6 @@ mod versions;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
 
 use self::context::Context;
 pub use self::counters::ApiCounters;
@@ -40,6 +40,7 @@ use self::delete::Delete;
 use self::gate::Gate;
 pub use self::gate::Strangers;
 use self::get::Get;
+use self::held::{Generation, Held};
 use self::locate::LocateRequest;
 use self::locate_queries::LocateQueries;
 use self::messages::versions::{VersionInput, VersionOperation};
@@ -73,8 +74,8 @@ pub struct ApiServer {
     pending: Pending,
     waiting_writes: WaitingWrites,
     second_tries: SecondTries,
-    /// Writes that arrived before the catalog was compared with what the data servers know. They wait for that.
-    held_writes: Vec<(RequestId, ApiOperation)>,
+    held: Held,
+    generation: Generation,
     upkeep: Option<Box<Upkeep>>,
     /// The earliest deadline of all parts above, computed at the end of each step. Asking every part each time would be
     /// a large share of the cost of a small request.
@@ -99,7 +100,8 @@ impl ApiServer {
             pending: Pending::default(),
             waiting_writes: WaitingWrites::default(),
             second_tries: SecondTries::new(),
-            held_writes: Vec::new(),
+            held: Held::default(),
+            generation: Generation::default(),
             deadline: upkeep.as_ref().and_then(|upkeep| upkeep.next_deadline()),
             upkeep,
             counters: ApiCounters::default(),
@@ -138,7 +140,7 @@ impl ApiServer {
         let of_catalog = self.upkeep.as_ref().and_then(|upkeep| upkeep.refusal());
         let of_servers = || readiness::obstacle(now, &self.config, &self.membership);
         match of_catalog {
-            Some(Refusal::StaleCatalog) => of_catalog,
+            Some(Refusal::StaleCatalog | Refusal::LostCatalog) => of_catalog,
             // Before data servers are known, the catalog cannot be compared with them either. So a lack of data servers
             // is reported first.
             of_catalog => of_servers().or(of_catalog),
@@ -151,10 +153,16 @@ impl ApiServer {
         self.upkeep.as_ref().and_then(|upkeep| upkeep.catalog_standing())
     }
 
+    /// Whether the catalog was never used, although the data servers hold objects. See [`Refusal::LostCatalog`].
+    #[must_use]
+    pub fn is_catalog_lost(&self) -> bool {
+        self.upkeep.as_ref().is_some_and(|upkeep| upkeep.refusal() == Some(Refusal::LostCatalog))
+    }
+
     /// How many requests are being served.
     #[must_use]
     pub fn requests_under_way(&self) -> usize {
-        self.requests.len() + self.held_writes.len() + self.waiting_writes.len()
+        self.requests.len() + self.held.clients() + self.waiting_writes.len()
     }
 
     /// How many locate queries are running.
@@ -210,10 +218,9 @@ impl ApiServer {
             effects.push(ApiEffect::Respond { request, response: ApiResponse::Refused(Refusal::Busy) });
             return;
         }
-        let is_held = matches!(&operation, ApiOperation::Version(operation) if versions::is_write(operation))
-            && self.upkeep.as_ref().is_some_and(|upkeep| upkeep.holds_writes(now));
-        if is_held {
-            self.held_writes.push((request, operation));
+        let is_write = matches!(&operation, ApiOperation::Version(operation) if versions::is_write(operation));
+        if self.upkeep.as_ref().is_some_and(|upkeep| upkeep.holds(now, is_write)) {
+            self.held.requests.push((request, operation));
             return;
         }
         let Some(operation) = self.unless_it_waits_for_disks(now, request, operation) else { return };
@@ -241,16 +248,6 @@ impl ApiServer {
         };
         if !context.answered {
             self.requests.insert(request, Box::new(active));
-        }
-    }
-
-    /// Starts the held writes once the catalog has been compared.
-    fn begin_held_writes(&mut self, now: Instant, effects: &mut Effects<ApiEffect>) {
-        if self.held_writes.is_empty() || self.upkeep.as_ref().is_some_and(|upkeep| upkeep.holds_writes(now)) {
-            return;
-        }
-        for (request, operation) in core::mem::take(&mut self.held_writes) {
-            self.requested(now, request, operation, effects);
         }
     }
 
@@ -336,7 +333,7 @@ impl ApiServer {
 
     fn request_gone(&mut self, request: RequestId, effects: &mut Effects<ApiEffect>) {
         self.requests.remove(&request);
-        self.held_writes.retain(|(held, _)| *held != request);
+        self.held.forget(request);
         self.waiting_writes.forget(request);
         for id in self.pending.of(request) {
             self.pending.withdraw(id, &mut self.membership);
@@ -352,7 +349,7 @@ impl ApiServer {
         }
         let first = effects.len();
         self.wake_parts(now, effects);
-        self.begin_held_writes(now, effects);
+        self.release_held(now, effects);
         self.note_work(now, first, effects);
         self.deadline = self.earliest_deadline();
     }
@@ -432,6 +429,7 @@ impl ApiServer {
             pending: &mut self.pending,
             second_tries: &mut self.second_tries,
             upkeep: self.upkeep.as_deref_mut(),
+            held: &mut self.held,
             answered: false,
             counters: &mut self.counters,
             effects,
@@ -468,6 +466,9 @@ impl Machine for ApiServer {
             }
             ApiInput::Version(input) => match *input {
                 VersionInput::Catalogued { ask, outcome } => self.catalogued(now, ask, outcome, effects),
+                VersionInput::Reconnected { ask, what, generation } => {
+                    self.reconnected(now, (ask, what), generation, effects);
+                }
                 VersionInput::Described { request, properties } => self.described(now, request, &properties, effects),
                 VersionInput::Relayed { relay, outcome } => {
                     self.completed(now, relay, Completion::RelayedBlob(outcome), effects);
@@ -492,6 +493,7 @@ impl Machine for ApiServer {
                 self.completed(now, removal, Completion::Removed(outcome), effects);
             }
         }
+        self.release_held(now, effects);
         self.note_work(now, first, effects);
         self.deadline = self.earliest_deadline();
         self.fire_timers(now, effects);

@@ -107,10 +107,17 @@ pub enum Refusal {
     /// The catalog lacks something that was already committed to it.
     #[error(
         "the catalog is older than the data on the data servers: it was restored from a backup, or a replica that lags \
-         behind took over. Objects that it knows can be read, but nothing is written or deleted. Run `lode catalog reconcile` to add \
-         what is missing"
+         behind took over. Objects that it knows can be read, but nothing is listed, written or deleted. Run `lode catalog \
+         reconcile` to add what is missing"
     )]
     StaleCatalog,
+    /// The catalog was never used, but the data servers hold objects. It has probably replaced one that is lost.
+    #[error(
+        "the catalog is empty, but the data servers hold objects of another one, so nothing is served. Check --catalog. If \
+         that catalog is lost, stop the API servers, and restore its backup or run `lode rebuild-catalog`. To begin with \
+         the empty one instead, run `lode catalog start-afresh`; it deletes nothing"
+    )]
+    LostCatalog,
     /// The connection to the catalog broke, and it was not possible to find out whether the change was made.
     #[error(
         "the connection to the catalog broke ({reason}), so it is unknown whether the request was carried out; read \
@@ -185,6 +192,7 @@ impl Refusal {
             | Self::NotRemoved { .. }
             | Self::CatalogUnavailable { .. }
             | Self::StaleCatalog
+            | Self::LostCatalog
             | Self::OutcomeUnknown { .. }
             | Self::NoCopy { .. }
             | Self::UploadTooOld
@@ -216,6 +224,7 @@ impl Refusal {
             Self::PreconditionFailed => "precondition_failed",
             Self::CatalogUnavailable { .. } => "catalog_unavailable",
             Self::StaleCatalog => "stale_catalog",
+            Self::LostCatalog => "lost_catalog",
             Self::OutcomeUnknown { .. } => "outcome_unknown",
             Self::NoCopy { .. } => "no_copy",
             Self::UploadTooOld => "upload_too_old",

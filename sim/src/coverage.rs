@@ -141,6 +141,7 @@ points! {
         FaultCatalogDoneLate = "catalog connection broke: carried out later",
         FaultCatalogNeverDone = "catalog connection broke: never carried out",
         FaultCatalogFailover = "catalog failed over",
+        FaultCatalogReconnected = "connected to the catalog again",
         FaultCatalogSetBack = "catalog restored from a backup, something lost",
         FaultSlowCatalog = "slow catalog",
         FaultLasting = "permanent fault",

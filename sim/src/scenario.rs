@@ -190,6 +190,7 @@ pub const ALL: &[Scenario] = &[
     lasting::STALLED_SOURCE,
     lasting::ZONES_ARE_KEPT,
     lasting::SET_BACK,
+    lasting::LAGGING_STANDBY,
     s3::TWICE,
     s3::ABORTED,
     s3::REMOVED_MEANWHILE,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::http::{self, Reply, Request};
 use crate::process::Process;
 use crate::scratch::target_folder;
+use crate::wait;
 
 const STOP_LIMIT: Duration = Duration::from_secs(20);
 
@@ -41,6 +42,15 @@ pub fn is_release() -> bool {
 pub fn run(arguments: &[&str]) -> Output {
     let output = command().args(arguments).output();
     output.unwrap_or_else(|error| panic!("cannot run {}: {error}", binary().display()))
+}
+
+/// Lets API servers use this empty catalog beside the objects of another one, as soon as one of them has created it.
+///
+/// # Panics
+/// If that takes too long.
+pub fn start_afresh(catalog: &str) {
+    let succeeds = || run(&["catalog", "start-afresh", "--catalog", catalog]).status.success();
+    wait::until_true(Duration::from_secs(30), "the empty catalog is started afresh", succeeds);
 }
 
 /// A command that runs `lode` without server settings in its environment.

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::counters::ApiCounters;
+use super::held::Held;
 use super::locate_queries::{LocateQueries, Wanted};
 use super::messages::{ApiEffect, ApiResponse};
 use super::pending::{Owner, Pending, SecondTries};
@@ -28,6 +29,7 @@ pub(super) struct Context<'a> {
     pub(super) pending: &'a mut Pending,
     pub(super) second_tries: &'a mut SecondTries,
     pub(super) upkeep: Option<&'a mut Upkeep>,
+    pub(super) held: &'a mut Held,
     pub(super) answered: bool,
     pub(super) counters: &'a mut ApiCounters,
     pub(super) effects: &'a mut Effects<ApiEffect>,
@@ -71,10 +73,10 @@ impl Context<'_> {
         self.upkeep.as_ref().is_none_or(|upkeep| upkeep.is_registered())
     }
 
-    /// Why writes to the catalog are refused, if they are.
+    /// Why the catalog cannot be relied on, if it cannot.
     pub(super) fn catalog_refusal(&self) -> Option<Refusal> {
         let of_catalog = self.upkeep.as_ref().and_then(|upkeep| upkeep.refusal())?;
-        if of_catalog == Refusal::StaleCatalog {
+        if matches!(of_catalog, Refusal::StaleCatalog | Refusal::LostCatalog) {
             return Some(of_catalog);
         }
         // Without data servers the catalog is never compared with them, so waiting would not help.
@@ -96,6 +98,13 @@ impl Context<'_> {
         }
     }
 
+    /// Remembers a commit of this server whose answer was lost, so that no label can be made for it.
+    pub(super) fn note_commit(&mut self, blob: BlobId, holders: &[ServerAddress]) {
+        if let Some(upkeep) = &mut self.upkeep {
+            upkeep.note_commit(self.now, blob, holders);
+        }
+    }
+
     /// Like [`label`](Self::label), for a copy that was completed after the commit.
     pub(super) fn label_late(&mut self, blob: CommittedBlob, holder: &ServerAddress) {
         if let Some(upkeep) = &mut self.upkeep {
@@ -114,7 +123,9 @@ impl Context<'_> {
         let response = response.into();
         assert!(!self.answered, "each request is answered once");
         self.answered = true;
-        self.effects.push(ApiEffect::Respond { request, response });
+        if let Some(response) = self.screen(request, response) {
+            self.effects.push(ApiEffect::Respond { request, response });
+        }
     }
 
     pub(super) fn refuse(&mut self, request: RequestId, refusal: Refusal) {

@@ -13,6 +13,7 @@
 //! * `labels` tell the holders of a blob which version it became.
 //! * `telling` sends the latest commits to data servers. With them, `staleness` finds out whether the catalog has lost
 //!   commits. While it has, no garbage is collected.
+//! * `catalog_check` finds that out at once when the catalog may have been replaced, and also whether it is lost.
 //!
 //! Every API server that has a catalog does all of this, and they do not coordinate with each other. A blob is claimed
 //! in the catalog before it is repaired, and so are the lifecycle rules. All other work can safely be done twice. [`absence`] decides how long to wait
@@ -28,6 +29,7 @@ pub mod absence;
 mod agreement;
 mod audit;
 mod backoff;
+mod catalog_check;
 mod clearing;
 mod collection;
 mod context;
@@ -51,6 +53,7 @@ use self::absence::Absences;
 use self::agreement::Agreement;
 use self::audit::Audit;
 use self::backoff::Backoff;
+use self::catalog_check::{CatalogCheck, Verdict};
 use self::clearing::Clearing;
 use self::collection::Collection;
 pub(super) use self::context::{UpkeepContext, UpkeepState};
@@ -98,6 +101,7 @@ pub(super) struct Tasks {
     labels: Labels,
     telling: Telling,
     staleness: Staleness,
+    check: CatalogCheck,
     /// The process (incarnation) of each data server when its blobs were last checked.
     processes: BTreeMap<ServerAddress, Incarnation>,
 }
@@ -113,6 +117,7 @@ pub(super) enum Task {
     Repair(BlobId),
     Labels,
     Staleness,
+    CatalogCheck,
     /// Sends the latest commits to data servers.
     Commits,
     Agreement,
@@ -134,6 +139,7 @@ impl Upkeep {
             labels: Labels::default(),
             telling: Telling::default(),
             staleness: Staleness::new(first_at),
+            check: CatalogCheck::default(),
             processes: BTreeMap::new(),
         };
         let state = UpkeepState {
@@ -196,7 +202,12 @@ impl Upkeep {
     /// Schedules telling the holders of this blob which version it became.
     pub(super) fn label(&mut self, now: Instant, blob: CommittedBlob, holders: &[ServerAddress]) {
         self.tasks.labels.add(now, blob, holders);
-        self.tasks.telling.committed(now, blob.blob, holders, &mut self.state.last_commits);
+        self.note_commit(now, blob.blob, holders);
+    }
+
+    /// Remembers a commit of this server, and schedules telling the holders about it.
+    pub(super) fn note_commit(&mut self, now: Instant, blob: BlobId, holders: &[ServerAddress]) {
+        self.tasks.telling.committed(now, blob, holders, &mut self.state.last_commits);
     }
 
     /// Like [`label`](Self::label), for a copy that was completed after the commit.
@@ -210,23 +221,27 @@ impl Upkeep {
         self.tasks.staleness.standing()
     }
 
-    /// Why writes are refused: the catalog has lost commits, or has not been checked for that yet.
+    /// Why the catalog cannot be relied on: it has lost commits, is lost itself, or has not been checked yet.
     pub(super) fn refusal(&self) -> Option<Refusal> {
-        let staleness = &self.tasks.staleness;
+        let Tasks { staleness, check, .. } = &self.tasks;
         if staleness.is_stale() {
-            Some(Refusal::StaleCatalog)
-        } else if staleness.was_compared() {
-            None
-        } else {
-            let reason = "this API server has just started and is still checking with the data servers that the \
-                          catalog is up to date";
-            Some(Refusal::CatalogUnavailable { reason: reason.into() })
+            return Some(Refusal::StaleCatalog);
+        }
+        match check.verdict() {
+            Verdict::Checked => None,
+            Verdict::Lost => Some(Refusal::LostCatalog),
+            Verdict::Unchecked => Some(Refusal::CatalogUnavailable { reason: check.delay().into() }),
         }
     }
 
-    /// Whether a new write must wait until the catalog was compared with what the data servers know.
-    pub(super) fn holds_writes(&self, now: Instant) -> bool {
-        self.tasks.staleness.holds_writes(now, &self.state.last_commits)
+    /// Whether the catalog is being checked, and the result is expected in a moment.
+    pub(super) fn is_checking(&self, now: Instant) -> bool {
+        self.tasks.check.is_worth_waiting(now) && !self.tasks.staleness.is_stale()
+    }
+
+    /// Whether a new request must wait for the check of the catalog.
+    pub(super) fn holds(&self, now: Instant, is_write: bool) -> bool {
+        self.is_checking(now) && (is_write || self.tasks.check.may_be_lost())
     }
 
     /// Whether this server is registered in the catalog, so that the catalog recognizes its uploads as its own.
@@ -237,6 +252,11 @@ impl Upkeep {
     /// Records that the catalog has registered this server.
     pub(super) const fn note_registered(&mut self) {
         self.is_registered = true;
+    }
+
+    /// The catalog may have lost the registration, so the next write repeats it.
+    pub(super) const fn forget_registration(&mut self) {
+        self.is_registered = false;
     }
 
     /// How many data servers have yet to learn about new versions, without the messages on their way.
@@ -251,9 +271,10 @@ impl Upkeep {
 
     /// When to wake the upkeep next.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        let Tasks { audit, repairs, sweep, collection, clearing, lifecycles, labels, telling, staleness, .. } =
-            &self.tasks;
-        let collects = staleness.allows_collection();
+        let Tasks {
+            audit, repairs, sweep, collection, clearing, lifecycles, labels, telling, staleness, check, ..
+        } = &self.tasks;
+        let collects = self.tasks.allows_collection();
         let deadlines = [
             self.state.absences.next_deadline(),
             self.state.agreement.next_deadline(),
@@ -261,11 +282,12 @@ impl Upkeep {
             repairs.next_deadline(self.state.pace.free_at()),
             sweep.next_deadline().filter(|_| collects),
             collection.next_deadline().filter(|_| collects),
-            clearing.next_deadline().filter(|_| collects && staleness.was_compared()),
+            clearing.next_deadline().filter(|_| collects),
             lifecycles.next_deadline().filter(|_| collects),
             labels.next_deadline(),
             telling.next_deadline(&self.state.last_commits),
             staleness.next_deadline(&self.state.last_commits),
+            check.next_deadline(),
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -284,6 +306,17 @@ impl Tasks {
         self.staleness.catalog_has_failed(now);
     }
 
+    /// The driver has connected to the catalog again.
+    pub(super) fn reconnected(&mut self, context: &mut UpkeepContext<'_>) {
+        self.staleness.reconnected(context.now);
+        self.check.reconnected(context);
+    }
+
+    /// Whether anything may be removed on the word of the catalog.
+    fn allows_collection(&self) -> bool {
+        self.check.verdict() == Verdict::Checked && self.staleness.allows_collection()
+    }
+
     /// Runs all tasks that are due.
     pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
         for server in context.state.absences.give_up(context.now) {
@@ -293,14 +326,12 @@ impl Tasks {
         self.audit.wake(self.repairs.have_room(&context.state.config), context);
         self.telling.wake(context);
         self.staleness.wake(context);
-        if self.staleness.allows_collection() {
+        self.check.wake(context);
+        if self.allows_collection() {
             self.sweep.wake(context);
             self.collection.wake(context);
-            // A catalog that was set back may lack objects that need the parts.
-            if self.staleness.was_compared() {
-                self.clearing.wake(context);
-                self.audit.expire_tombstones(context);
-            }
+            self.clearing.wake(context);
+            self.audit.expire_tombstones(context);
             self.lifecycles.wake(context);
         }
         self.labels.wake(context);
@@ -332,6 +363,10 @@ impl Tasks {
             (Task::Sweep, UpkeepInput::Listed { outcome, .. }) => self.sweep.listed(outcome, context),
             (Task::Staleness, UpkeepInput::Commits { outcome, .. }) => self.staleness.told(outcome, context),
             (Task::Staleness, UpkeepInput::ListedVersions { outcome, .. }) => self.staleness.listed(outcome, context),
+            (Task::CatalogCheck, UpkeepInput::Commits { exchange, outcome }) => {
+                self.check.told(exchange, outcome, context)
+            }
+            (Task::CatalogCheck, UpkeepInput::Listed { ask, outcome }) => self.check.listed(ask, outcome, context),
             (Task::Lifecycle, UpkeepInput::Answered { ask, response }) => {
                 self.lifecycles.answered(ask, &response, context);
             }
@@ -352,6 +387,7 @@ impl Tasks {
                 | Task::Repair(_)
                 | Task::Labels
                 | Task::Staleness
+                | Task::CatalogCheck
                 | Task::Commits
                 | Task::Agreement,
                 _,
@@ -369,18 +405,17 @@ impl Tasks {
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) {
+        if let Ok(CatalogAnswer::Compared(standing)) = &outcome {
+            self.staleness.stands(ask, *standing, context);
+        }
         match task {
+            Task::CatalogCheck => self.check.catalogued(ask, outcome, context),
             Task::Audit => {
                 self.audit.listed(outcome, &mut self.repairs, context);
                 self.repairs.begin(context);
             }
             Task::Sweep => self.sweep.catalogued(outcome, context),
-            Task::Collection => {
-                if let Ok(CatalogAnswer::Compared(standing)) = &outcome {
-                    self.staleness.stands(*standing, context);
-                }
-                self.collection.catalogued(outcome, context);
-            }
+            Task::Collection => self.collection.catalogued(outcome, context),
             Task::Clearing => self.clearing.catalogued(&outcome, context),
             Task::Lifecycle => self.lifecycles.catalogued(ask, outcome, context),
             Task::Staleness => self.staleness.catalogued(outcome, context),
@@ -390,6 +425,8 @@ impl Tasks {
             Task::Agreement => context.sick_reported(outcome),
             Task::Labels | Task::Commits => unreachable!("these effects only inform data servers"),
         }
+        // Any task may have learned that the catalog has another id.
+        self.check.wake(context);
     }
 
     /// A data server has reported whether it has a blob, and its size. Only the sweep asks that.
@@ -414,6 +451,7 @@ impl Tasks {
             | Task::Lifecycle
             | Task::Labels
             | Task::Staleness
+            | Task::CatalogCheck
             | Task::Commits
             | Task::Agreement => {
                 unreachable!("none of these effects removes anything")

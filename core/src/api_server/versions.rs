@@ -25,11 +25,13 @@ use super::messages::versions::VersionOperation;
 use super::requests::ActiveRequest;
 use crate::catalog::CatalogRequest;
 use crate::id::RequestId;
+use crate::refusal::Refusal;
 
 /// Starts an operation for a client.
 pub(super) fn begin(request: RequestId, operation: VersionOperation, context: &mut Context<'_>) -> ActiveRequest {
     // On a stale catalog, new versions would reuse the numbers of versions that the catalog has lost.
-    if let Some(refusal) = context.catalog_refusal().filter(|_| is_write(&operation)) {
+    let applies = |refusal: &Refusal| *refusal == Refusal::LostCatalog || is_write(&operation);
+    if let Some(refusal) = context.catalog_refusal().filter(applies) {
         return ActiveRequest::AskCatalog(AskCatalog::refused(request, refusal, context));
     }
     match operation {
@@ -69,17 +71,28 @@ pub(super) fn is_write(operation: &VersionOperation) -> bool {
         | VersionOperation::Delete { .. }
         | VersionOperation::MarkDeleted { .. }
         | VersionOperation::Remove { .. }
-        | VersionOperation::RemoveGoverned { .. }
-        | VersionOperation::AskCatalog(
-            CatalogRequest::CreateBucket { .. } | CatalogRequest::DeleteBucket { .. } | CatalogRequest::Lock(_),
-        ) => true,
-        VersionOperation::AskCatalog(CatalogRequest::ChangeProperty { name, .. }) => *name == crate::s3::kept::TAGGING,
+        | VersionOperation::RemoveGoverned { .. } => true,
+        VersionOperation::AskCatalog(what) => changes_objects(what),
         VersionOperation::Get { .. }
         | VersionOperation::GetManifest { .. }
         | VersionOperation::Locate { .. }
-        | VersionOperation::SetBucket { .. }
-        | VersionOperation::AskCatalog(_) => false,
+        | VersionOperation::SetBucket { .. } => false,
     }
+}
+
+/// Like [`is_write`], for a request to the catalog. Keys and settings are left out: it must always be possible to revoke
+/// access.
+fn changes_objects(what: &CatalogRequest) -> bool {
+    matches!(
+        what,
+        CatalogRequest::Commit(_)
+            | CatalogRequest::CommitMarker(_)
+            | CatalogRequest::RemoveVersion { .. }
+            | CatalogRequest::CreateBucket { .. }
+            | CatalogRequest::DeleteBucket { .. }
+            | CatalogRequest::Lock(_)
+            | CatalogRequest::ChangeProperty { name: crate::s3::kept::TAGGING, .. }
+    )
 }
 
 fn write(request: RequestId, write: Write, context: &mut Context<'_>) -> ActiveRequest {

@@ -6,6 +6,8 @@
 //! comparing the last commits is enough. A counter that increases with each commit would not work: a restored catalog
 //! counts on, and passes the old value.
 //!
+//! An API server makes this comparison before it relies on the catalog: when it starts, and when it has connected again.
+//!
 //! A catalog that was rebuilt, or reconciled after a restore, knows everything that was on the data servers that were
 //! read for it: its [`Reading`]. Other data servers, which were down or forgotten at that time, may hold versions that
 //! it lacks. When one of them comes back:

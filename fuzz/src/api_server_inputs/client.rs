@@ -189,6 +189,7 @@ impl Client {
             | Refusal::CatalogUnavailable { .. }
             | Refusal::OutcomeUnknown { .. }
             | Refusal::StaleCatalog
+            | Refusal::LostCatalog
             | Refusal::NoCopy { .. }
             | Refusal::NoSuchVersion
             | Refusal::UploadTooOld => panic!("there is no catalog here: {refusal:?}"),

@@ -224,6 +224,7 @@ impl Asker {
             | Refusal::CatalogUnavailable { .. }
             | Refusal::OutcomeUnknown { .. }
             | Refusal::StaleCatalog
+            | Refusal::LostCatalog
             | Refusal::NoCopy { .. }
             | Refusal::NoSuchVersion
             | Refusal::UploadTooOld => panic!("that is for an API server to say: {refusal:?}"),

@@ -234,6 +234,9 @@ impl Door {
     /// Answers a request to `/access`.
     pub(super) async fn answer(&self, engine: &Engine<Node>, exchange: &Exchange, access: AccessResource) -> Reply {
         let is_required = match (exchange.method(), access.is_key_required) {
+            (Method::Get | Method::Head, None) if engine.driver.look(|machine, _| machine.is_catalog_lost()) => {
+                return Reply::refusal(&Refusal::LostCatalog);
+            }
             (Method::Get | Method::Head, None) => {
                 return match self.ask_catalog(engine).await.or_else(|| self.rule.get()) {
                     Some(is_required) => Reply::json(StatusCode::Ok, &Rules::of(is_required)),

@@ -6,12 +6,14 @@ use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput};
 use lode_core::api_server::messages::{ApiEffect, ApiInput};
 use lode_core::bus::BusEvent;
-use lode_core::catalog::settings_copy;
+use lode_core::catalog::{CatalogRequest, settings_copy};
+use lode_core::id::OperationId;
 
 use super::node::Node;
 use super::versions::store_marker;
 use super::{ask, heartbeats, upkeep};
 use crate::bus::Role;
+use crate::catalog::Asked;
 use crate::engine::{Engine, Kind};
 
 impl Kind for Node {
@@ -67,12 +69,24 @@ impl Kind for Node {
             return Some(VersionInput::Catalogued { ask, outcome }.into());
         }
         engine.spawn(move |engine| async move {
-            let outcome = engine.own.ask_catalog(what).await;
+            let completion = ask_catalog(&engine, ask, what).await;
             if changes_settings {
                 engine.own.settings_have_changed.store(true, Ordering::Release);
             }
-            engine.feed(VersionInput::Catalogued { ask, outcome }.into());
+            engine.feed(completion.into());
         });
         None
+    }
+}
+
+/// Sends a request to the generation of the catalog that the machine meant it for.
+async fn ask_catalog(engine: &Engine<Node>, ask: OperationId, what: CatalogRequest) -> VersionInput {
+    let Some(catalog) = &engine.own.catalog else {
+        return VersionInput::Catalogued { ask, outcome: engine.own.ask_catalog(what).await };
+    };
+    let generation = engine.driver.look(|machine, _| machine.catalog_generation(ask));
+    match catalog.ask_in(generation, what).await {
+        Asked::Outcome(outcome) => VersionInput::Catalogued { ask, outcome },
+        Asked::Reconnected { generation, request } => VersionInput::Reconnected { ask, what: request, generation },
     }
 }

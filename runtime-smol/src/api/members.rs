@@ -1,5 +1,6 @@
-//! Logs when data servers appear, disappear or become sick, when the catalog is found to be stale, when there is data of
-//! another catalog, when new versions get too few copies, and when strangers without the cluster key announce themselves.
+//! Logs when data servers appear, disappear or become sick, when the catalog is found to be stale or lost, when there is
+//! data of another catalog, when new versions get too few copies, and when strangers without the cluster key announce
+//! themselves.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -100,7 +101,7 @@ impl ShortfallLog {
 
 /// Checks for changes and logs them. Never returns.
 pub(super) async fn watch(engine: &Engine<Node>) {
-    let (mut seen, mut was_stale, mut has_warned) = (Seen::default(), false, false);
+    let (mut seen, mut was_stale, mut was_lost, mut has_warned) = (Seen::default(), false, false, false);
     let (mut stranger_log, mut shortfall_log) = (StrangerLog::default(), ShortfallLog::default());
     loop {
         Timer::after(PERIOD).await;
@@ -118,6 +119,10 @@ pub(super) async fn watch(engine: &Engine<Node>) {
             (false, true) => tracing::error!("{}", Refusal::StaleCatalog),
             (true, false) => tracing::info!("the catalog is up to date again, and writes are possible"),
             (true, true) | (false, false) => {}
+        }
+        let is_lost = engine.driver.look(|machine, _| machine.is_catalog_lost());
+        if !std::mem::replace(&mut was_lost, is_lost) && is_lost {
+            tracing::error!("{}", Refusal::LostCatalog);
         }
         // Once for each run is enough: two clusters may share their data servers for good.
         if !has_warned && let Some(copies) = engine.driver.look(|machine, _| machine.foreign_copies()) {

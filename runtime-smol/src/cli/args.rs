@@ -24,7 +24,7 @@ use clap_complete::Shell;
 pub(super) use self::bench::{BenchArgs, Choose, Workload};
 pub(super) use self::bucket::{BucketAction, BucketArgs, Public, Quota};
 pub(super) use self::catalog::{
-    AcceptArgs, CatalogAction, CatalogArgs, EncryptionKeysArgs, ImportArgs, ReconcileArgs, SaveArgs,
+    AcceptArgs, CatalogAction, CatalogArgs, EncryptionKeysArgs, ImportArgs, ReconcileArgs, SaveArgs, StartAfreshArgs,
 };
 pub(super) use self::client::{ClusterArgs, GetArgs, LocateArgs, OutputArgs, PutArgs, RemoveArgs, StatusArgs};
 pub(super) use self::cluster_key::{ClusterKeyArgs, KeyFileArgs};

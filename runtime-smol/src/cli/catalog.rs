@@ -1,6 +1,7 @@
 //! `lode catalog`: backs up a catalog or its settings, and brings a restored one up to date.
 
 mod accept;
+mod start_afresh;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,6 +50,7 @@ pub(super) fn run(args: &CatalogArgs, output: Output) -> Result<(), Failure> {
         CatalogAction::Backup(args) => backup(args, output),
         CatalogAction::Reconcile(args) => smol::block_on(reconcile(args, output)),
         CatalogAction::Accept(args) => smol::block_on(accept::run(args, output)),
+        CatalogAction::StartAfresh(args) => smol::block_on(start_afresh::run(args, output)),
         CatalogAction::ExportSettings(args) => settings_file::export(args, output),
         CatalogAction::ImportSettings(args) => settings_file::import(args, output),
         CatalogAction::EncryptionKeys(args) => keys_in_use::run(args, output),

@@ -179,6 +179,20 @@ pub async fn accept(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Result<()
     renew(catalog, last_commits).await
 }
 
+/// Lets API servers use a catalog that was never used, although the data servers hold objects of another one. Returns
+/// `false`, and changes nothing, if it is in use already.
+///
+/// # Errors
+/// If the catalog fails.
+pub async fn start_afresh(catalog: &dyn Catalog) -> Result<bool, ReconcileError> {
+    let is_unused = catalog.ask(CatalogRequest::Uploaders).await? == CatalogAnswer::Uploaders(Vec::new());
+    if is_unused {
+        // A catalog is in use once a process has registered with it. This one uploads nothing, so no blob changes its owner.
+        catalog.ask(CatalogRequest::Register { uploader: fresh_incarnation() }).await?;
+    }
+    Ok(is_unused)
+}
+
 /// Registers the uploaders of the last commits with the catalog, so that their unknown blobs are cleaned up.
 async fn renew(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Result<(), ReconcileError> {
     let uploaders: BTreeSet<Incarnation> = last_commits.iter().map(|blob| blob.uploader()).collect();

@@ -267,3 +267,32 @@ pub(super) const SET_BACK: Scenario = Scenario {
         ensure(copies.len() == 3, || format!("its copies were on {copies:?}"))
     },
 };
+
+pub(super) const LAGGING_STANDBY: Scenario = Scenario {
+    name: "a-standby-that-lags-is-noticed-at-once",
+    story: "A standby of the catalog takes over and lacks two objects. The API server that wrote the later one a moment \
+            ago knows that itself. The other one learns of the earlier one from the data servers. Neither says 404 or \
+            writes, not even for its first request.",
+    plan: || {
+        Story::of(3, 3)
+            .with_catalog(CatalogSetup::kept_up())
+            .fault(10.0, 14.0, FaultKind::CatalogSetBack { node: Catalog })
+            .at(11.0)
+            .put(Api(1), 1, SMALL)
+            .at(13.9)
+            .put(Api(1), 2, SMALL)
+            .at(14.001)
+            .get(Api(2), 1)
+            .at(14.002)
+            .get(Api(1), 2)
+            .at(14.003)
+            .put(Api(3), 1, SMALL)
+            .plan()
+    },
+    expect: |run| {
+        let seen = Seen::of(run);
+        seen.touched(Point::FaultCatalogSetBack)?;
+        seen.stored(13.9)?;
+        [14.001, 14.002, 14.003].into_iter().try_for_each(|at| seen.refused(at, 503, "stale_catalog").map(drop))
+    },
+};

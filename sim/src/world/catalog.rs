@@ -10,6 +10,8 @@
 //! | slow, or out of reach  | unknown, after [`PATIENCE`] | it may be done whenever it arrives                           |
 //! | set back               | unknown                     | everything since the backup is undone                        |
 //!
+//! A failover or a restore begins a new generation. A request that was meant for an earlier one is handed back.
+//!
 //! The catalog keeps everything that it has answered, whatever happens to it, unless a backup is restored
 //! (`lode_core::catalog`, "the contract").
 
@@ -50,6 +52,8 @@ const BEGINNING: WallTime = WallTime::from_millis(1_764_000_000_000);
 #[derive(Debug)]
 pub(crate) struct CatalogNode {
     model: Catalog,
+    /// How often the catalog has failed over or was restored.
+    generation: u64,
     /// The last backup.
     backup: Option<Catalog>,
     /// Blobs that were garbage until a backup was restored in which they belong to versions. Requests to remove them may
@@ -91,6 +95,8 @@ struct Request {
     asker: Party,
     ask: OperationId,
     what: CatalogRequest,
+    /// The generation of the catalog that the request is meant for.
+    generation: u64,
     began: Instant,
     stage: Stage,
     /// Whether the API server has got the outcome, or will get it.
@@ -145,6 +151,7 @@ impl CatalogNode {
         }
         Some(Self {
             model,
+            generation: 0,
             backup: None,
             revived: BTreeSet::new(),
             setup,

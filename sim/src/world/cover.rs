@@ -262,6 +262,7 @@ fn version_input(input: &VersionInput) -> Point {
     match input {
         // This input has no coverage point of its own, because simulated bodies contain nothing to describe.
         VersionInput::Described { .. } => Point::VersionPut,
+        VersionInput::Reconnected { .. } => Point::FaultCatalogReconnected,
         VersionInput::Relayed { outcome: Ok(()), .. } => Point::VersionRelayed,
         VersionInput::Relayed { outcome: Err(broken), .. } => match broken.failure {
             RelayFailure::Client => Point::VersionRelayFailedClient,

@@ -41,7 +41,7 @@ pub(super) fn is_of_a_start(outcome: &Outcome) -> bool {
     match outcome {
         Outcome::Broken(_) => true,
         Outcome::Refused(status, why) => {
-            *status == 503 && (why.contains("has just started") || why.contains("no_data_server"))
+            *status == 503 && (why.contains("that it is up to date") || why.contains("no_data_server"))
         }
         Outcome::Good | Outcome::WrongBytes => false,
     }

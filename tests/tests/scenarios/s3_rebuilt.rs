@@ -92,7 +92,15 @@ pub(crate) fn replace_catalog(root: &Path, new: Option<&Path>) {
     }
 }
 
-/// After the loss, the servers start with an empty catalog, in which a client creates the bucket again.
+/// Replaces the catalog with an empty one that the operator has decided to use.
+fn start_afresh(root: &Path) {
+    replace_catalog(root, None);
+    let file = root.join("catalog.db");
+    SqliteCatalog::open(&file).expect("a catalog can be created").close();
+    lode::start_afresh(&format!("sqlite:{}", file.display()));
+}
+
+/// After the loss, the operator goes on with an empty catalog, in which a client creates the bucket again.
 #[test]
 fn what_a_lost_catalog_had_comes_back_although_an_empty_one_was_used() {
     let mut store = Store::start();
@@ -103,7 +111,7 @@ fn what_a_lost_catalog_had_comes_back_although_an_empty_one_was_used() {
         let _ = store.run(installed("s5cmd").args(["--endpoint-url", &store.endpoint(0)]).args(arguments));
     };
     s5cmd(&store, &["cp", &file.display().to_string(), "s3://photos/before"]);
-    store.restart(|root| replace_catalog(root, None));
+    store.restart(start_afresh);
     s5cmd(&store, &["mb", "s3://photos"]);
     s5cmd(&store, &["cp", &file.display().to_string(), "s3://photos/meanwhile"]);
     let refused = rebuild(&store, &new).output().expect("lode can be started");
@@ -168,7 +176,7 @@ fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
     run(&store, "Check");
 }
 
-/// The servers start with an empty catalog before anybody notices the loss.
+/// After the loss, the operator goes on with an empty catalog for a while.
 #[test]
 fn keys_and_settings_of_buckets_come_back() {
     let mut store = Store::start();
@@ -216,7 +224,7 @@ fn keys_and_settings_of_buckets_come_back() {
     assert!(refusal(with_key(&store, &file)).contains("another root key") && !new.exists());
     assert!(refusal(rebuild_all(&store, &new)).contains("--s3-key-file"));
 
-    store.restart_with(|root| replace_catalog(root, None), &["--buckets", "meanwhile"]);
+    store.restart_with(start_afresh, &["--buckets", "meanwhile"]);
     let choices = wait::until(Duration::from_secs(180), "the empty catalog has a copy of its own", || {
         Some(refusal(with_key(&store, &key))).filter(|said| said.contains("several catalogs"))
     });

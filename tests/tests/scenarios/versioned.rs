@@ -8,6 +8,7 @@ mod database_outages;
 mod first_writer;
 mod foreign_client;
 mod full_disks;
+mod lagging_standby;
 mod one_name;
 mod two_at_once;
 

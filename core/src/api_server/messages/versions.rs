@@ -36,6 +36,20 @@ pub enum VersionInput {
         ask: OperationId,
         outcome: Result<CatalogAnswer, CatalogFailure>,
     },
+    /// Completes [`VersionEffect::AskCatalog`]: the request was not sent, because the driver has connected to the database
+    /// again. A standby that lags behind may have taken over. So the server checks the catalog, and then asks again.
+    ///
+    /// A driver counts such events as generations, from 0, and sends each request only in the generation that
+    /// [`ApiServer::catalog_generation`](crate::api_server::ApiServer::catalog_generation) names. This is optional: without
+    /// it, a catalog that was set back is noticed within some seconds.
+    Reconnected {
+        /// Links the effect to its completion.
+        ask: OperationId,
+        /// The request of the effect.
+        what: CatalogRequest,
+        /// The current generation.
+        generation: u64,
+    },
     /// The driver has learned more about the object of a PUT because the whole body has passed: an MD5, or a checksum
     /// from a trailer. Send this before an [`ApiInput::Uploaded`] reports a complete copy. These properties replace
     /// existing ones with the same names. Together they must fit in

@@ -67,6 +67,10 @@ impl Bench {
         self.feed(ApiInput::Request { request: RequestId(self.requests), operation: operation.into() })
     }
 
+    pub(super) fn last_request(&self) -> RequestId {
+        RequestId(self.requests)
+    }
+
     /// The data server `number` answers a query over the bus, in the format of its kind.
     pub(super) fn answer(&mut self, query: &BusCommand, number: u8, held: Held) -> Vec<ApiEffect> {
         let BusCommand::Query { route, message } = query else { panic!("{query:?}") };

@@ -3,6 +3,7 @@
 mod buckets;
 mod cluster;
 mod delete;
+mod failover;
 mod get;
 mod locate;
 mod pieces;

@@ -112,6 +112,13 @@ impl<'a> UpkeepContext<'a> {
         self.effects.push(UpkeepEffect::ListBlobs { ask, server, after, limit, patience }.into());
     }
 
+    /// Asks a data server for one of its blobs. It may have to read a large folder for that.
+    pub(super) fn list_first_blob(&mut self, task: Task, server: ServerAddress) -> OperationId {
+        let (ask, patience) = (self.await_for(task), self.config.long_patience);
+        self.effects.push(UpkeepEffect::ListBlobs { ask, server, after: None, limit: 1, patience }.into());
+        ask
+    }
+
     /// Starts copying a blob.
     pub(super) fn copy(&mut self, task: Task, blob: CommittedBlob, from: ServerAddress, to: ServerAddress) {
         let (copy, patience) = (self.await_for(task), self.config.long_patience);

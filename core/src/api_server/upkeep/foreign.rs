@@ -1,8 +1,7 @@
 //! Counts the copies on data servers that were stored with another catalog.
 //!
-//! An empty catalog that replaces a lost one works, but has none of the objects. The data servers still have their
-//! copies, and the catalog knows none of the API servers that stored them. Two clusters may share data servers, so this
-//! is not an error.
+//! The catalog knows none of the API servers that stored them. This is no error: two clusters may share data servers, and
+//! an operator may have started afresh after a catalog was lost.
 
 use alloc::collections::BTreeMap;
 

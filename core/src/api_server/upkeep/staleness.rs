@@ -21,9 +21,8 @@
 //! these data servers first recall the commits to the former ids of the catalog, and those of unknown uploaders are
 //! compared.
 //!
-//! After its start, an API server begins no write before it has asked all data servers it has heard from once, because
-//! they may know that the catalog was reset to an older state. This takes one round trip, and at most [`WAIT_FOR_ALL`].
-//! Writes that arrive in the meantime wait.
+//! This task runs in the background. Requests wait for [`catalog_check`](super::catalog_check), which makes the same
+//! comparison at the moments when the catalog is most likely to be stale.
 //!
 //! Each data server that is asked also receives the addresses of the others.
 
@@ -39,6 +38,7 @@ use super::context::UpkeepContext;
 use crate::address::ServerAddress;
 use crate::catalog::stale::{CatalogId, CatalogStanding, HeldVersion, MAX_SERVERS_AT_A_TIME};
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::id::OperationId;
 use crate::inventory::FullPage;
 use crate::time::{Instant, earliest};
 use crate::transfer::TransferFailure;
@@ -48,16 +48,11 @@ use crate::transfer::TransferFailure;
 const COMPARE_EVERY: Duration = Duration::from_secs(10);
 /// How soon the catalog is compared after a failed request, because a lagging replica may have taken over.
 const COMPARE_AFTER_FAILURE: Duration = Duration::from_millis(100);
+/// How soon the catalog is compared again after a new connection. By then other API servers have told the data servers about
+/// their last commits, or have marked the catalog as stale.
+const COMPARE_AFTER_RECONNECT: Duration = Duration::from_secs(2);
 /// The maximum number of commits to keep from the answer of a data server. These are the latest.
-const MOST_TOLD: usize = 64;
-/// How long the first writes wait for more data servers after the first one was heard. All live servers answer the same
-/// greeting.
-const WAIT_FOR_MORE: Duration = Duration::from_millis(100);
-/// The maximum wait of the first writes. A data server that hangs must not block all writes.
-const WAIT_FOR_ALL: Duration = Duration::from_secs(3);
-/// How long the first writes wait for a catalog that does not report its state. A catalog provided by a program that
-/// embeds Lode may not support that question.
-const WAIT_FOR_CATALOG: Duration = Duration::from_secs(30);
+pub(super) const MOST_TOLD: usize = 64;
 
 /// The state of the check for a stale catalog.
 #[derive(Debug, Clone)]
@@ -66,13 +61,8 @@ pub(super) struct Staleness {
     standing: Option<CatalogStanding>,
     /// The catalog that has already reported which data servers it was rebuilt or reconciled from.
     learned: Option<CatalogId>,
-    /// Whether writes may begin.
-    takes_writes: bool,
-    /// Whether the last question to the catalog about its state failed. Then waiting is pointless, and writes are
-    /// refused at once.
-    catalog_fails: bool,
-    /// When `wake` last ran.
-    looked_at: Option<Instant>,
+    /// Requests with lower ids were sent before `standing` last changed.
+    changed_at: Option<OperationId>,
     compare_at: Instant,
     /// The data server that was asked last. The next one by address follows.
     asked: Option<ServerAddress>,
@@ -96,9 +86,7 @@ impl Staleness {
             step: Step::Resting { until: Instant::START },
             standing: None,
             learned: None,
-            takes_writes: false,
-            catalog_fails: false,
-            looked_at: None,
+            changed_at: None,
             compare_at: first_at,
             asked: None,
         }
@@ -114,15 +102,9 @@ impl Staleness {
         self.standing.is_some_and(|standing| standing.is_stale)
     }
 
-    /// Whether the catalog was compared with what the data servers know, so that writes may begin.
-    pub(super) const fn was_compared(&self) -> bool {
-        self.takes_writes
-    }
-
-    /// Whether a new write should wait, because comparing the catalog takes only a moment longer.
-    pub(super) fn holds_writes(&self, now: Instant, commits: &LastCommits) -> bool {
-        let is_to_come = !self.takes_writes && !self.is_stale() && !self.catalog_fails;
-        is_to_come && commits.first_heard.is_some_and(|heard| now < heard + WAIT_FOR_ALL)
+    /// The driver has connected to the catalog again.
+    pub(super) fn reconnected(&mut self, now: Instant) {
+        self.compare_at = self.compare_at.min(now + COMPARE_AFTER_RECONNECT);
     }
 
     /// A request to the catalog has failed. The catalog may have been replaced by an older state, so it is compared
@@ -138,13 +120,8 @@ impl Staleness {
 
     /// When to wake this task next.
     pub(super) fn next_deadline(&self, commits: &LastCommits) -> Option<Instant> {
-        let waits_until = |heard: Instant| {
-            let is_to_come = |at: &Instant| self.looked_at.is_none_or(|looked| *at > looked);
-            [WAIT_FOR_MORE, WAIT_FOR_ALL, WAIT_FOR_CATALOG].map(|wait| heard + wait).into_iter().find(is_to_come)
-        };
-        let look_at = commits.first_heard.filter(|_| !self.takes_writes).and_then(waits_until);
-        let Step::Resting { until } = self.step else { return look_at };
-        earliest(self.work_at(commits).map(|at| at.max(until)), look_at)
+        let Step::Resting { until } = self.step else { return None };
+        self.work_at(commits).map(|at| at.max(until))
     }
 
     /// When the next question to the catalog or a data server is due.
@@ -156,8 +133,6 @@ impl Staleness {
 
     /// Runs everything that is due.
     pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
-        self.looked_at = Some(context.now);
-        self.begin_writes(context);
         if !matches!(self.step, Step::Resting { until } if until <= context.now) {
             return;
         }
@@ -188,15 +163,6 @@ impl Staleness {
                 Step::Asking { server }
             }
         };
-    }
-
-    /// Allows writes once the catalog has answered and all known data servers were asked, or after the maximum wait.
-    fn begin_writes(&mut self, context: &UpkeepContext<'_>) {
-        let commits = &context.state.last_commits;
-        let Some(heard) = commits.first_heard else { return };
-        let has_waited = |wait| heard + wait <= context.now;
-        let wait_for_servers = if commits.unheard.has_newcomers() { WAIT_FOR_ALL } else { WAIT_FOR_MORE };
-        self.takes_writes |= has_waited(if self.learned.is_some() { wait_for_servers } else { WAIT_FOR_CATALOG });
     }
 
     /// Chooses the data server to ask: new ones first, then the others in turn.
@@ -234,7 +200,6 @@ impl Staleness {
             Ok(told) if told.is_empty() && self.compare_at > context.now => {
                 Self::was_heard(&server, context);
                 self.step = Step::Resting { until: context.now };
-                self.begin_writes(context);
             }
             Ok(mut told) => {
                 told.truncate(MOST_TOLD);
@@ -290,10 +255,8 @@ impl Staleness {
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) {
-        self.catalog_fails = outcome.is_err();
         match (self.step.clone(), outcome) {
-            (Step::Comparing { server }, Ok(CatalogAnswer::Compared(standing))) => {
-                self.stands(standing, context);
+            (Step::Comparing { server }, Ok(CatalogAnswer::Compared(_))) => {
                 if let Some(server) = server {
                     Self::was_heard(&server, context);
                 }
@@ -302,7 +265,6 @@ impl Staleness {
             }
             (Step::Learning { catalog }, Ok(answer)) => self.learn(catalog, answer, context),
             (Step::Checking { server, next }, Ok(CatalogAnswer::Compared(standing))) => {
-                self.stands(standing, context);
                 // If the catalog is stale, the rest of the list is not needed until it was reconciled.
                 self.is_checked(&server, next.filter(|_| !standing.is_stale), context);
             }
@@ -314,7 +276,6 @@ impl Staleness {
                 Ok(_) | Err(_),
             ) => {}
         }
-        self.begin_writes(context);
     }
 
     /// Asks for the reading of the catalog, its former ids and its uploaders, in this order and as far as they are needed.
@@ -352,7 +313,14 @@ impl Staleness {
     }
 
     /// The catalog has reported its state, to this task or another one.
-    pub(super) fn stands(&mut self, standing: CatalogStanding, context: &mut UpkeepContext<'_>) {
+    pub(super) fn stands(&mut self, ask: OperationId, standing: CatalogStanding, context: &mut UpkeepContext<'_>) {
+        // The answers to several tasks can overtake each other. An older one must not undo what a newer one has told.
+        let may_be_older = self.changed_at.is_some_and(|changed| ask < changed);
+        let finds_stale = standing.is_stale && self.standing.is_some_and(|known| known.id == standing.id);
+        if self.standing == Some(standing) || (may_be_older && !finds_stale) {
+            return;
+        }
+        self.changed_at = Some(context.ids.fresh());
         let before = context.state.last_commits.catalog.replace(standing.id);
         if before.is_some_and(|before| before != standing.id) {
             // A stale catalog was accepted in its current state, so commits made before that no longer count.
@@ -403,7 +371,6 @@ impl Staleness {
         } else {
             self.step = Step::Resting { until: context.now };
         }
-        self.begin_writes(context);
     }
 
     /// The catalog did not answer.
@@ -414,6 +381,5 @@ impl Staleness {
         }
         self.compare_at = self.compare_at.max(later);
         self.step = Step::Resting { until: if self.standing.is_some() { context.now } else { later } };
-        self.begin_writes(context);
     }
 }

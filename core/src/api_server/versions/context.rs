@@ -5,6 +5,7 @@ use core::time::Duration;
 use super::super::context::Context;
 use super::super::messages::ApiEffect;
 use super::super::messages::versions::VersionEffect;
+use super::changes_objects;
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogFailure, CatalogRequest};
 use crate::config::ApiConfig;
@@ -25,10 +26,15 @@ pub(super) fn refusal_of(failure: CatalogFailure) -> Refusal {
 }
 
 impl Context<'_> {
-    /// Sends a request to the catalog. The client's request waits for the answer.
-    pub(super) fn ask_catalog(&mut self, request: RequestId, what: CatalogRequest) {
+    /// Sends a request to the catalog. The client's request waits for the answer. A write is held back unless the catalog
+    /// is known to be up to date.
+    pub(in crate::api_server) fn ask_catalog(&mut self, request: RequestId, what: CatalogRequest) {
         let ask = self.await_for(request);
-        self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
+        if changes_objects(&what) && self.catalog_refusal().is_some() {
+            self.held.writes.push((ask, what));
+        } else {
+            self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
+        }
     }
 
     /// Sends a request to the catalog without waiting for the answer.

@@ -259,9 +259,7 @@ impl GetVersion {
 
     fn is_missing(&mut self, context: &mut Context<'_>) {
         let missing = if self.version.is_some() { Refusal::NoSuchVersion } else { Refusal::NotFound };
-        // A catalog that has lost commits cannot say that there is no object.
-        let is_stale = context.catalog_refusal() == Some(Refusal::StaleCatalog);
-        self.refuse(if is_stale { Refusal::StaleCatalog } else { missing }, context);
+        self.refuse(missing, context);
     }
 
     fn refuse(&mut self, refusal: Refusal, context: &mut Context<'_>) {

@@ -286,8 +286,9 @@ impl PutVersion {
         let (blob, version): (BlobId, Version) = (self.blob, written.version);
         let note = written.written.map(|written| CommittedBlob { blob, version, written });
         let holders = self.write.holders();
-        if let Some(note) = note {
-            context.label(note, &holders);
+        match note {
+            Some(note) => context.label(note, &holders),
+            None => context.note_commit(blob, &holders),
         }
         let late: Vec<_> = holders.into_iter().filter(|server| !durable.holders.contains(server)).collect();
         if !late.is_empty() {

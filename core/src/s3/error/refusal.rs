@@ -37,6 +37,7 @@ impl From<&Refusal> for S3Error {
             | Refusal::NotRemoved { .. }
             | Refusal::CatalogUnavailable { .. }
             | Refusal::StaleCatalog
+            | Refusal::LostCatalog
             | Refusal::OutcomeUnknown { .. }
             | Refusal::NoCopy { .. }
             | Refusal::UploadTooOld

@@ -43,6 +43,14 @@ pub(in crate::cli) enum CatalogAction {
     ///
     /// Nothing is changed if locked versions or their locks would be given up, or if a data server cannot be read.
     Accept(AcceptArgs),
+    /// Use an empty catalog, although the data servers hold objects of another one
+    ///
+    /// API servers refuse such a catalog, because it has probably replaced one that is lost. Use this command if you give that
+    /// one up, or if two clusters share their data servers. Nothing is deleted, and API servers can keep running.
+    ///
+    /// The empty catalog has no keys and settings: its plain interface is open until you run `lode key require on`. To get the
+    /// objects of a lost catalog back, restore its backup or use `lode rebuild-catalog`.
+    StartAfresh(StartAfreshArgs),
     /// Write the S3 keys and the settings of all buckets to a file
     ///
     /// A lost catalog can be rebuilt from the data servers, but these come back only with the root key. The file contains
@@ -186,6 +194,15 @@ pub(in crate::cli) struct AcceptArgs {
     pub(in crate::cli) output: OutputArgs,
 }
 
+#[derive(Debug, Args)]
+pub(in crate::cli) struct StartAfreshArgs {
+    #[command(flatten)]
+    pub(in crate::cli) place: CatalogPlace,
+
+    #[command(flatten)]
+    pub(in crate::cli) output: OutputArgs,
+}
+
 impl CatalogArgs {
     /// Output options of the chosen action.
     pub(in crate::cli) const fn output(&self) -> OutputArgs {
@@ -193,6 +210,7 @@ impl CatalogArgs {
             CatalogAction::Backup(args) => args.output,
             CatalogAction::Reconcile(args) => args.output,
             CatalogAction::Accept(args) => args.output,
+            CatalogAction::StartAfresh(args) => args.output,
             CatalogAction::ExportSettings(args) => args.output,
             CatalogAction::ImportSettings(args) => args.output,
             CatalogAction::EncryptionKeys(args) => args.output,

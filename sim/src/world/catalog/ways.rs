@@ -26,11 +26,14 @@ impl World<'_> {
         self.note_message(MessageKind::Request, ways, arrives, || label::catalog_request(&what));
         let breaks_off = self.draw_break();
         let given_up = self.waited(asker.node, self.now, PATIENCE);
+        let machine = self.apis.get(self.slot(asker.node)).and_then(|api| api.machine.as_ref());
+        let generation = machine.map_or(0, |machine| machine.catalog_generation(ask));
         let Some(catalog) = &mut self.catalog else { return };
         let request = catalog.next_request;
         catalog.next_request += 1;
         let (stage, told, broken, acts_later) = (Stage::Travelling, false, false, false);
-        let open = Request { asker, ask, what, began: self.now, stage, told, breaks_off, broken, acts_later };
+        let open =
+            Request { asker, ask, what, generation, began: self.now, stage, told, breaks_off, broken, acts_later };
         catalog.requests.insert(request, open);
         self.arrange_catalog(arrives, request, CatalogStep::Arrives);
         let step = CatalogStep::GivenUp;
@@ -95,6 +98,9 @@ impl World<'_> {
         if self.refuses_all() {
             return self.catalog_refuses(request);
         }
+        if self.is_handed_back(request) {
+            return;
+        }
         let given_up = self.catalog_request(request).is_some_and(|request| request.told);
         if given_up && self.draw_doing() == Doing::Never {
             // If the API server has closed the connection, the catalog may never read what is left in the receive
@@ -112,6 +118,20 @@ impl World<'_> {
         let (low, high) = self.plan.pace.disk_us;
         let works = Duration::from_micros(self.chance.of(Node::Catalog, Purpose::Disk).u64(low..=high));
         self.arrange_catalog(self.now + works + extra, request, CatalogStep::Acts);
+    }
+
+    /// Gives a request for an earlier generation back to its API server. Returns whether it was one.
+    fn is_handed_back(&mut self, request: u64) -> bool {
+        let Some(generation) = self.catalog.as_ref().map(|catalog| catalog.generation) else { return false };
+        let Some(open) = self.catalog_request(request).filter(|open| open.generation != generation) else {
+            return false;
+        };
+        let (asker, ask, what, told) = (open.asker, open.ask, open.what.clone(), open.told);
+        self.forget_catalog_request(request);
+        if !told && self.run_of(asker.node) == Some(asker.run) {
+            self.feed_api(asker.node, VersionInput::Reconnected { ask, what, generation }.into());
+        }
+        true
     }
 
     fn refuses_all(&self) -> bool {
@@ -228,8 +248,9 @@ impl World<'_> {
 
     /// The catalog's machine fails. All requests in progress break off, including those whose answers are on their way.
     pub(crate) fn catalog_fails_over(&mut self) {
-        let under_way: Vec<u64> = match &self.catalog {
+        let under_way: Vec<u64> = match &mut self.catalog {
             Some(catalog) => {
+                catalog.generation += 1;
                 let open = catalog.requests.iter().filter(|(_, open)| !open.broken);
                 open.map(|(request, _)| request).collect()
             }

@@ -203,6 +203,7 @@ fn state(state: &State) -> String {
 pub(super) fn input(input: &VersionInput) -> String {
     match input {
         VersionInput::Catalogued { outcome, .. } => format!("catalog: {}", catalog_outcome(outcome)),
+        VersionInput::Reconnected { generation, .. } => format!("catalog: connected again, generation {generation}"),
         VersionInput::Described { properties, .. } => format!("described: {properties}"),
         VersionInput::Relayed { outcome: Ok(()), .. } => "relayed".to_owned(),
         VersionInput::Relayed { outcome: Err(broken), .. } => {

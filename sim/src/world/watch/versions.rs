@@ -37,7 +37,9 @@ pub(super) enum Sending {
 impl Noticed {
     pub(super) const fn of_version(input: &VersionInput) -> Self {
         match input {
-            VersionInput::Described { .. } | VersionInput::Catalogued { .. } => Self::Nothing,
+            VersionInput::Described { .. } | VersionInput::Catalogued { .. } | VersionInput::Reconnected { .. } => {
+                Self::Nothing
+            }
             VersionInput::Relayed { relay, outcome: Ok(()) } => Self::Passed(*relay),
             VersionInput::Relayed { relay, outcome: Err(broken) } => match broken.failure {
                 RelayFailure::Client => Self::Passed(*relay),

@@ -49,17 +49,49 @@ fn who_is_stopped_has_told_the_holders_before() {
 
 /// After a wrong mount or a mistyped path, API servers start with an empty catalog.
 #[test]
-fn an_empty_catalog_in_the_place_of_a_lost_one_is_noticed_and_a_rebuilt_one_is_not_accused() {
+fn an_empty_catalog_in_the_place_of_a_lost_one_serves_nothing_until_it_is_started_afresh() {
     let mut stage = Stage::on_sqlite();
     let _ = stage.send(0, "PUT", "/objects/before", &[], b"before").expect(200);
     stage.stop_apis();
     stage.destroy_catalog();
-    stage.start_apis();
+    stage.launch_apis(&[]);
+    // From the first moment, and long before the log says so.
+    for api in &stage.cluster.apis {
+        wait::until_true(Duration::from_secs(30), "the API server finds its catalog lost", || {
+            let get = Request { method: "GET", target: "/objects/before", ..Request::default() };
+            http::request(api.address, &get)
+                .is_ok_and(|reply| reply.expect(503).json()["error"]["code"] == "lost_catalog")
+        });
+    }
+    let requests = [
+        ("PUT", "/objects/meanwhile"),
+        ("DELETE", "/objects/before"),
+        ("GET", "/objects/"),
+        ("GET", "/buckets"),
+        ("GET", "/keys"),
+        ("GET", "/access"),
+        ("GET", "/readyz"),
+    ];
+    for (method, target) in requests {
+        let told = stage.send(0, method, target, &[], b"").expect(503).text();
+        assert!(
+            told.contains("`lode rebuild-catalog`") && told.contains("`lode catalog start-afresh`"),
+            "{target}: {told}"
+        );
+    }
+    let server = stage.cluster.apis[0].address.to_string();
+    assert!(!lode::run(&["key", "create", "intruder", "--server", &server]).status.success());
+    let status = String::from_utf8_lossy(&lode::run(&["status", "--server", &server]).stdout).into_owned();
+    assert!(status.contains("`lode catalog start-afresh`"), "{status}");
+    let is_logged = || stage.cluster.apis[0].log().contains("`lode catalog start-afresh`");
+    wait::until_true(Duration::from_secs(10), "the log says so", is_logged);
+
+    lode::start_afresh(&stage.catalog);
+    stage.cluster.wait_until_ready();
     let warning =
         |stage: &Stage| stage.cluster.apis[0].get("/cluster").expect(200).json()["catalog"]["warning"].clone();
     let is_noticed = || warning(&stage).as_str().is_some_and(|told| told.contains("`lode rebuild-catalog`"));
     wait::until_true(Duration::from_secs(60), "data of another catalog is noticed", is_noticed);
-    let server = stage.cluster.apis[0].address.to_string();
     let status = String::from_utf8_lossy(&lode::run(&["status", "--server", &server]).stdout).into_owned();
     assert!(status.contains("warning      the data servers hold data of another catalog (at least "), "{status}");
     let is_logged = || stage.cluster.apis[0].log().contains("data of another catalog");

@@ -22,7 +22,7 @@ const LIMIT: Duration = Duration::from_secs(90);
 /// each of two old versions.
 pub(crate) struct Stage {
     pub(crate) cluster: Cluster,
-    catalog: String,
+    pub(crate) catalog: String,
 }
 
 impl Stage {
@@ -53,12 +53,17 @@ impl Stage {
 
     /// Like [`Stage::start_apis`], with more arguments.
     pub(crate) fn start_apis_with(&mut self, more: &[&str]) {
+        self.launch_apis(more);
+        self.cluster.wait_until_ready();
+    }
+
+    /// Like [`Stage::start_apis_with`], but does not wait until they are ready.
+    pub(crate) fn launch_apis(&mut self, more: &[&str]) {
         let upkeep = ["--audit-every", "4s", "--garbage-age", "6s", "--set-aside-for", "0s"];
         let arguments =
             ["--copies", "3", "--catalog", &self.catalog].into_iter().chain(upkeep).chain(more.iter().copied());
         let arguments: Vec<String> = arguments.map(str::to_owned).collect();
         (0..2).for_each(|_| self.cluster.add_api_with(&arguments));
-        self.cluster.wait_until_ready();
     }
 
     /// The key of S3 clients.

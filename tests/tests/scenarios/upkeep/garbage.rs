@@ -37,12 +37,13 @@ fn the_blobs_of_another_catalog_are_left_alone() {
     stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
     let held = stage.held();
     assert_eq!(held.len(), 20);
-    // By mistake, the same data servers get an API server with another catalog.
+    // A second cluster shares the data servers.
     stage.cluster.apis.iter_mut().for_each(lode_tests::lode::Server::stop);
     let other = stage.cluster.catalog().replace("catalog.db", "other.db");
     let hurried = ["--audit-every", "2s", "--garbage-age", "2s", "--repair-after", "2s", "--catalog", &other];
     stage.cluster.apis.clear();
     stage.cluster.add_api_with(&hurried.map(str::to_owned));
+    lode_tests::lode::start_afresh(&other);
     stage.cluster.wait_until_ready();
     std::thread::sleep(Duration::from_secs(20));
     assert_eq!(stage.held(), held);

@@ -290,6 +290,15 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_is_noticed_but_a_rebuilt_one_is_n
             catalog.answer(cluster.wall(), &CatalogRequest::NoteReading { servers });
         }
         cluster.restart_with(catalog);
+        cluster.pass(MINUTE);
+        assert_eq!(
+            cluster.apis[0].obstacle(cluster.now),
+            (!was_rebuilt).then_some(crate::refusal::Refusal::LostCatalog)
+        );
+        if !was_rebuilt {
+            // The operator starts afresh.
+            cluster.catalog.answer(cluster.wall(), &CatalogRequest::Register { uploader: Incarnation::new(56) });
+        }
         for _ in 0..100 {
             cluster.pass(MINUTE);
             assert_eq!(foreign_copies(&cluster), if was_rebuilt { [0, 0] } else { [6, 6] });

@@ -16,6 +16,7 @@ use crate::api_server::messages::versions::{
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse, RelayFailure};
 use crate::bus::{BusCommand, BusEvent};
 use crate::catalog::model::Catalog;
+use crate::catalog::stale::{CatalogId, remember};
 use crate::catalog::{
     BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Description, Found, Metadata, ObjectPath,
     Properties, State, Version,
@@ -24,6 +25,7 @@ use crate::checksum::Checksum;
 use crate::conditions::Conditions;
 use crate::config::{ApiConfig, UpkeepConfig};
 use crate::id::Incarnation;
+use crate::inventory::{InventoryEntry, InventoryPage};
 use crate::machine::Machine as _;
 use crate::name::ObjectName;
 use crate::refusal::Refusal;
@@ -78,6 +80,8 @@ pub(super) struct Cluster {
     pub(super) broken_off: usize,
     /// Servers that do not answer queries.
     pub(super) silent: BTreeSet<ServerAddress>,
+    /// Servers that never answer which commits they know.
+    pub(super) unanswering: BTreeSet<ServerAddress>,
     /// Before this many of the next queries or commits, another client overwrites `a`.
     pub(super) overwritten_before_queries: usize,
     pub(super) overwritten_before_commits: usize,
@@ -87,6 +91,9 @@ pub(super) struct Cluster {
     content: u8,
     size_bytes: u64,
     ours: u8,
+    remembered: BTreeMap<(ServerAddress, CatalogId), Vec<BlobId>>,
+    starts: u64,
+    generation: u64,
 }
 
 impl Cluster {
@@ -119,23 +126,39 @@ impl Cluster {
             fetched: None,
             content: 0,
             ours: servers,
+            remembered: BTreeMap::new(),
+            starts: 0,
+            generation: 0,
+            unanswering: BTreeSet::new(),
         }
     }
 
     /// Creates a cluster whose API server has an upkeep and accepts writes.
     pub(super) fn kept_up(servers: u8) -> Self {
         let mut cluster = Self::of(0);
+        cluster.restart(servers);
+        cluster
+    }
+
+    /// Starts the API server anew, with an upkeep, and lets it hear this many data servers.
+    pub(super) fn restart(&mut self, servers: u8) {
         let config = ApiConfig { upkeep: Some(UpkeepConfig::default()), ..ApiConfig::default() };
-        cluster.bench.server = ApiServer::new(config, Incarnation::new(1)).unwrap();
-        cluster.bench.feed(ApiInput::Bus(BusEvent::Up));
+        self.bench.server = ApiServer::new(config, Incarnation::new(self.starts + 1)).unwrap();
+        self.starts += 1;
+        self.bench.feed(ApiInput::Bus(BusEvent::Up));
         for number in 1..=servers {
-            let effects = cluster.bench.hear(&of_ours(number));
-            cluster.carry_out(effects);
+            let effects = self.bench.hear(&of_ours(number));
+            self.carry_out(effects);
         }
         // The server accepts writes once it has compared the catalog with what all data servers know.
-        let effects = cluster.bench.pass(Duration::from_millis(100));
-        cluster.carry_out(effects);
-        cluster
+        let effects = self.bench.pass(Duration::from_millis(100));
+        self.carry_out(effects);
+    }
+
+    /// This catalog takes over. The API server notices that with its next request.
+    pub(super) fn fails_over_to(&mut self, catalog: Catalog) {
+        self.catalog = catalog;
+        self.generation += 1;
     }
 
     /// A server sends a heartbeat with changed details.
@@ -252,6 +275,11 @@ impl Cluster {
                 copies.into_iter().filter_map(|(upload, server)| self.upload(upload, server, blob.name())).collect()
             }
             ApiEffect::Upload { upload, server, name, .. } => self.upload(upload, server, name).into_iter().collect(),
+            ApiEffect::Version(VersionEffect::AskCatalog { ask, what })
+                if self.bench.server.catalog_generation(ask) != self.generation =>
+            {
+                alloc::vec![VersionInput::Reconnected { ask, what, generation: self.generation }.into()]
+            }
             ApiEffect::Version(VersionEffect::AskCatalog { ask, what }) => {
                 alloc::vec![VersionInput::Catalogued { ask, outcome: self.ask(&what) }.into()]
             }
@@ -294,9 +322,24 @@ impl Cluster {
                 Vec::new()
             }
             ApiEffect::AskDirectly { .. } => Vec::new(),
-            ApiEffect::Upkeep(UpkeepEffect::ExchangeCommits { exchange, server, commits, .. }) => {
+            ApiEffect::Upkeep(UpkeepEffect::ExchangeCommits { server, .. }) if self.unanswering.contains(&server) => {
+                Vec::new()
+            }
+            ApiEffect::Upkeep(UpkeepEffect::ListBlobs { ask, server, limit, .. }) => {
+                let held =
+                    self.stored.keys().filter(|(on, _)| *on == server).filter_map(|(_, name)| BlobId::of_name(name));
+                let blobs = held.take(limit).map(|blob| InventoryEntry { blob, age: Duration::ZERO }).collect();
+                alloc::vec![UpkeepInput::Listed { ask, outcome: Ok(InventoryPage { blobs, next: None }) }.into()]
+            }
+            ApiEffect::Upkeep(UpkeepEffect::AskHeld { ask, blobs, .. }) => {
+                let outcome = Ok(blobs.iter().map(|held| held.blob).collect());
+                alloc::vec![UpkeepInput::Held { ask, outcome }.into()]
+            }
+            ApiEffect::Upkeep(UpkeepEffect::ExchangeCommits { exchange, server, catalog, commits, .. }) => {
+                let known = self.remembered.entry((server.clone(), catalog)).or_default();
+                *known = remember(known, &commits);
                 let outcome =
-                    if self.silent.contains(&server) { Err(TransferFailure::TimedOut) } else { Ok(Vec::new()) };
+                    if self.silent.contains(&server) { Err(TransferFailure::TimedOut) } else { Ok(known.clone()) };
                 self.told.extend((outcome.is_ok() && !commits.is_empty()).then_some((server, commits)));
                 alloc::vec![UpkeepInput::Commits { exchange, outcome }.into()]
             }

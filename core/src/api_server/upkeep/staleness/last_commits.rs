@@ -33,8 +33,6 @@ pub(in crate::api_server::upkeep) struct LastCommits {
     pub(super) registered: BTreeSet<Incarnation>,
     /// Data servers that were not read for the catalog, and what to check on them next.
     pub(super) checks: BTreeMap<ServerAddress, Check>,
-    /// When the first data server was heard from.
-    pub(super) first_heard: Option<Instant>,
 }
 
 /// A step of the check of a data server that was not read for the catalog.
@@ -68,17 +66,11 @@ impl Unheard {
     pub(super) fn next(&self) -> Option<&(Instant, ServerAddress)> {
         self.in_order.first()
     }
-
-    /// Whether a data server was never asked.
-    pub(super) fn has_newcomers(&self) -> bool {
-        self.next().is_some_and(|(at, _)| *at == Instant::START)
-    }
 }
 
 impl LastCommits {
     /// A data server has joined, and may know commits that this server does not know.
-    pub(in crate::api_server::upkeep) fn has_come(&mut self, now: Instant, server: &ServerAddress) {
-        self.first_heard.get_or_insert(now);
+    pub(in crate::api_server::upkeep) fn has_come(&mut self, server: &ServerAddress) {
         self.checks.remove(server);
         self.unheard.ask_at(Instant::START, server);
     }

@@ -1,0 +1,175 @@
+//! Keeps clients from relying on a catalog that may lack something.
+//!
+//! | the catalog is          | a write  | an answer that something does not exist | anything else               |
+//! |-------------------------|----------|-----------------------------------------|-----------------------------|
+//! | up to date              | goes on  | is sent                                 | goes on                     |
+//! | being checked           | waits    | waits                                   | waits, if it may be lost    |
+//! | stale, or not checkable | 503      | 503                                     | goes on                     |
+//! | lost                    | 503      | 503                                     | 503                         |
+//!
+//! A write is stopped when it arrives, and once more before its commit: the catalog may be replaced while the body passes.
+
+use alloc::string::ToString as _;
+use alloc::vec::Vec;
+
+use super::ApiServer;
+use super::context::Context;
+use super::messages::versions::VersionResponse;
+use super::messages::{ApiEffect, ApiOperation, ApiResponse};
+use super::pending::Owner;
+use super::requests::Completion;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, State};
+use crate::id::{OperationId, RequestId};
+use crate::machine::Effects;
+use crate::refusal::Refusal;
+use crate::time::Instant;
+
+/// What waits for the check of the catalog.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Held {
+    /// Requests that have not begun.
+    pub(super) requests: Vec<(RequestId, ApiOperation)>,
+    /// Writes to the catalog. Their requests are running, and wait for the completion with this id.
+    pub(super) writes: Vec<(OperationId, CatalogRequest)>,
+    /// Responses of requests that have ended.
+    responses: Vec<(RequestId, ApiResponse)>,
+}
+
+impl Held {
+    /// How many clients wait here and have no running request.
+    pub(super) const fn clients(&self) -> usize {
+        self.requests.len() + self.responses.len()
+    }
+
+    /// The client of this request is gone.
+    pub(super) fn forget(&mut self, request: RequestId) {
+        self.requests.retain(|(held, _)| *held != request);
+        self.responses.retain(|(held, _)| *held != request);
+    }
+
+    const fn is_empty(&self) -> bool {
+        self.clients() == 0 && self.writes.is_empty()
+    }
+}
+
+/// Which state of the database the requests to the catalog are meant for.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Generation {
+    number: u64,
+    /// Requests with lower ids were made before this server knew of the generation.
+    since: Option<OperationId>,
+}
+
+impl ApiServer {
+    /// The generation of the catalog that this request may be sent to. See
+    /// [`VersionInput::Reconnected`](super::messages::versions::VersionInput::Reconnected).
+    #[must_use]
+    pub fn catalog_generation(&self, ask: OperationId) -> u64 {
+        let Generation { number, since } = self.generation;
+        if since.is_some_and(|since| ask < since) { number - 1 } else { number }
+    }
+
+    /// The driver has not sent this request, because the catalog is in another generation.
+    pub(super) fn reconnected(
+        &mut self,
+        now: Instant,
+        (ask, what): (OperationId, CatalogRequest),
+        generation: u64,
+        effects: &mut Effects<ApiEffect>,
+    ) {
+        if generation > self.generation.number {
+            self.generation = Generation { number: generation, since: Some(self.ids.fresh()) };
+            if let Some(upkeep) = &mut self.upkeep {
+                upkeep.forget_registration();
+            }
+            self.keep_up(now, effects, |upkeep, context| upkeep.reconnected(context));
+        }
+        if !self.ask_again(now, ask, what, effects) {
+            let failure = CatalogFailure::Unavailable { reason: "the connection to it is new".into() };
+            self.completed(now, ask, Completion::Catalogued(Err(failure)), effects);
+        }
+    }
+
+    /// Lets everything go on that has waited, unless the check still runs.
+    pub(super) fn release_held(&mut self, now: Instant, effects: &mut Effects<ApiEffect>) {
+        while !self.held.is_empty() && !self.upkeep.as_ref().is_some_and(|upkeep| upkeep.is_checking(now)) {
+            let Held { requests, writes, responses } = core::mem::take(&mut self.held);
+            for (request, response) in responses {
+                self.context(now, effects).respond(request, response);
+            }
+            for (ask, what) in writes {
+                match self.upkeep.as_ref().and_then(|upkeep| upkeep.refusal()) {
+                    None => _ = self.ask_again(now, ask, what, effects),
+                    Some(refusal) => {
+                        self.completed(now, ask, Completion::Catalogued(Err(failure_of(refusal))), effects)
+                    }
+                }
+            }
+            for (request, operation) in requests {
+                self.requested(now, request, operation, effects);
+            }
+        }
+    }
+
+    /// Makes a request to the catalog again under a new id, if a client waits for it. Returns whether one does.
+    fn ask_again(
+        &mut self,
+        now: Instant,
+        ask: OperationId,
+        what: CatalogRequest,
+        effects: &mut Effects<ApiEffect>,
+    ) -> bool {
+        let Some(&Owner::Request(request)) = self.pending.owner(ask) else { return false };
+        let mut context = self.context(now, effects);
+        context.withdraw(ask);
+        context.ask_catalog(request, what);
+        true
+    }
+}
+
+impl Context<'_> {
+    /// Returns the response to send now in the place of this one; `None` if it has to wait.
+    pub(super) fn screen(&mut self, request: RequestId, response: ApiResponse) -> Option<ApiResponse> {
+        let Some(refusal) = self.catalog_refusal() else { return Some(response) };
+        // A write that was stopped before its commit looks like a failure of the catalog.
+        let is_failure = matches!(response, ApiResponse::Refused(Refusal::CatalogUnavailable { .. }));
+        if is_failure && matches!(refusal, Refusal::StaleCatalog | Refusal::LostCatalog) {
+            return Some(ApiResponse::Refused(refusal));
+        }
+        if !denies_existence(&response) {
+            return Some(response);
+        }
+        if self.upkeep.as_ref().is_some_and(|upkeep| upkeep.is_checking(self.now)) {
+            self.held.responses.push((request, response));
+            return None;
+        }
+        Some(ApiResponse::Refused(refusal))
+    }
+}
+
+fn failure_of(refusal: Refusal) -> CatalogFailure {
+    let reason = if let Refusal::CatalogUnavailable { reason } = refusal { reason } else { refusal.to_string() };
+    CatalogFailure::Unavailable { reason }
+}
+
+/// Whether the response is wrong if the catalog lacks a write. A listing says that there is nothing but what it shows, and
+/// programs that synchronize folders delete files for that.
+fn denies_existence(response: &ApiResponse) -> bool {
+    if let ApiResponse::Version(VersionResponse::Catalog(answer)) = response {
+        return matches!(
+            answer,
+            CatalogAnswer::Found(None)
+                | CatalogAnswer::FoundVersion(None)
+                | CatalogAnswer::BucketSettings(None)
+                | CatalogAnswer::NoSuchBucket
+                | CatalogAnswer::NoSuchVersion
+                | CatalogAnswer::Listed(_)
+                | CatalogAnswer::ListedTagged(_)
+                | CatalogAnswer::ListedVersions(_)
+        ) || matches!(answer, CatalogAnswer::Found(Some(found)) if found.record.state == State::Tombstone)
+            || matches!(answer, CatalogAnswer::FoundVersion(Some(found)) if found.content.is_none())
+            || matches!(answer, CatalogAnswer::Versions(versions) if versions.is_empty())
+            || matches!(answer, CatalogAnswer::BucketRecords(buckets) if buckets.is_empty());
+    }
+    matches!(response, ApiResponse::Refused(refusal) if matches!(refusal.status(), 404 | 412))
+}
