@@ -107,7 +107,7 @@ pub enum Refusal {
     /// The catalog lacks something that was already committed to it.
     #[error(
         "the catalog is older than the data on the data servers: it was restored from a backup, or a replica that lags \
-         behind took over. Objects that it knows can be read, but nothing is listed, written or deleted. Run `lode catalog \
+         behind took over. Objects that it knows can be read, but no objects are listed, written or deleted. Run `lode catalog \
          reconcile` to add what is missing"
     )]
     StaleCatalog,

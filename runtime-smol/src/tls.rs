@@ -7,7 +7,7 @@
 //! ([`TlsMode::Offer`]). Nothing about TLS is announced on the bus, where others could change it.
 
 mod certificate;
-mod pem;
+pub(crate) mod pem;
 mod reread;
 mod session;
 mod stream;

@@ -163,12 +163,12 @@ fn denies_existence(response: &ApiResponse) -> bool {
                 | CatalogAnswer::BucketSettings(None)
                 | CatalogAnswer::NoSuchBucket
                 | CatalogAnswer::NoSuchVersion
+                | CatalogAnswer::Versions(_)
                 | CatalogAnswer::Listed(_)
                 | CatalogAnswer::ListedTagged(_)
                 | CatalogAnswer::ListedVersions(_)
         ) || matches!(answer, CatalogAnswer::Found(Some(found)) if found.record.state == State::Tombstone)
             || matches!(answer, CatalogAnswer::FoundVersion(Some(found)) if found.content.is_none())
-            || matches!(answer, CatalogAnswer::Versions(versions) if versions.is_empty())
             || matches!(answer, CatalogAnswer::BucketRecords(buckets) if buckets.is_empty());
     }
     matches!(response, ApiResponse::Refused(refusal) if matches!(refusal.status(), 404 | 412))

@@ -189,8 +189,7 @@ impl Door {
             // These pages tell operators what is wrong with the catalog.
             None if is_diagnosis(exchange) => return Ok(Admitted::default()),
             None => {
-                let reason = "it has not said yet whether requests need a key".to_owned();
-                return Err(Reply::refusal(&Refusal::CatalogUnavailable { reason }).into());
+                return Err(without_rule(engine, "it has not said yet whether requests need a key").into());
             }
         }
         let Login { key, payload } = self.log_in(engine, exchange).await?;
@@ -234,15 +233,11 @@ impl Door {
     /// Answers a request to `/access`.
     pub(super) async fn answer(&self, engine: &Engine<Node>, exchange: &Exchange, access: AccessResource) -> Reply {
         let is_required = match (exchange.method(), access.is_key_required) {
-            (Method::Get | Method::Head, None) if engine.driver.look(|machine, _| machine.is_catalog_lost()) => {
-                return Reply::refusal(&Refusal::LostCatalog);
-            }
             (Method::Get | Method::Head, None) => {
                 return match self.ask_catalog(engine).await.or_else(|| self.rule.get()) {
                     Some(is_required) => Reply::json(StatusCode::Ok, &Rules::of(is_required)),
                     None => {
-                        let reason = "it does not answer".to_owned();
-                        Reply::refusal(&Refusal::CatalogUnavailable { reason })
+                        without_rule(engine, "it does not answer")
                     }
                 };
             }
@@ -299,6 +294,11 @@ impl Door {
         let asked = Instant::now();
         let question = engine.own.ask_catalog(CatalogRequest::BucketSettings { bucket: Bucket::objects() });
         let Some(Ok(CatalogAnswer::BucketSettings(settings))) = within(PATIENCE, question).await else { return None };
+        // An empty catalog in the place of a lost one must not open the interface, not even for a moment after it is replaced.
+        if is_catalog_lost(engine) {
+            self.rule.forget_open();
+            return None;
+        }
         self.denials.learned(asked, settings.as_ref());
         settings.iter().for_each(|settings| engine.own.objects.learned(&settings.record));
         self.rule.learned(asked, settings.is_some_and(|settings| settings.get(KEY_REQUIRED).is_some()));
@@ -416,6 +416,21 @@ impl Rule {
             self.state.store(if is_required { Self::ON } else { Self::OFF }, Ordering::Relaxed);
         }
     }
+
+    /// Takes back an answer that no key is required.
+    fn forget_open(&self) {
+        let _is_not_open = self.state.compare_exchange(Self::OFF, 0, Ordering::Relaxed, Ordering::Relaxed);
+    }
+}
+
+fn is_catalog_lost(engine: &Engine<Node>) -> bool {
+    engine.driver.look(|machine, _| machine.is_catalog_lost())
+}
+
+/// The answer while it is unknown whether a key is required.
+fn without_rule(engine: &Engine<Node>, reason: &str) -> Reply {
+    let unavailable = || Refusal::CatalogUnavailable { reason: reason.to_owned() };
+    Reply::refusal(&if is_catalog_lost(engine) { Refusal::LostCatalog } else { unavailable() })
 }
 
 /// The answer to `GET /access`.

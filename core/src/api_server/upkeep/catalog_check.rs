@@ -86,7 +86,8 @@ struct Round {
     told: BTreeSet<BlobId>,
     to_ask: BTreeSet<ServerAddress>,
     asking: BTreeMap<OperationId, ServerAddress>,
-    /// When all data servers are asked again, because none has answered.
+    /// Data servers that have failed to answer, and when they are asked again.
+    failed: BTreeSet<ServerAddress>,
     ask_again_at: Option<Instant>,
     has_answer: bool,
     has_found_blobs: bool,
@@ -162,7 +163,7 @@ impl CatalogCheck {
         self.wake(context);
     }
 
-    /// A data server has joined or restarted.
+    /// A data server has joined, restarted or recovered.
     pub(super) fn joined(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
         let is_first = self.round.began.is_none_or(|began| began + WAIT_FOR_ALL <= context.now);
         if self.verdict == Verdict::Unchecked && !self.round.has_answer && is_first {
@@ -183,8 +184,8 @@ impl CatalogCheck {
             self.begin_anew(context);
         }
         let Some(began) = self.round.began else { return };
-        if self.round.ask_again_at.take_if(|at| *at <= context.now).is_some() && !self.round.has_answer {
-            self.round.to_ask = context.servers().map(|(server, _)| server.clone()).collect();
+        if self.round.ask_again_at.take_if(|at| *at <= context.now).is_some() {
+            self.round.to_ask.append(&mut self.round.failed);
         }
         self.ask_catalog(context);
         self.ask_servers(context);
@@ -253,7 +254,7 @@ impl CatalogCheck {
                     self.round.has_answer = true;
                 }
             }
-            Err(_) => self.has_failed(context.now),
+            Err(_) => self.has_failed(context.now, server),
         }
         self.wake(context);
     }
@@ -265,9 +266,7 @@ impl CatalogCheck {
         outcome: Result<InventoryPage, TransferFailure>,
         context: &mut UpkeepContext<'_>,
     ) {
-        if self.round.asking.remove(&ask).is_none() {
-            return;
-        }
+        let Some(server) = self.round.asking.remove(&ask) else { return };
         match outcome {
             Ok(page) => {
                 self.round.has_answer = true;
@@ -279,13 +278,14 @@ impl CatalogCheck {
                     self.round.question = None;
                 }
             }
-            Err(_) => self.has_failed(context.now),
+            Err(_) => self.has_failed(context.now, server),
         }
         self.wake(context);
     }
 
-    fn has_failed(&mut self, now: Instant) {
-        if !self.round.has_answer {
+    fn has_failed(&mut self, now: Instant, server: ServerAddress) {
+        if self.verdict == Verdict::Unchecked {
+            self.round.failed.insert(server);
             self.round.ask_again_at.get_or_insert(now + RETRY_AFTER);
         }
     }
@@ -370,7 +370,7 @@ impl CatalogCheck {
         }
         let have_all_answered = || {
             self.first_heard.is_none_or(|heard| has_waited(heard, WAIT_FOR_MORE))
-                && !round.to_ask.iter().chain(round.asking.values()).any(|server| context.is_asked(server))
+                && !round.to_ask.iter().chain(round.asking.values()).chain(&round.failed).any(|server| context.is_asked(server))
         };
         round.has_answer && round.question.is_none() && (has_waited(began, WAIT_FOR_ALL) || have_all_answered())
     }

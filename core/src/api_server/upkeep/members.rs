@@ -99,6 +99,7 @@ impl Tasks {
         context.state.agreement.finds(server, found_since.is_some());
         let Some((gone_at, word)) = context.gone_at(server, found_since) else {
             if context.state.sick.forget(server) {
+                self.check.joined(server, context);
                 self.audit.look_at(server.clone());
                 self.sweep.look_at(server.clone());
                 self.audit.figures_change(context.now);

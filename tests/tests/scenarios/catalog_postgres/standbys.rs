@@ -135,7 +135,11 @@ fn a_promoted_standby_is_found_while_the_old_primary_still_waits_for_it() {
 #[test]
 fn while_the_synchronous_standby_is_away_reads_go_on_and_commits_do_not_pile_up() {
     let primary = Postgres::start();
+    // As with logins that are rotated: the tables belong to a role without privileges.
     let database = primary.database();
+    let name = database.rsplit('/').next().expect("the URL names the database");
+    primary.sql("postgres", &format!("CREATE ROLE keeper; ALTER DATABASE {name} OWNER TO keeper"));
+    let database = format!("{database}?options=-c%20role%3Dkeeper");
     let standby = primary.standby(Replication::Synchronous);
     let catalog = Arc::new(connect(&database));
     write_soon(&catalog, "before", 0);

@@ -112,6 +112,22 @@ fn the_commits_of_another_api_server_are_learned_from_the_one_data_server_that_a
 }
 
 #[test]
+fn data_servers_that_fail_once_are_asked_again() {
+    let (mut cluster, standby) = with_lagging_standby();
+    cluster.pass(SECOND);
+    cluster.catalog = standby;
+    // Only the fourth one answers, and it holds nothing.
+    cluster.silent.extend((1..=3).map(address));
+    cluster.restart(4);
+    cluster.responses.clear();
+    cluster.get("new", None);
+    assert_eq!(cluster.responses, []);
+    cluster.silent.clear();
+    cluster.pass(SECOND);
+    assert_eq!(cluster.last_refusal(), &Refusal::StaleCatalog);
+}
+
+#[test]
 fn clients_notice_nothing_of_a_failover_to_a_standby_that_has_everything() {
     let (mut cluster, _) = with_lagging_standby();
     cluster.fails_over_to(cluster.catalog.clone());

@@ -20,6 +20,9 @@ use super::super::session::Session;
 use super::super::trouble::Trouble;
 use super::super::turns::Turn;
 
+/// A login that has taken another role (`ALTER ROLE … SET role`) does not see what its own processes do.
+const AS_LOGIN: &str = "SELECT set_config('role', 'none', true)";
+
 /// Users see these columns of their own processes without any privilege.
 const LOOK: &str = "
     SELECT coalesce(array_agg(pid), '{}') AS busy,
@@ -82,7 +85,10 @@ impl Stall {
     /// Asks PostgreSQL, and frees the turns of processes that have ended.
     pub(super) async fn look(&self, session: &mut Session) -> Result<Commits, Trouble> {
         let asked = Instant::now();
+        session.begin_reading().await?;
+        session.rows(sqlx::query(AS_LOGIN)).await?;
         let row = session.row(sqlx::query(LOOK).bind(STALL_LIMIT_MS)).await?;
+        session.roll_back().await?;
         let row = Reading(&row);
         let commits = match (row.get("is_stalled")?, row.get("is_waiting")?, row.get("has_standbys")?) {
             (true, _, _) => Commits::Stalled,

@@ -25,10 +25,10 @@ const USE_VERIFY_FULL: &str = "to make sure of the server, use sslmode=verify-fu
 
 /// The parameters of libpq up to PostgreSQL 18, each with the environment variable that gives its default.
 const PARAMETERS: &[(&str, Option<&str>, Takes)] = &[
-    // These are carried out. Only the URL says where the catalog is.
+    // These are carried out. Only the URL names the hosts.
     ("host", None, Any),
     ("hostaddr", None, Any),
-    ("dbname", None, Any),
+    ("dbname", Some("PGDATABASE"), Any),
     ("port", Some("PGPORT"), Any),
     ("user", Some("PGUSER"), Any),
     ("password", Some("PGPASSWORD"), Any),
