@@ -73,6 +73,7 @@ use crate::cluster_key::Credentials;
 use crate::engine::Engine;
 use crate::http::client::{ClientLimits, HttpClient};
 use crate::http::server::{Limits, serve_tls};
+use crate::liveness::Liveness;
 use crate::s3::{self, RootKey, S3Endpoint};
 use crate::shutdown::Shutdown;
 use crate::start::{StartError, fresh_incarnation, listen};
@@ -367,6 +368,12 @@ impl ApiServer {
         Readiness { engine: Arc::clone(&self.engine) }
     }
 
+    /// Returns a handle that tells if the server fails an assertion while it runs.
+    #[must_use]
+    pub fn liveness(&self) -> Liveness {
+        self.engine.liveness().clone()
+    }
+
     /// Serves requests until the shutdown. Then it accepts no more connections, completes the current requests, waits
     /// up to a few seconds for copies that are still being sent, and disconnects from the bus.
     pub async fn run(self, shutdown: Shutdown) {
@@ -395,7 +402,10 @@ impl ApiServer {
                 let Some(copier) = &mut copier else { return std::future::pending().await };
                 copier.keep_up().await;
             };
-            smol::future::or(served, smol::future::or(beside, copying)).await;
+            smol::future::or(served, engine.liveness().while_alive(smol::future::or(beside, copying))).await;
+            if engine.driver.has_failed() {
+                return;
+            }
             if let Some(copier) = copier {
                 copier.finish().await;
             }

@@ -32,6 +32,7 @@ use crate::cluster_key::Credentials;
 use crate::disk::{BlobStore, Doing, StoreError};
 use crate::engine::Engine;
 use crate::http::server::{Limits, serve_tls};
+use crate::liveness::Liveness;
 use crate::shutdown::Shutdown;
 use crate::start::{StartError, fresh_incarnation, listen};
 use crate::tls::ServerTls;
@@ -221,6 +222,12 @@ impl DataServer {
     #[must_use]
     pub const fn local_address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Returns a handle that tells if the server fails an assertion while it runs.
+    #[must_use]
+    pub fn liveness(&self) -> Liveness {
+        self.engine.liveness().clone()
     }
 
     /// Serves requests until the shutdown. Then it accepts no more connections, finishes the current requests, and

@@ -1,6 +1,7 @@
 //! Drives a state machine of the core: passes inputs and the current time to it, hands on its effects, and wakes it at
 //! its deadlines.
 
+use std::panic::resume_unwind;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant as StdInstant};
 
@@ -10,10 +11,13 @@ use lode_core::machine::{Effects, Machine};
 use lode_core::time::Instant;
 use smol::channel::{Receiver, Sender};
 
+use crate::liveness::Liveness;
+
 /// One machine and its clock. Any task may feed inputs. The task that feeds an input also runs the machine, so no
 /// request has to wait for another task to wake up.
 pub(crate) struct Driver<M: Machine> {
     state: Mutex<State<M>>,
+    liveness: Liveness,
     started: StdInstant,
     earlier_deadline: Sender<()>,
     deadline_changed: Receiver<()>,
@@ -32,22 +36,25 @@ impl<M: Machine> Driver<M> {
         // Capacity 1 is enough: a second notification that the deadline has changed says nothing new.
         let (earlier_deadline, deadline_changed) = smol::channel::bounded(1);
         let state = State { machine, effects: Effects::new(), armed: None };
-        Self { state: Mutex::new(state), started: StdInstant::now(), earlier_deadline, deadline_changed }
+        let (liveness, started) = (Liveness::new(), StdInstant::now());
+        Self { state: Mutex::new(state), liveness, started, earlier_deadline, deadline_changed }
     }
 
     /// Passes one input to the machine, and hands each effect to `carry_out` in order. `carry_out` runs under the
     /// machine's lock, so it must not block and must not feed this machine: it only starts work, or queues it for
     /// another task.
     ///
-    /// # Panics
-    /// If the machine has failed an assertion, now or earlier: its state can no longer be trusted.
-    pub(crate) fn feed(&self, input: M::Input, mut carry_out: impl FnMut(M::Effect)) {
+    /// After a failed assertion the state can no longer be trusted, so all further inputs are dropped. This never panics:
+    /// destructors call it, and a panic there would abort the program.
+    pub(crate) fn feed(&self, input: M::Input, carry_out: impl FnMut(M::Effect)) {
         let mut state = self.lock();
-        assert!(
-            !self.state.is_poisoned(),
-            "an assertion in this server's state machine has failed; the log shows it above"
-        );
-        let State { machine, effects, armed } = &mut *state;
+        if !self.has_failed() {
+            let _noted = self.liveness.attempt(|| self.step(&mut state, input, carry_out));
+        }
+    }
+
+    fn step(&self, state: &mut State<M>, input: M::Input, mut carry_out: impl FnMut(M::Effect)) {
+        let State { machine, effects, armed } = state;
         machine.handle(self.now(), input, effects);
         for effect in effects.drain() {
             carry_out(effect);
@@ -81,15 +88,19 @@ impl<M: Machine> Driver<M> {
         }
     }
 
-    /// Whether the machine has failed an assertion. Such a machine does nothing any more.
+    /// Whether the machine, or a task that it depends on, has failed an assertion. Such a machine does nothing any more.
     pub(crate) fn has_failed(&self) -> bool {
-        self.state.is_poisoned()
+        self.liveness.failure().is_some()
+    }
+
+    pub(crate) const fn liveness(&self) -> &Liveness {
+        &self.liveness
     }
 
     /// Gives read access to the machine.
     pub(crate) fn look<R>(&self, look: impl FnOnce(&M, Instant) -> R) -> R {
         let state = self.lock();
-        look(&state.machine, self.now())
+        self.liveness.attempt(|| look(&state.machine, self.now())).unwrap_or_else(|panic| resume_unwind(panic))
     }
 
     fn arm(&self) -> Option<Instant> {
@@ -151,16 +162,14 @@ mod tests {
     fn a_machine_that_has_failed_an_assertion_is_never_fed_again() {
         let driver = Driver::new(Alarm { at: None, fired: false });
         let feed = |carry_out: fn(&'static str)| {
-            std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
-                driver.feed(Input::After(Duration::ZERO), carry_out);
-                driver.feed(Alarm::deadline_reached(), carry_out);
-            }))
+            driver.feed(Input::After(Duration::ZERO), carry_out);
+            driver.feed(Alarm::deadline_reached(), carry_out);
         };
         assert!(!driver.has_failed());
-        assert!(feed(|_| panic!("an assertion")).is_err());
-        assert!(driver.has_failed());
-        assert!(feed(|_| {}).is_err());
-        driver.look(|_, _| ());
+        feed(|_| panic!("an assertion"));
+        assert_eq!(driver.liveness().failure(), Some("an assertion"));
+        driver.feed(Input::After(Duration::from_secs(1)), |_| {});
+        assert_eq!(driver.look(|alarm, _| alarm.at), None);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! What both kinds of server share at run time: a driven state machine, a link to the message bus, mailboxes for the
 //! requests, and an executor for background tasks.
 
+use std::panic::resume_unwind;
 use std::sync::{Arc, Weak};
 
 use futures::FutureExt as _;
@@ -12,6 +13,7 @@ use smol::{Executor, Task};
 use crate::bus::{Bus, BusLink, EventSink, Role};
 use crate::driver::Driver;
 use crate::flood_log;
+use crate::liveness::Liveness;
 use crate::mailbox::Mailboxes;
 use crate::served::Served;
 use crate::workers;
@@ -94,6 +96,10 @@ impl<K: Kind> Engine<K> {
         }
     }
 
+    pub(crate) const fn liveness(&self) -> &Liveness {
+        self.driver.liveness()
+    }
+
     /// Sends a command to the bus.
     pub(crate) fn tell_bus(&self, command: BusCommand) {
         self.link.send(command);
@@ -109,13 +115,14 @@ impl<K: Kind> Engine<K> {
     }
 
     /// Spawns a task that belongs to no client connection. If the caller runs on a worker thread, the task runs there
-    /// too; otherwise it runs on the server's own executor.
+    /// too; otherwise it runs on the server's own executor. If it panics, the server has failed, because the machine would
+    /// wait for its completion for ever.
     pub(crate) fn spawn<F>(&self, task: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
         if let Some(engine) = self.shared() {
-            self.executor_here().spawn(task(engine)).detach();
+            self.executor_here().spawn(self.liveness().task(task(engine)).map(drop)).detach();
         }
     }
 
@@ -125,7 +132,8 @@ impl<K: Kind> Engine<K> {
     where
         F: Future<Output: Send + 'static> + Send + 'static,
     {
-        self.shared().map(|engine| self.executor_here().spawn(task(engine)))
+        let task = self.liveness().task(task(self.shared()?));
+        Some(self.executor_here().spawn(task.map(|ended| ended.unwrap_or_else(|panic| resume_unwind(panic)))))
     }
 
     fn executor_here(&self) -> Arc<Executor<'static>> {
@@ -136,12 +144,12 @@ impl<K: Kind> Engine<K> {
     pub(crate) async fn run(self: Arc<Self>, bus_work: BoxFuture<'static, ()>, serving: impl Future<Output = ()>) {
         let executor = Arc::clone(&self.executor);
         let work = async {
-            let bus = self.executor.spawn(bus_work);
+            let bus = self.executor.spawn(self.liveness().task(bus_work).map(drop));
             let timekeeper = Arc::clone(&self);
             let timer = self.executor.spawn(async move { timekeeper.keep_time().await });
             let teller = Arc::clone(&self);
-            let log = self.executor.spawn(async move { teller.log_repeated().await });
-            serving.await;
+            let log = self.executor.spawn(async move { teller.liveness().while_alive(teller.log_repeated()).await });
+            self.liveness().task(serving).map(drop).await;
             self.link.shutdown();
             bus.await;
             // Wait for the cancelled tasks to end. A task that is only dropped keeps the engine alive as long as the
@@ -161,11 +169,15 @@ impl<K: Kind> Engine<K> {
         }
     }
 
-    /// Wakes the machine at its deadlines, for ever.
+    /// Wakes the machine at its deadlines. Once it has failed, ends the requests that would wait for it in vain.
     async fn keep_time(&self) {
-        loop {
-            self.driver.deadline().await;
-            self.feed(K::Machine::deadline_reached());
-        }
+        let wake = async {
+            while !self.driver.has_failed() {
+                self.driver.deadline().await;
+                self.feed(K::Machine::deadline_reached());
+            }
+        };
+        smol::future::or(self.liveness().failed().map(drop), self.liveness().task(wake).map(drop)).await;
+        self.mailboxes.close();
     }
 }

@@ -51,6 +51,7 @@ mod encryption;
 mod engine;
 mod flood_log;
 pub mod http;
+pub mod liveness;
 mod mailbox;
 mod metrics;
 mod pieces;

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 
@@ -25,6 +25,7 @@ const USUAL_EFFECTS: usize = 1;
 #[derive(Debug)]
 pub(crate) struct Mailboxes<E> {
     next: AtomicU64,
+    is_closed: AtomicBool,
     open: Mutex<BTreeMap<RequestId, Arc<Waiting<E>>>>,
 }
 
@@ -46,7 +47,7 @@ struct Waiting<E> {
 
 impl<E> Mailboxes<E> {
     pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { next: AtomicU64::new(0), open: Mutex::new(BTreeMap::new()) })
+        Arc::new(Self { next: AtomicU64::new(0), is_closed: AtomicBool::new(false), open: Mutex::new(BTreeMap::new()) })
     }
 
     /// Opens a mailbox under a new, unique request number.
@@ -56,6 +57,12 @@ impl<E> Mailboxes<E> {
             Arc::new(Waiting { effects: Mutex::new(VecDeque::with_capacity(USUAL_EFFECTS)), task: AtomicWaker::new() });
         self.open.lock().unwrap_or_else(PoisonError::into_inner).insert(request, Arc::clone(&waiting));
         Mailbox { request, waiting, all: Arc::clone(self) }
+    }
+
+    /// No effect will come any more, because the machine has failed.
+    pub(crate) fn close(&self) {
+        self.is_closed.store(true, Ordering::SeqCst);
+        self.open.lock().unwrap_or_else(PoisonError::into_inner).values().for_each(|mailbox| mailbox.task.wake());
     }
 
     /// Puts an effect into the mailbox of a request. Drops the effect if the request no longer exists.
@@ -84,12 +91,19 @@ impl<E> Mailbox<E> {
     }
 
     /// Waits for the next effect.
+    ///
+    /// # Panics
+    /// If the mailboxes are closed. The request then ends as if it had run into the failed assertion itself.
     pub(crate) async fn next(&self) -> E {
         poll_fn(|cx| {
             if let Some(effect) = self.waiting.effects().pop_front() {
                 return Poll::Ready(effect);
             }
             self.waiting.task.register(cx.waker());
+            if self.all.is_closed.load(Ordering::SeqCst) {
+                // Without the panic hook, which has reported the cause already.
+                std::panic::resume_unwind(Box::new("the state machine has failed"));
+            }
             // Check again: an effect may have arrived before the waker was registered.
             self.waiting.effects().pop_front().map_or(Poll::Pending, Poll::Ready)
         })

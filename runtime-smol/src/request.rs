@@ -219,7 +219,7 @@ pub(crate) async fn respond(exchange: Exchange, reply: Reply) {
     }
 }
 
-/// `GET /healthz`: the process is alive.
+/// `GET /healthz` of a server that works.
 pub(crate) fn healthz() -> Reply {
     Reply::text(StatusCode::Ok, "text/plain", "ok\n".to_owned())
 }
@@ -233,7 +233,7 @@ pub(crate) fn readyz(not_ready_because: Option<&str>) -> Reply {
     reply.header("retry-after", "1")
 }
 
-/// `GET /readyz` of a server whose state machine has failed an assertion: all requests fail from now on.
+/// `GET /healthz` and `/readyz` of a server that has failed an assertion: all requests fail from now on.
 pub(crate) fn failed_machine() -> Reply {
     readyz(Some("this server has stopped working after a failed assertion, which its log shows: restart it"))
 }

@@ -163,6 +163,7 @@ impl Service {
                 let cluster = driver.look(|machine, now| Cluster::of(machine, now, self.address.clone(), catalog));
                 Reply::json(StatusCode::Ok, &cluster)
             }
+            Resource::Healthz if driver.has_failed() => request::failed_machine(),
             Resource::Readyz => readyz(&self.engine).await,
             Resource::Metrics => {
                 let buckets = Box::pin(bucket_figures::of(&self.engine)).await;
@@ -289,19 +290,66 @@ fn object_operation(exchange: &Exchange, name: ObjectName) -> Result<ApiOperatio
 
 #[cfg(test)]
 mod tests {
+    use std::net::SocketAddr;
     use std::panic::{AssertUnwindSafe, catch_unwind};
-    use std::sync::Arc;
+    use std::time::Duration;
 
+    use http_types::Method;
+    use lode_core::api_server::messages::versions::VersionOperation;
+    use lode_core::catalog::CatalogRequest;
+    use lode_core::id::RequestId;
+
+    use super::*;
     use crate::api::ApiServer;
     use crate::bus::EmbeddedBus;
+    use crate::catalog::MemoryCatalog;
+    use crate::clock::within;
+    use crate::http::client::{ClientLimits, HttpClient, Request};
+    use crate::shutdown::Shutdown;
+
+    async fn get(server: SocketAddr, target: &str) -> (u16, String) {
+        let (client, server) = (HttpClient::new(ClientLimits::default()), server.to_string().parse().unwrap());
+        let response = client.send(&server, &Request::new(Method::Get, target)).await.unwrap();
+        (response.status(), String::from_utf8(response.read_whole(1 << 20).await.unwrap()).unwrap())
+    }
+
+    /// Breaks a running server in this way. Its program must learn of that, and live on.
+    fn fails_by(reason: &str, fail: impl FnOnce(&Engine<Node>)) {
+        let server = ApiServer::builder("127.0.0.1:0".parse().unwrap(), Arc::new(EmbeddedBus::new()));
+        let server = server.catalog(Arc::new(MemoryCatalog::new())).build().unwrap();
+        let (engine, address, liveness) = (Arc::clone(&server.engine), server.local_address(), server.liveness());
+        let (stop, shutdown) = Shutdown::new();
+        let program = async {
+            assert_eq!((get(address, "/healthz").await.0, liveness.failure()), (200, None));
+            fail(&engine);
+            assert!(liveness.failed().await.contains(reason), "{:?}", liveness.failure());
+            for target in ["/healthz", "/readyz"] {
+                let (status, said) = get(address, target).await;
+                assert!(status == 503 && said.contains("failed assertion"), "{target}: {status} {said}");
+            }
+            assert_eq!(get(address, "/objects/a").await.0, 500, "no request waits for the machine");
+            stop.request();
+        };
+        let both = futures::future::join(server.run(shutdown), program);
+        assert!(smol::block_on(within(Duration::from_secs(120), both)).is_some());
+    }
 
     #[test]
-    fn a_failed_assertion_is_the_reason_for_not_being_ready() {
-        let server = ApiServer::builder("127.0.0.1:0".parse().unwrap(), Arc::new(EmbeddedBus::new())).build().unwrap();
-        let reason = || String::from_utf8(smol::block_on(super::readyz(&server.engine)).body).unwrap();
-        assert!(!reason().contains("failed assertion"), "{}", reason());
-        let fail = || server.engine.driver.look(|_, _| panic!("an assertion fails while the machine is locked"));
-        assert!(catch_unwind(AssertUnwindSafe(fail)).is_err());
-        assert!(reason().contains("not_ready") && reason().contains("failed assertion"), "{}", reason());
+    fn a_failed_assertion_of_the_machine_is_told_and_kills_no_program() {
+        fails_by("gives each request a new number", |engine| {
+            let operation = || VersionOperation::AskCatalog(CatalogRequest::Buckets).into();
+            for _ in 0..2 {
+                engine.feed(ApiInput::Request { request: RequestId(u64::MAX), operation: Box::new(operation()) });
+            }
+        });
+        fails_by("while it is read", |engine| {
+            let fail = || engine.driver.look(|_, _| panic!("an assertion fails while it is read"));
+            assert!(catch_unwind(AssertUnwindSafe(fail)).is_err());
+        });
+    }
+
+    #[test]
+    fn a_background_task_that_dies_takes_the_server_with_it() {
+        fails_by("in the background", |engine| engine.spawn(|_| async { panic!("in the background") }));
     }
 }

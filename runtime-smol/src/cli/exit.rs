@@ -43,6 +43,7 @@ Exit status:
   3    there is no object with this name
   4    unavailable, try again: no server reached, connection lost, or 503
   5    corrupt: the checksum is wrong, or the object changed while it was read
+  70   a server has failed an assertion, which is a bug: start it again
   130  a server was stopped at once by a second SIGINT
   141  the reader of the standard output closed it
   143  a server was stopped at once by a second SIGTERM";
@@ -59,5 +60,6 @@ mod tests {
             let line = format!("\n  {:<3}  ", exit.status());
             assert!(EXIT_STATUS_HELP.contains(&line), "{exit:?}");
         }
+        assert!(EXIT_STATUS_HELP.contains(&format!("\n  {}   a server", lode_smol::liveness::EXIT_STATUS)));
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::thread;
 
 use lode_smol::bus::{Bus, BusUrl, RabbitBus};
+use lode_smol::liveness;
 use lode_smol::shutdown::Shutdown;
 use lode_smol::start::StartError;
 use lode_smol::workers::Workers;
@@ -28,6 +29,7 @@ impl Process {
     /// If the system refuses threads or signals.
     pub(super) fn prepare(log: LogArgs, threads: Option<NonZeroUsize>) -> Result<Self, Failure> {
         log::start(log.log_level, log.log_format);
+        liveness::exit_on_failure();
         scheduling::let_others_finish();
         open_files::raise_limit();
         let failed =

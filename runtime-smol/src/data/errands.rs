@@ -3,7 +3,6 @@
 //! Opening a file blocks the thread for as long as the disk hangs. The thread that runs the bus and the timers must go on
 //! meanwhile, to report that. The blocking pool is no place for this work either: each query would occupy another thread.
 
-use std::panic::AssertUnwindSafe;
 use std::{io, thread};
 
 use futures::future::BoxFuture;
@@ -17,15 +16,14 @@ impl Errands {
     /// Starts the thread. It ends when this is closed or dropped and all work is done.
     pub(super) fn start() -> io::Result<Self> {
         let (sender, errands) = channel::unbounded::<BoxFuture<'static, ()>>();
-        // As on an executor, a panic ends only its own errand.
-        let work = errands.for_each_concurrent(None, |errand| AssertUnwindSafe(errand).catch_unwind().map(drop));
+        let work = errands.for_each_concurrent(None, |errand| errand);
         thread::Builder::new().name("lode-disk".to_owned()).spawn(move || smol::future::block_on(work))?;
         Ok(Self(sender))
     }
 
     /// Starts the work, after all that was added earlier has started.
-    pub(super) fn add(&self, errand: impl Future<Output = ()> + Send + 'static) {
-        let _refused_after_the_server_stopped = self.0.try_send(errand.boxed());
+    pub(super) fn add(&self, errand: impl Future + Send + 'static) {
+        let _refused_after_the_server_stopped = self.0.try_send(errand.map(drop).boxed());
     }
 
     /// Takes no more work.

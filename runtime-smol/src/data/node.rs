@@ -97,7 +97,7 @@ impl Engine<Node> {
     /// Starts disk work on the thread for [`Errands`].
     fn run_errand<F: Future<Output = ()> + Send + 'static>(&self, errand: impl FnOnce(Arc<Self>) -> F) {
         if let Some(engine) = self.shared() {
-            self.own.errands.add(errand(engine));
+            self.own.errands.add(self.liveness().task(errand(engine)));
         }
     }
 }

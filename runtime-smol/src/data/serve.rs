@@ -75,7 +75,7 @@ impl Service {
 
     fn page(&self, exchange: &Exchange, page: &Resource) -> Reply {
         match page {
-            Resource::Readyz if self.engine.driver.has_failed() => request::failed_machine(),
+            Resource::Healthz | Resource::Readyz if self.engine.driver.has_failed() => request::failed_machine(),
             Resource::Readyz => {
                 let obstacle = self.engine.driver.look(|machine, _| machine.obstacle());
                 request::readyz(obstacle.as_deref())

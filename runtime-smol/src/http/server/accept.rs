@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::{Either, select};
 use smol::channel::Sender;
 use smol::{Async, Executor, Timer};
@@ -17,6 +18,7 @@ use super::limits::Limits;
 use super::refusal::Refusal;
 use super::{Handler, session};
 use crate::http::stream::Stream;
+use crate::liveness::contained;
 use crate::shutdown::{Shutdown, ShutdownWaiter};
 use crate::tls::ServerTls;
 use crate::workers::{Socket, Workers, lane};
@@ -77,9 +79,8 @@ pub(crate) async fn serve_tls<H: Handler>(
     let _closed = all_gone.recv().await;
 }
 
-async fn while_alive(alive: Sender<Infallible>, session: impl Future<Output = ()>) {
-    session.await;
-    drop(alive);
+fn while_alive(alive: Sender<Infallible>, session: impl Future<Output = ()>) -> impl Future<Output = ()> {
+    contained(Box::pin(session)).map(move |()| drop(alive))
 }
 
 /// An accepted socket, before it becomes a [`Connection`] on the thread that serves it.
