@@ -9,7 +9,7 @@
 //! 1. **Requests are serialized.** Each request is one transaction. The requests of all API servers have one total
 //!    order, and a request comes after every request that was answered before it was sent.
 //! 2. **Answers are durable.** Once a request is answered, its effect survives a crash of the catalog's process or
-//!    machine. A request that failed with [`CatalogFailure::Unavailable`] has changed nothing and never will. After
+//!    machine. A request that failed with [`CatalogFailure::Unavailable`] or `Full` has changed nothing and never will. After
 //!    [`CatalogFailure::Unknown`] it may or may not have taken effect; the API server can find out with
 //!    [`CatalogRequest::Settle`].
 //! 3. **Versions count up.** The versions of a key are numbered 1, 2, 3 … in the order in which they were written. A

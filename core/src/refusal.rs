@@ -64,6 +64,12 @@ pub enum Refusal {
          data server"
     )]
     NoSpace,
+    /// The disk of the catalog is full.
+    #[error("the catalog has no space left ({reason}); nothing was changed")]
+    CatalogFull {
+        /// The catalog's error message.
+        reason: String,
+    },
     /// With the object, the bucket would hold more than its quota.
     #[error(
         "the quota of the bucket is {quota_bytes} bytes, and it holds {used_bytes} already, so the object does not fit: \
@@ -182,7 +188,7 @@ impl Refusal {
             Self::PreconditionFailed => 412,
             Self::BrokenBody { .. } | Self::LengthMismatch { .. } | Self::DigestMismatch(_) => 400,
             Self::CannotDelete { .. } => 501,
-            Self::NoSpace | Self::QuotaExceeded { .. } => 507,
+            Self::NoSpace | Self::CatalogFull { .. } | Self::QuotaExceeded { .. } => 507,
             Self::Busy
             | Self::NoDataServer
             | Self::TooFewDataServers { .. }
@@ -214,7 +220,7 @@ impl Refusal {
             Self::Distrusted { .. } => "data_servers_distrusted",
             Self::Unanswered { .. } => "unanswered",
             Self::NotStored { .. } => "not_stored",
-            Self::NoSpace => "no_space",
+            Self::NoSpace | Self::CatalogFull { .. } => "no_space",
             Self::QuotaExceeded { .. } => "quota_exceeded",
             Self::Locked => "locked",
             Self::NotRemoved { .. } => "not_removed",

@@ -168,4 +168,20 @@ pub enum CatalogFailure {
         /// What interrupted the request.
         reason: String,
     },
+    /// Like [`Unavailable`](Self::Unavailable), because the disk of the catalog is full. Waiting does not help.
+    #[error("the catalog has no space left ({reason}); nothing was changed")]
+    Full {
+        /// The error of the catalog.
+        reason: String,
+    },
+}
+
+impl CatalogFailure {
+    /// What went wrong, without what that means for the request.
+    #[must_use]
+    pub fn into_reason(self) -> String {
+        match self {
+            Self::Unavailable { reason } | Self::Unknown { reason } | Self::Full { reason } => reason,
+        }
+    }
 }

@@ -68,6 +68,7 @@ codes! {
     IllegalLocationConstraintException 400 "The location constraint is not the region of this endpoint."
     IllegalVersioningConfigurationException 400 "The versioning configuration is not valid."
     IncompleteBody 400 "The body is shorter than the request says."
+    InsufficientStorage 507 "The store has no space left. Delete objects, or add disks."
     InternalError 500 "The server has an internal error. Try again."
     InvalidAccessKeyId 403 "The access key id is unknown."
     InvalidArgument 400 "An argument is invalid."

@@ -181,6 +181,7 @@ impl Client {
             }
             Refusal::NoSuchBucket
             | Refusal::NoSuchUpload
+            | Refusal::CatalogFull { .. }
             | Refusal::QuotaExceeded { .. }
             | Refusal::Locked
             | Refusal::TooFewDataServers { .. }

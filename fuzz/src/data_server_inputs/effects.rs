@@ -218,6 +218,7 @@ impl Asker {
             | Refusal::CannotDelete { .. }
             | Refusal::NoSuchBucket
             | Refusal::NoSuchUpload
+            | Refusal::CatalogFull { .. }
             | Refusal::QuotaExceeded { .. }
             | Refusal::Locked
             | Refusal::PreconditionFailed

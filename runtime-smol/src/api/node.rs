@@ -61,7 +61,7 @@ impl Node {
         let catalog = self.catalog.as_ref()?;
         let trouble = match within(SIGN_OF_LIFE, catalog.ask(CatalogRequest::Buckets)).await {
             Some(Ok(_)) => within(SIGN_OF_LIFE, catalog.write_obstacle()).await.flatten(),
-            Some(Err(CatalogFailure::Unavailable { reason } | CatalogFailure::Unknown { reason })) => Some(reason),
+            Some(Err(failure)) => Some(failure.into_reason()),
             None => Some(format!("it has not answered for {} s", SIGN_OF_LIFE.as_secs())),
         };
         Some(CatalogView { place: catalog.place(), trouble })

@@ -156,7 +156,7 @@ impl PostgresCatalog {
     fn not_opened(&self, trouble: Trouble) -> PostgresError {
         let url = self.url.clone();
         match trouble {
-            Trouble::Refused(reason) => PostgresError::Refused { url, reason },
+            Trouble::Refused(reason) | Trouble::Full(reason) => PostgresError::Refused { url, reason },
             Trouble::Overtaken(reason)
             | Trouble::Lost(reason)
             | Trouble::Unreachable(reason)

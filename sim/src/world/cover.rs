@@ -275,7 +275,7 @@ fn version_input(input: &VersionInput) -> Point {
 /// Only the answers to requests that simulated servers send have a coverage point of their own.
 fn catalog_outcome(outcome: &Result<CatalogAnswer, CatalogFailure>) -> Point {
     match outcome {
-        Err(CatalogFailure::Unavailable { .. }) => Point::CatalogUnavailable,
+        Err(CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. }) => Point::CatalogUnavailable,
         Err(CatalogFailure::Unknown { .. }) => Point::CatalogUnknown,
         Ok(CatalogAnswer::Written(_)) => Point::CatalogWritten,
         Ok(CatalogAnswer::PreconditionFailed) => Point::CatalogPreconditionFailed,

@@ -22,6 +22,15 @@ pub(super) fn refusal_of(failure: CatalogFailure) -> Refusal {
     match failure {
         CatalogFailure::Unavailable { reason } => Refusal::CatalogUnavailable { reason },
         CatalogFailure::Unknown { reason } => Refusal::OutcomeUnknown { reason },
+        CatalogFailure::Full { reason } => Refusal::CatalogFull { reason },
+    }
+}
+
+/// Like [`refusal_of`], for a request that changes nothing for the client: an unknown outcome is the same as no answer.
+pub(super) fn refusal_of_read(failure: CatalogFailure) -> Refusal {
+    match failure {
+        CatalogFailure::Unknown { reason } => Refusal::CatalogUnavailable { reason },
+        CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. } => refusal_of(failure),
     }
 }
 

@@ -12,6 +12,7 @@ use alloc::string::ToString as _;
 use super::super::context::Context;
 use super::super::messages::versions::NewVersion;
 use super::put::PutVersion;
+use super::context::refusal_of_read;
 use crate::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath};
 use crate::conditions::Conditions;
 use crate::id::RequestId;
@@ -81,10 +82,7 @@ impl FindBucket {
                 },
                 None => Refusal::NoSuchBucket,
             },
-            // A read changes nothing, so an unknown outcome is the same as no answer.
-            Err(CatalogFailure::Unavailable { reason } | CatalogFailure::Unknown { reason }) => {
-                Refusal::CatalogUnavailable { reason }
-            }
+            Err(failure) => refusal_of_read(failure),
             Ok(_) => unreachable!("the answer of the catalog fits the request"),
         };
         context.refuse(self.request, refusal);

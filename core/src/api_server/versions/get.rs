@@ -40,7 +40,7 @@ use super::super::context::Context;
 use super::super::locate_queries::Wanted;
 use super::super::messages::RelayFailure;
 use super::super::messages::versions::{BrokenRelay, ObjectInPieces, VersionEffect, VersionHead, VersionResponse};
-use super::context::{patience_with_others, refusal_of};
+use super::context::{patience_with_others, refusal_of_read};
 use crate::address::ServerAddress;
 use crate::catalog::{
     BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Found, ObjectPath, Properties, State, Version,
@@ -159,10 +159,7 @@ impl GetVersion {
                 }
             }
             Ok(CatalogAnswer::Found(None)) => self.is_missing(context),
-            // A read changes nothing, so an unknown outcome is the same as no answer.
-            Err(CatalogFailure::Unavailable { reason } | CatalogFailure::Unknown { reason }) => {
-                self.refuse(refusal_of(CatalogFailure::Unavailable { reason }), context);
-            }
+            Err(failure) => self.refuse(refusal_of_read(failure), context),
             Ok(_) => unreachable!("the answer of the catalog fits the request"),
         }
     }

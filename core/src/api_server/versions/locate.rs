@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use super::super::context::Context;
 use super::super::locate_queries::Wanted;
 use super::super::messages::ApiResponse;
-use super::context::refusal_of;
+use super::context::refusal_of_read;
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Found, ObjectPath, State};
 use crate::checksum::Checksum;
@@ -77,10 +77,7 @@ impl LocateVersion {
         match outcome {
             Ok(CatalogAnswer::Found(Some(found))) => self.found(found, context),
             Ok(CatalogAnswer::Found(None)) => context.refuse(self.request, Refusal::NotFound),
-            // A read changes nothing, so an unknown outcome is the same as no answer.
-            Err(CatalogFailure::Unavailable { reason } | CatalogFailure::Unknown { reason }) => {
-                context.refuse(self.request, refusal_of(CatalogFailure::Unavailable { reason }));
-            }
+            Err(failure) => context.refuse(self.request, refusal_of_read(failure)),
             Ok(_) => unreachable!("the answer of the catalog fits the request"),
         }
     }

@@ -14,6 +14,7 @@
 //! | committing  | it is unknown whether the version was written | settling                                 |
 //! | settling    | the version was written (kept, or gone since) | done, 200 or 204                         |
 //! | settling    | the version was not written (condemned)       | done, 503                                |
+//! | any         | the disk of the catalog is full               | done, 507                                |
 //! | any         | the catalog fails in any other way            | done, 503                                |
 //!
 //! If settling happens very late, the version may have been written, overwritten and forgotten in the meantime. Then
@@ -45,7 +46,7 @@ use super::super::messages::versions::{NewVersion, VersionResponse};
 use super::super::pending::{Committed, LateCopy};
 use super::super::readiness::copies_now;
 use super::clearing::Clearing;
-use super::context::refusal_of;
+use super::context::{refusal_of, refusal_of_read};
 use super::targets::has_room;
 use crate::address::ServerAddress;
 use crate::catalog::{
@@ -195,13 +196,9 @@ impl PutVersion {
                 context.note_registered();
                 self.send(context);
             }
-            // Neither a read nor a registration changes anything for the client. So even after an unknown outcome the
-            // catalog counts as unavailable.
-            (
-                Progress::Judging | Progress::Registering,
-                Err(CatalogFailure::Unavailable { reason } | CatalogFailure::Unknown { reason }),
-            ) => {
-                context.refuse(self.request, Refusal::CatalogUnavailable { reason });
+            // Neither a read nor a registration changes anything for the client.
+            (Progress::Judging | Progress::Registering, Err(failure)) => {
+                context.refuse(self.request, refusal_of_read(failure));
             }
             (Progress::Committing(durable), Ok(CatalogAnswer::Written(written))) => {
                 let durable = durable.clone();
@@ -220,7 +217,7 @@ impl PutVersion {
                 self.not_written(Refusal::NotFound, context);
             }
             (Progress::Committing(_), Ok(CatalogAnswer::Condemned)) => self.not_written(Refusal::UploadTooOld, context),
-            (Progress::Committing(_), Err(failure @ CatalogFailure::Unavailable { .. })) => {
+            (Progress::Committing(_), Err(failure @ (CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. }))) => {
                 self.not_written(refusal_of(failure), context);
             }
             (Progress::Committing(durable), Err(CatalogFailure::Unknown { .. })) => {
@@ -247,8 +244,7 @@ impl PutVersion {
                 }
             }
             (Progress::Settling(_), Err(failure)) => {
-                let (CatalogFailure::Unavailable { reason } | CatalogFailure::Unknown { reason }) = failure;
-                context.refuse(self.request, Refusal::OutcomeUnknown { reason });
+                context.refuse(self.request, Refusal::OutcomeUnknown { reason: failure.into_reason() });
             }
             (
                 Progress::Judging

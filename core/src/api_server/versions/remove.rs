@@ -17,7 +17,7 @@
 
 use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
-use super::context::refusal_of;
+use super::context::{refusal_of, refusal_of_read};
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, LockRequest, ObjectPath, Version};
 use crate::id::RequestId;
 use crate::refusal::Refusal;
@@ -77,17 +77,11 @@ impl RemoveVersion {
                 context.respond(self.request, VersionResponse::Removed);
             }
             (Progress::Asking, Err(CatalogFailure::Unknown { .. })) => self.ask(Progress::AskingAgain, context),
-            (
-                Progress::AskingAgain,
-                Err(CatalogFailure::Unavailable { reason } | CatalogFailure::Unknown { reason }),
-            ) => {
-                context.refuse(self.request, Refusal::OutcomeUnknown { reason });
+            (Progress::AskingAgain, Err(failure)) => {
+                context.refuse(self.request, Refusal::OutcomeUnknown { reason: failure.into_reason() });
             }
-            // A read changes nothing, so an unknown outcome is the same as no answer.
-            (Progress::Reading, Err(CatalogFailure::Unavailable { reason } | CatalogFailure::Unknown { reason })) => {
-                context.refuse(self.request, Refusal::CatalogUnavailable { reason });
-            }
-            (Progress::Asking, Err(failure @ CatalogFailure::Unavailable { .. })) => {
+            (Progress::Reading, Err(failure)) => context.refuse(self.request, refusal_of_read(failure)),
+            (Progress::Asking, Err(failure @ (CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. }))) => {
                 context.refuse(self.request, refusal_of(failure));
             }
             (Progress::Reading | Progress::Asking | Progress::AskingAgain, Ok(_)) => {

@@ -25,6 +25,7 @@ impl From<&Refusal> for S3Error {
             Refusal::CannotDelete { .. } => ErrorCode::NotImplemented,
             Refusal::BrokenBody { .. } | Refusal::LengthMismatch { .. } => ErrorCode::IncompleteBody,
             Refusal::DigestMismatch(_) => ErrorCode::BadDigest,
+            Refusal::NoSpace | Refusal::CatalogFull { .. } => ErrorCode::InsufficientStorage,
             // No client repeats the request after this one, which is also Ceph's.
             Refusal::QuotaExceeded { .. } => ErrorCode::QuotaExceeded,
             Refusal::Locked => return S3Error::new(ErrorCode::AccessDenied).with_message(LOCKED),
@@ -33,7 +34,6 @@ impl From<&Refusal> for S3Error {
             | Refusal::Distrusted { .. }
             | Refusal::Unanswered { .. }
             | Refusal::NotStored { .. }
-            | Refusal::NoSpace
             | Refusal::NotRemoved { .. }
             | Refusal::CatalogUnavailable { .. }
             | Refusal::StaleCatalog
@@ -60,6 +60,8 @@ mod tests {
         for (refusal, code) in [
             (Refusal::NotFound, ErrorCode::NoSuchKey),
             (Refusal::Busy, ErrorCode::SlowDown),
+            (Refusal::NoSpace, ErrorCode::InsufficientStorage),
+            (Refusal::CatalogFull { reason: String::new() }, ErrorCode::InsufficientStorage),
             (Refusal::StaleCatalog, ErrorCode::ServiceUnavailable),
             (Refusal::BrokenBody { reason: String::new() }, ErrorCode::IncompleteBody),
         ] {

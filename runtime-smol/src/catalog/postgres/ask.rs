@@ -92,7 +92,7 @@ impl Attempts {
             }
             Trouble::Lost(_) => true,
             // It is worth waiting to learn the outcome of a write that was sent before.
-            Trouble::Unreachable(_) | Trouble::Refused(_) => self.unanswered.is_some(),
+            Trouble::Unreachable(_) | Trouble::Refused(_) | Trouble::Full(_) => self.unanswered.is_some(),
             Trouble::Unanswered(reason) => {
                 self.unanswered = Some(reason.clone());
                 effect_of(request) != Effect::WritesOnce

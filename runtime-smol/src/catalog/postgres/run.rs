@@ -52,6 +52,7 @@ impl Run {
                 trouble @ (Trouble::Overtaken(_)
                 | Trouble::Lost(_)
                 | Trouble::Unreachable(_)
+                | Trouble::Full(_)
                 | Trouble::Unanswered(_)) => return Err(trouble),
             },
         };

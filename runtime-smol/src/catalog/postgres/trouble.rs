@@ -17,6 +17,8 @@ pub(super) enum Trouble {
     Unreachable(String),
     /// The server refused. Nothing was done.
     Refused(String),
+    /// The disk of the server is full. Nothing was done.
+    Full(String),
     /// A write was sent and not answered. It may have been done, or may still be done.
     Unanswered(String),
 }
@@ -71,6 +73,7 @@ impl Trouble {
             // before a migration. Invalid statement name: the prepared statement does not exist.
             Some("25006" | "0A000" | "26000") => Self::Lost(reason),
             Some(_) | None if is_the_end(error) => Self::Lost(reason),
+            Some("53100") => Self::Full(reason),
             Some(_) | None => Self::Refused(reason),
         }
     }
@@ -78,7 +81,7 @@ impl Trouble {
     /// Whether the connection can be used again.
     pub(super) const fn spares_the_connection(&self) -> bool {
         match self {
-            Self::Overtaken(_) | Self::Refused(_) => true,
+            Self::Overtaken(_) | Self::Refused(_) | Self::Full(_) => true,
             Self::Lost(_) | Self::Unreachable(_) | Self::Unanswered(_) => false,
         }
     }
@@ -89,6 +92,7 @@ impl Trouble {
             Self::Overtaken(reason) | Self::Lost(reason) | Self::Unreachable(reason) | Self::Refused(reason) => {
                 CatalogFailure::Unavailable { reason }
             }
+            Self::Full(reason) => CatalogFailure::Full { reason },
             Self::Unanswered(reason) => CatalogFailure::Unknown { reason },
         }
     }
@@ -105,6 +109,7 @@ impl Trouble {
             | Self::Lost(reason)
             | Self::Unreachable(reason)
             | Self::Refused(reason)
+            | Self::Full(reason)
             | Self::Unanswered(reason) => reason,
         }
     }
@@ -169,6 +174,7 @@ mod tests {
         ] {
             assert_eq!(trouble.into_failure(), CatalogFailure::Unavailable { reason: reason() });
         }
+        assert_eq!(Trouble::Full(reason()).into_failure(), CatalogFailure::Full { reason: reason() });
         assert_eq!(Trouble::Unanswered(reason()).into_failure(), CatalogFailure::Unknown { reason: reason() });
     }
 }

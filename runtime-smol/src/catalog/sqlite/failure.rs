@@ -5,7 +5,8 @@ use rusqlite::ErrorCode;
 
 /// The failure to report for an error that left nothing changed.
 pub(super) fn unavailable(error: &rusqlite::Error) -> CatalogFailure {
-    CatalogFailure::Unavailable { reason: reason(error) }
+    let reason = reason(error);
+    if is_full(error) { CatalogFailure::Full { reason } } else { CatalogFailure::Unavailable { reason } }
 }
 
 /// Whether the disk was full.

@@ -118,7 +118,8 @@ impl Writer {
                     self.carry_out(vec![order]);
                 }
             }
-            Err(Broken::NotBegun(reason) | Broken::Undone(reason) | Broken::NoRoom(reason)) => {
+            Err(Broken::NoRoom(reason)) => tell_all(orders, &CatalogFailure::Full { reason }),
+            Err(Broken::NotBegun(reason) | Broken::Undone(reason)) => {
                 tell_all(orders, &CatalogFailure::Unavailable { reason });
             }
             Err(Broken::Open(reason)) => {

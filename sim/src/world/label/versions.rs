@@ -119,6 +119,7 @@ pub(crate) fn catalog_outcome(outcome: &Result<CatalogAnswer, CatalogFailure>) -
     match outcome {
         Ok(answer) => catalog_answer(answer),
         Err(CatalogFailure::Unavailable { reason }) => format!("unavailable: {reason}"),
+        Err(CatalogFailure::Full { reason }) => format!("full: {reason}"),
         Err(CatalogFailure::Unknown { reason }) => format!("outcome unknown: {reason}"),
     }
 }

@@ -186,9 +186,14 @@ impl PutVersion {
         let members = context.membership.members();
         let known = members.filter(|(_, member)| !member.is_of_the_seed() && !member.health().has_stuck_disk()).count();
         let needed = self.write.quorum();
+        // A copy that was given up because the others found no space has not failed by itself.
+        let is_any_full = attempts.iter().any(|(_, failure)| *failure == TransferFailure::Full);
+        let is_for_space = |failure: &TransferFailure| {
+            *failure == TransferFailure::Full || (is_any_full && *failure == TransferFailure::GivenUp)
+        };
         if context.membership.is_empty() && attempts.is_empty() {
             Refusal::NoDataServer
-        } else if attempts.iter().any(|(_, failure)| *failure != TransferFailure::Full) {
+        } else if attempts.iter().any(|(_, failure)| !is_for_space(failure)) {
             Refusal::NotStored { attempts }
         } else if known < needed {
             Refusal::TooFewDataServers { known, needed }

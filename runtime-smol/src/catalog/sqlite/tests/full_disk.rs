@@ -7,7 +7,7 @@ use std::fs;
 use std::process::Command;
 
 fn assert_no_room(outcome: &Result<CatalogAnswer, CatalogFailure>) {
-    let Err(CatalogFailure::Unavailable { reason }) = outcome else { panic!("{outcome:?}") };
+    let Err(CatalogFailure::Full { reason }) = outcome else { panic!("{outcome:?}") };
     assert!(reason.contains("free some space on the disk that holds the catalog"), "{reason}");
 }
 
