@@ -71,6 +71,8 @@ pub struct ApiServer {
     membership: Membership,
     locate_queries: LocateQueries,
     requests: BTreeMap<RequestId, Box<ActiveRequest>>,
+    /// How many requests are taken beyond the limit of the settings.
+    headroom: usize,
     pending: Pending,
     waiting_writes: WaitingWrites,
     second_tries: SecondTries,
@@ -97,6 +99,7 @@ impl ApiServer {
             membership: Membership::new(config.timing.expiry(), config.max_members),
             locate_queries: LocateQueries::new(&config),
             requests: BTreeMap::new(),
+            headroom: 0,
             pending: Pending::default(),
             waiting_writes: WaitingWrites::default(),
             second_tries: SecondTries::new(),
@@ -107,6 +110,14 @@ impl ApiServer {
             counters: ApiCounters::default(),
             config,
         })
+    }
+
+    /// Takes this many requests beyond [`ApiConfig::max_requests`]. This is for a driver that applies that limit itself, by
+    /// [fair shares](crate::fair_share), and makes several requests for one of a client.
+    #[must_use]
+    pub const fn with_headroom(mut self, requests: usize) -> Self {
+        self.headroom = requests;
+        self
     }
 
     /// Identifies this run of the process.
@@ -213,7 +224,7 @@ impl ApiServer {
         // PUTs.
         let is_put = matches!(operation, ApiOperation::Put { .. } | ApiOperation::Version(VersionOperation::Put(_)));
         let late_copies = if is_put { self.pending.late_copies() } else { 0 };
-        if self.requests_under_way().max(late_copies) >= self.config.max_requests {
+        if self.requests_under_way().saturating_sub(self.headroom).max(late_copies) >= self.config.max_requests {
             self.counters.requests_busy += 1;
             effects.push(ApiEffect::Respond { request, response: ApiResponse::Refused(Refusal::Busy) });
             return;

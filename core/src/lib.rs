@@ -118,6 +118,7 @@ pub mod data_server;
 mod decimal;
 pub mod digest;
 pub mod etag;
+pub mod fair_share;
 pub mod health;
 pub mod heartbeat;
 mod hex;

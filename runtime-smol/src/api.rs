@@ -22,6 +22,7 @@ mod maintenance;
 mod members;
 pub(crate) mod node;
 mod objects_bucket;
+mod places;
 mod quotas;
 mod relay;
 mod replies;
@@ -48,6 +49,7 @@ use lode_core::s3::encryption::OperatorKeys;
 use smol::{Async, Executor};
 
 pub(crate) use self::objects_bucket::add_from as add_from_bucket;
+pub(crate) use self::places::{Class, Place};
 pub(crate) use self::quotas::check as check_quota;
 pub(crate) use self::replies::told;
 pub(crate) use self::serve::readyz;
@@ -61,6 +63,7 @@ use self::door::Door;
 use self::held::HeldMemory;
 use self::node::Node;
 use self::objects_bucket::ObjectsBucket;
+use self::places::Places;
 use self::quotas::Quotas;
 use self::serve::Service;
 use self::settings_copy::Copier;
@@ -72,7 +75,7 @@ use crate::clock::within;
 use crate::cluster_key::Credentials;
 use crate::engine::Engine;
 use crate::http::client::{ClientLimits, HttpClient};
-use crate::http::server::{Limits, serve_tls};
+use crate::http::server::{Limits, serve_fairly};
 use crate::liveness::Liveness;
 use crate::s3::{self, RootKey, S3Endpoint};
 use crate::shutdown::Shutdown;
@@ -88,9 +91,9 @@ const IDLE_SWEEP_PERIOD: Duration = Duration::from_secs(10);
 const LOOSE_ENDS_LIMIT: Duration = Duration::from_secs(5);
 const LOOSE_ENDS_LOOK: Duration = Duration::from_millis(20);
 
-/// The most open connections to data servers. This allows two per request, since a request may query one server while
-/// another one sends data.
-const MAX_CONNECTIONS: usize = 8192;
+/// The limit of open connections to data servers is at least this. It is higher if the requests need more: each may stream
+/// all of its copies and read from one more server, and slow uploads must not take the last connection.
+const MIN_CONNECTIONS: usize = 8192;
 
 /// How many idle connections to keep per data server. Requests come and go in batches, because they share syncs. With
 /// fewer idle connections than clients, many requests would have to reconnect.
@@ -272,7 +275,11 @@ impl ApiServerBuilder {
     /// If the settings are invalid, or if it is not possible to listen on the address.
     pub fn build(self) -> Result<ApiServer, StartError> {
         let upkeep = self.catalog.is_some().then(|| self.config.upkeep.unwrap_or_default());
-        let mut machine = Machine::new(ApiConfig { upkeep, ..self.config }, fresh_incarnation())?;
+        let (max_requests, max_connections) = (self.config.max_requests, self.limits.connections_max);
+        let open_connections =
+            max_requests.saturating_mul(self.config.copies.most().saturating_add(1)).max(MIN_CONNECTIONS);
+        let mut machine = Machine::new(ApiConfig { upkeep, ..self.config }, fresh_incarnation())?
+            .with_headroom(places::headroom(max_requests, max_connections));
         let (listener, address) = listen(self.listen)?;
         let listen_for_s3 = |endpoint: S3Endpoint| {
             let (listener, address) = listen(endpoint.address())?;
@@ -280,7 +287,7 @@ impl ApiServerBuilder {
         };
         let s3 = self.s3.map(listen_for_s3).transpose()?;
         let root = self.root.or_else(|| s3.as_ref().map(|(_, endpoint)| endpoint.root().clone()));
-        let (open_connections, idle_connections_per_server) = (MAX_CONNECTIONS, MAX_IDLE_CONNECTIONS);
+        let idle_connections_per_server = MAX_IDLE_CONNECTIONS;
         let mut client =
             HttpClient::new(ClientLimits { open_connections, idle_connections_per_server, ..ClientLimits::default() });
         if let Some(trust) = self.trust {
@@ -298,6 +305,7 @@ impl ApiServerBuilder {
             client,
             catalog,
             held,
+            places: Places::new(max_requests, max_connections),
             manifests,
             quotas,
             objects,
@@ -388,15 +396,18 @@ impl ApiServer {
                 let tls = endpoint.server_tls();
                 let service = Arc::new(s3::Service::new(Arc::clone(&engine), endpoint));
                 let threads = (Arc::clone(&executor), workers.clone());
-                serve_tls(listener, service, limits.clone(), threads, shutdown.clone(), tls).await;
+                let limits = (limits.clone(), Some(&engine.own.places.s3_connections));
+                serve_fairly(listener, service, limits, threads, shutdown.clone(), tls).await;
             };
             let threads = (Arc::clone(&executor), workers.clone());
-            let served = serve_tls(listener, Arc::new(service), limits.clone(), threads, shutdown.clone(), tls);
+            let limits = (limits.clone(), Some(&engine.own.places.plain_connections));
+            let served = serve_fairly(listener, Arc::new(service), limits, threads, shutdown.clone(), tls);
             let served = join(served, served_s3).map(|_| ());
             let beside = smol::future::or(members::watch(&engine), heartbeats::ask_when_none_come(&engine));
             let beside = smol::future::or(beside, departures::watch(&engine));
             let beside = smol::future::or(beside, lifecycle::watch(&engine));
             let beside = smol::future::or(beside, door.watch(&engine, address));
+            let beside = smol::future::or(beside, places::watch_keys(&engine.own));
             let mut copier = Copier::new(&engine, root.as_ref());
             let copying = async {
                 let Some(copier) = &mut copier else { return std::future::pending().await };

@@ -103,6 +103,11 @@ impl Figures {
         self
     }
 
+    /// Adds what `/readyz` says.
+    pub(crate) fn of_readiness(self, is_ready: bool) -> Self {
+        self.gauge("lode_ready", "Whether a PUT would succeed, as /readyz tells.", is_ready.into())
+    }
+
     /// Adds the metrics of the HTTP requests.
     pub(crate) fn of_requests(mut self, requests: &Requests) -> Self {
         self.requests = Some(requests.clone());

@@ -11,8 +11,9 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
+use crate::audit::Interface;
 use crate::flood_log::{FloodLog, Repeated};
-use crate::http::server::Answered;
+use crate::http::server::{Answered, Outcome};
 
 /// The upper bounds of the histogram buckets for request durations, in seconds.
 const BUCKETS: [f64; 16] =
@@ -36,6 +37,33 @@ const FAILED_LOGINS: [&str; 3] = [KEY_REFUSED, "InvalidAccessKeyId", "SignatureD
 pub(crate) struct Requests {
     answers: Family<Answer, Counter>,
     durations: Family<Asked, Histogram, fn() -> Histogram>,
+    calls: Calls,
+}
+
+/// What a client of an API server asks for. No label contains anything that the client can choose freely.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct Call {
+    interface: &'static str,
+    operation: Cow<'static, str>,
+    method: &'static str,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct CallAnswer {
+    interface: &'static str,
+    operation: Cow<'static, str>,
+    method: &'static str,
+    status: u16,
+    error: Cow<'static, str>,
+}
+
+/// The metrics by interface and operation. Only API servers have any.
+#[derive(Debug, Clone)]
+struct Calls {
+    answers: Family<CallAnswer, Counter>,
+    durations: Family<Call, Histogram, fn() -> Histogram>,
+    received: Family<Call, Counter>,
+    sent: Family<Call, Counter>,
 }
 
 /// The labels of the request counter. To keep the number of time series small, rare methods share one label, and errors
@@ -81,8 +109,14 @@ impl Served {
         }
     }
 
-    /// Records whether a login has failed, and nothing else about the request. Returns whether it has.
-    pub(crate) fn note_login(&self, answered: &Answered<'_>) -> bool {
+    /// Records a finished request to an interface of an API server.
+    pub(crate) fn note_of(&self, interface: Interface, answered: &Answered<'_>) {
+        self.requests.calls.count(interface, answered);
+        self.note(answered);
+    }
+
+    /// Records whether a login has failed. Returns whether it has.
+    fn note_login(&self, answered: &Answered<'_>) -> bool {
         let Some(error) = answered.error.filter(|error| FAILED_LOGINS.contains(&&*error.code)) else { return false };
         self.failed_logins.fetch_add(1, Ordering::Relaxed);
         self.log("failed_login".into(), &error.message, answered);
@@ -118,6 +152,11 @@ impl Requests {
         registry.register("lode_http_requests", "Requests by method, status and error", self.answers.clone());
         let help = "Time from the end of a request's head to the end of its answer";
         registry.register_with_unit("lode_http_request_duration", help, Unit::Seconds, self.durations.clone());
+        let Calls { answers, durations, received, sent } = self.calls.clone();
+        registry.register("lode_api_requests", "Requests by interface, operation, status and error", answers);
+        registry.register_with_unit("lode_api_request_duration", help, Unit::Seconds, durations);
+        registry.register_with_unit("lode_api_received", "Bodies of requests that have ended", Unit::Bytes, received);
+        registry.register_with_unit("lode_api_sent", "Bodies of answers that have ended", Unit::Bytes, sent);
     }
 
     fn count(&self, answered: &Answered<'_>) {
@@ -129,10 +168,49 @@ impl Requests {
     }
 }
 
+impl Calls {
+    fn count(&self, interface: Interface, answered: &Answered<'_>) {
+        let interface = match interface {
+            Interface::Plain => "plain",
+            Interface::S3 => "s3",
+        };
+        let operation = answered.noted.and_then(|noted| noted.label().cloned()).unwrap_or(Cow::Borrowed("unknown"));
+        let (method, status) = (method_label(answered.method), answered.status.map_or(0, u16::from));
+        let call = Call { interface, operation, method };
+        self.durations.get_or_create(&call).observe(answered.took.as_secs_f64());
+        for (family, bytes) in [(&self.received, answered.received_bytes), (&self.sent, answered.sent_bytes)] {
+            if bytes > 0 {
+                family.get_or_create(&call).inc_by(bytes);
+            }
+        }
+        let answer = CallAnswer { interface, operation: call.operation, method, status, error: error_label(answered) };
+        self.answers.get_or_create(&answer).inc();
+    }
+}
+
 impl Default for Requests {
     fn default() -> Self {
-        Self { answers: Family::default(), durations: Family::new_with_constructor(|| Histogram::new(BUCKETS)) }
+        let histogram: fn() -> Histogram = || Histogram::new(BUCKETS);
+        let calls = Calls {
+            answers: Family::default(),
+            durations: Family::new_with_constructor(histogram),
+            received: Family::default(),
+            sent: Family::default(),
+        };
+        Self { answers: Family::default(), durations: Family::new_with_constructor(histogram), calls }
     }
+}
+
+/// The code of the error. A request can also fail after its status 200 was sent.
+fn error_label(answered: &Answered<'_>) -> Cow<'static, str> {
+    if let Some(error) = answered.error {
+        return error.code.clone();
+    }
+    Cow::Borrowed(match answered.noted.and_then(|noted| noted.outcome()) {
+        Some(Outcome::LateError(code)) => code,
+        Some(Outcome::Objects(_)) | None if answered.is_complete => "",
+        Some(Outcome::Objects(_)) | None => "incomplete",
+    })
 }
 
 fn method_label(method: Option<Method>) -> &'static str {
@@ -163,7 +241,7 @@ fn trouble<'a>(answered: &'a Answered<'_>) -> Option<(Cow<'static, str>, &'a str
 mod tests {
     use std::time::Duration;
 
-    use crate::http::server::ErrorSaid;
+    use crate::http::server::{ErrorSaid, Noted};
 
     use super::*;
     use crate::metrics::{Figures, Format};
@@ -204,6 +282,21 @@ mod tests {
             r#"lode_http_request_duration_seconds_count{method="PUT"} 3"#,
         ] {
             assert!(text.lines().any(|written| written == line), "{line} is not in\n{text}");
+        }
+    }
+
+    #[test]
+    fn an_error_after_status_200_is_counted_as_one() {
+        let (served, noted) = (Served::default(), Noted::default());
+        noted.note_label("CopyObject");
+        let copy = Answered { noted: Some(&noted), ..answered(Method::Put, StatusCode::Ok, None) };
+        served.note_of(Interface::S3, &Answered { is_complete: false, ..copy.clone() });
+        noted.note_outcome(Outcome::LateError("InsufficientStorage"));
+        served.note_of(Interface::S3, &copy);
+        let text = Figures::default().of_requests(served.requests()).encode(Format::Text).unwrap();
+        for error in ["incomplete", "InsufficientStorage"] {
+            let labels = format!(r#"interface="s3",operation="CopyObject",method="PUT",status="200",error="{error}""#);
+            assert!(text.contains(&format!("lode_api_requests_total{{{labels}}} 1\n")), "{text}");
         }
     }
 

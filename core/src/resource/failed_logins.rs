@@ -47,7 +47,7 @@ impl FailedLogins {
 }
 
 /// The part of an address that a client cannot change as it likes: of version 6, the first 64 bits.
-fn network(address: IpAddr) -> IpAddr {
+pub(crate) fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => address.into(),
         IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),

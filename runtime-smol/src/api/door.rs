@@ -205,7 +205,8 @@ impl Door {
         Admitted::of(&payload, matches!(need, Need::Objects { .. }))
     }
 
-    fn note_client(&self, engine: &Engine<Node>, exchange: &Exchange, key: &AccessKey) {
+    fn note_client(&self, engine: &Engine<Node>, exchange: &Exchange, key: &Arc<AccessKey>) {
+        exchange.noted().note_login(key, self.keys.is_root(key.id.as_str()));
         if engine.own.audit.is_some() {
             exchange.noted().note_client(self.keys.name_of(key));
         }

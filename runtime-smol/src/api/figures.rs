@@ -4,18 +4,19 @@ use lode_core::api_server::Strangers;
 use lode_core::api_server::upkeep::report::UpkeepReport;
 use lode_core::health::Symptom;
 use lode_core::membership::{Membership, Trust};
+use lode_core::refusal::Refusal;
 use lode_core::time::Instant;
 use lode_core::wire::DiskTrouble;
 
-use super::node::Node;
+use super::node::{CatalogView, Node};
 use crate::engine::Engine;
 use crate::metrics::{Figures, Trouble};
 
 const DOUBTED: &str = "doubted";
 const SICK: &str = "sick";
 
-/// Collects the metrics of this API server.
-pub(super) fn of(engine: &Engine<Node>) -> Figures {
+/// Collects the metrics of this API server. `catalog` is `None` if it has none.
+pub(super) fn of(engine: &Engine<Node>, is_ready: bool, catalog: Option<&CatalogView>) -> Figures {
     let dropped = engine.link().dropped();
     let (counters, members, requests, queries, bus_up) = engine.driver.look(|machine, _| {
         let membership = machine.membership();
@@ -28,6 +29,7 @@ pub(super) fn of(engine: &Engine<Node>) -> Figures {
     let figures = Figures::default()
         .of_troubles(troubles)
         .of_requests(engine.served.requests())
+        .of_readiness(is_ready)
         .gauge("lode_bus_up", "Whether the message bus is connected.", u64::from(bus_up))
         .gauge("lode_data_servers", "Number of known data servers.", members as u64)
         .gauge("lode_data_servers_doubted", "Data servers that failed recently and are used last.", doubted as u64)
@@ -73,7 +75,7 @@ pub(super) fn of(engine: &Engine<Node>) -> Figures {
         .counter(
             "lode_requests_busy",
             "Requests refused because the limit of requests was reached.",
-            counters.requests_busy,
+            counters.requests_busy + engine.own.places.refused(),
         )
         .counter(
             "lode_failed_logins",
@@ -82,6 +84,13 @@ pub(super) fn of(engine: &Engine<Node>) -> Figures {
         )
         .counter("lode_bus_dropped_out", "Messages to the bus that were dropped.", dropped.outgoing)
         .counter("lode_bus_dropped_in", "Messages from the bus that were dropped.", dropped.incoming);
+    let mut figures = engine.own.places.add_to(figures);
+    if let Some(catalog) = catalog {
+        let is_stale = engine.driver.look(|machine, now| machine.obstacle(now) == Some(Refusal::StaleCatalog));
+        figures = figures
+            .gauge("lode_catalog_up", "Whether the catalog answers.", catalog.trouble.is_none().into())
+            .gauge("lode_catalog_stale", "Whether the catalog is older than the data.", is_stale.into());
+    }
     let figures = match &engine.own.audit {
         Some(audit) => {
             figures.counter("lode_audit_lines_lost", "Requests that are not in the audit log.", audit.lost_lines())

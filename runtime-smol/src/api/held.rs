@@ -4,12 +4,14 @@
 //! no memory. If there is no memory for the next piece of a body, we wait briefly, since most uploads are short, and
 //! read nothing from the client in the meantime. After that the body is streamed, like a longer one. It is still
 //! stored, but if a data server fails during the transfer, the client has to send the body again.
+//!
+//! [`MemoryShares`] keeps one client from taking all of the memory.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_io::Timer;
+use lode_core::fair_share::{Client, MemoryShares};
 
 use crate::pieces::PIECE_BYTES;
 
@@ -29,15 +31,13 @@ const PAUSE_MS: std::ops::Range<u64> = 100..400;
 
 /// The memory budget for the bodies of all requests to one server.
 #[derive(Debug)]
-pub(super) struct HeldMemory {
-    most_bytes: usize,
-    taken_bytes: AtomicUsize,
-}
+pub(super) struct HeldMemory(Mutex<MemoryShares>);
 
 /// The buffer of one body. Dropping it returns its memory to the budget.
 #[derive(Debug)]
 pub(super) struct HeldBody {
     memory: Arc<HeldMemory>,
+    client: Option<Client>,
     /// Only the first [`received`](Self::received) bytes contain data.
     bytes: Vec<u8>,
     received: usize,
@@ -47,24 +47,23 @@ impl HeldMemory {
     /// Creates a budget of this size.
     pub(super) fn new(most_bytes: u64) -> Arc<Self> {
         let most_bytes = usize::try_from(most_bytes).unwrap_or(usize::MAX);
-        Arc::new(Self { most_bytes, taken_bytes: AtomicUsize::new(0) })
+        Arc::new(Self(Mutex::new(MemoryShares::new(most_bytes))))
     }
 
     /// The number of bytes in use.
     pub(super) fn taken_bytes(&self) -> usize {
-        self.taken_bytes.load(Ordering::Relaxed)
+        self.shares().taken_bytes()
     }
 
-    fn take(&self, bytes: usize) -> bool {
-        let with_these = |taken: usize| taken.checked_add(bytes).filter(|taken| *taken <= self.most_bytes);
-        self.taken_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, with_these).is_ok()
+    fn shares(&self) -> MutexGuard<'_, MemoryShares> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl HeldBody {
-    /// Creates an empty buffer.
-    pub(super) const fn new(memory: Arc<HeldMemory>) -> Self {
-        Self { memory, bytes: Vec::new(), received: 0 }
+    /// Creates an empty buffer for a body that this client sends, if any does.
+    pub(super) const fn new(memory: Arc<HeldMemory>, client: Option<Client>) -> Self {
+        Self { memory, client, bytes: Vec::new(), received: 0 }
     }
 
     /// The received data.
@@ -88,7 +87,7 @@ impl HeldBody {
         if self.received == self.bytes.len() {
             let left = left_bytes.map_or(usize::MAX, |left| usize::try_from(left).unwrap_or(usize::MAX));
             let growth = self.received.clamp(FIRST_BYTES, MOST_GROWTH_BYTES).min(left.max(1));
-            if !self.memory.take(growth) {
+            if !self.memory.shares().take(self.client.as_ref(), growth) {
                 return None;
             }
             self.bytes.reserve_exact(growth);
@@ -105,7 +104,7 @@ impl HeldBody {
 
     /// Frees the buffer after its content was sent elsewhere.
     pub(super) fn clear(&mut self) {
-        self.memory.taken_bytes.fetch_sub(self.bytes.len(), Ordering::Relaxed);
+        self.memory.shares().release(self.client.as_ref(), self.bytes.len());
         (self.bytes, self.received) = (Vec::new(), 0);
     }
 }
@@ -129,7 +128,7 @@ mod tests {
     #[test]
     fn memory_grows_with_what_has_come() {
         let memory = HeldMemory::new(u64::MAX);
-        let mut body = HeldBody::new(Arc::clone(&memory));
+        let mut body = HeldBody::new(Arc::clone(&memory), None);
         assert_eq!(memory.taken_bytes(), 0);
         for _ in 0..1000 {
             receive(&mut body, Some(1 << 20), 1).unwrap();
@@ -146,16 +145,25 @@ mod tests {
     }
 
     #[test]
+    fn one_client_leaves_memory_for_the_next() {
+        let memory = HeldMemory::new(16 * FIRST_BYTES as u64);
+        let body = |host| HeldBody::new(Arc::clone(&memory), Some(Client::of_address([10, 0, 0, host].into())));
+        let mut greedy = [1; 20].map(body);
+        assert_eq!(greedy.iter_mut().filter_map(|body| receive(body, None, 1)).count(), 14);
+        assert!(body(2).room(None).is_some());
+    }
+
+    #[test]
     fn all_together_never_have_more_than_the_bound() {
         let memory = HeldMemory::new(3 * FIRST_BYTES as u64);
-        let mut bodies = [(); 5].map(|()| HeldBody::new(Arc::clone(&memory)));
+        let mut bodies = [(); 5].map(|()| HeldBody::new(Arc::clone(&memory), None));
         let held = bodies.iter_mut().filter_map(|body| receive(body, None, usize::MAX)).count();
         assert_eq!((held, memory.taken_bytes()), (3, 3 * FIRST_BYTES));
         assert!(bodies[0].room(None).is_none(), "nor does one that was begun get more");
         bodies[1].clear();
         assert!(bodies[0].room(None).is_some(), "what one gives back another gets");
         drop(bodies);
-        let mut bodies = [(); 4].map(|()| HeldBody::new(Arc::clone(&memory)));
+        let mut bodies = [(); 4].map(|()| HeldBody::new(Arc::clone(&memory), None));
         let [first, others @ ..] = &mut bodies;
         assert!(others.iter_mut().all(|body| body.room(None).is_some()));
         let one_ends = async {

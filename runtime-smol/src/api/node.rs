@@ -11,6 +11,7 @@ use lode_core::s3::encryption::OperatorKeys;
 use super::bucket_figures::BucketFigures;
 use super::held::HeldMemory;
 use super::objects_bucket::ObjectsBucket;
+use super::places::Places;
 use super::quotas::Quotas;
 use super::versions::Manifests;
 use crate::audit::AuditLog;
@@ -27,6 +28,7 @@ pub(crate) struct Node {
     pub(super) catalog: Option<Arc<dyn Catalog>>,
     /// The memory budget for buffered bodies.
     pub(super) held: Arc<HeldMemory>,
+    pub(crate) places: Places,
     /// The manifests of objects that were read last.
     pub(super) manifests: Manifests,
     pub(super) quotas: Quotas,

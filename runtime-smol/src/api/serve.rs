@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::join3;
 use http_types::StatusCode;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, RelayBody};
@@ -21,6 +22,7 @@ use super::cluster::Cluster;
 use super::door::{Admitted, Door};
 use super::held::HeldBody;
 use super::node::Node;
+use super::places::{Class, client_of};
 use super::replies::reply_of;
 use super::upload::UploadBody;
 use super::{bucket_figures, buckets, fetch, figures, keys, maintenance, versions};
@@ -46,9 +48,15 @@ impl Handler for Service {
         if self.engine.own.audit.is_some() || is_probe(&exchange) {
             note(&mut exchange);
         }
+        let (label, class) = classify(&exchange);
+        exchange.noted().note_label(label);
         let admitted = match self.door.admit(&self.engine, &exchange).await {
             Ok(admitted) => admitted,
             Err(reply) => return request::respond(exchange, *reply).await,
+        };
+        let _place = match class.map(|class| self.engine.own.places.take(class, &exchange)).transpose() {
+            Ok(place) => place,
+            Err(refusal) => return request::respond(exchange, Reply::refusal(&refusal)).await,
         };
         if admitted.is_sandboxed {
             exchange.add_header_to_answer(SANDBOX.0, SANDBOX.1);
@@ -63,11 +71,25 @@ impl Handler for Service {
         if is_answer_to_probe(answered) {
             return;
         }
-        self.engine.served.note(answered);
+        self.engine.served.note_of(Interface::Plain, answered);
         if let Some(audit) = &self.engine.own.audit {
             audit.note(Interface::Plain, answered);
         }
     }
+}
+
+/// The name of the operation for metrics, and whose places the request uses. Health checks need none.
+fn classify(exchange: &Exchange) -> (&'static str, Option<Class>) {
+    // Nearly all requests are of this kind, and need not be parsed twice.
+    let is_of_object = exchange.target().path().strip_prefix(b"/objects/").is_some_and(|key| !key.is_empty());
+    let name =
+        if is_of_object { "objects" } else { resource::operation::Operation::of(exchange.target().as_bytes()).name };
+    let class = match name {
+        "healthz" | "readyz" => None,
+        "objects" | "list" | "locate" | "versions" => Some(Class::Client),
+        _ => Some(Class::Operator),
+    };
+    (name, class)
 }
 
 /// `lode` asks this before its first request, without a key, to find out whether it talks to a data server. Neither the
@@ -166,8 +188,11 @@ impl Service {
             Resource::Healthz if driver.has_failed() => request::failed_machine(),
             Resource::Readyz => readyz(&self.engine).await,
             Resource::Metrics => {
-                let buckets = Box::pin(bucket_figures::of(&self.engine)).await;
-                request::metrics(exchange, figures::of(&self.engine).of_buckets(buckets))
+                let engine = &self.engine;
+                let asked = join3(bucket_figures::of(engine), readyz(engine), engine.own.look_at_catalog());
+                let (buckets, ready, catalog) = Box::pin(asked).await;
+                let is_ready = ready.head.status() == StatusCode::Ok;
+                request::metrics(exchange, figures::of(engine, is_ready, catalog.as_ref()).of_buckets(buckets))
             }
             Resource::Healthz | Resource::Object(_) | Resource::Locate { .. } | Resource::Unknown => request::healthz(),
         }
@@ -180,7 +205,7 @@ impl Service {
         }
         let upload = match (&*operation, request::digests(&exchange).and_then(|digests| admitted.add_to(digests))) {
             (ApiOperation::Put { declared_bytes, .. }, Ok(digests)) => {
-                let held = HeldBody::new(Arc::clone(&self.engine.own.held));
+                let held = HeldBody::new(Arc::clone(&self.engine.own.held), Some(client_of(&exchange)));
                 Some(UploadBody::new(ClientBody::new(*declared_bytes, digests), held))
             }
             (ApiOperation::Put { .. }, Err(error)) => {

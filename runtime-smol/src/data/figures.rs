@@ -12,7 +12,9 @@ pub(super) fn of(engine: &Engine<Node>) -> Figures {
     });
     let (draining, damaged, scrub) =
         engine.driver.look(|machine, _| (machine.is_draining(), machine.damaged_blobs(), machine.scrub().clone()));
+    let is_ready = !engine.driver.has_failed() && engine.driver.look(|machine, _| machine.obstacle().is_none());
     Figures::default()
+        .of_readiness(is_ready)
         .of_requests(engine.served.requests())
         .gauge("lode_accepts_writes", "Whether this server accepts objects.", u64::from(accepts_writes))
         .gauge("lode_free_bytes", "Free space on the disk.", space.free_bytes)

@@ -63,6 +63,12 @@ pub enum BodyError {
         /// How long the reader waited for them.
         waited_ms: u128,
     },
+    /// The server has ended the request, because it needs the place for another client.
+    #[error("the server is busy, and this client has more than its share of the requests; send fewer at a time")]
+    Displaced,
+    /// The server has ended the request, because its key is no longer valid.
+    #[error("the access key was disabled or deleted during the request")]
+    Revoked,
     /// The connection failed.
     #[error("the connection failed while the body was being read: {0}")]
     Io(#[from] io::Error),

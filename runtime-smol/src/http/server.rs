@@ -14,8 +14,10 @@
 mod accept;
 mod answered;
 mod connection;
+mod crowd;
 mod exchange;
 mod greeting;
+mod interrupt;
 mod limits;
 mod refusal;
 mod request;
@@ -30,10 +32,12 @@ mod turn;
 mod writer;
 
 pub use accept::serve;
-pub(crate) use accept::serve_tls;
+pub(crate) use accept::{serve_fairly, serve_tls};
 pub use answered::{Answered, ErrorSaid};
 pub(crate) use answered::{NamedObject, Noted, Operation, Outcome};
+pub(crate) use crowd::Crowd;
 pub use exchange::Exchange;
+pub(crate) use interrupt::{Cause, Interrupt};
 pub use limits::Limits;
 pub use request::RequestHead;
 pub use request_error::RequestError;

@@ -15,6 +15,7 @@ use super::keys::{Keys, Looked, Question};
 use super::policy::{Details, Judged, check_anonymous};
 use super::service::Service;
 use super::uploads::is_reserved;
+use crate::api::{Class, Place};
 use crate::clock::time_of_day;
 use crate::http::server::Exchange;
 
@@ -85,6 +86,10 @@ impl Service {
                 Examined::Unknown(question) => found = Some(self.keys.ask(&self.engine, question).await?),
             }
         };
+        exchange.noted().note_label(match &admission {
+            Admission::Call { call, .. } => call.operation(),
+            Admission::Form { .. } => "PostObject".into(),
+        });
         let judged = match &admission {
             Admission::Call { call, client, .. } => self.permit(exchange, client, call, Details::Head).await?,
             Admission::Form { .. } => Judged::default(),
@@ -92,8 +97,16 @@ impl Service {
         Ok((admission, judged))
     }
 
+    /// Gives a request that was admitted one of the places for clients.
+    pub(super) fn take_place(&self, exchange: &Exchange) -> Result<Place<'_>, S3Error> {
+        self.engine.own.places.take(Class::Client, exchange).map_err(|refusal| S3Error::from(&refusal))
+    }
+
     /// Answers a request that was not admitted. After many failed logins, this waits first.
     pub(super) async fn refuse(&self, exchange: Exchange, error: S3Error) {
+        if exchange.noted().label().is_none() {
+            self.note(&exchange);
+        }
         if matches!(error.code(), ErrorCode::SignatureDoesNotMatch | ErrorCode::InvalidAccessKeyId) {
             self.keys.slow_down(exchange.client_address()).await;
         }

@@ -44,6 +44,10 @@ impl Service {
             Ok(begun) => begun,
             Err(error) => return self.refuse(exchange, error).await,
         };
+        let _place = match self.take_place(&exchange) {
+            Ok(place) => place,
+            Err(error) => return answer::respond(exchange, Err(error)).await,
+        };
         let path = new.path.clone();
         if let Some((exchange, stored)) = self.receive_object(exchange, new, body, &encryption).await {
             let location = self.url_of(&exchange.origin(), &path);

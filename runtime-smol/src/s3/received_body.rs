@@ -258,6 +258,8 @@ pub(super) async fn read(exchange: &mut Exchange, into: &mut [u8]) -> Result<usi
     exchange.read_body(into).await.map_err(|error| {
         let code = match error {
             BodyError::Stalled { .. } | BodyError::TooSlow { .. } => ErrorCode::RequestTimeout,
+            BodyError::Displaced => ErrorCode::SlowDown,
+            BodyError::Revoked => ErrorCode::AccessDenied,
             BodyError::CutShort | BodyError::Chunk(_) | BodyError::TooLarge { .. } | BodyError::Io(_) => {
                 ErrorCode::IncompleteBody
             }

@@ -112,8 +112,8 @@ impl Service {
 }
 
 impl Service {
-    /// Notes what the request asks for, for the audit log.
-    fn note(&self, exchange: &Exchange) {
+    /// Notes what the request asks for, for the audit log and for metrics.
+    pub(super) fn note(&self, exchange: &Exchange) {
         let domains: Vec<&str> = self.domains.iter().map(String::as_str).collect();
         let operation = with_head(exchange, |head| match S3Call::read(head, &domains) {
             Ok(call) => {
@@ -148,8 +148,9 @@ impl Service {
         }
     }
 
-    /// Notes whose key has signed the request, for the audit log.
-    pub(super) fn note_client(&self, exchange: &Exchange, key: &AccessKey) {
+    /// Notes whose key has signed the request.
+    pub(super) fn note_client(&self, exchange: &Exchange, key: &Arc<AccessKey>) {
+        exchange.noted().note_login(key, self.keys.is_root(key.id.as_str()));
         if self.engine.own.audit.is_some() {
             exchange.noted().note_client(self.keys.name_of(key));
         }
@@ -160,7 +161,7 @@ impl Handler for Service {
     const IGNORES_UNKNOWN_EXPECT: bool = true;
 
     fn answered(&self, answered: &Answered<'_>) {
-        self.engine.served.note_login(answered);
+        self.engine.served.note_of(Interface::S3, answered);
         if let Some(audit) = &self.engine.own.audit {
             audit.note(Interface::S3, answered);
         }
@@ -172,11 +173,13 @@ impl Handler for Service {
             self.note(&exchange);
         }
         if exchange.target().path() == READY {
+            exchange.noted().note_label("ready");
             let reply = readyz(&self.engine).await;
             return request::respond(exchange, reply).await;
         }
         answer::note_domains(&exchange, &self.domains);
         if exchange.method() == Method::Options {
+            exchange.noted().note_label("preflight");
             let reply = Box::pin(self.preflight(&exchange)).await;
             return answer::respond(exchange, reply).await;
         }
@@ -190,6 +193,10 @@ impl Handler for Service {
                 self.tell_region(&mut exchange);
                 return Box::pin(self.refuse(exchange, error)).await;
             }
+        };
+        let _place = match self.take_place(&exchange) {
+            Ok(place) => place,
+            Err(error) => return Box::pin(answer::respond(exchange, Err(error))).await,
         };
         // All but reads are boxed, so that the future of a read stays small.
         match call {

@@ -11,8 +11,8 @@ use alloc::string::ToString as _;
 
 use super::super::context::Context;
 use super::super::messages::versions::NewVersion;
-use super::put::PutVersion;
 use super::context::refusal_of_read;
+use super::put::PutVersion;
 use crate::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath};
 use crate::conditions::Conditions;
 use crate::id::RequestId;

@@ -217,7 +217,10 @@ impl PutVersion {
                 self.not_written(Refusal::NotFound, context);
             }
             (Progress::Committing(_), Ok(CatalogAnswer::Condemned)) => self.not_written(Refusal::UploadTooOld, context),
-            (Progress::Committing(_), Err(failure @ (CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. }))) => {
+            (
+                Progress::Committing(_),
+                Err(failure @ (CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. })),
+            ) => {
                 self.not_written(refusal_of(failure), context);
             }
             (Progress::Committing(durable), Err(CatalogFailure::Unknown { .. })) => {

@@ -93,6 +93,15 @@ impl KnownKeys {
     }
 }
 
+impl AccessKey {
+    /// Whether a request that was admitted with this key must end. `current` is what the catalog has under its id now. A key
+    /// with another secret was deleted and created again.
+    #[must_use]
+    pub fn is_revoked_by(&self, current: Option<&Self>) -> bool {
+        current.is_none_or(|current| !current.is_enabled || current.secret != self.secret)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use alloc::string::{String, ToString as _};
@@ -108,6 +117,14 @@ mod tests {
     fn key(id: &str, is_enabled: bool) -> AccessKey {
         let secret = SecretKey::new("a-secret".to_string());
         AccessKey { is_enabled, ..AccessKey::new(id.parse().unwrap(), secret, String::new(), Access::FULL).unwrap() }
+    }
+
+    #[test]
+    fn a_key_that_is_disabled_deleted_or_replaced_is_revoked() {
+        let used = key("lode", true);
+        let replaced = AccessKey { secret: SecretKey::new("another-secret".to_string()), ..used.clone() };
+        assert!(!used.is_revoked_by(Some(&used)));
+        assert!([None, Some(&key("lode", false)), Some(&replaced)].into_iter().all(|now| used.is_revoked_by(now)));
     }
 
     #[test]

@@ -22,6 +22,7 @@ use super::super::ask::target_of;
 use super::super::client_body::ClientBody;
 use super::super::held::HeldBody;
 use super::super::node::Node;
+use super::super::places::client_of;
 use super::copy::{SaidNotes, Sent, failed, outcome_of, put_of, said};
 use super::stored_body::StoredBody;
 use super::streams::{StreamTerms, Streams};
@@ -97,7 +98,7 @@ impl CopiesBody {
     ) {
         let CopiesWanted { request, copies, name, description, quorum, terms } = wanted;
         self.notes = said(description.clone());
-        let mut beginning = HeldBody::new(Arc::clone(&engine.own.held));
+        let mut beginning = HeldBody::new(Arc::clone(&engine.own.held), exchange.as_deref().map(client_of));
         let held = self.body.hold(exchange.as_deref_mut(), &mut beginning, terms.hold_up_to_bytes).await;
         self.checksum.update(beginning.bytes());
         match held {

@@ -357,14 +357,16 @@ pub(in crate::cli) struct BusArgs {
 pub(in crate::cli) struct BoundsArgs {
     /// Largest number of requests served at the same time
     ///
-    /// Further requests get 503 with Retry-After.
+    /// Further requests get 503 with Retry-After. An API server shares these places fairly among keys, and among the
+    /// addresses of clients without a key. Operators and health checks do not count.
     #[arg(long, value_name = "N", default_value_t = 4096, help_heading = "Bounds")]
     pub(in crate::cli) max_requests: usize,
 
     /// Largest number of open connections, including idle ones
     ///
-    /// Beyond this limit, up to 64 clients at a time get 503 with Retry-After; further connections are closed without
-    /// an answer. An idle connection takes about 10 KiB of memory and one open file (see ulimit -Hn).
+    /// Beyond this limit, an API server closes an idle connection of the address with the most. Otherwise up to 64
+    /// clients at a time get 503 with Retry-After; further connections are closed without an answer.
+    /// An idle connection takes about 10 KiB of memory and one open file (see ulimit -Hn).
     #[arg(long, value_name = "N", default_value_t = Limits::default().connections_max, help_heading = "Bounds")]
     pub(in crate::cli) max_connections: usize,
 }

@@ -179,7 +179,9 @@ impl Response {
             BodyError::Chunk(_)
             | BodyError::TooLarge { .. }
             | BodyError::Stalled { .. }
-            | BodyError::TooSlow { .. } => ClientError::MalformedBody { what: error.to_string() },
+            | BodyError::TooSlow { .. }
+            | BodyError::Displaced
+            | BodyError::Revoked => ClientError::MalformedBody { what: error.to_string() },
         }
     }
 

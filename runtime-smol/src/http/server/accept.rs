@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::io;
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,9 @@ use smol::channel::Sender;
 use smol::{Async, Executor, Timer};
 
 use super::connection::Connection;
+use super::crowd::Crowd;
 use super::greeting::greet;
+use super::interrupt::Interrupt;
 use super::limits::Limits;
 use super::refusal::Refusal;
 use super::{Handler, session};
@@ -29,6 +31,9 @@ const EXHAUSTED_PAUSE: Duration = Duration::from_millis(50);
 
 /// How many connections beyond the limit get a 503 at a time. Further ones are closed without an answer.
 const TURNED_AWAY_MAX: usize = 64;
+
+/// How many connections may still be closing after they have made room for new ones.
+const CLOSING_MAX: usize = 1024;
 
 /// Serves HTTP/1.1 on `listener` until the shutdown. Each connection runs in its own task: on one of `workers` in turn,
 /// if there are any, otherwise on `executor`. At the shutdown, the server stops accepting and closes idle connections
@@ -50,6 +55,19 @@ pub(crate) async fn serve_tls<H: Handler>(
     listener: Async<TcpListener>,
     handler: Arc<H>,
     limits: Limits,
+    threads: (Arc<Executor<'static>>, Option<Arc<Workers>>),
+    shutdown: Shutdown,
+    tls: Option<ServerTls>,
+) {
+    serve_fairly(listener, handler, (limits, None), threads, shutdown, tls).await;
+}
+
+/// Like [`serve_tls`]. With a crowd, an idle connection is closed if there is no room for a new one. A connection counts as
+/// idle unless the handler has [said](Interrupt::begin) otherwise.
+pub(crate) async fn serve_fairly<H: Handler>(
+    listener: Async<TcpListener>,
+    handler: Arc<H>,
+    (limits, crowd): (Limits, Option<&Arc<Crowd>>),
     (executor, workers): (Arc<Executor<'static>>, Option<Arc<Workers>>),
     shutdown: Shutdown,
     tls: Option<ServerTls>,
@@ -58,15 +76,20 @@ pub(crate) async fn serve_tls<H: Handler>(
     // Each connection holds a sender. So the number of senders tells the number of connections, and the channel closes
     // when the last connection ends.
     let (alive, all_gone) = smol::channel::bounded::<Infallible>(1);
-    while let Some(stream) = accept(&listener, &shutdown).await {
+    while let Some((stream, peer)) = accept(&listener, &shutdown).await {
         let open = alive.sender_count() - 1;
         let alive = alive.clone();
         let (limits_of_one, tls) = (Arc::clone(&limits), tls.clone());
-        let accepted = Accepted { stream, limits: limits_of_one, shutdown: shutdown.waiter(), tls };
+        let (shutdown, interrupt) = (shutdown.waiter(), Arc::default());
+        let accepted = Accepted { stream, peer, limits: limits_of_one, shutdown, tls, interrupt };
         let handler = Arc::clone(&handler);
         let executor = workers.as_ref().and_then(|workers| workers.next()).unwrap_or(&executor);
-        if open < limits.connections_max {
-            lane::spawn(executor, while_alive(alive, accepted.serve(handler)));
+        let may_make_room = open < limits.connections_max.saturating_add(CLOSING_MAX);
+        if open < limits.connections_max || (may_make_room && crowd.is_some_and(|crowd| crowd.make_room())) {
+            match crowd.map(|crowd| crowd.join(peer.ip(), &accepted.interrupt)) {
+                Some(member) => lane::spawn(executor, while_alive(alive, member.serve(accepted.serve(handler)))),
+                None => lane::spawn(executor, while_alive(alive, accepted.serve(handler))),
+            }
         } else if open < limits.connections_max.saturating_add(TURNED_AWAY_MAX) {
             executor.spawn(while_alive(alive, accepted.turn_away(handler))).detach();
         }
@@ -86,9 +109,11 @@ fn while_alive(alive: Sender<Infallible>, session: impl Future<Output = ()>) -> 
 /// An accepted socket, before it becomes a [`Connection`] on the thread that serves it.
 struct Accepted {
     stream: TcpStream,
+    peer: SocketAddr,
     limits: Arc<Limits>,
     shutdown: ShutdownWaiter,
     tls: Option<ServerTls>,
+    interrupt: Arc<Interrupt>,
 }
 
 impl Accepted {
@@ -111,28 +136,27 @@ impl Accepted {
     /// Returns the connection, and why none of its requests are served, if so. With TLS, the client must begin within
     /// `patience`.
     async fn prepare(self, patience: Duration) -> Option<(Connection, Option<Refusal>)> {
-        let Self { stream, limits, mut shutdown, tls } = self;
+        let Self { stream, peer, limits, mut shutdown, tls, interrupt } = self;
         // Fails only if the connection is already closed, or if there are no more file descriptors.
-        let peer = stream.peer_addr().ok()?;
         stream.set_nodelay(true).ok()?;
         let socket = Socket::new(stream).ok()?;
         let Some(tls) = tls else {
-            return Some((Connection::new(Stream::Plain(socket), peer, limits, shutdown), None));
+            return Some((Connection::new(Stream::Plain(socket), peer, limits, shutdown, interrupt), None));
         };
         // Boxed, because its memory is only needed for a moment.
         let greeted = Box::pin(greet(&tls, socket, peer, (&limits, patience), &mut shutdown)).await?;
-        let connection = Connection::new(greeted.stream, peer, limits, shutdown).received(&greeted.received);
+        let connection = Connection::new(greeted.stream, peer, limits, shutdown, interrupt).received(&greeted.received);
         Some((connection, greeted.refusal))
     }
 }
 
 /// Waits for the next connection. Returns `None` at the shutdown.
-async fn accept(listener: &Async<TcpListener>, shutdown: &Shutdown) -> Option<TcpStream> {
+async fn accept(listener: &Async<TcpListener>, shutdown: &Shutdown) -> Option<(TcpStream, SocketAddr)> {
     loop {
         let (stop, accepted) = (pin!(shutdown.requested()), pin!(listener.read_with(TcpListener::accept)));
         let error = match select(stop, accepted).await {
             Either::Left(((), _)) => return None,
-            Either::Right((Ok((stream, _peer)), _)) => return Some(stream),
+            Either::Right((Ok(accepted), _)) => return Some(accepted),
             Either::Right((Err(error), _)) => error,
         };
         if is_of_one_connection(&error) {

@@ -2,11 +2,15 @@
 
 use std::borrow::Cow;
 use std::net::SocketAddr;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use http_types::{Method, StatusCode};
 use lode_core::proxy::Forwarded;
+use lode_core::s3::access::AccessKey;
+
+use super::interrupt::Cause;
+use crate::http::body::BodyError;
 
 /// The outcome of one request. See [`Handler::answered`](super::Handler::answered).
 #[derive(Debug, Clone)]
@@ -33,16 +37,25 @@ pub struct Answered<'a> {
     pub(crate) noted: Option<&'a Noted>,
 }
 
-/// What a handler notes about a request, for the audit log. Each can be noted once.
+/// What a handler notes about a request, for the audit log, metrics and fair shares. Each can be noted once.
 #[derive(Debug, Default)]
 pub(crate) struct Noted {
     forwarded: OnceLock<Box<Forwarded>>,
+    label: OnceLock<Cow<'static, str>>,
+    login: OnceLock<Login>,
     operation: OnceLock<Box<Operation>>,
     client: OnceLock<Box<str>>,
     request_id: OnceLock<Box<str>>,
     outcome: OnceLock<Box<Outcome>>,
     /// The domains of the S3 endpoint, if it has any. An error needs them to tell the bucket from the key.
     pub(crate) s3_domains: OnceLock<std::sync::Arc<[String]>>,
+}
+
+/// The key that a client has proven to have.
+#[derive(Debug)]
+pub(crate) struct Login {
+    pub(crate) key: Arc<AccessKey>,
+    pub(crate) is_root: bool,
 }
 
 /// What a request asks for.
@@ -79,6 +92,23 @@ pub(crate) struct NamedObject {
 }
 
 impl Noted {
+    /// Notes the name of the operation for metrics. There must be few different ones.
+    pub(crate) fn note_label(&self, label: impl Into<Cow<'static, str>>) {
+        self.label.get_or_init(|| label.into());
+    }
+
+    pub(crate) fn label(&self) -> Option<&Cow<'static, str>> {
+        self.label.get().or_else(|| self.operation().map(|operation| &operation.name))
+    }
+
+    pub(crate) fn note_login(&self, key: &Arc<AccessKey>, is_root: bool) {
+        self.login.get_or_init(|| Login { key: Arc::clone(key), is_root });
+    }
+
+    pub(crate) fn login(&self) -> Option<&Login> {
+        self.login.get()
+    }
+
     pub(crate) fn note_operation(&self, operation: Operation) {
         self.operation.get_or_init(|| Box::new(operation));
     }
@@ -137,6 +167,8 @@ pub(super) enum Broken {
     ByClient,
     /// The client received nothing for this long.
     Stalled { limit_ms: u128 },
+    /// The server has ended the request.
+    Interrupted(Cause),
 }
 
 impl Broken {
@@ -147,6 +179,7 @@ impl Broken {
             Some(Self::Stalled { limit_ms }) => {
                 Some(format!("the client received nothing of the answer for {limit_ms} ms").into())
             }
+            Some(Self::Interrupted(cause)) => Some(BodyError::from(cause).to_string().into()),
             None => Some("the answer is incomplete: the rest of the body could not be read".into()),
         }
     }

@@ -13,6 +13,7 @@ use http_types::StatusCode;
 use lode_core::cluster_key::handshake::{Channel, Visitor};
 
 use super::answered::{Answered, Broken};
+use super::interrupt::{Cause, Interrupt};
 use super::limits::Limits;
 use super::refusal::Refusal;
 use super::request::{HeadCache, RequestHead};
@@ -45,13 +46,20 @@ pub(super) struct Connection {
     last_head: HeadCache,
     /// What the client has proven about itself.
     pub(super) visitor: Visitor,
+    pub(super) interrupt: Arc<Interrupt>,
     pub(super) limits: Arc<Limits>,
     pub(super) shutdown: ShutdownWaiter,
     pub(super) turn: Turn,
 }
 
 impl Connection {
-    pub(super) fn new(stream: Stream, peer: SocketAddr, limits: Arc<Limits>, shutdown: ShutdownWaiter) -> Self {
+    pub(super) fn new(
+        stream: Stream,
+        peer: SocketAddr,
+        limits: Arc<Limits>,
+        shutdown: ShutdownWaiter,
+        interrupt: Arc<Interrupt>,
+    ) -> Self {
         let buffer = ReadBuffer::new(limits.head.bytes_max);
         let (deadline, turn) = (Deadline::new(), Turn::none());
         Self {
@@ -62,6 +70,7 @@ impl Connection {
             bytes_in_a_row: 0,
             last_head: HeadCache::default(),
             visitor: Visitor::default(),
+            interrupt,
             limits,
             shutdown,
             turn,
@@ -122,6 +131,11 @@ impl Connection {
     /// Cancel-safe.
     pub(super) async fn read_body(&mut self, into: &mut [u8]) -> Result<usize, BodyError> {
         self.pause_if_due().await;
+        if let Some(cause) = self.interrupt.cause().filter(|_| !self.turn.body.is_complete()) {
+            let error = BodyError::from(cause);
+            self.turn.trouble = Some(Refusal::from(&error));
+            return Err(error);
+        }
         if self.turn.awaits_continue(self.buffer.is_empty()) {
             self.turn.expects_continue = false;
             self.write_all(&mut [IoSlice::new(CONTINUE)]).await.map_err(io::Error::from)?;
@@ -134,9 +148,13 @@ impl Connection {
                 Poll::Ready(result) => result,
                 Poll::Pending => {
                     let since = Instant::now();
-                    let result = self.deadline.within(limit, read).await;
+                    let result = self.interrupt.unless_raised(self.deadline.within(limit, read)).await;
                     waited = since.elapsed();
-                    result.unwrap_or(Err(BodyError::Stalled { limit_ms: limit.as_millis() }))
+                    match result {
+                        Ok(Ok(read)) => read,
+                        Ok(Err(Elapsed)) => Err(BodyError::Stalled { limit_ms: limit.as_millis() }),
+                        Err(cause) => Err(cause.into()),
+                    }
                 }
             }
         };
@@ -168,7 +186,8 @@ impl Connection {
     /// TLS: a slow client may take longer for all.
     async fn flush(&mut self) -> Result<(), RespondError> {
         while self.stream.needs_flush() {
-            let sent = self.deadline.within(self.limits.write_stall, self.stream.send_waiting()).await;
+            let sent = self.deadline.within(self.limits.write_stall, self.stream.send_waiting());
+            let sent = self.interrupt.unless_raised(sent).await;
             self.note_written(sent)?;
         }
         Ok(())
@@ -187,7 +206,8 @@ impl Connection {
     pub(super) async fn send_file(&mut self, file: BorrowedFd<'_>, mut range: Range<u64>) -> Result<(), RespondError> {
         while !range.is_empty() {
             self.pause_if_due().await;
-            let sent = self.deadline.within(self.limits.write_stall, self.stream.send_file(file, &range)).await;
+            let sent = self.deadline.within(self.limits.write_stall, self.stream.send_file(file, &range));
+            let sent = self.interrupt.unless_raised(sent).await;
             let count = self.note_written(sent)?;
             if count == 0 {
                 return Err(RespondError::Io(io::ErrorKind::UnexpectedEof.into()));
@@ -203,13 +223,28 @@ impl Connection {
         // The kernel reports a socket as writable only when a third of its send buffer is free. With a slow reader that
         // may take minutes, while a write succeeds as soon as there is any room. The deadline tries once more before it
         // gives up, and so distinguishes a slow client from a dead one.
-        let written = self.deadline.within(self.limits.write_stall, self.stream.write_vectored(pieces)).await;
+        let written = self.deadline.within(self.limits.write_stall, self.stream.write_vectored(pieces));
+        let written = self.interrupt.unless_raised(written).await;
         self.note_written(written)
     }
 
-    fn note_written(&mut self, written: Result<io::Result<usize>, Elapsed>) -> Result<usize, RespondError> {
+    /// Ends an answer that has begun if its request was interrupted, even if the client reads so fast that no write waits.
+    pub(super) fn check_interrupt(&mut self) -> Result<(), RespondError> {
+        let cause = self.interrupt.cause().filter(|_| self.turn.sent == Sent::Some);
+        cause.map_or(Ok(()), |cause| Err(self.note_interrupted(cause)))
+    }
+
+    fn note_interrupted(&mut self, cause: Cause) -> RespondError {
+        self.turn.broken = Some(Broken::Interrupted(cause));
+        io::Error::other(BodyError::from(cause)).into()
+    }
+
+    fn note_written(
+        &mut self,
+        written: Result<Result<io::Result<usize>, Elapsed>, Cause>,
+    ) -> Result<usize, RespondError> {
         let limit_ms = self.limits.write_stall.as_millis();
-        let (broken, error) = match written {
+        let (broken, error) = match written.map_err(|cause| self.note_interrupted(cause))? {
             Ok(Ok(count)) => return Ok(count),
             Ok(Err(error)) => (Broken::ByClient, error.into()),
             Err(Elapsed) => (Broken::Stalled { limit_ms }, RespondError::Stalled { limit_ms }),
@@ -233,6 +268,9 @@ impl Connection {
         // The handler only knows that the body did not arrive. We know why, so we choose the status.
         if let Some(trouble) = self.turn.trouble.as_ref().filter(|_| head.status() == StatusCode::BadRequest) {
             head = head.with_status(trouble.status);
+            if trouble.status == StatusCode::ServiceUnavailable {
+                head = head.header("retry-after", "1");
+            }
         }
         self.turn.note_answer(&mut head);
         let has_body = head.may_have_body();

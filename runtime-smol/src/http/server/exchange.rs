@@ -11,6 +11,7 @@ use smol::lock::MutexGuardArc;
 
 use super::answered::Noted;
 use super::connection::Connection;
+use super::interrupt::Interrupt;
 use super::request::{BeyondAscii, Expectation, RequestHead};
 use super::respond_error::RespondError;
 use super::response::{Announced, ResponseHead};
@@ -116,6 +117,11 @@ impl Exchange {
     #[must_use]
     pub const fn body_bytes(&self) -> Option<u64> {
         self.framing.length_bytes()
+    }
+
+    /// Lets other tasks end this request.
+    pub(crate) fn interrupt(&self) -> &Arc<Interrupt> {
+        &self.connection.interrupt
     }
 
     /// What is known about the request for the audit log.

@@ -40,6 +40,7 @@ pub struct Limits {
     pub linger: Duration,
     /// The maximum number of open connections. Default 12,288. Further ones get a 503 with `Retry-After: 1` and are
     /// closed, so that the accept queue never fills up. If very many come at once, some are closed without an answer.
+    /// An API server closes an idle connection instead, if it has one.
     pub connections_max: usize,
 }
 

@@ -64,6 +64,8 @@ impl From<&BodyError> for Refusal {
     fn from(error: &BodyError) -> Self {
         let status = match error {
             BodyError::CutShort | BodyError::Chunk(_) | BodyError::Io(_) => StatusCode::BadRequest,
+            BodyError::Displaced => StatusCode::ServiceUnavailable,
+            BodyError::Revoked => StatusCode::Forbidden,
             BodyError::TooLarge { .. } => StatusCode::PayloadTooLarge,
             BodyError::Stalled { .. } | BodyError::TooSlow { .. } => StatusCode::RequestTimeout,
         };

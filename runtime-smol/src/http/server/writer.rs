@@ -74,6 +74,7 @@ impl BodyWriter {
     pub async fn write_all(&mut self, piece: &[u8]) -> Result<(), RespondError> {
         match self.frame(piece.len() as u64)? {
             Some((before, after)) => {
+                self.connection.check_interrupt()?;
                 self.send([before.as_bytes(), piece, after]).await?;
                 self.connection.turn.sent_bytes += piece.len() as u64;
                 Ok(())

@@ -122,7 +122,9 @@ pub(crate) fn balance(database: &str, entries: &[Entry]) -> usize {
             Ok(CatalogAnswer::Written(written)) => {
                 assert_eq!(found, Some(&(entry.path.clone(), written.version)), "{entry:?}");
             }
-            Err(CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. }) => assert_eq!(found, None, "{entry:?}"),
+            Err(CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. }) => {
+                assert_eq!(found, None, "{entry:?}")
+            }
             Err(CatalogFailure::Unknown { .. }) => unknown += 1,
             Ok(_) => panic!("{entry:?}"),
         }

@@ -1,0 +1,225 @@
+//! The places for the requests of an API server. [`lode_core::fair_share`] decides who gets one.
+//!
+//! | request | its place |
+//! |---|---|
+//! | about objects, and everything of S3 | one of those for clients, after its key and rights were checked |
+//! | any other of the plain interface: keys, buckets, status, metrics | one of those for operators |
+//! | a health check, or one that is refused | none, so it never lacks one and never takes one from anybody |
+//!
+//! The places also tell which requests a key has, so that they end when it is disabled.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use async_io::Timer;
+use futures::StreamExt as _;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
+use lode_core::fair_share::{Client, RequestShares, Ticket};
+use lode_core::refusal::Refusal;
+use lode_core::s3::access::{AccessKey, KeyId, KnownKeys};
+
+use super::node::Node;
+use crate::clock::within;
+use crate::http::server::{Cause, Crowd, Exchange, Interrupt};
+use crate::metrics::Figures;
+
+/// How many requests of operators are served at a time, beside those of clients.
+const FOR_OPERATORS: usize = 256;
+
+/// How many requests to the state machine a slow request of a client has at a time: it may read one object, or two of its
+/// pieces, and write another.
+const STEPS_AT_A_TIME: usize = 4;
+
+/// How often the catalog is asked about the keys of requests that have lasted at least as long.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// About how many keys it is asked at a time.
+const KEYS_AT_A_TIME: usize = 8;
+
+/// Whose places a request uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Class {
+    Client,
+    Operator,
+}
+
+/// The places of one API server. Both interfaces share those for requests.
+#[derive(Debug)]
+pub(crate) struct Places {
+    clients: Pool,
+    operators: Pool,
+    pub(super) plain_connections: Arc<Crowd>,
+    pub(super) s3_connections: Arc<Crowd>,
+    refused: AtomicU64,
+    displaced: AtomicU64,
+    revoked: AtomicU64,
+}
+
+type Pool = Mutex<RequestShares<Running>>;
+
+/// A request that has a place.
+#[derive(Debug)]
+struct Running {
+    interrupt: Arc<Interrupt>,
+    /// Its key, if that is one of the catalog.
+    key: Option<Arc<AccessKey>>,
+    since: Instant,
+}
+
+/// The place of one request, until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Place<'a> {
+    pool: &'a Pool,
+    interrupt: Arc<Interrupt>,
+    ticket: Option<Ticket>,
+}
+
+/// Whose share a request uses.
+pub(super) fn client_of(exchange: &Exchange) -> Client {
+    match exchange.noted().login() {
+        Some(login) => Client::of_key(login.key.id.clone()),
+        None => Client::of_address(exchange.client_address()),
+    }
+}
+
+/// How many requests the state machine must take beyond `max_requests`, so that it does not refuse one that has a place.
+/// Besides, each connection of both interfaces may be looking up a key.
+pub(super) const fn headroom(max_requests: usize, max_connections: usize) -> usize {
+    let of_places = max_requests.saturating_add(FOR_OPERATORS).saturating_mul(STEPS_AT_A_TIME);
+    (of_places - max_requests).saturating_add(max_connections.saturating_mul(2))
+}
+
+impl Places {
+    /// `max_connections` is the limit of each interface.
+    pub(super) fn new(max_requests: usize, max_connections: usize) -> Self {
+        // Requests never occupy all connections, so that there is always one to close for a newcomer.
+        let for_clients = max_requests.min(max_connections - max_connections.div_ceil(16)).max(1);
+        Self {
+            clients: Mutex::new(RequestShares::new(for_clients)),
+            operators: Mutex::new(RequestShares::new(FOR_OPERATORS)),
+            plain_connections: Arc::default(),
+            s3_connections: Arc::default(),
+            refused: AtomicU64::new(0),
+            displaced: AtomicU64::new(0),
+            revoked: AtomicU64::new(0),
+        }
+    }
+
+    /// Gives the request a place, and interrupts another one if it must make room.
+    ///
+    /// # Errors
+    /// [`Refusal::Busy`].
+    pub(crate) fn take(&self, class: Class, exchange: &Exchange) -> Result<Place<'_>, Refusal> {
+        let pool = match class {
+            Class::Client => &self.clients,
+            Class::Operator => &self.operators,
+        };
+        let interrupt = exchange.interrupt();
+        if !interrupt.begin() {
+            return Err(Refusal::Busy);
+        }
+        let mut place = Place { pool, interrupt: Arc::clone(interrupt), ticket: None };
+        let key = exchange.noted().login().filter(|login| !login.is_root).map(|login| Arc::clone(&login.key));
+        let (client, running) =
+            (client_of(exchange), Running { interrupt: Arc::clone(interrupt), key, since: Instant::now() });
+        let mut shares = lock(pool);
+        let Some(admission) = shares.take(client, running) else {
+            self.refused.fetch_add(1, Ordering::Relaxed);
+            return Err(Refusal::Busy);
+        };
+        // Under the lock, so that the connection cannot have begun its next request.
+        if admission.displaced.is_some_and(|displaced| displaced.interrupt.raise(Cause::Displaced)) {
+            self.displaced.fetch_add(1, Ordering::Relaxed);
+        }
+        drop(shares);
+        place.ticket = Some(admission.ticket);
+        Ok(place)
+    }
+
+    /// How many requests got no place.
+    pub(super) fn refused(&self) -> u64 {
+        self.refused.load(Ordering::Relaxed)
+    }
+
+    /// Adds the other metrics of the places.
+    pub(super) fn add_to(&self, figures: Figures) -> Figures {
+        let taken = lock(&self.clients).taken() as u64;
+        figures
+            .gauge("lode_client_requests", "Requests of clients that count against --max-requests.", taken)
+            .counter(
+                "lode_requests_displaced",
+                "Requests told to end because their client had more than its share.",
+                self.displaced.load(Ordering::Relaxed),
+            )
+            .counter(
+                "lode_requests_revoked",
+                "Requests told to end because their key was disabled or deleted.",
+                self.revoked.load(Ordering::Relaxed),
+            )
+            .counter(
+                "lode_connections_displaced",
+                "Idle connections closed to make room for new ones.",
+                self.plain_connections.displaced() + self.s3_connections.displaced(),
+            )
+    }
+
+    /// Calls `visit` for each request with a key of the catalog that has begun before `time`.
+    fn for_each_keyed(&self, time: Instant, mut visit: impl FnMut(&AccessKey, &Interrupt)) {
+        for pool in [&self.clients, &self.operators] {
+            for running in lock(pool).requests().filter(|running| running.since < time) {
+                if let Some(key) = &running.key {
+                    visit(key, &running.interrupt);
+                }
+            }
+        }
+    }
+}
+
+impl Drop for Place<'_> {
+    fn drop(&mut self) {
+        if let Some(ticket) = self.ticket.take() {
+            lock(self.pool).release(ticket);
+        }
+        self.interrupt.end();
+    }
+}
+
+/// Ends the requests of keys that were disabled or deleted, through whichever API server. Never returns.
+pub(super) async fn watch_keys(node: &Node) {
+    loop {
+        let before = Instant::now();
+        Timer::after(PERIOD).await;
+        let mut ids = BTreeSet::new();
+        node.places.for_each_keyed(before, |key, _| _ = ids.insert(key.id.clone()));
+        // A request that begins after the question may have a key that was enabled again.
+        let asked = Instant::now();
+        let answers = futures::stream::iter(ids).map(|id| read_key(node, id)).buffer_unordered(KEYS_AT_A_TIME);
+        let keys: BTreeMap<_, _> = answers.filter_map(std::future::ready).collect().await;
+        let mut ended = BTreeMap::<KeyId, u64>::new();
+        node.places.for_each_keyed(asked, |key, interrupt| {
+            let is_revoked = keys.get(&key.id).is_some_and(|current| key.is_revoked_by(current.as_ref()));
+            if is_revoked && interrupt.raise(Cause::Revoked) {
+                *ended.entry(key.id.clone()).or_default() += 1;
+            }
+        });
+        for (key, requests) in ended {
+            node.places.revoked.fetch_add(requests, Ordering::Relaxed);
+            tracing::info!(%key, requests, "a key was disabled or deleted, so its running requests end");
+        }
+    }
+}
+
+/// What the catalog has under this id. `None` if it does not answer: requests then go on.
+async fn read_key(node: &Node, id: KeyId) -> Option<(KeyId, Option<AccessKey>)> {
+    let question = node.ask_catalog(CatalogRequest::AccessKeys(KeyRequest::Read { only: Some(id.clone()) }));
+    let Some(Ok(CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)))) = within(KnownKeys::PATIENCE, question).await else {
+        return None;
+    };
+    Some((id, keys.into_iter().next()))
+}
+
+fn lock(pool: &Pool) -> MutexGuard<'_, RequestShares<Running>> {
+    pool.lock().unwrap_or_else(PoisonError::into_inner)
+}
