@@ -423,7 +423,7 @@ impl ApiServer {
             tie_up(&engine).await;
         };
         tracing::info!(%address, "the API server is listening");
-        Arc::clone(&engine).run(bus_work, serving).await;
+        Arc::clone(&engine).run(bus_work, Box::pin(serving)).await;
         tracing::info!(%address, "the API server has stopped");
     }
 }

@@ -237,7 +237,7 @@ impl DataServer {
         let service = Service { engine: Arc::clone(&engine) };
         let serving = serve_tls(listener, Arc::new(service), limits, (executor, workers), shutdown, tls);
         tracing::info!(%address, "the data server is listening");
-        Arc::clone(&engine).run(bus_work, smol::future::or(serving, node::log_hangs(&engine))).await;
+        Arc::clone(&engine).run(bus_work, Box::pin(smol::future::or(serving, node::log_hangs(&engine)))).await;
         engine.own.errands.close();
         tracing::info!(%address, "the data server has stopped");
     }

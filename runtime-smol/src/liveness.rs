@@ -74,9 +74,10 @@ impl Liveness {
     }
 
     /// Runs endless work of the server until the server has failed, by this work or by other. Never returns.
-    pub(crate) async fn while_alive(&self, work: impl Future<Output = ()>) {
-        smol::future::or(self.failed().map(drop), self.task(work).map(drop)).await;
-        pending().await
+    pub(crate) fn while_alive(&self, work: impl Future<Output = ()>) -> impl Future<Output = ()> {
+        // Boxed, because such work is large, and each future around it would be moved over the stack with it.
+        let work = self.task(Box::pin(work));
+        smol::future::or(self.failed().map(drop), work.map(drop)).then(|()| pending())
     }
 
     fn fail(&self, panic: &(dyn Any + Send)) {
