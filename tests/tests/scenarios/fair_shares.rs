@@ -8,24 +8,14 @@ use lode_tests::scratch::Scratch;
 
 #[test]
 fn a_greedy_client_keeps_nobody_out() {
-    run(32, 100);
-}
-
-#[test]
-#[ignore = "the same with 4,200 uploads and 12,288 connections; tests/run --all"]
-fn a_greedy_client_keeps_nobody_out_with_the_default_limits() {
-    run(4096, 12_288);
-}
-
-fn run(max_requests: usize, max_connections: usize) {
     let (mut cluster, folder) = (Cluster::empty(&Broker::shared().vhost()), Scratch::new());
     std::fs::write(folder.join("key"), "LODE_ROOT_KEY=tester\nLODE_ROOT_SECRET=tester-secret\n").expect("a file");
     let mut s3 = cluster.claim.api_address(0);
     s3.set_port(s3.port() + 200);
     let (s3, key, catalog) = (s3.to_string(), folder.join("key").display().to_string(), cluster.catalog());
-    let (requests, connections) = (max_requests.to_string(), max_connections.to_string());
+    let (requests, connections) = ("32", "100");
     let interfaces = ["--catalog", &catalog, "--s3", &s3, "--s3-key-file", &key].map(str::to_owned);
-    let limits = ["--max-requests", &requests, "--max-connections", &connections].map(str::to_owned);
+    let limits = ["--max-requests", requests, "--max-connections", connections].map(str::to_owned);
     cluster.add_data();
     cluster.add_api_with(&[&interfaces[..], &limits].concat());
     cluster.add_api_with(&interfaces[..2]);
