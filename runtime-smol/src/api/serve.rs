@@ -320,9 +320,7 @@ mod tests {
     use std::time::Duration;
 
     use http_types::Method;
-    use lode_core::api_server::messages::versions::VersionOperation;
-    use lode_core::catalog::CatalogRequest;
-    use lode_core::id::RequestId;
+    use lode_core::bus::BusEvent;
 
     use super::*;
     use crate::api::ApiServer;
@@ -361,11 +359,8 @@ mod tests {
 
     #[test]
     fn a_failed_assertion_of_the_machine_is_told_and_kills_no_program() {
-        fails_by("gives each request a new number", |engine| {
-            let operation = || VersionOperation::AskCatalog(CatalogRequest::Buckets).into();
-            for _ in 0..2 {
-                engine.feed(ApiInput::Request { request: RequestId(u64::MAX), operation: Box::new(operation()) });
-            }
+        fails_by("while it is fed", |engine| {
+            engine.driver.feed(ApiInput::Bus(BusEvent::Up), |_| panic!("an assertion fails while it is fed"));
         });
         fails_by("while it is read", |engine| {
             let fail = || engine.driver.look(|_, _| panic!("an assertion fails while it is read"));
