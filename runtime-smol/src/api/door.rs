@@ -237,9 +237,7 @@ impl Door {
             (Method::Get | Method::Head, None) => {
                 return match self.ask_catalog(engine).await.or_else(|| self.rule.get()) {
                     Some(is_required) => Reply::json(StatusCode::Ok, &Rules::of(is_required)),
-                    None => {
-                        without_rule(engine, "it does not answer")
-                    }
+                    None => without_rule(engine, "it does not answer"),
                 };
             }
             (Method::Put, Some(is_required)) if exchange.body_bytes() == Some(0) => is_required,

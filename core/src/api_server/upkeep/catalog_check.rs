@@ -370,7 +370,12 @@ impl CatalogCheck {
         }
         let have_all_answered = || {
             self.first_heard.is_none_or(|heard| has_waited(heard, WAIT_FOR_MORE))
-                && !round.to_ask.iter().chain(round.asking.values()).chain(&round.failed).any(|server| context.is_asked(server))
+                && !round
+                    .to_ask
+                    .iter()
+                    .chain(round.asking.values())
+                    .chain(&round.failed)
+                    .any(|server| context.is_asked(server))
         };
         round.has_answer && round.question.is_none() && (has_waited(began, WAIT_FOR_ALL) || have_all_answered())
     }

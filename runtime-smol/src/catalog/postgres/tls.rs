@@ -167,7 +167,9 @@ impl Pem {
 
     fn read(&self, parameter: &str) -> Result<Vec<u8>, String> {
         match self {
-            Self::File(file) => crate::tls::pem::read(file.as_ref()).map_err(|error| format!("cannot read {parameter} {file}: {error}")),
+            Self::File(file) => {
+                crate::tls::pem::read(file.as_ref()).map_err(|error| format!("cannot read {parameter} {file}: {error}"))
+            }
             Self::Text(text) => Ok(text.clone().into_bytes()),
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use lode_tests::http::{self, Request};
 use lode_tests::{content, lode, wait};
 
 use super::stage::Stage;
