@@ -44,7 +44,8 @@ pub struct Membership {
     max_members: usize,
     members: BTreeMap<ServerAddress, Member>,
     /// The members that accept objects. Built on first use, because members change less often than new blobs arrive.
-    sampler: OnceCell<Sampler>,
+    /// With it, whether all servers tell their hardware.
+    sampler: OnceCell<(Sampler, bool)>,
     /// Ordered by expiry time, then member number. The keys are short because each heartbeat moves one entry.
     expiries: BTreeMap<(Instant, u64), ServerAddress>,
     /// Members that expired and have not come back.
@@ -287,9 +288,17 @@ impl Membership {
     }
 
     /// Where this server stands. Nothing is known of a server that is no member.
+    ///
+    /// Machines and disks count only while all servers tell them. During an upgrade, the last server of the earlier release
+    /// would otherwise look like a machine of its own, and get a copy of every blob.
     pub(crate) fn position<'a>(&'a self, address: &'a ServerAddress) -> Position<'a> {
         let unknown = || Spot { address, zone: None }.into();
-        self.members.get(address).map_or_else(unknown, |member| member.position(address))
+        self.members.get(address).map_or_else(unknown, |member| member.position(address, self.placement().1))
+    }
+
+    /// The machine and the disk of this server, if they count for its [position](Self::position).
+    pub(crate) fn hardware_of(&self, address: &ServerAddress) -> Option<&Hardware> {
+        self.members.get(address)?.hardware().filter(|_| self.placement().1)
     }
 
     /// Checks which servers have stalled, and returns those to probe now. Call this regularly while any work is in
@@ -390,11 +399,16 @@ impl Membership {
     /// servers report nothing, so they are not included.
     #[must_use]
     pub fn sampler(&self) -> &Sampler {
+        &self.placement().0
+    }
+
+    fn placement(&self) -> &(Sampler, bool) {
         self.sampler.get_or_init(|| {
+            let all_tell = self.members.values().all(|member| member.is_of_the_seed() || member.hardware.is_some());
             let members = self.members.iter();
-            Sampler::of_positions(
-                members.filter_map(|(address, member)| Some((member.position(address), member.weighted()?.1))),
-            )
+            let weighted = members
+                .filter_map(|(address, member)| Some((member.position(address, all_tell), member.weighted()?.1)));
+            (Sampler::of_positions(weighted), all_tell)
         })
     }
 

@@ -77,8 +77,8 @@ impl Member {
         self.hardware.as_ref()
     }
 
-    pub(super) fn position<'a>(&'a self, address: &'a ServerAddress) -> Position<'a> {
-        Position { spot: Spot { address, zone: self.zone() }, hardware: self.hardware() }
+    pub(super) fn position<'a>(&'a self, address: &'a ServerAddress, with_hardware: bool) -> Position<'a> {
+        Position { spot: Spot { address, zone: self.zone() }, hardware: self.hardware().filter(|_| with_hardware) }
     }
 
     /// Whether it is being drained, so its copies must be re-created elsewhere.

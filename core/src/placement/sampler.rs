@@ -72,8 +72,11 @@ impl Sampler {
 
     /// Whether a `usable` server is known to be a better place for one of the copies on `holders`.
     pub(crate) fn has_better_place(&self, holders: &[Position<'_>], usable: impl Fn(&ServerAddress) -> bool) -> bool {
-        let is_better = |target: Position<'_>| position::is_better(target, holders) && usable(target.address());
-        position::is_crowded(holders) && self.furthest_apart().take(holders.len()).any(is_better)
+        let is_better = |target: Position<'_>| position::is_better(target, holders);
+        // Those that are furthest apart tell quickly whether there is any. They may not be usable themselves.
+        position::is_crowded(holders)
+            && self.furthest_apart().take(holders.len()).any(is_better)
+            && self.servers.iter().any(|(_, server)| usable(server.get().address()) && is_better(server.get()))
     }
 
     /// Picks a `usable` server that is a better place for one of the copies of the blob `key`.

@@ -93,7 +93,8 @@ async fn losses(engine: &Engine<Node>, server: &ServerAddress, after: Option<Blo
         let message = format!("{server} is not a data server of this cluster: `lode status` shows their addresses");
         return Ok(Reply::error(StatusCode::NotFound, "no_such_server", &message));
     }
-    let is_unknown = is_unlisted && may_hold_unlisted(engine, server).await?;
+    // After a recovery without this server, the catalog lists only the copies that it knew before.
+    let is_unknown = after.is_none() && may_hold_unlisted(engine, server).await?;
     let held = held_elsewhere(engine, &page).await;
     let lost: Vec<_> = page.iter().filter(|version| !held.contains(&version.record.blob)).collect();
     let named = lost.iter().take(NAMED).map(|HeldBlob { path, record, .. }| {

@@ -107,7 +107,7 @@ impl Losses {
     fn text(&self, server: &ServerAddress) -> Option<String> {
         if self.content_is_unknown {
             return Some(format!(
-                "nobody knows what {server} holds: there is no catalog, or it was recovered without this server"
+                "nobody knows all that {server} holds: there is no catalog, or its last recovery did not read this server"
             ));
         }
         let named = self.examples.iter();

@@ -375,7 +375,7 @@ impl Repair {
             ranked: places(self.blob(), self.what.size_bytes, &self.known, &awaited, &refused, context),
         };
         let membership = context.membership;
-        let mut need = copies.need_on(&|server| membership.member(server)?.hardware());
+        let mut need = copies.need_on(&|server| membership.hardware_of(server));
         if need == Need::Nothing
             && let Some(to) = better_place(self.blob(), self.what.size_bytes, &self.known, &refused, context)
         {

@@ -76,6 +76,30 @@ fn copies_on_one_machine_move_apart_when_there_is_another_one() {
 }
 
 #[test]
+fn no_copy_moves_to_the_last_server_of_the_earlier_release() {
+    let mut cluster = on(&["a", "a", "a", "a"]);
+    cluster.hardware.remove(&address(4));
+    let blob = cluster.put("o", &[1, 2, 3]);
+    cluster.pass(2 * MINUTE);
+    assert_eq!(cluster.holders(blob), [1, 2, 3].map(address));
+    assert_eq!(survives(&cluster).map(|(_, machines)| machines), Some(0));
+}
+
+#[test]
+fn copies_move_to_another_machine_although_its_first_server_hangs() {
+    let mut cluster = on(&["a", "a", "a", "b", "b"]);
+    cluster.hung.insert(address(4));
+    [4, 5].into_iter().for_each(|number| cluster.stops(number));
+    let blob = cluster.put("o", &[1, 2, 3]);
+    cluster.pass(20 * SECOND);
+    cluster.starts(4);
+    cluster.pass(2 * MINUTE);
+    cluster.starts(5);
+    cluster.pass(3 * MINUTE);
+    assert!(cluster.holders(blob).contains(&address(5)));
+}
+
+#[test]
 fn a_server_that_has_gone_since_the_count_is_not_counted_on() {
     let mut cluster = on(&["a", "b", "c", "d"]);
     cluster.put("o", &[1, 2, 3]);
