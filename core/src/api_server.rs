@@ -164,6 +164,12 @@ impl ApiServer {
         self.upkeep.as_ref().and_then(|upkeep| upkeep.catalog_standing())
     }
 
+    /// Whether the catalog was checked against the data servers, and is not known to lack anything.
+    #[must_use]
+    pub fn relies_on_catalog(&self) -> bool {
+        self.upkeep.as_ref().is_some_and(|upkeep| upkeep.refusal().is_none())
+    }
+
     /// Whether the catalog was never used, although the data servers hold objects. See [`Refusal::LostCatalog`].
     #[must_use]
     pub fn is_catalog_lost(&self) -> bool {

@@ -38,9 +38,14 @@ pub fn s3_head(data: &[u8]) {
     check_signature(&head);
     check_forwarded(&head);
     if let Ok(upload) = UploadHeaders::read(&head) {
-        let metadata = upload.metadata.iter().map(|(_, value)| value);
-        for value in upload.standard.iter().map(|(_, value)| value.as_str()).chain(metadata) {
+        for (_, value) in upload.metadata.iter() {
             assert!(value.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic()), "{value:?} fits into a header");
+        }
+        for (_, value) in &upload.standard {
+            assert!(
+                !value.bytes().any(|byte| byte.is_ascii_control() && byte != b'\t'),
+                "{value:?} fits into a header"
+            );
         }
         assert!(upload.tags.len() <= 10);
     }

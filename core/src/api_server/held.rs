@@ -131,8 +131,10 @@ impl Context<'_> {
     /// Returns the response to send now in the place of this one; `None` if it has to wait.
     pub(super) fn screen(&mut self, request: RequestId, response: ApiResponse) -> Option<ApiResponse> {
         let Some(refusal) = self.catalog_refusal() else { return Some(response) };
-        // A write that was stopped before its commit looks like a failure of the catalog.
-        let is_failure = matches!(response, ApiResponse::Refused(Refusal::CatalogUnavailable { .. }));
+        // A write that was stopped before its commit looks like a failure of the catalog. And a version that was replaced
+        // by a lost write has no copies. To try again helps in neither case.
+        let is_failure =
+            matches!(response, ApiResponse::Refused(Refusal::CatalogUnavailable { .. } | Refusal::NoCopy { .. }));
         if is_failure && matches!(refusal, Refusal::StaleCatalog | Refusal::LostCatalog) {
             return Some(ApiResponse::Refused(refusal));
         }

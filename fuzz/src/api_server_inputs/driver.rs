@@ -62,6 +62,10 @@ impl Driver {
             max_direct_asks_beside_bus: max_direct_asks.div_ceil(2),
             max_attempts: reader.below(3) + 1,
             held_body_bytes: 100,
+            // This driver follows one search for each request, so no time is left to repeat one for a sleeping disk. The
+            // simulator has those.
+            short_patience: core::time::Duration::from_millis(400),
+            long_patience: core::time::Duration::from_millis(800),
             ..ApiConfig::default()
         };
         let server = ApiServer::new(config.clone(), Incarnation::new(1)).expect("sound settings");

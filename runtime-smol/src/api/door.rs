@@ -300,7 +300,10 @@ impl Door {
         }
         self.denials.learned(asked, settings.as_ref());
         settings.iter().for_each(|settings| engine.own.objects.learned(&settings.record));
-        self.rule.learned(asked, settings.is_some_and(|settings| settings.get(KEY_REQUIRED).is_some()));
+        let is_required = settings.is_some_and(|settings| settings.get(KEY_REQUIRED).is_some());
+        if is_required || self.rule.get() != Some(true) || Box::pin(is_up_to_date(engine)).await {
+            self.rule.learned(asked, is_required);
+        }
         self.rule.get()
     }
 
@@ -420,6 +423,13 @@ impl Rule {
     fn forget_open(&self) {
         let _is_not_open = self.state.compare_exchange(Self::OFF, 0, Ordering::Relaxed, Ordering::Relaxed);
     }
+}
+
+/// Whether the catalog may open a closed interface. A standby that lags behind may not know that it was closed. A request
+/// through the machine lets that notice a failover.
+async fn is_up_to_date(engine: &Engine<Node>) -> bool {
+    let answered = within(PATIENCE, ask(engine, VersionOperation::AskCatalog(CatalogRequest::Buckets), None)).await;
+    matches!(answered, Some(ApiResponse::Version(_))) && engine.driver.look(|machine, _| machine.relies_on_catalog())
 }
 
 fn is_catalog_lost(engine: &Engine<Node>) -> bool {

@@ -123,6 +123,10 @@ impl Catalog for SqliteCatalog {
         })
     }
 
+    fn write_obstacle(&self) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async { place::if_replaced(&self.path, self.file) })
+    }
+
     fn ask_at_once(&self, request: &CatalogRequest) -> Option<Result<CatalogAnswer, CatalogFailure>> {
         self.readers.ask_at_once(request)
     }

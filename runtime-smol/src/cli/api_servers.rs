@@ -145,7 +145,10 @@ impl ApiServer {
         }
         let response = self.server.send(&Request::new(Method::Get, "/scrub")).await?;
         if is_unable(response.status()) {
-            return Err(refusal(response).await);
+            // Only an API server has a catalog. Without one that works, it still tells its status.
+            let failure = refusal(response).await;
+            let is_api_server = matches!(&failure, Failure::Refused { code, .. } if code.contains("catalog"));
+            return if is_api_server { Ok(()) } else { Err(failure) };
         }
         if response.headers().get("www-authenticate") == Some("Lode-Cluster-Key") {
             return Err(Failure::IsDataServer { server: self.address.clone() });

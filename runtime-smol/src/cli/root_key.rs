@@ -153,7 +153,9 @@ fn value_in(text: &str, place: &str, name: &str) -> Result<(usize, Value), Strin
             }
         }
     }
-    first.ok_or_else(|| format!("{place} has no line {name}=…"))
+    first.ok_or_else(|| {
+        format!("{place} has no line {name}=…; it needs lines of the form NAME=VALUE, as `lode key create` prints them")
+    })
 }
 
 fn parse(key: String, secret: String, place: &str) -> Result<RootKey, Failure> {

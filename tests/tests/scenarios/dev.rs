@@ -100,6 +100,15 @@ fn it_ends_on_sigterm_and_finds_its_objects_again() {
 }
 
 #[test]
+fn it_is_not_ready_once_the_file_of_its_catalog_is_gone() {
+    let (claim, folder) = (Claim::new(), Scratch::new());
+    let dev = Dev::start(&claim, &folder.join("root"), folder.path());
+    std::fs::remove_file(folder.join("root/catalog.db")).expect("the file is there");
+    let told = http::get(dev.apis[0], "/readyz").expect(503).text();
+    assert!(told.contains("was replaced or removed"), "{told}");
+}
+
+#[test]
 fn all_api_servers_write_to_one_audit_log() {
     let (claim, folder) = (Claim::new(), Scratch::new());
     let log = folder.join("audit.log").display().to_string();

@@ -393,7 +393,8 @@ fn a_server_can_require_a_key_whatever_the_catalog_says() {
     let server = lode::Server::api(address, &cluster.bus, folder.path(), &arguments.map(str::to_owned));
     wait::until_true(KNOWN, "the server listens", || std::net::TcpStream::connect(address).is_ok());
     let _ = server.get("/healthz").expect(200);
-    for target in ["/cluster", "/objects/", "/keys"] {
+    let _ = server.get("/objects/").expect(401);
+    for target in ["/cluster", "/buckets", "/keys"] {
         let _ = server.get(target).expect(401);
         let _ = Curl::run(&["--user", "tester:tester-secret", &format!("http://{address}{target}")]).expect(200);
     }

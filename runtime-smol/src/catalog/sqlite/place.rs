@@ -29,6 +29,12 @@ impl FileId {
     }
 }
 
+/// What to tell if `name` no longer leads to the file that was opened.
+pub(super) fn if_replaced(name: &Path, opened: Option<FileId>) -> Option<String> {
+    (FileId::at(name) != opened)
+        .then(|| format!("the file {} was replaced or removed: restart this server", name.display()))
+}
+
 /// Where `name` leads if it is a symbolic link, otherwise `name` itself. There need not be a file.
 pub(super) fn behind_links(name: &Path) -> PathBuf {
     let mut path = name.to_owned();

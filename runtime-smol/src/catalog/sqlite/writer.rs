@@ -68,11 +68,7 @@ impl Writer {
     /// Fails if the file no longer has its name. SQLite would go on writing to it, and all of that would be lost when
     /// the process ends.
     fn check_file(&self) -> Result<(), String> {
-        if FileId::at(&self.name) == self.file {
-            Ok(())
-        } else {
-            Err(format!("the file {} was replaced or removed: restart this server", self.name.display()))
-        }
+        super::place::if_replaced(&self.name, self.file).map_or(Ok(()), Err)
     }
 
     /// Blocks until all senders are gone.

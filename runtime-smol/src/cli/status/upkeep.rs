@@ -58,6 +58,9 @@ struct Repair {
     copies_failed: u64,
 }
 
+/// The usual time between two heartbeats.
+const HEARTBEAT_PERIOD_MS: u64 = 5000;
+
 /// How long ago the latest of these events was, in milliseconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Losses {
@@ -102,6 +105,12 @@ impl Counted {
             Some(blobs) => format!(", being counted again: {blobs} so far"),
             None if is_later(losses.gone_ms) => ", but a data server has gone since then".to_owned(),
             None if is_later(losses.sick_ms) => ", but a data server has become sick since then".to_owned(),
+            // A server can die a heartbeat period after its last heartbeat, and so after the count.
+            None if *short == 0
+                && is_later(losses.gone_ms.map(|gone_ms| gone_ms.saturating_sub(HEARTBEAT_PERIOD_MS))) =>
+            {
+                ", but a data server may have gone since then".to_owned()
+            }
             None if *outdated => ", outdated: will be counted again soon".to_owned(),
             None => String::new(),
         };

@@ -4,8 +4,11 @@ use std::thread;
 use std::time::Duration;
 
 use lode_tests::broker::Broker;
+use lode_tests::cluster::Cluster;
+use lode_tests::curl::Curl;
 use lode_tests::http::{self, Request};
 use lode_tests::postgres::{Postgres, Replication};
+use lode_tests::scratch::Scratch;
 use lode_tests::{lode, wait};
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -60,4 +63,37 @@ fn nothing_is_denied_or_written_twice_and_reconcile_brings_everything_back() {
         }
         assert_eq!(http::request(api.address, &TAKE_LOCK).expect("an answer").status(), 412);
     }
+}
+
+#[test]
+fn a_standby_that_does_not_know_that_a_key_is_required_opens_nothing() {
+    let primary = Postgres::start();
+    let database = primary.database();
+    let standby = primary.standby(Replication::Asynchronous);
+    let (mut cluster, folder) = (Cluster::empty(&Broker::shared().vhost()), Scratch::new());
+    let key = folder.join("key").display().to_string();
+    std::fs::write(&key, "LODE_ROOT_KEY=tester\nLODE_ROOT_SECRET=tester-secret\n").expect("a file can be written");
+    let mut s3 = cluster.claim.api_address(0);
+    s3.set_port(s3.port() + 200);
+    let url = primary.url_with(&standby, &database);
+    cluster.add_data();
+    cluster.add_api_with(&["--catalog", &url, "--s3", &s3.to_string(), "--s3-key-file", &key].map(str::to_owned));
+    cluster.wait_until_ready();
+    let api = &cluster.apis[0];
+    wait::until_true(LIMIT, "a PUT succeeds", || api.put("/objects/old", b"old").status() == 200);
+    standby.catch_up(&primary);
+    standby.cut_off();
+    let _ = api.put("/objects/new", b"new").expect(200);
+    let closed = lode::run(&["key", "require", "on", "--key-file", &key, "--server", &api.address.to_string()]);
+    assert!(closed.status.success(), "{closed:?}");
+    primary.kill();
+    standby.promote();
+    // The API server reads the setting every three seconds. `/access` reads it at once.
+    let access = || Curl::run(&["--user", "tester:tester-secret", &format!("http://{}/access", api.address)]);
+    wait::until_true(LIMIT, "the catalog is found stale", || {
+        let is_stale = api.get("/readyz").text().contains("older than the data");
+        assert_eq!(access().expect(200).json()["key"], "required");
+        let _ = api.get("/objects/old").expect(401);
+        is_stale
+    });
 }
