@@ -50,6 +50,7 @@ pub(super) const LAST_ASLEEP: Scenario = Scenario {
     expect: |run| {
         let seen = Seen::of(run);
         seen.whole(20.0, 7.0)?;
+        seen.took_between(20.0, 7.9, 9.5)?;
         seen.whole(24.0, 7.0)
     },
 };

@@ -108,7 +108,7 @@ fn some_can_be_deleted_when_other_files_fill_the_disk_of_the_catalog() {
         }
         next += 1;
     };
-    assert_eq!(refused.status(), 503, "{}", refused.text());
+    assert_eq!(refused.status(), 507, "{}", refused.text());
     assert!(refused.text().contains("free some space on the disk that holds the catalog"), "{}", refused.text());
     // The reserve on such a small disk is enough for about fifty deletions.
     let delete = |number: usize| drop(cluster.apis[number % 2].send("DELETE", &target(number)).expect(204));
