@@ -130,7 +130,7 @@ class FairShares(unittest.TestCase):
         later, target = [], newcomer.target("put_object", "later")
         while len(later) < ALONE // 2:
             later += self.slow_uploads(min(SPARE // 2, ALONE // 2 - len(later)), target)
-            until(lambda: len(answered(uploads)) >= len(later) - SPARE // 2)
+            until(lambda later=later: len(answered(uploads)) >= len(later) - SPARE // 2)
             until(lambda: metric("lode_client_requests") == ALONE + SPARE // 2)
         lost = answered(uploads)
         self.assertEqual((len(lost), answered(later)), (len(later) - SPARE // 2, []))
