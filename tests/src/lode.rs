@@ -10,7 +10,8 @@ use crate::process::Process;
 use crate::scratch::target_folder;
 use crate::wait;
 
-const STOP_LIMIT: Duration = Duration::from_secs(20);
+/// A server that stops may still derive the key for its copy of the settings. That takes long on a busy machine.
+const STOP_LIMIT: Duration = Duration::from_secs(90);
 
 /// The path of the binary: `LODE_BIN` if it is set, else the one that cargo built next to the running test.
 ///

@@ -57,6 +57,9 @@ proptest! {
         let run = run_of(&plan);
         let stands_still = paused_us * 1000..end_us * 1000;
         let speaker = Speaker { stands_still: stands_still.clone(), ..speaker(&setting, &plan, data, 0) };
+        // A pause while the server checks its disk looks like a disk that hangs, and is reported with another heartbeat.
+        let last_beat_ns = speaker.beats(setting.joined_ns()..stands_still.start, &[]).pop().unwrap_or(0);
+        prop_assume!(stands_still.start - last_beat_ns > (2 * setting.disk_us + 10) * 1000);
         let beats = if still_us > BROKER_PATIENCE_US {
             let again_ns = (end_us + setting.reconnect_us) * 1000;
             let mut beats = speaker.beats(setting.joined_ns()..stands_still.start, &[]);

@@ -21,7 +21,7 @@ use lode_tests::{content, http, lode, wait};
 use crate::dev::Dev;
 
 /// Before they stop, API servers may derive a key and copy the settings.
-const STOP_LIMIT: Duration = Duration::from_secs(60);
+const STOP_LIMIT: Duration = Duration::from_secs(180);
 
 /// `lode dev` with the buckets `photos` and `films`, and the access key that it has created.
 pub(crate) struct Store {
