@@ -67,6 +67,7 @@ pub(super) const ASLEEP_WITHOUT_CATALOG: Scenario = Scenario {
     expect: |run| {
         let seen = Seen::of(run);
         seen.whole(20.0, 7.0)?;
+        seen.took_between(20.0, 7.9, 9.5)?;
         seen.stored(20.1)?;
         seen.stored(26.0)?;
         seen.missing(30.0)
