@@ -114,7 +114,7 @@ impl<'a> UpkeepContext<'a> {
 
     /// Asks a data server for one of its blobs. It may have to read a large folder for that.
     pub(super) fn list_first_blob(&mut self, task: Task, server: ServerAddress) -> OperationId {
-        let (ask, patience) = (self.await_for(task), self.config.long_patience);
+        let (ask, patience) = (self.await_for(task), self.config.last_patience());
         self.effects.push(UpkeepEffect::ListBlobs { ask, server, after: None, limit: 1, patience }.into());
         ask
     }

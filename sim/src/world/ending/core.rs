@@ -75,7 +75,11 @@ impl World<'_> {
     /// or wait for a server that may be one.
     fn core_holds(&self, name: NameId) -> bool {
         let copies = self.sound_copies(name);
-        !copies.is_empty() && copies.iter().all(|node| !self.is_outside(*node))
+        // A server does not know that its copy is damaged before it reads it.
+        let mut faults = self.plan.faults.iter();
+        let may_claim_one =
+            faults.any(|fault| matches!(fault.kind, FaultKind::BitRot { node } if self.is_outside(node)));
+        !copies.is_empty() && !may_claim_one && copies.iter().all(|node| !self.is_outside(*node))
     }
 
     /// Whether an API server that sees which data servers do not work concludes that it is at fault itself.
