@@ -8,6 +8,8 @@
 //! However often it is told to hurry, two heartbeats are at least a twentieth of a period apart. So when many API
 //! servers come back at the same time, one heartbeat serves them all.
 
+pub mod polling;
+
 use core::time::Duration;
 
 use crate::time::Instant;

@@ -121,6 +121,7 @@ mod pattern;
 pub mod request;
 #[cfg(test)]
 mod samples;
+pub mod service;
 pub mod signature;
 pub mod tags;
 mod time;

@@ -1,5 +1,7 @@
 //! The possible results of moving an object between two servers, or of asking a server over HTTP.
 
+pub mod pace;
+
 use alloc::string::String;
 
 use crate::checksum::Checksum;

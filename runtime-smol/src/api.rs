@@ -2,14 +2,14 @@
 //! machine makes the decisions.
 
 mod ask;
+mod auth;
 mod bucket_figures;
 mod buckets;
+mod client;
 mod client_body;
 mod cluster;
 mod console;
-mod denials;
 mod departures;
-mod door;
 mod effects;
 mod failure;
 mod fetch;
@@ -18,16 +18,16 @@ mod forget;
 mod health;
 mod heartbeats;
 mod held;
+mod host;
 mod keys;
 mod lifecycle;
 mod maintenance;
 mod members;
 pub(crate) mod node;
-mod objects_bucket;
 mod places;
-mod quotas;
 mod relay;
 mod replies;
+mod s3_handler;
 mod serve;
 mod settings_copy;
 mod uncatalogued;
@@ -37,8 +37,8 @@ mod versions;
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_io::Timer;
@@ -55,28 +55,17 @@ use lode_core::wire::FolderName;
 use smol::{Async, Executor};
 
 pub use self::console::ConsoleEndpoint;
-pub(crate) use self::health::answer_health_check;
-pub(crate) use self::objects_bucket::add_from as add_from_bucket;
-pub(crate) use self::places::{Class, Place};
-pub(crate) use self::quotas::check as check_quota;
-pub(crate) use self::replies::{reply_of, told};
-pub(crate) use self::serve::readyz;
 pub(crate) use self::upkeep::{exchange_former, exchange_memory};
-pub(crate) use self::versions::{
-    CopiesBody, Sent, Source, StoredBody, ask, carry_out, encrypted_sources, manifest_of, send_pieces,
-};
 
+use self::auth::Auth;
 use self::bucket_figures::BucketFigures;
 use self::console::{Console, Traffic};
-use self::door::Door;
 use self::held::HeldMemory;
 use self::node::Node;
-use self::objects_bucket::ObjectsBucket;
 use self::places::Places;
-use self::quotas::Quotas;
+use self::s3_handler::S3Handler;
 use self::serve::Service;
 use self::settings_copy::Copier;
-use self::versions::Manifests;
 use crate::audit::AuditLog;
 use crate::bus::Bus;
 use crate::catalog::Catalog;
@@ -86,7 +75,7 @@ use crate::engine::Engine;
 use crate::http::client::{ClientLimits, Directory, HttpClient};
 use crate::http::server::{Limits, serve_fairly};
 use crate::liveness::Liveness;
-use crate::s3::{self, RootKey, S3Endpoint};
+use crate::s3::{RootKey, S3Endpoint};
 use crate::settings::{Secret, SettingsKey};
 use crate::shutdown::Shutdown;
 use crate::start::{ReservedPort, StartError, fresh_incarnation};
@@ -137,7 +126,7 @@ pub struct ApiServer {
     unlisted: Option<S3Endpoint>,
     /// It has no listener if it shares that of the plain interface.
     console: Option<(Option<Async<TcpListener>>, ConsoleEndpoint)>,
-    door: Arc<Door>,
+    auth: Arc<Auth>,
     /// For the copy of the settings.
     secret: Option<Secret>,
     clients_wait: Duration,
@@ -382,26 +371,21 @@ impl ApiServerBuilder {
             machine = machine.guarded(credentials.guard().clone());
             client = client.proving(credentials);
         }
-        let (held, manifests) = (HeldMemory::new(self.held_memory_bytes), Manifests::default());
-        let (quotas, bucket_figures) = (Quotas::new(), BucketFigures::default());
-        let (catalog, audit, encryption) = (self.catalog, self.audit, self.encryption);
-        let (objects, settings_have_changed) = (ObjectsBucket::default(), AtomicBool::new(false));
         let node = Node {
             client,
-            catalog,
-            held,
+            catalog: self.catalog,
+            held: HeldMemory::new(self.held_memory_bytes),
             places: Places::new(max_requests, max_connections),
-            manifests,
-            quotas,
-            objects,
-            bucket_figures,
+            state: Mutex::default(),
+            bucket_figures: BucketFigures::default(),
             traffic: Traffic::default(),
-            audit,
+            audit: self.audit,
             proxies: self.proxies,
-            encryption,
-            settings_have_changed,
+            encryption: self.encryption,
+            settings_have_changed: AtomicBool::new(false),
         };
         let (engine, bus_work) = Engine::new(machine, node, Arc::clone(&self.executor), &*self.bus);
+        let auth = Arc::new(Auth::new(Arc::clone(&engine), root.clone(), self.is_key_required || is_shared));
         Ok(ApiServer {
             engine,
             listener,
@@ -409,7 +393,7 @@ impl ApiServerBuilder {
             unlisted: s3.is_none().then(|| unlisted(address, root.clone())).flatten(),
             s3,
             console,
-            door: Arc::new(Door::new(root.clone(), self.is_key_required || is_shared)),
+            auth,
             secret: self.settings_key.map(Secret::Random).or_else(|| root.map(Secret::Root)),
             clients_wait: self.clients_wait,
             tls: self.tls,
@@ -498,7 +482,7 @@ impl ApiServer {
             s3,
             unlisted,
             console,
-            door,
+            auth,
             secret,
             clients_wait,
             tls,
@@ -508,11 +492,11 @@ impl ApiServer {
             bus_work,
         } = self;
         let endpoint = s3.as_ref().map(|(_, endpoint)| endpoint.clone()).or(unlisted);
-        let s3_service = endpoint.map(|endpoint| Arc::new(s3::Service::new(Arc::clone(&engine), endpoint)));
+        let s3_service = endpoint.map(|endpoint| Arc::new(S3Handler::new(Arc::clone(&engine), endpoint)));
         let service_with = |console: Option<&ConsoleEndpoint>| Service {
             engine: Arc::clone(&engine),
             address: address.to_string(),
-            door: Arc::clone(&door),
+            auth: Arc::clone(&auth),
             s3: s3_service.clone().filter(|_| engine.own.catalog.is_some()),
             console: console.map(|console| Console::new(console.clone(), s3.as_ref().map(|(_, s3)| s3.clone()))),
         };
@@ -554,7 +538,7 @@ impl ApiServer {
             let beside = smol::future::or(members::watch(&engine), heartbeats::ask_when_none_come(&engine));
             let beside = smol::future::or(beside, departures::watch(&engine));
             let beside = smol::future::or(beside, lifecycle::watch(&engine));
-            let beside = smol::future::or(beside, door.watch(&engine, address));
+            let beside = smol::future::or(beside, auth.watch(address));
             let beside = smol::future::or(beside, places::watch_keys(&engine.own));
             let recording =
                 async { if has_console { engine.own.traffic.record().await } else { std::future::pending().await } };

@@ -109,7 +109,8 @@ impl<M: Machine> Driver<M> {
         state.armed
     }
 
-    fn now(&self) -> Instant {
+    /// The time on the machine's clock.
+    pub(crate) fn now(&self) -> Instant {
         Instant::since_start(self.started.elapsed())
     }
 

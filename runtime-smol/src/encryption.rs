@@ -1,14 +1,14 @@
 //! Encrypts and decrypts the content of blobs. [`lode_core::s3::encryption`] describes the format.
 
 mod opening;
-mod sealing;
+mod sealer;
 
 use lode_core::s3::encryption::{BlobKey, Salt};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::rand::{SecureRandom as _, SystemRandom};
 
 pub(crate) use self::opening::{Damaged, Opening};
-pub(crate) use self::sealing::{Sealing, Tags};
+pub(crate) use self::sealer::Sealer;
 
 /// The length of a tag in bytes.
 const TAG_BYTES: usize = 16;
@@ -59,6 +59,7 @@ pub(crate) fn random_salt() -> Option<Salt> {
 mod tests {
     use lode_core::s3::encryption::segments::{SEGMENT_BYTES, Segments, stored_bytes};
     use lode_core::s3::encryption::{NewKey, OperatorKeys};
+    use lode_core::s3::service::{Sealing, Tags};
     use proptest::prelude::*;
 
     use super::*;
@@ -70,7 +71,7 @@ mod tests {
 
     /// Encrypts content that comes in pieces of `piece` bytes. Returns the stored bytes, and the tags if they are apart.
     fn seal(content: &[u8], tags: Tags, piece: usize) -> (Vec<u8>, Vec<u8>) {
-        let mut sealing = Sealing::new(&key(), tags, None);
+        let mut sealing = Sealer::new(Sealing::new(key(), tags));
         let (mut rest, mut stored, mut taken) = (content, Vec::new(), vec![0; piece]);
         loop {
             let count = sealing.take(&mut taken);

@@ -3,25 +3,20 @@
 use std::net::{IpAddr, SocketAddr};
 
 use lode_core::proxy::{Forwarded, TrustedProxies, UNKNOWN_TLS_VERSION};
+use lode_core::s3::service::Entrance;
 
-use crate::http::server::{Answered, Exchange, Noted};
-use crate::s3::with_head;
-
-/// How the URLs begin under which a client knows this server.
-pub(crate) struct Origin {
-    pub(crate) scheme: &'static str,
-    /// With its port. Empty if the request names none.
-    pub(crate) host: String,
-}
+use crate::http::server::{Answered, Exchange, HeadCopy, Noted};
 
 impl Exchange {
     /// Notes what the peer says about its client, if it is one of these proxies. Call this before anything else looks at the
     /// request.
     pub(crate) fn note_proxies(&self, proxies: &TrustedProxies) {
         let peer = self.peer().ip();
-        if proxies.include(peer)
-            && let Some(forwarded) = with_head(self, |head| proxies.forwarded(peer, head))
-        {
+        if !proxies.include(peer) {
+            return;
+        }
+        let head = HeadCopy::of(self);
+        if let Some(forwarded) = proxies.forwarded(peer, &head.request(&head.headers(), Entrance::Plain).head) {
             self.noted().note_forwarded(forwarded);
         }
     }
@@ -44,9 +39,11 @@ impl Exchange {
         }
     }
 
-    pub(crate) fn origin(&self) -> Origin {
-        let host = self.forwarded().map_or_else(|| self.header("host").map(str::to_owned), Forwarded::authority);
-        Origin { scheme: if self.client_tls().is_some() { "https" } else { "http" }, host: host.unwrap_or_default() }
+    /// The host, with its port, under which the client knows this server. Empty if the request names none.
+    pub(crate) fn authority(&self) -> String {
+        self.forwarded()
+            .map_or_else(|| self.header("host").map(str::to_owned), Forwarded::authority)
+            .unwrap_or_default()
     }
 }
 

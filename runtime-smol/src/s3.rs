@@ -1,52 +1,20 @@
-//! The S3 interface of an API server: connects [`lode_core::s3`] to HTTP and to the core's state machine.
+//! The settings of an API server's S3 interface. Its rules are in [`lode_core::s3::service`].
 //!
 //! A server has an [`S3Endpoint`] if it was [built](crate::api::ApiServerBuilder::s3) with one. It needs a catalog. The
 //! endpoint has its own address and provides the same objects as Lode's own API, which serves those in the bucket
 //! `objects`.
 
-mod acls;
-mod admission;
-mod answer;
-mod buckets;
-mod complete;
-mod console;
-mod copy;
-mod cors;
-mod delete;
-mod encryption;
-mod expiration;
-mod head;
-mod holders;
-mod keys;
-mod list;
-mod locks;
-mod notes;
-mod object_parts;
-mod objects;
-mod parts;
-mod passage;
-mod policy;
-mod post;
-pub(crate) mod received_body;
 mod region;
-mod service;
-mod settings;
-mod single_part;
-mod tagging;
-mod uploads;
-mod versions;
+mod root_key;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use lode_core::s3::cors::{CorsOrigin, CorsOrigins};
+use lode_core::s3::service::Settings;
 
-pub(crate) use self::head::with_head;
-pub(crate) use self::keys::{Keys, Looked};
-pub use self::keys::{RootKey, RootKeyError};
 pub use self::region::{Region, RegionError};
-pub(crate) use self::service::Service;
-pub(crate) use self::uploads::is_reserved;
+pub use self::root_key::{RootKey, RootKeyError};
 use crate::tls::{ServerTls, TlsFiles, TlsMode};
 
 /// The region that is reported to clients unless another one is [set](S3Endpoint::region). They may sign requests for
@@ -92,6 +60,16 @@ impl S3Endpoint {
 
     pub(crate) fn server_tls(&self) -> Option<ServerTls> {
         self.tls.clone()
+    }
+
+    pub(crate) fn into_settings(self) -> Settings {
+        let mut settings = Settings::default();
+        settings.root = Some(self.root.into_key());
+        settings.region = self.region.unwrap_or_default().to_string();
+        settings.domains = self.domains;
+        settings.cors_origins = self.cors_origins;
+        settings.hides_unused_bucket = self.hides_unused_bucket;
+        settings
     }
 
     pub(crate) fn bound_to(self, listen: SocketAddr) -> Self {

@@ -1,8 +1,9 @@
-//! Time formats of S3: `20261220T120714Z` in signatures, and `2026-12-20T12:07:14.000Z` in XML.
+//! Time formats of S3: `20261220T120714Z` in signatures, `2026-12-20T12:07:14.000Z` in XML, and that of HTTP in headers.
 
 use core::fmt;
+use core::ops::Range;
 
-use crate::conditions::date::{days_since_1970, number};
+use crate::conditions::date::{MONTHS, WEEKDAYS, days_since_1970, number};
 use crate::time::WallTime;
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
@@ -11,6 +12,10 @@ const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// header, which has whole seconds.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct XmlTime(pub(super) WallTime);
+
+/// A time for a header: `Sun, 20 Dec 2026 12:07:14 GMT`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct HttpDate(pub(super) WallTime);
 
 /// The 16 bytes of a time in the format for signatures.
 pub(super) fn stamp(time: WallTime) -> [u8; 16] {
@@ -80,6 +85,21 @@ impl Parts {
     }
 }
 
+impl fmt::Display for HttpDate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let stamp = stamp(self.0);
+        let digits =
+            |range: Range<usize>| stamp.get(range).and_then(|bytes| str::from_utf8(bytes).ok()).unwrap_or_default();
+        let name = |names: &[&'static str], at: u64| names.get(usize::try_from(at).ok()?)?.get(..3);
+        // The first day of 1970 was a Thursday.
+        let weekday = name(&WEEKDAYS, (self.0.as_millis() / DAY_MILLIS + 3) % 7).unwrap_or_default();
+        let month = name(&MONTHS, Parts::of(self.0).month).unwrap_or_default();
+        let date = [weekday, ", ", digits(6..8), " ", month, " ", digits(0..4), " "];
+        let time = [digits(9..11), ":", digits(11..13), ":", digits(13..15), " GMT"];
+        date.into_iter().chain(time).try_for_each(|text| f.write_str(text))
+    }
+}
+
 impl fmt::Display for XmlTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // A listing has a thousand times, and the macros for formatting take several times as long.
@@ -95,6 +115,14 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn dates_in_headers_are_those_of_http() {
+        let date = |seconds: u64| alloc::format!("{}", HttpDate(WallTime::from_millis(seconds * 1000 + 999)));
+        assert_eq!(date(0), "Thu, 01 Jan 1970 00:00:00 GMT");
+        assert_eq!(date(784_111_777), "Sun, 06 Nov 1994 08:49:37 GMT");
+        assert_eq!(date(1_709_251_199), "Thu, 29 Feb 2024 23:59:59 GMT");
+    }
 
     #[test]
     fn known_times_are_written_in_each_form() {

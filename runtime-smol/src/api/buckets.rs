@@ -54,12 +54,12 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
         | VersionResource::Versions { .. }
         | VersionResource::List(_) => return Err(Misunderstood::Path),
     };
-    Ok(reply_of(ask(engine, operation, None).await))
+    Ok(reply_of(ask(engine, operation).await))
 }
 
 /// All buckets, with what they keep, and whether everybody may use them.
 async fn list(engine: &Engine<Node>) -> Reply {
-    let asked = ask(engine, VersionOperation::AskCatalog(CatalogRequest::Buckets), None).await;
+    let asked = ask(engine, VersionOperation::AskCatalog(CatalogRequest::Buckets)).await;
     let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Buckets(buckets))) = asked else {
         return reply_of(asked);
     };
@@ -107,7 +107,7 @@ async fn set_public(engine: &Engine<Node>, bucket: Bucket, is_public: bool) -> R
             return unfit("its policy is too long");
         };
         let what = CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name, value };
-        let answered = ask(engine, VersionOperation::AskCatalog(what), None).await;
+        let answered = ask(engine, VersionOperation::AskCatalog(what)).await;
         if answered != done {
             return reply_of(answered);
         }
@@ -117,7 +117,7 @@ async fn set_public(engine: &Engine<Node>, bucket: Bucket, is_public: bool) -> R
 
 async fn settings_of(engine: &Engine<Node>, bucket: &Bucket) -> Result<Option<BucketSettings>, Box<ApiResponse>> {
     let what = CatalogRequest::BucketSettings { bucket: bucket.clone() };
-    let answered = ask(engine, VersionOperation::AskCatalog(what), None).await;
+    let answered = ask(engine, VersionOperation::AskCatalog(what)).await;
     let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::BucketSettings(settings))) = answered else {
         return Err(Box::new(answered));
     };

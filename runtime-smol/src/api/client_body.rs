@@ -3,14 +3,14 @@
 use lode_core::digest::RequestedDigests;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::error::S3Error;
+use lode_core::s3::service::{ReceivedBody, Sealing};
 use lode_core::transfer::BodyFault;
 
 use super::held::HeldBody;
 use super::versions::StoredBody;
 use crate::digesting::Digesting;
-use crate::encryption::Sealing;
+use crate::encryption::Sealer;
 use crate::http::server::Exchange;
-use crate::s3::received_body::ReceivedBody;
 
 /// The body of a new object, with the number of bytes taken so far.
 pub(crate) struct ClientBody {
@@ -18,7 +18,7 @@ pub(crate) struct ClientBody {
     taken_bytes: u64,
     origin: Origin,
     /// Encrypts the body, if it is to be encrypted. The lengths are then those of the encrypted body.
-    sealing: Option<Box<Sealing>>,
+    sealer: Option<Box<Sealer>>,
 }
 
 /// The source of the body, which also determines how it is checked.
@@ -47,21 +47,22 @@ impl ClientBody {
     }
 
     const fn of(declared_bytes: Option<u64>, origin: Origin) -> Self {
-        Self { declared_bytes, taken_bytes: 0, origin, sealing: None }
+        Self { declared_bytes, taken_bytes: 0, origin, sealer: None }
     }
 
     /// The same body, encrypted.
-    pub(crate) fn encrypted(self, mut sealing: Sealing) -> Self {
-        if let Some(content_bytes) = self.declared_bytes {
-            sealing.expect(content_bytes);
-        }
+    pub(crate) fn encrypted(self, sealing: Sealing) -> Self {
         let declared_bytes = self.declared_bytes.map(|content_bytes| sealing.stored_bytes(content_bytes));
-        Self { declared_bytes, sealing: Some(Box::new(sealing)), ..self }
+        let mut sealer = Box::new(Sealer::new(sealing));
+        if let Some(content_bytes) = self.declared_bytes {
+            sealer.expect(content_bytes);
+        }
+        Self { declared_bytes, sealer: Some(sealer), ..self }
     }
 
     /// The tags of the encrypted body that are to be stored apart, once the whole body was taken.
     pub(super) fn tags(&self) -> &[u8] {
-        self.sealing.as_ref().map_or(&[], |sealing| sealing.tags())
+        self.sealer.as_ref().map_or(&[], |sealer| sealer.tags())
     }
 
     /// Whether there will be [`sums`](Self::sums).
@@ -74,8 +75,8 @@ impl ClientBody {
 
     /// The checksums to report to an S3 client, once the whole body was taken.
     pub(crate) const fn sums(&self) -> Option<&BodySums> {
-        match &self.sealing {
-            Some(sealing) => sealing.sums(),
+        match &self.sealer {
+            Some(sealer) => sealer.sums(),
             None => self.origin.sums(),
         }
     }
@@ -104,9 +105,9 @@ impl ClientBody {
     /// If the body breaks off. For S3, also if the body does not match its request; this is reported before the last
     /// bytes are returned.
     pub(super) async fn take(&mut self, exchange: Option<&mut Exchange>, into: &mut [u8]) -> Result<usize, BodyFault> {
-        let count = match &mut self.sealing {
+        let count = match &mut self.sealer {
             None => self.origin.take(exchange, into).await?,
-            Some(sealing) => Box::pin(self.origin.take_encrypted(sealing, exchange, into)).await?,
+            Some(sealer) => Box::pin(self.origin.take_encrypted(sealer, exchange, into)).await?,
         };
         self.taken_bytes += count as u64;
         Ok(count)
@@ -153,8 +154,8 @@ impl ClientBody {
 
     /// Whether the whole body was taken, as far as its length is known.
     pub(super) fn is_all(&self) -> bool {
-        if let Some(sealing) = &self.sealing {
-            return sealing.is_over();
+        if let Some(sealer) = &self.sealer {
+            return sealer.is_over();
         }
         match &self.origin {
             Origin::Digests(_) => self.declared_bytes == Some(self.taken_bytes),
@@ -167,7 +168,7 @@ impl ClientBody {
     /// the content.
     fn left_bytes(&self) -> Option<u64> {
         let framing = match &self.origin {
-            Origin::S3(body) if self.sealing.is_none() => body.framing_bytes(),
+            Origin::S3(body) if self.sealer.is_none() => body.framing_bytes(),
             Origin::S3(_) | Origin::Digests(_) | Origin::Stored(_) => 0,
         };
         self.declared_bytes.map(|declared| declared.saturating_sub(self.taken_bytes).saturating_add(framing))
@@ -202,23 +203,23 @@ impl Origin {
     /// Takes the next bytes of the encrypted body. The last segment comes only after the whole body was read and checked.
     async fn take_encrypted(
         &mut self,
-        sealing: &mut Sealing,
+        sealer: &mut Sealer,
         mut exchange: Option<&mut Exchange>,
         into: &mut [u8],
     ) -> Result<usize, BodyFault> {
         loop {
-            let count = sealing.take(into);
-            if count > 0 || sealing.is_over() {
+            let count = sealer.take(into);
+            if count > 0 || sealer.is_over() {
                 return Ok(count);
             }
-            while let Some(room) = sealing.room() {
+            while let Some(room) = sealer.room() {
                 let count = self.take(exchange.as_deref_mut(), room).await?;
-                sealing.received(count);
+                sealer.received(count);
                 if count == 0 {
-                    sealing.note_sums(self.sums());
+                    sealer.note_sums(self.sums());
                 }
             }
-            sealing.seal();
+            sealer.seal();
         }
     }
 }

@@ -10,6 +10,7 @@ use http_types::StatusCode;
 use lode_core::resource::access::BasicLogin;
 use lode_core::resource::console::{LinkRequest, S3Url, Session, ended_cookie};
 use lode_core::s3::access::AccessKey;
+use lode_core::s3::service::Entrance;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -17,14 +18,15 @@ use serde_json::json;
 
 pub(super) use self::files::file;
 pub(crate) use self::traffic::Traffic;
-use super::door::Door;
+use super::auth::Auth;
 use super::keys::KeyRow;
 use super::node::Node;
+use super::s3_handler::S3Handler;
 use crate::clock::time_of_day;
 use crate::engine::Engine;
-use crate::http::server::Exchange;
+use crate::http::server::{Exchange, HeadCopy};
 use crate::reply::Reply;
-use crate::s3::{self, S3Endpoint};
+use crate::s3::S3Endpoint;
 use crate::tls::ServerTls;
 
 /// The largest JSON body of a request, in bytes.
@@ -83,29 +85,25 @@ impl Console {
     }
 
     /// Begins a session for a client that has sent the secret of a key.
-    pub(super) async fn log_in(
-        engine: &Engine<Node>,
-        door: &Door,
-        exchange: &mut Exchange,
-    ) -> Result<Reply, Box<Reply>> {
+    pub(super) async fn log_in(auth: &Auth, exchange: &mut Exchange) -> Result<Reply, Box<Reply>> {
         let Credentials { id, secret } = read_json(exchange, r#"{"id": "…", "secret": "…"}"#).await?;
-        let key = door.log_in_with(engine, exchange, BasicLogin::new(id, secret)).await?;
+        let key = auth.log_in_with(exchange, &BasicLogin::new(id, secret)).await?;
         let mut nonce = [0; 16];
         SystemRandom::new().fill(&mut nonce).map_err(|_| {
             Reply::error(StatusCode::InternalServerError, "no_random_bytes", "the system gives no random bytes")
         })?;
         let session = Session::begin(&key, time_of_day(), nonce);
-        let cookie = session.cookie(&key, &exchange.origin().host, is_secure(exchange));
+        let cookie = session.cookie(&key, &exchange.authority(), is_secure(exchange));
         Ok(Reply::json(StatusCode::Ok, &json!({ "session": session.to_string() })).header("set-cookie", &cookie))
     }
 
     pub(super) fn log_out(exchange: &Exchange) -> Reply {
-        let cookie = ended_cookie(&exchange.origin().host, is_secure(exchange));
+        let cookie = ended_cookie(&exchange.authority(), is_secure(exchange));
         Reply::empty(StatusCode::NoContent).header("set-cookie", &cookie)
     }
 
     /// Whose session this is, and what this server offers.
-    pub(super) fn describe(&self, engine: &Engine<Node>, s3: Option<&s3::Service>, exchange: &Exchange) -> Reply {
+    pub(super) fn describe(&self, engine: &Engine<Node>, s3: Option<&S3Handler>, exchange: &Exchange) -> Reply {
         let login = exchange.noted().login();
         let told = json!({
             "key": login.map(|login| KeyRow::of(&login.key)),
@@ -115,13 +113,13 @@ impl Console {
             "can_encrypt": engine.own.encryption.is_some(),
             "s3_url": self.s3_url(exchange).map(|url| url.to_string()),
             "s3_url_is_set": self.endpoint.s3_url.is_some(),
-            "region": s3.map(|s3| s3.region().to_string()),
+            "region": s3.map(|s3| &s3.region),
         });
         Reply::json(StatusCode::Ok, &told)
     }
 
     /// Signs a link with the key of the session.
-    pub(super) fn link(&self, s3: &s3::Service, exchange: &Exchange, key: &AccessKey) -> Reply {
+    pub(super) fn link(&self, s3: &S3Handler, exchange: &Exchange, key: &AccessKey) -> Reply {
         let Some(url) = self.s3_url(exchange) else {
             let message =
                 "this server has no address for S3: start it with --s3, or name that of another one with --s3-url";
@@ -129,7 +127,7 @@ impl Console {
         };
         match LinkRequest::parse(exchange.target().as_bytes()) {
             Ok(request) => {
-                let url = request.sign(key, &url, &s3.region().to_string(), time_of_day());
+                let url = request.sign(key, &url, &s3.region, time_of_day());
                 Reply::json(StatusCode::Ok, &json!({ "url": url }))
             }
             Err(error) => Reply::error(StatusCode::BadRequest, "bad_target", &error.to_string()),
@@ -138,7 +136,7 @@ impl Console {
 
     /// Tells which S3 requests the key may send, so that a page offers only these.
     pub(super) async fn rights(
-        s3: &s3::Service,
+        s3: &S3Handler,
         exchange: &mut Exchange,
         key: &Arc<AccessKey>,
     ) -> Result<Reply, Box<Reply>> {
@@ -147,9 +145,10 @@ impl Console {
             let message = format!("ask about at most {MAX_QUESTIONS} requests at a time");
             return Err(Reply::error(StatusCode::BadRequest, "bad_body", &message).into());
         }
-        let mut answers = Vec::new();
+        let head = HeadCopy::of(exchange);
+        let (request, mut answers) = (head.request(&[], Entrance::Console { key }), Vec::new());
         for (method, target) in &questions {
-            answers.push(s3.would_allow(exchange, key, method, target).await);
+            answers.push(s3.service.would_allow(&request, key, method, target).await);
         }
         Ok(Reply::json(StatusCode::Ok, &answers))
     }
@@ -161,7 +160,7 @@ impl Console {
             if !address.ip().is_unspecified() && address.ip() != self.endpoint.listen.ip() {
                 return format!("{scheme}://{address}").parse().ok();
             }
-            let host = exchange.origin().host;
+            let host = exchange.authority();
             let name = host.rsplit_once(':').filter(|(_, port)| !port.ends_with(']')).map_or(&*host, |(name, _)| name);
             format!("{scheme}://{name}:{}", address.port()).parse().ok()
         })

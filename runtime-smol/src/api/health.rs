@@ -11,7 +11,7 @@ use crate::request;
 use crate::served::NOT_READY;
 
 /// 200 without a body, as from MinIO. Otherwise 503 with the reason, or 412 if only maintenance has to wait.
-pub(crate) async fn answer_health_check(engine: &Engine<Node>, check: HealthCheck) -> Reply {
+pub(super) async fn answer_health_check(engine: &Engine<Node>, check: HealthCheck) -> Reply {
     if engine.driver.has_failed() {
         return request::failed_machine();
     }

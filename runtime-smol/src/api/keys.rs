@@ -1,6 +1,6 @@
 //! The access keys of S3 clients in Lode's own API.
 //!
-//! Anybody who reaches this API can add keys, unless it [requires one](super::door). Nobody can read the secrets of others:
+//! Anybody who reaches this API can add keys, unless it [requires one](super::auth). Nobody can read the secrets of others:
 //! they are in no response.
 
 use http_types::{Method, StatusCode};
@@ -13,7 +13,7 @@ use lode_core::s3::signature::SecretKey;
 use serde::Serialize;
 
 use super::node::Node;
-use super::replies::reply_of;
+use super::replies::{reply_of, told};
 use super::versions::ask;
 use crate::engine::Engine;
 use crate::http::server::Exchange;
@@ -36,7 +36,7 @@ const NO_SUCH_KEY: &str =
 pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result<Reply, Misunderstood> {
     let resource = KeyResource::parse(exchange.target().as_bytes())?.ok_or(Misunderstood::Path)?;
     let asked = VersionOperation::AskCatalog(CatalogRequest::AccessKeys(request_of(exchange, resource)?));
-    let answered = ask(engine, asked, None).await;
+    let answered = ask(engine, asked).await;
     let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::AccessKeys(answer))) = answered else {
         return Ok(reply_of(answered));
     };
@@ -101,7 +101,7 @@ impl<'a> KeyRow<'a> {
             rights: key.access.rights.to_string(),
             buckets: key.access.buckets.iter().map(lode_core::catalog::Bucket::as_str).collect(),
             prefixes: key.access.prefixes.iter().map(lode_core::catalog::Key::as_str).collect(),
-            created: humantime::format_rfc3339_seconds(super::told(key.created)).to_string(),
+            created: humantime::format_rfc3339_seconds(told(key.created)).to_string(),
         }
     }
 }

@@ -1,20 +1,18 @@
 //! What an API server needs besides its state machine.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::proxy::TrustedProxies;
 use lode_core::s3::encryption::OperatorKeys;
+use lode_core::s3::service::State;
 
 use super::bucket_figures::BucketFigures;
 use super::console::Traffic;
 use super::held::HeldMemory;
-use super::objects_bucket::ObjectsBucket;
 use super::places::Places;
-use super::quotas::Quotas;
-use super::versions::Manifests;
 use crate::audit::AuditLog;
 use crate::catalog::Catalog;
 use crate::clock::within;
@@ -29,17 +27,15 @@ pub(crate) struct Node {
     pub(super) catalog: Option<Arc<dyn Catalog>>,
     /// The memory budget for buffered bodies.
     pub(super) held: Arc<HeldMemory>,
-    pub(crate) places: Places,
-    /// The manifests of objects that were read last.
-    pub(super) manifests: Manifests,
-    pub(super) quotas: Quotas,
-    pub(super) objects: ObjectsBucket,
+    pub(super) places: Places,
+    /// What the rules of both interfaces remember between requests.
+    pub(super) state: Mutex<State>,
     pub(super) bucket_figures: BucketFigures,
-    pub(crate) traffic: Traffic,
-    pub(crate) audit: Option<Arc<AuditLog>>,
-    pub(crate) proxies: TrustedProxies,
+    pub(super) traffic: Traffic,
+    pub(super) audit: Option<Arc<AuditLog>>,
+    pub(super) proxies: TrustedProxies,
     /// The operator's keys for objects, if this server has any.
-    pub(crate) encryption: Option<Arc<OperatorKeys>>,
+    pub(super) encryption: Option<Arc<OperatorKeys>>,
     /// Whether this server has changed keys or settings of buckets since it last compared their copy.
     pub(super) settings_have_changed: AtomicBool,
 }

@@ -11,8 +11,7 @@ use lode_core::resource::versions::VersionsPage;
 use serde::Serialize;
 
 use self::versions::page_of_versions;
-pub(crate) use self::versions::told;
-pub(super) use self::versions::{reply_of_buckets, version_head};
+pub(super) use self::versions::{reply_of_buckets, told, version_head};
 use crate::http::server::Exchange;
 use crate::reply::Reply;
 use crate::request;

@@ -12,27 +12,28 @@ use lode_core::resource::access::{AccessResource, SANDBOX};
 use lode_core::resource::routes::{Handler as Routing, Offer, Right, Routed, openapi};
 use lode_core::resource::{self, Resource, s3_passage};
 
+use super::auth::Auth;
 use super::cluster::{Cluster, usage};
 use super::console::{self, Console};
-use super::door::Door;
 use super::node::Node;
 use super::places::Class;
+use super::s3_handler::S3Handler;
 use super::{bucket_figures, buckets, figures, keys, maintenance, uncatalogued, versions};
 use crate::audit::Interface;
 use crate::engine::Engine;
 use crate::http::server::{Answered, Exchange, Handler, Noted, Operation, REQUEST_ID, ResponseHead};
 use crate::reply::{Misunderstood, Reply};
 use crate::request::{self, Asked, ObjectMethod};
-use crate::s3;
+
 use crate::served::KEY_MISSING;
 
 /// Serves the plain interface at one address of an API server.
 pub(super) struct Service {
     pub(super) engine: Arc<Engine<Node>>,
     pub(super) address: String,
-    pub(super) door: Arc<Door>,
+    pub(super) auth: Arc<Auth>,
     /// `None` without a catalog.
-    pub(super) s3: Option<Arc<s3::Service>>,
+    pub(super) s3: Option<Arc<S3Handler>>,
     /// `None` unless this is the address of the console.
     pub(super) console: Option<Console>,
 }
@@ -42,19 +43,19 @@ impl Handler for Service {
         exchange.note_proxies(&self.engine.own.proxies);
         let offer = Offer::new(self.engine.own.catalog.is_some(), self.console.is_some());
         let routed = Routed::find(exchange.method().as_ref(), exchange.target().as_bytes(), offer);
-        // S3 has rules of its own, and asks for a key even if the door is open.
+        // S3 has rules of its own, and asks for a key even if this interface requires none.
         if let Some(s3) = self.s3.as_ref().filter(|_| routed.handler() == Some(Routing::S3))
             && exchange.pass_to_s3(s3_passage::s3_target)
         {
-            return Box::pin(s3.handle_passed(exchange)).await;
+            return Box::pin(s3.serve(Box::new(exchange), None)).await;
         }
-        let admitted = self.door.admit(&self.engine, &exchange, routed, self.console.is_some()).await;
+        let admitted = self.auth.admit(&exchange, routed, self.console.is_some()).await;
         if let Some(s3) = self.s3.as_ref().filter(|_| routed.handler() == Some(Routing::ConsoleS3) && admitted.is_ok())
             && let Some(key) = exchange.noted().login().map(|login| Arc::clone(&login.key))
             && exchange.pass_to_s3(resource::console::s3_target)
         {
             self.guard(&mut exchange);
-            return Box::pin(s3.handle_for_console(exchange, key)).await;
+            return Box::pin(s3.serve(Box::new(exchange), Some(&key))).await;
         }
         if self.engine.own.audit.is_some() || is_probe(&exchange) {
             note(&mut exchange, routed);
@@ -81,7 +82,7 @@ impl Handler for Service {
         };
         let Some((exchange, operation)) = request::for_the_machine(exchange, understood).await else { return };
         if let ApiOperation::Version(_) = &*operation {
-            versions::serve(&self.engine, exchange, operation, admitted).await;
+            versions::serve(&self.engine, &self.auth.service, exchange, operation, admitted).await;
         } else {
             uncatalogued::serve(&self.engine, exchange, operation, admitted).await;
         }
@@ -187,11 +188,11 @@ impl Service {
             Routing::Buckets => buckets::answer(engine, exchange).await?,
             Routing::Keys => keys::answer(engine, exchange).await?,
             Routing::Access => match AccessResource::parse(exchange.target().as_bytes()) {
-                Ok(access) => self.door.answer(engine, exchange, access.ok_or(Misunderstood::Path)?).await,
+                Ok(access) => self.auth.answer(exchange, access.ok_or(Misunderstood::Path)?).await,
                 Err(error) => Reply::error(StatusCode::BadRequest, "bad_target", &error.to_string()),
             },
             Routing::File => console::file(exchange),
-            Routing::LogIn => Console::log_in(engine, &self.door, exchange).await.unwrap_or_else(|refused| *refused),
+            Routing::LogIn => Console::log_in(&self.auth, exchange).await.unwrap_or_else(|refused| *refused),
             Routing::Session => console?.describe(engine, self.s3.as_deref(), exchange),
             Routing::LogOut => Console::log_out(exchange),
             Routing::Rights => {
@@ -224,7 +225,7 @@ impl Service {
 }
 
 /// Reports whether a PUT could succeed now, with the reason if not.
-pub(crate) async fn readyz(engine: &Engine<Node>) -> Reply {
+pub(super) async fn readyz(engine: &Engine<Node>) -> Reply {
     if engine.driver.has_failed() {
         return request::failed_machine();
     }

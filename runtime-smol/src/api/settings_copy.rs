@@ -9,16 +9,17 @@ use std::time::{Duration, Instant};
 
 use async_io::Timer;
 use lode_core::api_server::messages::ApiResponse;
-use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
+use lode_core::api_server::messages::versions::NewVersion;
 use lode_core::catalog::settings_copy::{self, Series};
 use lode_core::catalog::stale::{CatalogStanding, Reading};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, VersionRecord};
 use lode_core::checksum::Checksum;
 use lode_core::refusal::Refusal;
 use lode_core::s3::completion::unchanged;
+use lode_core::s3::service::Source;
 
 use super::node::Node;
-use super::{CopiesBody, Source, StoredBody, ask};
+use super::versions::{CopiesBody, StoredBody, store};
 use crate::catalog::Catalog;
 use crate::clock::within;
 use crate::engine::Engine;
@@ -162,7 +163,7 @@ impl<'a> Copier<'a> {
         let (declared_bytes, conditions) = (Some(sealed.len() as u64), unchanged(known.as_ref()));
         let new = NewVersion { path, declared_bytes, conditions, content_type: None, metadata };
         let body = StoredBody::new(Arc::clone(self.engine), vec![Source::Bytes(sealed)], Vec::new());
-        let written = ask(self.engine, VersionOperation::Put(new), Some(&mut CopiesBody::of_stored(body))).await;
+        let written = store(self.engine, new, CopiesBody::of_stored(body)).await.response;
         if let ApiResponse::Refused(refusal) = written { Err(CopyError::Refused(refusal)) } else { Ok(false) }
     }
 

@@ -7,8 +7,8 @@ use lode_core::id::OperationId;
 use lode_core::select::ObjectHead;
 use lode_core::transfer::{FetchOutcome, TransferFailure};
 
+use super::auth::Admitted;
 use super::client_body::ClientBody;
-use super::door::Admitted;
 use super::fetch;
 use super::held::HeldBody;
 use super::node::Node;

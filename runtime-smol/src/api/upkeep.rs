@@ -49,7 +49,7 @@ pub(super) fn carry_out(engine: &Engine<Node>, effect: UpkeepEffect) {
                 outcome: list_versions(client, &server, after, limit, patience).await,
             },
             UpkeepEffect::Request { ask, operation } => {
-                let response = versions::ask(&engine, *operation, None).await;
+                let response = versions::ask(&engine, *operation).await;
                 UpkeepInput::Answered { ask, response: response.into() }
             }
             UpkeepEffect::ReadUpload { read, path, version, size_bytes } => {

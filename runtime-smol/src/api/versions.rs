@@ -2,11 +2,8 @@
 
 mod copies;
 mod copy;
-mod encrypted;
-mod encrypted_source;
 mod fetch;
 mod fetches;
-mod manifests;
 mod pieces;
 mod reading;
 mod source_reading;
@@ -17,34 +14,30 @@ mod understand;
 use std::pin::pin;
 use std::sync::Arc;
 
-use futures::future::{Either, select};
+use futures::future::{BoxFuture, Either, select};
 use lode_core::api_server::messages::versions::{
-    BrokenRelay, ObjectInPieces, VersionEffect, VersionHead, VersionInput, VersionOperation, VersionResponse,
+    BrokenRelay, NewVersion, VersionEffect, VersionHead, VersionInput, VersionOperation, VersionResponse,
 };
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse, RelayFailure};
 use lode_core::id::OperationId;
-use lode_core::refusal::Refusal;
+use lode_core::s3::service::{Service, Stored};
 use lode_core::select::Content;
 
 pub(crate) use self::copies::CopiesBody;
 use self::copies::CopiesWanted;
 pub(super) use self::copies::store_marker;
 use self::fetches::Fetches;
-pub(super) use self::manifests::Manifests;
-pub(crate) use self::pieces::{Sent, encrypted_sources, manifest_of, send as send_pieces};
-pub(crate) use self::stored_body::{Source, StoredBody};
+pub(super) use self::pieces::FirstBytes;
+pub(super) use self::stored_body::StoredBody;
 pub(super) use self::understand::understand;
-use super::door::Admitted;
+use super::auth::Admitted;
 use super::node::Node;
-use super::{quotas, replies};
+use super::replies;
 use crate::engine::Engine;
 use crate::http::server::{BodyWriter, Exchange, ResponseHead};
 use crate::mailbox::Mailbox;
 use crate::reply::Reply;
 use crate::request;
-
-/// How often a GET is repeated because the object's pieces were removed after its version was read.
-const REPETITIONS: usize = 3;
 
 /// A request about versions that the state machine is processing. If this is dropped early, because the client
 /// disconnected or the server is stopping, the state machine is informed.
@@ -72,87 +65,70 @@ enum Answer {
 /// Passes the operation to the state machine, and carries out its effects until the client has its response.
 pub(super) async fn serve(
     engine: &Arc<Engine<Node>>,
+    service: &Service,
     exchange: Exchange,
     mut operation: Box<ApiOperation>,
     admitted: Admitted,
 ) {
-    let mut body = if let ApiOperation::Version(VersionOperation::Put(new)) = &mut *operation {
-        engine.own.objects.add_to(new);
+    let mut body = None;
+    if let ApiOperation::Version(VersionOperation::Put(new)) = &mut *operation {
         match request::digests(&exchange).and_then(|digests| admitted.add_to(digests)) {
-            Ok(digests) => Some(Box::new(CopiesBody::new(new.declared_bytes, digests))),
+            Ok(digests) => body = Some(Box::new(CopiesBody::new(new.declared_bytes, digests))),
             Err(error) => return request::respond(exchange, Reply::misunderstood(&error)).await,
         }
-    } else {
-        None
-    };
-    let answered = carry_out(engine, exchange, operation, body.as_deref_mut(), replies::version_head).await;
-    if let Some((exchange, response)) = answered {
-        if let ApiResponse::Version(VersionResponse::Pieces(found)) = response {
-            return Box::pin(encrypted::send_plainly(engine, exchange, found)).await;
+        if let Err(refusal) = service.prepare_plain_put(new).await {
+            return request::respond(exchange, Reply::refusal(&refusal)).await;
         }
-        replies::respond(*exchange, response).await;
     }
-}
-
-/// Passes the operation to the state machine and carries out its effects. Returns the client's exchange and the
-/// response to send. Returns `None` if the response had a body: it was then sent already, with the head that `head_of`
-/// creates. An encrypted object is returned, because only the caller knows whether the client has its key.
-pub(crate) async fn carry_out(
-    engine: &Arc<Engine<Node>>,
-    exchange: Exchange,
-    mut operation: Box<ApiOperation>,
-    mut body: Option<&mut CopiesBody>,
-    head_of: impl Fn(&VersionHead) -> ResponseHead,
-) -> Option<(Box<Exchange>, ApiResponse)> {
-    let mut exchange = Box::new(exchange);
-    if let ApiOperation::Version(VersionOperation::Put(new)) = &*operation
-        && let Err(refusal) = quotas::check_new(engine, new, exchange.body_bytes()).await
-    {
-        return Some((exchange, ApiResponse::Refused(refusal)));
-    }
-    let mut repetitions = 0;
-    loop {
-        let mut task = VersionTask::begin(engine, operation, body.as_deref_mut(), Answer::Waiting(exchange));
-        let response = task.run(&head_of).await?;
-        let Answer::Waiting(waiting) = std::mem::replace(&mut task.answer, Answer::Over) else { return None };
-        let ApiResponse::Version(VersionResponse::Pieces(found)) = response else { return Some((waiting, response)) };
-        if found.head.metadata.properties().is_encrypted() {
-            return Some((waiting, ApiResponse::Version(VersionResponse::Pieces(found))));
-        }
+    let mut waiting = Some(Box::new(exchange));
+    let response = carry_out(engine, &mut waiting, operation, body.as_deref_mut(), replies::version_head).await;
+    match waiting.zip(response) {
         // Boxed, so that the future for other objects stays small.
-        match Box::pin(pieces::send(engine, waiting, &found, head_of(&found.head), None)).await {
-            Sent::Over => return None,
-            Sent::Nothing(waiting, response) => return Some((waiting, response)),
-            Sent::Gone(waiting) if repetitions == REPETITIONS => {
-                return Some((waiting, ApiResponse::Refused(Refusal::NoCopy { failing: Vec::new() })));
-            }
-            Sent::Gone(waiting) => {
-                repetitions += 1;
-                exchange = waiting;
-                let ObjectInPieces { path, version, selection, .. } = *found;
-                operation = Box::new(VersionOperation::Get { path, version, selection }.into());
-            }
+        Some((exchange, ApiResponse::Version(VersionResponse::Pieces(found)))) => {
+            Box::pin(pieces::send_plainly(engine, service, exchange, found)).await;
         }
+        Some((exchange, response)) => replies::respond(*exchange, response).await,
+        None => {}
     }
 }
 
-/// Runs an operation without a client. This works for everything except GET, and except PUT with a body from a client.
-pub(crate) async fn ask(
+/// Passes the operation to the state machine and carries out its effects. If the machine relays content, this takes the
+/// client and sends it, with the head that `head_of` creates. Otherwise it returns the response.
+pub(super) async fn carry_out(
     engine: &Engine<Node>,
-    operation: VersionOperation,
+    client: &mut Option<Box<Exchange>>,
+    operation: Box<ApiOperation>,
+    body: Option<&mut CopiesBody>,
+    head_of: impl Fn(&VersionHead) -> ResponseHead,
+) -> Option<ApiResponse> {
+    let mut task = VersionTask::begin(engine, operation, body, client.take().map_or(Answer::Over, Answer::Waiting));
+    let response = task.run(head_of).await;
+    if let Answer::Waiting(exchange) = std::mem::replace(&mut task.answer, Answer::Over) {
+        *client = response.is_some().then_some(exchange);
+    }
+    response
+}
+
+/// Runs an operation that neither takes nor sends a body. The future is boxed, so that those of requests that seldom ask stay
+/// small.
+pub(super) fn ask(engine: &Engine<Node>, operation: VersionOperation) -> BoxFuture<'_, ApiResponse> {
+    Box::pin(without_client(engine, Box::new(operation.into()), None))
+}
+
+/// Stores a body that no client sends.
+pub(super) async fn store(engine: &Engine<Node>, new: NewVersion, mut body: CopiesBody) -> Stored {
+    let response = without_client(engine, Box::new(VersionOperation::Put(new).into()), Some(&mut body)).await;
+    body.stored(response)
+}
+
+async fn without_client(
+    engine: &Engine<Node>,
+    operation: Box<ApiOperation>,
     body: Option<&mut CopiesBody>,
 ) -> ApiResponse {
-    if let VersionOperation::Put(new) = &operation
-        && let Err(refusal) = quotas::check_new(engine, new, None).await
-    {
-        return ApiResponse::Refused(refusal);
-    }
-    // Boxed, so that the futures of requests that seldom ask stay small. They are moved in memory.
-    let response = Box::pin(async {
-        let mut task = VersionTask::begin(engine, Box::new(operation.into()), body, Answer::Over);
-        task.run(|_| unreachable!("a head is sent only to a client")).await
-    });
-    response.await.unwrap_or_else(|| unreachable!("an operation that sends no body ends with a response"))
+    let mut task = VersionTask::begin(engine, operation, body, Answer::Over);
+    let response = task.run(|_| unreachable!("a head is sent only to a client")).await;
+    response.unwrap_or_else(|| unreachable!("an operation that sends no body ends with a response"))
 }
 
 impl<'a> VersionTask<'a> {

@@ -52,7 +52,11 @@ pub trait Host: Send + Sync {
     fn read(&self, source: Source) -> BoxFuture<'_, Result<Vec<u8>, Refusal>>;
 
     /// Reads these sources, and keeps only the checksum of their content. Fails as [`read`](Self::read) does.
-    fn checksum(&self, sources: Vec<Source>, algorithm: ChecksumAlgorithm) -> BoxFuture<'_, Result<S3Checksum, Refusal>>;
+    fn checksum(
+        &self,
+        sources: Vec<Source>,
+        algorithm: ChecksumAlgorithm,
+    ) -> BoxFuture<'_, Result<S3Checksum, Refusal>>;
 
     /// The checksum that a blob with this content gets.
     fn blob_checksum(&self, content: &[u8]) -> Checksum;

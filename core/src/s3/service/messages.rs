@@ -1,7 +1,7 @@
 //! A request as the [`Service`](super::Service) gets it, and the response that it returns.
 
 use alloc::borrow::ToOwned as _;
-use alloc::format;
+
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -58,15 +58,17 @@ impl<'a> Request<'a> {
         self.head.values(name).find(|value| value.is_ascii()).and_then(|value| str::from_utf8(value).ok())
     }
 
+    pub(super) const fn is_plain(&self) -> bool {
+        matches!(self.entrance, Entrance::Plain)
+    }
+
     pub(super) const fn is_at_s3_address(&self) -> bool {
         matches!(self.entrance, Entrance::S3)
     }
 
-    /// How the URLs begin under which the client knows this server, and the host in them.
-    pub(super) fn origin(&self) -> (String, String) {
-        let host = self.forwarded.map_or_else(|| self.header("host").map(str::to_owned), Forwarded::authority);
-        let (scheme, host) = (if self.tls.is_some() { "https" } else { "http" }, host.unwrap_or_default());
-        (format!("{scheme}://{host}"), host)
+    /// The host, with its port, under which the client knows this server.
+    pub(super) fn authority(&self) -> Option<String> {
+        self.forwarded.map_or_else(|| self.header("host").map(str::to_owned), Forwarded::authority)
     }
 }
 
@@ -76,7 +78,7 @@ impl<'a> Request<'a> {
 pub enum Response {
     /// All of it.
     Reply(Reply),
-    /// A head that announces a body of this length, without that body.
+    /// A head that announces a body of this length, without that body. With the status 304 it announces none.
     Head { head: Head, length_bytes: u64 },
     /// The answer to a search for an object, in the format of the plain interface. No request at the address for S3 gets it.
     Located(ApiResponse),

@@ -57,7 +57,8 @@ pub struct EncryptedSource {
 
 impl Source {
     /// A complete version with this length.
-    pub(super) const fn version(path: ObjectPath, version: Version, length_bytes: u64) -> Self {
+    #[must_use]
+    pub const fn version(path: ObjectPath, version: Version, length_bytes: u64) -> Self {
         Self::Version { path, version: Some(version), range: None, length_bytes }
     }
 
@@ -197,7 +198,8 @@ impl Service {
         let source = Source::Manifest { path: path.clone(), version, length_bytes: pieces.manifest_bytes() };
         let text = self.host.read(source).await?;
         let manifest = str::from_utf8(&text).ok().and_then(|text| text.parse::<Manifest>().ok());
-        let manifest = manifest.filter(|manifest| manifest.total_bytes() == pieces.total_bytes()).ok_or_else(no_copy)?;
+        let manifest =
+            manifest.filter(|manifest| manifest.total_bytes() == pieces.total_bytes()).ok_or_else(no_copy)?;
         let kept = Kept::new(checksum, Arc::new(manifest));
         let manifest = Arc::clone(&kept.manifest);
         self.host.state(|state| state.manifests.keep(kept));

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::s3::service::is_reserved;
 use lode_core::space::Capacity;
 use serde::Serialize;
 
 use crate::api::node::Node;
 use crate::clock::within;
 use crate::engine::Engine;
-use crate::s3::is_reserved;
 
 /// How long to wait for the catalog.
 const PATIENCE: Duration = Duration::from_secs(2);

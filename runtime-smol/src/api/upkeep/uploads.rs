@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use lode_core::catalog::{ObjectPath, Version};
+use lode_core::s3::service::Source;
 
 use super::super::node::Node;
-use super::super::versions::{Source, StoredBody};
+use super::super::versions::StoredBody;
 use crate::engine::Engine;
 
 /// `None` if the upload is gone or cannot be read.

@@ -6,16 +6,13 @@ use std::time::Duration;
 
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::versions::VersionInput;
-use lode_core::api_server::messages::{ApiInput, UploadTerms};
+use lode_core::api_server::messages::{ApiInput, ApiResponse, UploadTerms};
 use lode_core::catalog::{Description, Properties};
 use lode_core::checksum::Checksum;
 use lode_core::digest::RequestedDigests;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::name::ObjectName;
-use lode_core::s3::body_check::BodySums;
-use lode_core::s3::encryption::kept::of_tags;
-use lode_core::s3::error::S3Error;
-use lode_core::s3::kept;
+use lode_core::s3::service::{ReceivedBody, Sealing, Stored, describe_body};
 use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
 use super::super::ask::target_of;
@@ -26,11 +23,10 @@ use super::super::places::client_of;
 use super::copy::{SaidNotes, Sent, failed, outcome_of, put_of, said};
 use super::stored_body::StoredBody;
 use super::streams::{StreamTerms, Streams};
-use crate::encryption::Sealing;
+
 use crate::engine::Engine;
 use crate::http::server::Exchange;
 use crate::pieces::PieceRoom;
-use crate::s3::received_body::ReceivedBody;
 
 /// The body of one PUT. Contains the complete body if that is buffered.
 pub(crate) struct CopiesBody {
@@ -78,14 +74,9 @@ impl CopiesBody {
         Self { body, checksum: blake3::Hasher::new(), notes: Arc::default(), held: None }
     }
 
-    /// The checksums to report to an S3 client, once the whole body was taken.
-    pub(crate) const fn sums(&self) -> Option<&BodySums> {
-        self.body.sums()
-    }
-
-    /// Why the body of an S3 client was refused, if it was.
-    pub(crate) const fn refused(&self) -> Option<&S3Error> {
-        self.body.refused()
+    /// The outcome of the PUT that the state machine has answered like this.
+    pub(crate) fn stored(&self, response: ApiResponse) -> Stored {
+        Stored { response, sums: self.body.sums().copied(), refused: self.body.refused().cloned() }
     }
 
     /// Sends the body to all servers. The state machine gets the outcome of each copy. The last ones may arrive after
@@ -119,8 +110,8 @@ impl CopiesBody {
                     is_described_behind: self.body.is_summed(),
                     lead_bytes: room.lead_bytes(),
                     quorum,
-                    answer_patience: terms.streamed_patience,
-                    standstill_patience: terms.standstill_patience,
+                    answer_timeout: terms.streamed_patience,
+                    standstill_timeout: terms.standstill_patience,
                 };
                 self.stream(exchange, beginning, &room, Streams::open(engine, copies, terms), (engine, request)).await;
             }
@@ -207,13 +198,7 @@ impl CopiesBody {
     /// before a copy is stored.
     fn describe(&self, engine: &Engine<Node>, request: RequestId) -> Properties {
         let Some(sums) = self.body.sums() else { return Properties::default() };
-        let mut properties = match kept::of_body(sums.etag().as_ref(), sums.object_checksum().as_ref()) {
-            Ok(properties) => properties,
-            Err(error) => unreachable!("the description of a body is short: {error}"),
-        };
-        if let Err(error) = properties.extend(&of_tags(self.body.tags())) {
-            unreachable!("the tags of a body are short: {error}");
-        }
+        let properties = describe_body(sums, self.body.tags());
         if !properties.is_empty() {
             engine.feed(VersionInput::Described { request, properties: properties.clone() }.into());
         }

@@ -57,6 +57,17 @@ pub(super) enum Unreadable {
     Damaged(#[from] Damaged),
 }
 
+impl From<Unreadable> for Refusal {
+    fn from(error: Unreadable) -> Self {
+        match error {
+            Unreadable::Refused(refusal) => refusal,
+            Unreadable::Changed | Unreadable::BrokenOff | Unreadable::Damaged(_) => {
+                Self::NoCopy { failing: Vec::new() }
+            }
+        }
+    }
+}
+
 impl Reading {
     pub(super) fn begin(engine: &Arc<Engine<Node>>, operation: VersionOperation, length_bytes: u64) -> Self {
         Self {

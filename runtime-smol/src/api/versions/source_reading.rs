@@ -1,7 +1,13 @@
 //! Reads the content of one source, and decrypts it if it is encrypted.
 
+use std::sync::Arc;
+
+use lode_core::s3::service::Source;
+
+use super::super::node::Node;
 use super::reading::{Reading, Unreadable};
 use crate::encryption::Opening;
+use crate::engine::Engine;
 
 /// A source that is being read.
 pub(super) struct SourceReading {
@@ -10,8 +16,12 @@ pub(super) struct SourceReading {
 }
 
 impl SourceReading {
-    pub(super) const fn new(reading: Reading, opening: Option<Box<Opening>>) -> Self {
-        Self { reading, opening }
+    /// Begins to read a source. `None` if it is in memory.
+    pub(super) fn begin(engine: &Arc<Engine<Node>>, source: &Source) -> Option<Self> {
+        let (operation, stored_bytes) = source.operation()?;
+        let reading = Reading::begin(engine, operation, stored_bytes);
+        let Source::Encrypted(source) = source else { return Some(Self { reading, opening: None }) };
+        Some(Self { reading, opening: Some(Box::new(Opening::new(&source.key, source.segments, source.tags.clone()))) })
     }
 
     /// How many stored bytes are left.

@@ -5,37 +5,20 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::future::join;
-use lode_core::api_server::messages::versions::VersionOperation;
-use lode_core::catalog::{ObjectPath, Version};
-use lode_core::range::ByteRange;
+use lode_core::refusal::Refusal;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
-use lode_core::s3::manifest::StoredRange;
-use lode_core::select::Selection;
+use lode_core::s3::service::Source;
 use lode_core::transfer::BodyFault;
 
 use super::super::node::Node;
-use super::encrypted_source::EncryptedSource;
-use super::reading::{Reading, Unreadable};
+use super::reading::Unreadable;
 use super::source_reading::SourceReading;
 use crate::engine::Engine;
 use crate::pieces::PieceRoom;
 
 /// When this much of a source is left, the next one is opened, so that the body does not pause between them.
 const OPEN_NEXT_BYTES: u64 = 1 << 20;
-
-/// One part of the body.
-#[derive(Debug, Clone)]
-pub(crate) enum Source {
-    /// A stored version or a range of it, with this length. `None` is the current version.
-    Version { path: ObjectPath, version: Option<Version>, range: Option<ByteRange>, length_bytes: u64 },
-    /// The manifest of a version that consists of pieces.
-    Manifest { path: ObjectPath, version: Version, length_bytes: u64 },
-    /// A range of the content of an encrypted blob.
-    Encrypted(Box<EncryptedSource>),
-    /// Bytes in memory.
-    Bytes(Vec<u8>),
-}
 
 /// The concatenated content of several sources, and how much of it was read.
 pub(crate) struct StoredBody {
@@ -54,29 +37,6 @@ pub(crate) struct StoredBody {
 struct Readings {
     current: Option<SourceReading>,
     next: Option<SourceReading>,
-}
-
-impl Source {
-    /// A complete version with this length.
-    pub(crate) const fn version(path: ObjectPath, version: Version, length_bytes: u64) -> Self {
-        Self::Version { path, version: Some(version), range: None, length_bytes }
-    }
-
-    pub(crate) const fn length_bytes(&self) -> u64 {
-        match self {
-            Self::Version { length_bytes, .. } | Self::Manifest { length_bytes, .. } => *length_bytes,
-            Self::Encrypted(source) => source.length_bytes(),
-            Self::Bytes(bytes) => bytes.len() as u64,
-        }
-    }
-}
-
-/// A piece of an object.
-impl From<StoredRange> for Source {
-    fn from(StoredRange { path, first, length_bytes }: StoredRange) -> Self {
-        let range = ByteRange::between(first, first + length_bytes.saturating_sub(1));
-        Self::Version { path, version: None, range, length_bytes }
-    }
 }
 
 impl StoredBody {
@@ -134,8 +94,8 @@ impl StoredBody {
     /// Reads the whole content.
     ///
     /// # Errors
-    /// The same as [`read`](Self::read).
-    pub(super) async fn read_whole(mut self) -> Result<Vec<u8>, Unreadable> {
+    /// If a version cannot be read completely.
+    pub(crate) async fn whole(mut self) -> Result<Vec<u8>, Refusal> {
         let mut content = vec![0; usize::try_from(self.length_bytes).unwrap_or_default()];
         let mut taken = 0;
         while self.sums.is_none() {
@@ -144,22 +104,14 @@ impl StoredBody {
         Ok(content)
     }
 
-    /// Reads the whole content.
-    ///
-    /// # Errors
-    /// The same as [`take`](Self::take).
-    pub(crate) async fn whole(self) -> Result<Vec<u8>, BodyFault> {
-        self.read_whole().await.map_err(|error| BodyFault::Broken { reason: error.to_string() })
-    }
-
     /// Reads the whole content, and keeps only its checksum.
     ///
     /// # Errors
-    /// The same as [`take`](Self::take).
-    pub(crate) async fn checksum(mut self, algorithm: ChecksumAlgorithm) -> Result<S3Checksum, BodyFault> {
+    /// If a version cannot be read completely.
+    pub(crate) async fn checksum(mut self, algorithm: ChecksumAlgorithm) -> Result<S3Checksum, Refusal> {
         let room = PieceRoom::of_answer(Some(self.length_bytes));
         let (mut piece, mut hasher) = (room.buffer(), ChecksumHasher::new(algorithm));
-        while let count @ 1.. = self.take(&mut piece).await? {
+        while let count @ 1.. = self.read(&mut piece).await? {
             hasher.update(piece.get(..count).unwrap_or_default());
         }
         Ok(hasher.finish())
@@ -201,20 +153,7 @@ fn open_next(engine: &Arc<Engine<Node>>, sources: &mut VecDeque<Source>) -> Opti
     while sources.front().is_some_and(|source| source.length_bytes() == 0) {
         sources.pop_front();
     }
-    let operation = match sources.front()? {
-        Source::Bytes(_) => return None,
-        Source::Encrypted(_) => {
-            let Some(Source::Encrypted(source)) = sources.pop_front() else { return None };
-            return Some(source.begin(engine));
-        }
-        Source::Version { path, version, range, .. } => {
-            let selection = Selection { range: *range, ..Selection::default() };
-            VersionOperation::Get { path: path.clone(), version: *version, selection }
-        }
-        Source::Manifest { path, version, .. } => {
-            VersionOperation::GetManifest { path: path.clone(), version: *version }
-        }
-    };
-    let source = sources.pop_front()?;
-    Some(SourceReading::new(Reading::begin(engine, operation, source.length_bytes()), None))
+    let reading = SourceReading::begin(engine, sources.front()?)?;
+    sources.pop_front();
+    Some(reading)
 }

@@ -1,18 +1,17 @@
 //! Streams a body to several data servers, each at its own speed.
 //!
-//! Each copy has a task and a queue. Fast copies may be ahead of slow ones by a limited amount
-//! ([`StreamTerms::lead_bytes`]); after that, the body waits for the slow ones. A copy is abandoned if it makes no
-//! progress while enough others for a quorum wait for it.
+//! Each copy has a task and a queue. [`Pace`] decides when the body waits for slow copies, and when one is abandoned.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::catalog::Properties;
 use lode_core::id::OperationId;
 use lode_core::inventory::Notes;
+use lode_core::transfer::pace::{Pace, Progress, Step};
 use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
 use smol::Task;
 use smol::channel::{Receiver, Sender};
@@ -24,9 +23,6 @@ use super::copy::{SaidNotes, Sent, failed, outcome_of, put_of};
 use crate::clock::within;
 use crate::engine::Engine;
 use crate::http::client::{Response, UploadState};
-
-/// How many times during the time limit for a stalled copy its progress is checked.
-const LOOKS: u32 = 10;
 
 /// What to send, and under which conditions.
 #[derive(Debug, Clone)]
@@ -45,16 +41,17 @@ pub(super) struct StreamTerms {
     /// How many copies must be stored.
     pub(super) quorum: usize,
     /// Time limit for the response after the end of the body.
-    pub(super) answer_patience: Duration,
+    pub(super) answer_timeout: Duration,
     /// How long a copy may stall while a quorum of others waits for it.
-    pub(super) standstill_patience: Duration,
+    pub(super) standstill_timeout: Duration,
 }
 
 /// All copies that are being sent. Dropping this aborts them.
 pub(super) struct Streams<'a> {
     engine: &'a Engine<Node>,
     streams: Vec<Stream>,
-    terms: StreamTerms,
+    quorum: usize,
+    pace: Pace,
     /// Receives a message whenever a copy has made progress or ended.
     moved: Receiver<()>,
 }
@@ -63,25 +60,17 @@ pub(super) struct Streams<'a> {
 struct Stream {
     upload: OperationId,
     parts: Sender<Part>,
-    pace: Arc<Pace>,
-    lead_bytes: usize,
-    seen: Seen,
+    counters: Arc<Counters>,
     task: Task<()>,
 }
 
 /// The progress of a copy.
 #[derive(Debug, Default)]
-struct Pace {
+struct Counters {
     /// Bytes in the queue, including those being written.
     waiting_bytes: AtomicUsize,
     /// Bytes that the operating system has accepted.
     sent_bytes: Arc<AtomicU64>,
-}
-
-/// When a copy last made progress.
-struct Seen {
-    sent_bytes: u64,
-    at: Instant,
 }
 
 enum Part {
@@ -101,12 +90,13 @@ impl<'a> Streams<'a> {
         let (moves, moved) = smol::channel::bounded(1);
         let open = |(upload, server)| Stream::open(engine, upload, server, terms.clone(), moves.clone());
         let streams = copies.into_iter().filter_map(open).collect();
-        Self { engine, streams, terms, moved }
+        let pace = Pace::new(terms.quorum, terms.lead_bytes as u64, terms.standstill_timeout);
+        Self { engine, streams, quorum: terms.quorum, pace, moved }
     }
 
     /// Whether enough copies are left for the upload to succeed.
     pub(super) fn may_count(&self) -> bool {
-        self.streams.iter().filter(|stream| !stream.has_ended()).count() >= self.terms.quorum
+        self.streams.iter().filter(|stream| !stream.has_ended()).count() >= self.quorum
     }
 
     /// Passes a piece to all copies, after waiting for those that are too far behind.
@@ -114,7 +104,7 @@ impl<'a> Streams<'a> {
         self.wait_for_the_slow().await;
         let piece: Arc<[u8]> = piece.into();
         for stream in &self.streams {
-            stream.pace.waiting_bytes.fetch_add(piece.len(), Ordering::Relaxed);
+            stream.counters.waiting_bytes.fetch_add(piece.len(), Ordering::Relaxed);
             // A copy that has ended accepts no more data.
             let _taken = stream.parts.try_send(Part::Piece(Arc::clone(&piece)));
         }
@@ -149,31 +139,19 @@ impl<'a> Streams<'a> {
     }
 
     async fn wait_for_the_slow(&mut self) {
-        for stream in self.streams.iter_mut().filter(|stream| !stream.is_behind()) {
-            stream.seen = stream.pace.seen_now();
-        }
         loop {
             self.streams.retain(|stream| !stream.has_ended());
-            self.streams.iter_mut().for_each(Stream::look);
-            let behind = self.streams.iter().filter(|stream| stream.is_behind()).count();
-            if behind == 0 {
-                return;
+            match self.pace.check(self.engine.driver.now(), self.streams.iter().map(Stream::progress)) {
+                Step::Wait(timeout) => _ = within(timeout, self.moved.recv()).await,
+                Step::Abandon(upload) => {
+                    tracing::debug!(?upload, "a copy is given up because it makes no progress and delays the others");
+                    let standing = self.streams.extract_if(.., |stream| stream.upload == upload).next();
+                    if let Some(stream) = standing {
+                        stream.break_off(self.engine, failed(TransferFailure::TimedOut, false)).await;
+                    }
+                }
+                Step::GoOn | _ => return,
             }
-            if self.streams.len() - behind >= self.terms.quorum {
-                self.give_up_standing().await;
-            }
-            // Returns after a notification, or when it is time for the next check.
-            let _moved = within(self.terms.standstill_patience / LOOKS, self.moved.recv()).await;
-        }
-    }
-
-    async fn give_up_standing(&mut self) {
-        let patience = self.terms.standstill_patience;
-        let standing = self.streams.extract_if(.., |stream| stream.is_behind() && stream.seen.at.elapsed() >= patience);
-        for stream in standing.collect::<Vec<_>>() {
-            tracing::debug!(upload = ?stream.upload, "a copy is given up because it makes no progress and delays the \
-                                                      others");
-            stream.break_off(self.engine, failed(TransferFailure::TimedOut, false)).await;
         }
     }
 }
@@ -188,15 +166,14 @@ impl Stream {
     ) -> Option<Self> {
         // The caller limits how much is in this queue.
         let (parts, coming) = smol::channel::unbounded();
-        let pace = Arc::new(Pace::default());
-        let (seen, lead_bytes) = (pace.seen_now(), terms.lead_bytes);
-        let of_the_task = Arc::clone(&pace);
+        let counters = Arc::new(Counters::default());
+        let of_the_task = Arc::clone(&counters);
         let task = engine.spawn_owned(move |engine| async move {
             let outcome = carry(&engine, &server, &terms, coming, &of_the_task, &moves).await;
             engine.feed(ApiInput::Uploaded { upload, outcome });
             notify(&moves);
         });
-        Some(Self { upload, parts, pace, lead_bytes, seen, task: task? })
+        Some(Self { upload, parts, counters, task: task? })
     }
 
     /// Whether the task accepts no more data.
@@ -204,14 +181,9 @@ impl Stream {
         self.parts.is_closed()
     }
 
-    fn is_behind(&self) -> bool {
-        self.pace.waiting_bytes.load(Ordering::Relaxed) >= self.lead_bytes
-    }
-
-    fn look(&mut self) {
-        if self.pace.sent_bytes.load(Ordering::Relaxed) != self.seen.sent_bytes {
-            self.seen = self.pace.seen_now();
-        }
+    fn progress(&self) -> Progress {
+        let waiting_bytes = self.counters.waiting_bytes.load(Ordering::Relaxed) as u64;
+        Progress { upload: self.upload, waiting_bytes, sent_bytes: self.counters.sent_bytes.load(Ordering::Relaxed) }
     }
 
     /// Closes the connection. Reports the outcome to the state machine, unless the task has already reported one.
@@ -222,29 +194,23 @@ impl Stream {
     }
 }
 
-impl Pace {
-    fn seen_now(&self) -> Seen {
-        Seen { sent_bytes: self.sent_bytes.load(Ordering::Relaxed), at: Instant::now() }
-    }
-}
-
 /// Sends the queued data to one server and returns the outcome. The queue is closed once this has returned.
 async fn carry(
     engine: &Engine<Node>,
     server: &ServerAddress,
     terms: &StreamTerms,
     parts: Receiver<Part>,
-    pace: &Pace,
+    counters: &Counters,
     moves: &Sender<()>,
 ) -> UploadOutcome {
-    let mut request = put_of(&terms.target, &terms.notes).head_limit(terms.answer_patience);
+    let mut request = put_of(&terms.target, &terms.notes).head_limit(terms.answer_timeout);
     let length = terms.bytes.map(|bytes| bytes.to_string());
     if terms.is_described_behind {
         request = length.iter().fold(request, |request, length| request.header(Notes::LENGTH, length));
     }
     let announced_bytes = terms.bytes.filter(|_| !terms.is_described_behind);
     let mut to = match engine.own.client.upload(server, &request, announced_bytes).await {
-        Ok(to) => to.counted_in(Arc::clone(&pace.sent_bytes)),
+        Ok(to) => to.counted_in(Arc::clone(&counters.sent_bytes)),
         Err(error) => return failed(transfer_failure(&error), false),
     };
     while let Ok(part) = parts.recv().await {
@@ -254,7 +220,7 @@ async fn carry(
         };
         match to.write(&piece).await {
             Ok(UploadState::Open) => {
-                pace.waiting_bytes.fetch_sub(piece.len(), Ordering::Relaxed);
+                counters.waiting_bytes.fetch_sub(piece.len(), Ordering::Relaxed);
                 notify(moves);
             }
             Ok(UploadState::Answered) => {

@@ -49,8 +49,6 @@ pub(crate) struct Noted {
     request_id: OnceLock<Box<str>>,
     outcome: OnceLock<Box<Outcome>>,
     passed_target: OnceLock<Target>,
-    /// The domains of the S3 endpoint, if it has any. An error needs them to tell the bucket from the key.
-    pub(crate) s3_domains: OnceLock<std::sync::Arc<[String]>>,
 }
 
 /// The key that a client has proven to have.

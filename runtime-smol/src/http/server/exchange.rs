@@ -23,7 +23,7 @@ use crate::http::body::{BodyError, BodyFraming};
 /// client gets a 500, or the status for the problem with its body (400, 408, 413), and the connection closes.
 #[derive(Debug)]
 pub struct Exchange {
-    request: Arc<Request>,
+    pub(super) request: Arc<Request>,
     target: Target,
     framing: BodyFraming,
     connection: MutexGuardArc<Connection>,

@@ -116,6 +116,11 @@ impl ResponseHead {
         self.lines.split("\r\n").find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
     }
 
+    /// The names and values of the headers.
+    pub(crate) fn headers(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.lines.split("\r\n").filter_map(|line| line.split_once(": "))
+    }
+
     fn add(&mut self, name: &str, write_value: impl FnOnce(&mut String), is_value: impl FnOnce(&str) -> bool) {
         if self.lines.is_empty() {
             self.lines.reserve(USUAL_BYTES);
@@ -169,7 +174,7 @@ impl ResponseHead {
     }
 
     /// Replaces the status.
-    pub(crate) const fn with_status(mut self, status: StatusCode) -> Self {
+    pub(super) const fn with_status(mut self, status: StatusCode) -> Self {
         self.status = status;
         self
     }

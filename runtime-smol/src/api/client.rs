@@ -1,0 +1,181 @@
+//! The connection to a client as the [`Exchange`](service::Exchange) of the core's rules of S3.
+
+use std::sync::Arc;
+
+use http_types::StatusCode;
+use lode_core::api_server::messages::ApiResponse;
+use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
+use lode_core::refusal::Refusal;
+use lode_core::s3::answer::Deletion;
+use lode_core::s3::body::ObjectToDelete;
+use lode_core::s3::error::{ErrorCode, S3Error};
+use lode_core::s3::service::{
+    self, BoxFuture, Head, HeadOf, Note, ReceivedBody, RequestBody, Response, Sealing, Source, Stored,
+};
+
+use super::auth::note_login;
+use super::node::Node;
+use super::places::{Class, Place};
+use super::replies::reply_of;
+use super::versions::{CopiesBody, FirstBytes, carry_out};
+use crate::engine::Engine;
+use crate::http::body::BodyError;
+use crate::http::server::{BodyWriter, ErrorSaid, Exchange, NamedObject, Outcome, RespondError, ResponseHead};
+use crate::request;
+
+/// The client of one request.
+pub(super) struct Client<'a> {
+    engine: &'a Arc<Engine<Node>>,
+    /// `None` once the response has begun.
+    pub(super) waiting: Option<Box<Exchange>>,
+    /// Set while a response of unknown length is sent.
+    writer: Option<BodyWriter>,
+    place: Option<Place<'a>>,
+}
+
+impl<'a> Client<'a> {
+    pub(super) const fn new(engine: &'a Arc<Engine<Node>>, exchange: Box<Exchange>) -> Self {
+        Self { engine, waiting: Some(exchange), writer: None, place: None }
+    }
+
+    /// Sends what is left of the response.
+    pub(super) async fn finish(mut self, response: Response) {
+        let writer = match (response, self.waiting.take()) {
+            (Response::Reply(reply), Some(exchange)) => {
+                unless_gone(exchange.respond(head_of(&reply.head), &reply.body).await);
+                return;
+            }
+            (Response::Located(response), Some(exchange)) => {
+                return request::respond(*exchange, reply_of(response)).await;
+            }
+            (Response::Head { head, length_bytes }, Some(exchange)) => {
+                unless_gone(exchange.start(head_of(&head), Some(length_bytes)))
+            }
+            (_, _) => self.writer.take(),
+        };
+        if let Some(writer) = writer {
+            unless_gone(writer.finish().await);
+        }
+    }
+}
+
+impl RequestBody for Exchange {
+    fn read<'a>(&'a mut self, into: &'a mut [u8]) -> BoxFuture<'a, Result<usize, S3Error>> {
+        Box::pin(async {
+            self.read_body(into).await.map_err(|error| {
+                let code = match error {
+                    BodyError::Stalled { .. } | BodyError::TooSlow { .. } => ErrorCode::RequestTimeout,
+                    BodyError::Displaced => ErrorCode::SlowDown,
+                    BodyError::Revoked => ErrorCode::AccessDenied,
+                    BodyError::CutShort | BodyError::Chunk(_) | BodyError::TooLarge { .. } | BodyError::Io(_) => {
+                        ErrorCode::IncompleteBody
+                    }
+                };
+                S3Error::new(code).with_message(error.to_string())
+            })
+        })
+    }
+}
+
+impl RequestBody for Client<'_> {
+    fn read<'a>(&'a mut self, into: &'a mut [u8]) -> BoxFuture<'a, Result<usize, S3Error>> {
+        match &mut self.waiting {
+            Some(exchange) => exchange.read(into),
+            None => Box::pin(async { Err(ErrorCode::IncompleteBody.into()) }),
+        }
+    }
+}
+
+impl service::Exchange for Client<'_> {
+    fn take_place(&mut self) -> Result<(), Refusal> {
+        let places = &self.engine.own.places;
+        self.place = self.waiting.as_deref().map(|exchange| places.take(Class::Client, exchange)).transpose()?;
+        Ok(())
+    }
+
+    fn receive(&mut self, new: NewVersion, body: ReceivedBody, sealing: Option<Sealing>) -> BoxFuture<'_, Stored> {
+        let (put, mut body) = (Box::new(VersionOperation::Put(new).into()), CopiesBody::of_s3(body).encrypted(sealing));
+        Box::pin(async move {
+            let no_head = |_: &_| unreachable!("a PUT does not return an object");
+            let response = carry_out(self.engine, &mut self.waiting, put, Some(&mut body), no_head).await;
+            body.stored(response.unwrap_or_else(|| unreachable!("a PUT ends with a response")))
+        })
+    }
+
+    fn get<'a>(&'a mut self, get: VersionOperation, head: HeadOf<'a>) -> BoxFuture<'a, Option<ApiResponse>> {
+        Box::pin(carry_out(self.engine, &mut self.waiting, Box::new(get.into()), None, move |found| {
+            head_of(&head(found))
+        }))
+    }
+
+    fn send(&mut self, head: Head, sources: Vec<Source>) -> BoxFuture<'_, Result<(), Refusal>> {
+        Box::pin(async move {
+            let first = FirstBytes::of(self.engine, sources).await?;
+            let start = |exchange: Box<Exchange>| exchange.start(head_of(&head), Some(first.length_bytes()));
+            if let Some(writer) = self.waiting.take().map(start).and_then(unless_gone) {
+                first.pass_on(writer).await;
+            }
+            Ok(())
+        })
+    }
+
+    fn begin(&mut self, head: Head) {
+        self.writer = self.waiting.take().and_then(|exchange| unless_gone(exchange.start(head_of(&head), None)));
+    }
+
+    fn write<'a>(&'a mut self, bytes: &'a [u8]) -> BoxFuture<'a, bool> {
+        Box::pin(async {
+            if let Some(mut writer) = self.writer.take() {
+                self.writer = unless_gone(writer.write_all(bytes).await).map(|()| writer);
+            }
+            self.writer.is_some()
+        })
+    }
+
+    fn add_header(&mut self, name: &str, value: &str) {
+        if let Some(exchange) = &mut self.waiting {
+            exchange.add_header_to_answer(name, value);
+        }
+    }
+
+    fn note(&mut self, note: Note<'_>) {
+        let noted = self.waiting.as_deref().map(Exchange::noted);
+        let Some(noted) = noted.or_else(|| self.writer.as_ref().map(BodyWriter::noted)) else { return };
+        let is_audited = self.engine.own.audit.is_some();
+        match note {
+            Note::Operation(name) => noted.note_label(name),
+            Note::Login { key, is_root } => note_login(self.engine, noted, key, is_root),
+            Note::LateError(error) => noted.note_outcome(Outcome::LateError(error.code().as_str())),
+            Note::FormKey(key) if is_audited => {
+                let object = NamedObject { key: key.to_string(), version: None, error: None };
+                noted.note_outcome(Outcome::Objects(vec![object]));
+            }
+            Note::Deletions(objects, outcomes) if is_audited => {
+                noted.note_outcome(Outcome::Objects(objects.iter().zip(outcomes).map(named).collect()));
+            }
+            Note::FormKey(_) | Note::Deletions(..) | _ => {}
+        }
+    }
+}
+
+/// What the audit log says about one object of a request.
+fn named((object, outcome): (&ObjectToDelete, &Deletion)) -> NamedObject {
+    let error = match outcome {
+        Deletion::Deleted { .. } => None,
+        Deletion::Failed { error, .. } => Some(error.code().as_str()),
+    };
+    NamedObject { key: object.key.to_string(), version: object.version.as_ref().map(|id| id.as_str().into()), error }
+}
+
+fn head_of(head: &Head) -> ResponseHead {
+    let status = StatusCode::try_from(head.status()).unwrap_or(StatusCode::InternalServerError);
+    let mut all = head.headers().fold(ResponseHead::new(status), |all, (name, value)| all.text_header(name, value));
+    if let Some(error) = head.error() {
+        all = all.telling(ErrorSaid { code: error.code().as_str().into(), message: error.message().to_owned() });
+    }
+    if head.is_quiet() { all.sent_as_ok() } else { all }
+}
+
+fn unless_gone<T>(sent: Result<T, RespondError>) -> Option<T> {
+    sent.inspect_err(|error| tracing::debug!(%error, "a client did not receive its answer")).ok()
+}

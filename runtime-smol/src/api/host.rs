@@ -1,0 +1,116 @@
+//! An API server as the [`Host`] of the core's rules of S3.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use async_io::Timer;
+use futures::FutureExt as _;
+use lode_core::api_server::messages::ApiResponse;
+use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::checksum::Checksum;
+use lode_core::refusal::Refusal;
+use lode_core::s3::checksum::{ChecksumAlgorithm, S3Checksum};
+use lode_core::s3::encryption::Salt;
+use lode_core::s3::lifecycle::Calendar;
+use lode_core::s3::service::{BoxFuture, Event, Host, Sealing, Service, Settings, Source, State, Stored};
+use lode_core::time::{Instant, WallTime};
+
+use super::node::Node;
+use super::versions::{CopiesBody, StoredBody, ask, store};
+use crate::clock::time_of_day;
+use crate::encryption::random_salt;
+use crate::engine::Engine;
+
+struct Server(Arc<Engine<Node>>);
+
+/// The rules for one interface of this server. Adds to the settings what all interfaces share.
+pub(super) fn service(engine: &Arc<Engine<Node>>, mut settings: Settings) -> Service {
+    let day = engine.driver.look(|machine, _| machine.config().upkeep.as_ref().map(|upkeep| upkeep.lifecycle_day));
+    settings.calendar = day.map(Calendar::new).unwrap_or_default();
+    settings.has_catalog = engine.own.catalog.is_some();
+    settings.operator_keys.clone_from(&engine.own.encryption);
+    Service::new(Arc::new(Server(Arc::clone(engine))), settings)
+}
+
+impl Host for Server {
+    fn ask(&self, operation: VersionOperation) -> BoxFuture<'_, ApiResponse> {
+        ask(&self.0, operation)
+    }
+
+    fn ask_catalog(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
+        Box::pin(self.0.own.ask_catalog(request))
+    }
+
+    fn store(
+        &self,
+        new: NewVersion,
+        sources: Vec<Source>,
+        algorithms: Vec<ChecksumAlgorithm>,
+        sealing: Option<Sealing>,
+    ) -> BoxFuture<'_, Stored> {
+        let body = StoredBody::new(Arc::clone(&self.0), sources, algorithms);
+        Box::pin(store(&self.0, new, CopiesBody::of_stored(body).encrypted(sealing)))
+    }
+
+    fn read(&self, source: Source) -> BoxFuture<'_, Result<Vec<u8>, Refusal>> {
+        Box::pin(StoredBody::new(Arc::clone(&self.0), vec![source], Vec::new()).whole())
+    }
+
+    fn checksum(
+        &self,
+        sources: Vec<Source>,
+        algorithm: ChecksumAlgorithm,
+    ) -> BoxFuture<'_, Result<S3Checksum, Refusal>> {
+        Box::pin(StoredBody::new(Arc::clone(&self.0), sources, Vec::new()).checksum(algorithm))
+    }
+
+    fn blob_checksum(&self, content: &[u8]) -> Checksum {
+        Checksum::new(*blake3::hash(content).as_bytes())
+    }
+
+    fn now(&self) -> Instant {
+        self.0.driver.now()
+    }
+
+    fn time_of_day(&self) -> WallTime {
+        time_of_day()
+    }
+
+    fn random(&self) -> u64 {
+        fastrand::u64(..)
+    }
+
+    fn salt(&self) -> Option<Salt> {
+        random_salt()
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(Timer::after(duration).map(drop))
+    }
+
+    fn yield_now(&self) -> BoxFuture<'_, ()> {
+        Box::pin(smol::future::yield_now())
+    }
+
+    fn with_state(&self, work: &mut dyn FnMut(&mut State)) {
+        work(&mut self.0.own.state.lock().unwrap_or_else(PoisonError::into_inner));
+    }
+
+    fn report(&self, event: Event<'_>) {
+        match event {
+            Event::Refused { error, resource, request_id } => {
+                tracing::debug!(%error, resource, id = request_id, "an S3 request is refused");
+            }
+            Event::MissingKey(error) => self.0.served.note_missing_key(error.message()),
+            Event::UploadLeft { error, path, upload } => {
+                tracing::warn!(%error, %path, upload = upload.as_str(), "a completed upload is still there");
+            }
+            Event::UploadUnreadable(upload) => {
+                tracing::warn!(%upload, "a listing leaves out an upload that no data server sends");
+            }
+            Event::DataLeft(error) => tracing::debug!(%error, "the data of a refused upload is removed later"),
+            _ => tracing::debug!(?event),
+        }
+    }
+}

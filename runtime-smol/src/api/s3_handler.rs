@@ -1,0 +1,156 @@
+//! Passes the requests of S3 to the core's [`Service`]: those at its own address, those that come [through the plain
+//! interface](lode_core::resource::s3_passage), and those [of the console](lode_core::resource::console).
+
+use std::sync::Arc;
+
+use http_types::StatusCode;
+use lode_core::resource::access::SANDBOX;
+use lode_core::resource::console::{CONTENT_POLICY, SESSION_HEADER, is_safe_to_open};
+use lode_core::resource::operation::logged_parameters;
+use lode_core::resource::s3_passage::{MARK, is_signed};
+use lode_core::s3::access::AccessKey;
+use lode_core::s3::call::S3Call;
+use lode_core::s3::health::HealthCheck;
+use lode_core::s3::service::{Entrance, Request, Service};
+
+use super::client::Client;
+use super::health::answer_health_check;
+use super::host;
+use super::node::Node;
+use super::serve::readyz;
+use crate::audit::Interface;
+use crate::engine::Engine;
+use crate::http::server::{Answered, Exchange, Handler, HeadCopy, Noted, Operation};
+use crate::reply::Reply;
+use crate::request;
+use crate::s3::S3Endpoint;
+use crate::served::KEY_MISSING;
+
+/// The path at which load balancers can check, without a key, whether a PUT could succeed. No bucket can have this
+/// name.
+const READY: &[u8] = b"/-/ready";
+
+/// The label of MinIO's health checks in metrics. They come every few seconds and touch no object, so they are not in the
+/// audit log.
+const HEALTH: &str = "health";
+
+/// Serves the S3 clients of one API server.
+pub(super) struct S3Handler {
+    engine: Arc<Engine<Node>>,
+    pub(super) service: Service,
+    pub(super) region: String,
+}
+
+impl Handler for S3Handler {
+    const IGNORES_UNKNOWN_EXPECT: bool = true;
+
+    fn answered(&self, answered: &Answered<'_>) {
+        self.engine.served.note_of(Interface::S3, answered);
+        let label = answered.noted.and_then(Noted::label).map(|label| &**label);
+        if !matches!(label, Some(HEALTH | "ready")) {
+            self.engine.own.traffic.count(answered);
+        }
+        if let Some(audit) = self.engine.own.audit.as_ref().filter(|_| label != Some(HEALTH)) {
+            audit.note(Interface::S3, answered);
+        }
+    }
+
+    async fn handle(&self, exchange: Exchange) {
+        exchange.note_proxies(&self.engine.own.proxies);
+        self.serve(Box::new(exchange), None).await;
+    }
+}
+
+impl S3Handler {
+    pub(super) fn new(engine: Arc<Engine<Node>>, endpoint: S3Endpoint) -> Self {
+        let settings = endpoint.into_settings();
+        Self { region: settings.region.clone(), service: host::service(&engine, settings), engine }
+    }
+
+    /// Handles a request whose target is [that of S3](Exchange::pass_to_s3). `session` is the key of a console's session.
+    pub(super) async fn serve(&self, mut exchange: Box<Exchange>, session: Option<&Arc<AccessKey>>) {
+        let head = HeadCopy::of(&exchange);
+        let entrance = match (session, &head.passed_target) {
+            (Some(key), _) => Entrance::Console { key },
+            (None, Some(sent)) => Entrance::Passage { sent_target: sent.as_bytes() },
+            (None, None) => Entrance::S3,
+        };
+        let headers = head.headers();
+        let request = &head.request(&headers, entrance);
+        if self.engine.own.audit.is_some() {
+            self.note(exchange.noted(), request);
+        }
+        if head.passed_target.is_some() {
+            if let Err(reply) = guard(&mut exchange, request) {
+                return Box::pin(request::respond(*exchange, *reply)).await;
+            }
+        } else if exchange.target().path() == READY {
+            exchange.noted().note_label("ready");
+            return Box::pin(async { request::respond(*exchange, readyz(&self.engine).await).await }).await;
+        } else if let Some(check) = HealthCheck::read(&request.head) {
+            return Box::pin(self.check_health(exchange, request, check)).await;
+        }
+        let mut client = Client::new(&self.engine, exchange);
+        let response = self.service.handle(request, &mut client).await;
+        // A request that is refused before it is parsed has no name in the metrics yet.
+        if let Some(exchange) = client.waiting.as_ref().filter(|exchange| exchange.noted().label().is_none()) {
+            self.note(exchange.noted(), request);
+        }
+        client.finish(response).await;
+    }
+
+    async fn check_health(&self, exchange: Box<Exchange>, request: &Request<'_>, check: HealthCheck) {
+        exchange.noted().note_label(HEALTH);
+        let mut client = Client::new(&self.engine, exchange);
+        self.service.allow_origin(request, &mut client).await;
+        if let Some(exchange) = client.waiting {
+            request::respond(*exchange, answer_health_check(&self.engine, check).await).await;
+        }
+    }
+
+    /// Notes what the request asks for, for the audit log and for metrics.
+    fn note(&self, noted: &Noted, request: &Request<'_>) {
+        let (head, domains) = (&request.head, self.service.domains_of(request));
+        noted.note_operation(match S3Call::read(head, &domains) {
+            Ok(call) => Operation {
+                name: call.operation(),
+                bucket: call.bucket().map(ToString::to_string),
+                key: if let S3Call::Object { path, .. } = &call { Some(path.key.to_string()) } else { None },
+                parameters: logged_parameters(head.target),
+                source: call.source().map(|source| source.path.to_string()),
+            },
+            Err(_) => {
+                let bucket = S3Call::bucket_named_in(head, &domains).ok().flatten().map(|bucket| bucket.to_string());
+                Operation { name: "unknown".into(), bucket, ..Operation::default() }
+            }
+        });
+    }
+}
+
+/// At the address of the plain interface or the console, the content of an object must not use the key of the person who
+/// opens it.
+///
+/// # Errors
+/// Returns the answer for a client that may not send this request there.
+fn guard(exchange: &mut Exchange, request: &Request<'_>) -> Result<(), Box<Reply>> {
+    if let Entrance::Console { .. } = request.entrance {
+        exchange.add_header_to_answer("content-security-policy", CONTENT_POLICY);
+        // An object may allow all caches to keep it, but they must not give it to somebody without this session.
+        exchange.add_header_to_answer("vary", "cookie, x-lode-session");
+        let is_safe = || S3Call::read(&request.head, &[]).is_ok_and(|call| is_safe_to_open(&call));
+        if exchange.header(SESSION_HEADER).is_none() && !is_safe() {
+            let message = "a session in the address can only read an object as an attachment of a safe type";
+            return Err(Reply::error(StatusCode::Forbidden, "not_allowed", message).into());
+        }
+        return Ok(());
+    }
+    for (name, value) in [MARK, SANDBOX] {
+        exchange.add_header_to_answer(name, value);
+    }
+    if !is_signed(exchange.header("authorization")) {
+        let message = "this needs a signature of version 4 in the header Authorization, as `lode` sends it";
+        let reply = Reply::error(StatusCode::Unauthorized, KEY_MISSING, message);
+        return Err(reply.header("www-authenticate", "AWS4-HMAC-SHA256").into());
+    }
+    Ok(())
+}
