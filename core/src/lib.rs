@@ -14,6 +14,8 @@
 //! [`api_server::ApiServer`] and [`data_server::DataServer`] are the two machines composed from these parts. They also
 //! decide what each client and server gets as an answer. Each small machine can be used on its own.
 //!
+//! The rules of S3, and who may do what, are in [`s3::service`]. They send their requests to the API server's machine.
+//!
 //! The crate is `no_std` and uses no clock, socket, file, thread, environment variable or random number. A driver (the
 //! crate `lode-smol`, the simulator, or your own) carries out the effects and reports their results.
 //!

@@ -1,7 +1,10 @@
-//! The Amazon S3 protocol: parses requests, checks signatures, reads bodies and writes responses.
+//! The Amazon S3 protocol: parses requests, checks signatures, decides what becomes of them, and writes responses.
 //!
-//! This module does no I/O: bytes and times come in, typed calls and response bodies come out. An HTTP listener uses it
-//! as follows for each request:
+//! This module does no I/O. [`service`] is the whole of S3: a driver gives it a request, moves the bytes that it asks for,
+//! and sends its response. `lode-smol` and the simulator both do that.
+//!
+//! The other modules are its parts, and can be used on their own: bytes and times come in, typed calls and response bodies
+//! come out. The service uses them as follows for each request:
 //!
 //! | step | with | result |
 //! |---|---|---|
@@ -9,7 +12,7 @@
 //! | 2. Parse it | [`S3Call::read`](call::S3Call::read) | a typed call, or an S3 error |
 //! | 3. Read who signed it | [`Claim::read`](signature::Claim::read) | the access key; `None` if anonymous |
 //! | 4. Check the signature | [`Claim::verify`](signature::Claim::verify) | the [`Payload`](signature::Payload) kind |
-//! | 5. Check permissions | [`S3Call::bucket`](call::S3Call::bucket), [`writes`](call::S3Call::writes) | up to you |
+//! | 5. Check permissions | [`BucketGuard`](access::BucketGuard) | `AccessDenied`, or nothing |
 //! | 6. Read the body | see below | object content, or a document |
 //! | 7. Respond | [`answer`], [`S3Error::to_xml`](error::S3Error::to_xml) | XML |
 //!

@@ -29,6 +29,7 @@ use lode_core::s3::signature::Payload;
 use lode_core::time::Instant;
 use serde::Serialize;
 
+pub(super) use self::login::note_login;
 use super::host;
 use super::node::Node;
 use super::replies::reply_of;
@@ -39,8 +40,6 @@ use crate::http::server::{Exchange, HeadCopy};
 use crate::reply::{Misunderstood, Reply};
 use crate::request;
 use crate::s3::RootKey;
-
-pub(super) use self::login::note_login;
 
 /// How often the catalog is asked whether a key is required.
 const PERIOD: Duration = Duration::from_secs(3);

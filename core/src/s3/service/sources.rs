@@ -124,8 +124,7 @@ impl Service {
         let mut repetitions = 0;
         loop {
             let ObjectInPieces { path, version, selection, head } = *found;
-            let properties = head.metadata.properties();
-            let key = if properties.is_encrypted() { self.open_to_send(request, properties, client)? } else { None };
+            let key = self.open_to_send(request, head.metadata.properties(), client)?;
             let Some(range) = head.object.content.body() else {
                 unreachable!("the state machine returns pieces only if there is a body");
             };
