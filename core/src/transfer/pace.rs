@@ -78,8 +78,11 @@ mod tests {
 
     const WAIT: Step = Step::Wait(Duration::from_secs(1));
 
-    /// Three copies, of which two are a quorum. Returns their ids, and a check at a second with their waiting and sent bytes.
-    fn three_copies() -> ([OperationId; 3], impl FnMut(u64, [(u64, u64); 3]) -> Step) {
+    /// The waiting and the sent bytes of three copies.
+    type Bytes = [(u64, u64); 3];
+
+    /// Three copies, of which two are a quorum. Returns their ids, and a check at some second.
+    fn three_copies() -> ([OperationId; 3], impl FnMut(u64, Bytes) -> Step) {
         let mut ids = OperationIds::new(Incarnation::new(1));
         let ids = [0; 3].map(|_| ids.fresh());
         let mut pace = Pace::new(2, 100, Duration::from_secs(10));
