@@ -80,19 +80,25 @@ pub(super) fn add_from_bucket(bucket: &BucketRecord, new: &mut NewVersion) {
 
 #[cfg(test)]
 mod tests {
-    use alloc::collections::BTreeMap;
+
     use alloc::string::ToString as _;
 
     use super::*;
     use crate::catalog::lock::{BucketLock, DefaultRetention, LockMode, LockPeriod};
     use crate::catalog::{Bucket, ObjectPath, Retention};
+    use crate::s3::call::BucketSetting;
     use crate::s3::service::parts::new_part;
 
     #[test]
     fn plain_objects_get_the_default_retention_of_the_latest_answer() {
-        let answer = |nanos, lock| {
-            let record = BucketRecord::new(Bucket::objects(), Retention::Unlimited, None).with_lock(lock);
-            ObjectsBucket::of(Instant::from_nanos(nanos), Some(&BucketSettings::new(record, BTreeMap::new())))
+        let answer = |nanos, lock: Option<BucketLock>| {
+            let record = BucketRecord::new(Bucket::objects(), Retention::Unlimited, None);
+            let setting =
+                lock.map(|lock| (BucketSetting::ObjectLock.name().parse().unwrap(), lock.to_xml().parse().unwrap()));
+            ObjectsBucket::of(
+                Instant::from_nanos(nanos),
+                Some(&BucketSettings::new(record, setting.into_iter().collect())),
+            )
         };
         let mut bucket = ObjectsBucket::default();
         bucket.update(answer(1, None));
