@@ -14,8 +14,9 @@
 //! - Two writes of the same key conflict on the row of that key: the upsert waits for the other write and then checks
 //!   the revision that it left. Two requests that commit or settle the same blob conflict on its unique ID. So version
 //!   numbers increase, and `If-None-Match: *` has exactly one winner, however many API servers there are.
-//! - *Lock order:* first the table of keys (shared by all requests that write keys, exclusive while a bucket is set or
-//!   versions are restored), then the row of one key, then rows of blobs in the order of their IDs. Only a commit locks
+//! - *Lock order:* first the bucket (shared by the requests that add or remove its versions, exclusive
+//!   while it is changed or its versions are restored), then the row of one key, then rows of blobs in the order of
+//!   their IDs. No request locks a table. Only a commit locks
 //!   several blobs in a different order, and can deadlock with a request that settles the blobs that it displaces.
 //!   PostgreSQL aborts one of the two after a second, and it is retried (`ask.rs`). Forgetting garbage never waits for
 //!   a lock. A request that removes several versions also locks the keys of their notes. It can deadlock with the commit
@@ -39,7 +40,7 @@ mod locks;
 mod outage;
 mod pool;
 mod primary;
-mod properties;
+
 mod read;
 mod remove;
 mod restore;

@@ -31,7 +31,7 @@ mod lifecycle;
 mod locks;
 mod open;
 mod place;
-mod properties;
+
 mod read;
 mod readers;
 mod remembered;
@@ -77,9 +77,11 @@ pub struct SqliteCatalog {
 }
 
 impl SqliteCatalog {
-    /// Opens the catalog at `path`, or creates one if there is no file. Migrates an older schema to the latest. Blocks
-    /// for some milliseconds, or up to five seconds if another process has the catalog locked. A symbolic link is
-    /// followed, and must lead to a file.
+    /// Opens the catalog at `path`, or creates one if there is no file. Blocks for some milliseconds, or up to five seconds if
+    /// another process has the catalog locked. A symbolic link is followed, and must lead to a file.
+    ///
+    /// A catalog with an older schema is first copied to a file beside it, with a suffix such as `-schema-5`, and then
+    /// migrated. That takes some seconds for a million objects.
     ///
     /// # Errors
     /// If the folder does not exist, if the file is not a catalog or was written by a later version of Lode, if it is
@@ -94,7 +96,7 @@ impl SqliteCatalog {
             Err(OpenError::Other { .. }) if room::give_up_on_full_disk(&real) => open::for_writing(&real),
             opened => opened,
         }?;
-        sizes::count_later(&connection, real.clone());
+
         let file = FileId::at(&real);
         let writer = Writer::new(connection, path, &real, file);
         let readers = std::thread::available_parallelism().map_or(1, usize::from).max(4);

@@ -2,6 +2,7 @@
 //! various ways, and how API servers start with it. The module `catalog` tests what all catalogs have in common.
 
 mod ledger;
+mod locking;
 mod migration;
 mod opening;
 mod outages;

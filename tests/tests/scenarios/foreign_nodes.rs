@@ -59,10 +59,9 @@ fn our_api_server_works_with_the_seeds_data_servers() {
     let located = api.get("/locate/o2049").expect(200).text();
     assert!(addresses.iter().any(|&address| quoted(address) == located), "{located}");
 
-    let missed = Instant::now();
-    let _ = api.get("/objects/missing").expect(404);
-    assert!(missed.elapsed() >= Duration::from_millis(900), "the seed never says no: it has said so at the deadline");
-    assert!(missed.elapsed() < Duration::from_secs(3), "{:?}", missed.elapsed());
+    let missed = time_to_miss(api.address);
+    assert!(missed >= Duration::from_millis(900), "the seed never says no: it has said so at the deadline");
+    assert!(missed < Duration::from_secs(3), "{missed:?}");
 
     // The seed ignores Range. A client of our API server must get either the requested range or the whole object.
     let range = [("Range", "bytes=1000-1999")];
@@ -135,8 +134,8 @@ fn all_four_kinds_form_one_cluster() {
     }
     let at_the_seed = lode_tests::folder::files(&mixed.seed_data.objects()).len();
     assert!((1..24).contains(&at_the_seed), "the seed's data server has {at_the_seed} of 24");
-    let _ = http::get(apis[0], "/objects/missing").expect(404);
-    let _ = http::get(apis[1], "/objects/missing").expect(404);
+    time_to_miss(apis[0]);
+    time_to_miss(apis[1]);
     mixed.assert_content();
 }
 
@@ -199,4 +198,17 @@ impl Mixed {
         self.seed_data.assert_content();
         self.cluster.assert_all_alive();
     }
+}
+
+/// How long the answer 404 for a missing object takes. If the broker passes the question on late, silence proves nothing.
+/// The answer is then 503, and the request is repeated.
+fn time_to_miss(api: SocketAddr) -> Duration {
+    wait::until(Duration::from_secs(60), "the question reaches the seed in time", || {
+        let asked = Instant::now();
+        let reply = http::get(api, "/objects/missing");
+        (reply.status() != 503).then(|| {
+            let _ = reply.expect(404);
+            asked.elapsed()
+        })
+    })
 }

@@ -1,7 +1,6 @@
 //! The access keys of S3 clients.
 //!
-//! The table was added without a new schema number. Servers of the previous release ignore it, so they can use the same
-//! database. The secrets are stored as they are: anybody who can read the database can use all keys.
+//! The secrets are stored as they are: anybody who can read the catalog can use all keys.
 
 use lode_core::catalog::{KeyAnswer, KeyRequest};
 use lode_core::s3::access::{AccessKey, KeyId};
@@ -11,20 +10,9 @@ use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
 
-/// Runs when the catalog is opened, which servers do one at a time.
-pub(super) const MAKE: &str = "
-    CREATE TABLE IF NOT EXISTS lode.access_keys (
-        id TEXT COLLATE \"C\" PRIMARY KEY,
-        secret TEXT NOT NULL,
-        name TEXT NOT NULL,
-        access TEXT NOT NULL,
-        is_enabled BOOLEAN NOT NULL,
-        created BIGINT NOT NULL
-    )";
-
 const ADD: &str = "
     INSERT INTO lode.access_keys (id, secret, name, access, is_enabled, created)
-    VALUES ($1, $2, $3, $4, $5, lode.now_millis()) ON CONFLICT (id) DO NOTHING RETURNING id";
+    VALUES ($1, $2, $3, $4, $5, lode.clock_millis()) ON CONFLICT (id) DO NOTHING RETURNING id";
 
 const ENABLE: &str = "UPDATE lode.access_keys SET is_enabled = $2 WHERE id = $1 RETURNING id";
 

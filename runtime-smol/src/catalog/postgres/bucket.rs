@@ -1,8 +1,4 @@
 //! Buckets.
-//!
-//! The creation times of buckets, and what is remembered of deleted buckets, are in a table that was added without a
-//! new schema number. Servers of the previous release ignore the table, so they can use the same database. A bucket has
-//! no row there if it is `objects` or if such an older server created it.
 
 use lode_core::catalog::{Bucket, BucketLock, BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME, Retention};
 use lode_core::time::WallTime;
@@ -13,29 +9,15 @@ use super::session::Session;
 use super::trouble::Trouble;
 use super::{bind, locks};
 
-/// Runs when the catalog is opened, which servers do one at a time.
-pub(super) const MAKE: &str = "
-    CREATE TABLE IF NOT EXISTS lode.bucket_creations (
-        -- Empty: the row for all deleted buckets.
-        bucket TEXT COLLATE \"C\" PRIMARY KEY,
-        -- For deleted buckets: the time of the last deletion.
-        created BIGINT,
-        -- New versions get higher numbers than this.
-        floor BIGINT
-    )";
+const HOLD: &str = "SELECT FROM lode.hold_bucket($1)";
 
-/// Waits for all running commits, and makes new ones wait. A commit first takes a writer's lock on this table. So it
-/// sees the buckets either as they were before this transaction, which has then waited for that commit, or as they are
-/// after it. Readers do not wait.
-const WAIT_FOR_COMMITS: &str = "LOCK TABLE lode.keys IN SHARE MODE";
+const SHARE: &str = "SELECT FROM lode.share_bucket($1)";
 
-/// Like [`WAIT_FOR_COMMITS`], for transactions that write keys themselves. With the weaker lock, two of them would
-/// deadlock.
-const HOLD_ALL_KEYS: &str = "LOCK TABLE lode.keys IN EXCLUSIVE MODE";
+/// Locks the row of a key, and its bucket before that.
+pub(super) const LOCK_KEY: &str = "
+    SELECT id FROM lode.keys WHERE bucket = $1 AND key = $2 AND (SELECT lode.share_bucket($1)) IS NOT NULL FOR UPDATE";
 
-/// Only one transaction at a time creates or deletes a bucket. If the lock on the keys is needed too, take that one
-/// first. Commits read this table and need not wait.
-const TAKE_TURNS: &str = "LOCK TABLE lode.bucket_creations IN SHARE ROW EXCLUSIVE MODE";
+const EXISTS: &str = "SELECT FROM lode.buckets WHERE bucket = $1";
 
 /// The creation time is always after the last deletion, whatever the clock says.
 const CREATE: &str = "
@@ -43,8 +25,8 @@ const CREATE: &str = "
         INSERT INTO lode.buckets (bucket, retention) VALUES ($1, 0) ON CONFLICT (bucket) DO NOTHING RETURNING bucket
     )
     INSERT INTO lode.bucket_creations (bucket, created, floor)
-    SELECT new.bucket, greatest(lode.now_millis(), deleted.created + 1), deleted.floor
-    FROM new LEFT JOIN lode.bucket_creations deleted ON deleted.bucket = ''
+    SELECT new.bucket, greatest(lode.clock_millis(), s.last_bucket_deletion + 1), s.floor
+    FROM new, lode.catalog_state s
     RETURNING bucket";
 
 const SET: &str = "UPDATE lode.buckets SET retention = $2 WHERE bucket = $1 RETURNING bucket";
@@ -54,8 +36,7 @@ const RESTORE: &str = "
         INSERT INTO lode.buckets (bucket, retention) VALUES ($1, 0) ON CONFLICT (bucket) DO NOTHING RETURNING bucket
     )
     INSERT INTO lode.bucket_creations AS there (bucket, created, floor)
-    SELECT $1, $2, deleted.floor
-    FROM (SELECT) one LEFT JOIN new ON TRUE LEFT JOIN lode.bucket_creations deleted ON deleted.bucket = '' AND new.bucket IS NOT NULL
+    SELECT $1, $2, CASE WHEN new.bucket IS NOT NULL THEN s.floor END FROM lode.catalog_state s LEFT JOIN new ON TRUE
     WHERE new.bucket IS NOT NULL OR $2::bigint IS NOT NULL
     ON CONFLICT (bucket) DO UPDATE SET created = greatest(there.created, excluded.created)";
 
@@ -108,15 +89,13 @@ const DELETE: &str = "
     ), cleared AS (
         DELETE FROM lode.buckets_to_clear WHERE bucket = $1
     ), sizes AS (
-        -- The figures are needed while the buckets are still being counted.
-        DELETE FROM lode.bucket_sizes WHERE bucket = $1 AND EXISTS (SELECT FROM lode.bucket_sizes WHERE bucket = '')
+        DELETE FROM lode.bucket_sizes WHERE bucket = $1
     ), creation AS (
         DELETE FROM lode.bucket_creations WHERE bucket = $1 RETURNING created, floor
     )
-    INSERT INTO lode.bucket_creations AS d (bucket, created, floor)
-    SELECT '', greatest(creation.created, lode.now_millis()), creation.floor FROM (SELECT) one LEFT JOIN creation ON TRUE
-    ON CONFLICT (bucket) DO UPDATE
-        SET created = greatest(d.created, excluded.created), floor = greatest(d.floor, excluded.floor)";
+    UPDATE lode.catalog_state
+    SET last_bucket_deletion = greatest(last_bucket_deletion, (SELECT created FROM creation), lode.clock_millis()),
+        floor = greatest(floor, (SELECT floor FROM creation))";
 
 /// Creates a bucket, or changes the retention of an existing one.
 pub(super) async fn set_bucket(
@@ -124,7 +103,7 @@ pub(super) async fn set_bucket(
     bucket: &Bucket,
     retention: Retention,
 ) -> Result<CatalogAnswer, Trouble> {
-    hold(session, &[WAIT_FOR_COMMITS, TAKE_TURNS]).await?;
+    hold(session, [bucket]).await?;
     session.rows(sqlx::query(CREATE).bind(bucket.as_str())).await?;
     if !allows(session, bucket, retention).await? {
         session.roll_back().await?;
@@ -141,7 +120,7 @@ pub(super) async fn set_retention(
     bucket: &Bucket,
     retention: Retention,
 ) -> Result<CatalogAnswer, Trouble> {
-    hold(session, &[WAIT_FOR_COMMITS]).await?;
+    hold(session, [bucket]).await?;
     if !allows(session, bucket, retention).await? {
         session.roll_back().await?;
         return Ok(CatalogAnswer::Locked);
@@ -159,7 +138,11 @@ async fn allows(session: &mut Session, bucket: &Bucket, retention: Retention) ->
 
 /// Creates a bucket, unless one with this name exists.
 pub(super) async fn create_bucket(session: &mut Session, bucket: &Bucket) -> Result<CatalogAnswer, Trouble> {
-    hold(session, &[TAKE_TURNS]).await?;
+    // Some clients create their bucket before each upload. That must not hold up the other writes to it.
+    if !session.rows(sqlx::query(EXISTS).bind(bucket.as_str())).await?.is_empty() {
+        return Ok(CatalogAnswer::BucketExists);
+    }
+    hold(session, [bucket]).await?;
     let is_new = !session.rows(sqlx::query(CREATE).bind(bucket.as_str())).await?.is_empty();
     session.commit().await?;
     Ok(if is_new { CatalogAnswer::BucketCreated } else { CatalogAnswer::BucketExists })
@@ -167,7 +150,7 @@ pub(super) async fn create_bucket(session: &mut Session, bucket: &Bucket) -> Res
 
 /// Deletes an empty bucket, or clears a batch of what deleted objects have left in it.
 pub(super) async fn delete_bucket(session: &mut Session, bucket: &Bucket) -> Result<CatalogAnswer, Trouble> {
-    hold(session, &[HOLD_ALL_KEYS, TAKE_TURNS]).await?;
+    hold(session, [bucket]).await?;
     let (name, most) = (bucket.as_str(), bind::limit(KEYS_CLEARED_AT_A_TIME));
     let rows = session.rows(sqlx::query(LOOK).bind(name).bind(most)).await?;
     let refused = match rows.first() {
@@ -196,20 +179,30 @@ pub(super) async fn restore_bucket(
     bucket: &Bucket,
     created: Option<WallTime>,
 ) -> Result<CatalogAnswer, Trouble> {
-    hold(session, &[WAIT_FOR_COMMITS, TAKE_TURNS]).await?;
+    hold(session, [bucket]).await?;
     let created = created.map(|created| bind::number(created.as_millis()));
     session.rows(sqlx::query(RESTORE).bind(bucket.as_str()).bind(created)).await?;
     session.commit().await?;
     Ok(CatalogAnswer::Done)
 }
 
-/// Begins a transaction and takes these locks.
-async fn hold(session: &mut Session, locks: &[&'static str]) -> Result<(), Trouble> {
+/// Begins a transaction that may change these buckets, which must be in order. It waits for the running writes to them,
+/// and new ones wait for its end. So a write sees a bucket either as it was before, or as it is after. Readers and other
+/// buckets do not wait.
+pub(super) async fn hold<'a>(
+    session: &mut Session,
+    buckets: impl IntoIterator<Item = &'a Bucket>,
+) -> Result<(), Trouble> {
     session.begin().await?;
-    for lock in locks {
-        session.rows(sqlx::query(*lock).persistent(false)).await?;
+    for bucket in buckets {
+        session.rows(sqlx::query(HOLD).bind(bucket.as_str())).await?;
     }
     Ok(())
+}
+
+/// Keeps others from [holding](hold) the bucket until the running transaction ends.
+pub(super) async fn share(session: &mut Session, bucket: &Bucket) -> Result<(), Trouble> {
+    session.rows(sqlx::query(SHARE).bind(bucket.as_str())).await.map(drop)
 }
 
 /// Lists all buckets.

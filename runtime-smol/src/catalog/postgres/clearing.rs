@@ -1,7 +1,4 @@
 //! What is removed later, a little at a time: parts of dead uploads, and old versions that a bucket no longer keeps.
-//!
-//! The tables were added without a new schema number. Servers of the previous release do not know them, so triggers keep
-//! them up to date, whichever server removes a version or changes a bucket.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,97 +12,33 @@ use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
-use super::{bind, locks, sizes, uploads};
+use super::{bind, locks, uploads};
 use crate::clock::time_of_day;
-
-/// Runs when the catalog is opened, which servers do one at a time. Only the first time does it wait for running writes.
-/// Buckets of a catalog that has no such tables yet may keep fewer versions than before, and are gone through once.
-///
-/// Without its `OFFSET 0`, PostgreSQL may search all keys of uploads for the ID. An earlier function is replaced.
-pub(super) const MAKE: &str = "
-    DO $$ BEGIN
-        IF EXISTS (SELECT FROM pg_proc WHERE oid = to_regproc('lode.version_removed') AND prosrc LIKE '%by_id%') THEN
-            RETURN;
-        END IF;
-        CREATE OR REPLACE FUNCTION lode.version_removed() RETURNS trigger LANGUAGE plpgsql AS $f$ BEGIN
-            INSERT INTO lode.uploads_to_clear AS u (upload, noted)
-            SELECT upload, 1 FROM (
-                SELECT upload FROM lode.piece_references WHERE blob = OLD.blob
-                UNION
-                SELECT key FROM (SELECT bucket, key FROM lode.keys WHERE id = OLD.key_id OFFSET 0) by_id
-                WHERE bucket = 'lode.uploads' AND length(key) = 48
-            ) noted ORDER BY upload
-            ON CONFLICT (upload) DO UPDATE SET noted = u.noted + 1;
-            DELETE FROM lode.piece_references WHERE blob = OLD.blob;
-            RETURN NULL;
-        END $f$;
-    END $$;
-    DO $$ BEGIN
-        IF EXISTS (SELECT FROM pg_trigger WHERE tgname = 'version_removed' AND tgrelid = 'lode.versions'::regclass) THEN
-            RETURN;
-        END IF;
-        -- `after` is the last key that was looked at. For the empty name, it is the day on which the buckets with locks were
-        -- last added.
-        CREATE TABLE lode.buckets_to_clear (
-            bucket TEXT COLLATE \"C\" PRIMARY KEY,
-            after TEXT COLLATE \"C\" NOT NULL
-        );
-        -- Which blobs refer to parts of an upload.
-        CREATE TABLE lode.piece_references (
-            upload TEXT COLLATE \"C\",
-            blob TEXT COLLATE \"C\",
-            PRIMARY KEY (upload, blob)
-        );
-        CREATE INDEX piece_references_by_blob ON lode.piece_references (blob);
-        -- Uploads that may be dead, and how often that was noted. After a `g`: single ones that no object has referred to
-        -- yet. The empty text: the catalog may lack objects, and no parts are removed.
-        CREATE TABLE lode.uploads_to_clear (
-            upload TEXT COLLATE \"C\" PRIMARY KEY,
-            noted BIGINT NOT NULL
-        );
-        CREATE FUNCTION lode.bucket_keeps_fewer() RETURNS trigger LANGUAGE plpgsql AS $f$ BEGIN
-            INSERT INTO lode.buckets_to_clear (bucket, after) VALUES (NEW.bucket, '')
-            ON CONFLICT (bucket) DO UPDATE SET after = '';
-            RETURN NULL;
-        END $f$;
-        CREATE TRIGGER bucket_keeps_fewer AFTER UPDATE OF retention ON lode.buckets FOR EACH ROW
-            WHEN (NEW.retention IS NOT NULL AND (OLD.retention IS NULL OR NEW.retention < OLD.retention))
-            EXECUTE FUNCTION lode.bucket_keeps_fewer();
-        CREATE TRIGGER version_removed AFTER DELETE ON lode.versions FOR EACH ROW EXECUTE FUNCTION lode.version_removed();
-        INSERT INTO lode.buckets_to_clear (bucket, after)
-        SELECT bucket, '' FROM lode.buckets
-        WHERE retention IS NOT NULL AND EXISTS (SELECT FROM lode.versions);
-    END $$";
 
 /// How many keys one request looks at while it searches for old versions.
 const KEYS_AT_A_TIME: usize = 1000;
 
 /// Adds the buckets with locks once a day. Old versions that were locked before may now go.
 const LOOK_BEHIND_LOCKS: &str = "
-    WITH today AS MATERIALIZED (
-        SELECT $1::text AS day WHERE NOT EXISTS (SELECT FROM lode.buckets_to_clear WHERE bucket = '' AND after = $1)
-    ), noted AS (
-        INSERT INTO lode.buckets_to_clear (bucket, after) SELECT '', day FROM today
-        ON CONFLICT (bucket) DO UPDATE SET after = excluded.after
-    )
+    WITH today AS (UPDATE lode.catalog_state SET day_of_locks = $1 WHERE day_of_locks IS DISTINCT FROM $1 RETURNING id)
     INSERT INTO lode.buckets_to_clear (bucket, after)
     SELECT b.bucket, '' FROM today, lode.buckets b
     JOIN lode.bucket_settings s ON s.bucket = b.bucket AND s.name = 'object-lock' WHERE b.retention IS NOT NULL
     ON CONFLICT (bucket) DO NOTHING";
 
-const IS_STALE: &str = "SELECT is_stale FROM lode.identity";
+const IS_STALE: &str = "SELECT is_stale FROM lode.catalog_state";
 
-const HOLD_PIECES: &str = "
-    INSERT INTO lode.uploads_to_clear (upload, noted) VALUES ('', 1) ON CONFLICT (upload) DO NOTHING";
+const HOLD_PIECES: &str = "UPDATE lode.catalog_state SET may_lack_objects = $1";
 
-const RELEASE_PIECES: &str = "DELETE FROM lode.uploads_to_clear WHERE upload = ''";
-
-const NEXT_UPLOAD: &str = "SELECT upload, noted FROM lode.uploads_to_clear WHERE upload < $1 ORDER BY upload LIMIT 1";
+/// The next upload that may be dead, unless no parts may be removed.
+const NEXT_UPLOAD: &str = "
+    SELECT upload, noted FROM lode.uploads_to_clear
+    WHERE upload < $1 AND NOT (SELECT may_lack_objects FROM lode.catalog_state) ORDER BY upload LIMIT 1";
 
 /// The next dead upload whose parts need not wait any longer, unless no parts may be removed.
 const NEXT_WAITING: &str = "
     SELECT upload, noted FROM lode.uploads_to_clear
-    WHERE upload >= $1 AND upload < $2 AND NOT EXISTS (SELECT FROM lode.uploads_to_clear WHERE upload = '')
+    WHERE upload >= $1 AND upload < $2 AND NOT (SELECT may_lack_objects FROM lode.catalog_state)
     ORDER BY upload LIMIT 1";
 
 const LET_WAIT: &str = "
@@ -126,7 +59,7 @@ const SURPLUS: &str = "
         SELECT o.version FROM (
             SELECT v.version, v.blob FROM lode.versions v WHERE v.key_id = k.id ORDER BY v.version DESC OFFSET $4
         ) o
-        WHERE NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = o.blob AND l.until > lode.now_millis())
+        WHERE NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = o.blob AND l.until > lode.clock_millis())
         ORDER BY o.version DESC LIMIT $5
     ) s ON TRUE
     ORDER BY k.key, s.version DESC";
@@ -167,8 +100,7 @@ enum Step {
 
 /// Says whether the catalog may lack objects that need parts of uploads.
 pub(super) async fn hold_pieces(session: &mut Session, hold: bool) -> Result<CatalogAnswer, Trouble> {
-    let statement = if hold { HOLD_PIECES } else { RELEASE_PIECES };
-    session.write(sqlx::query(statement)).await.map(|_| CatalogAnswer::Done)
+    session.write(sqlx::query(HOLD_PIECES).bind(hold)).await.map(|_| CatalogAnswer::Done)
 }
 
 /// Removes about `limit` versions that are to go, in several transactions. The parts of uploads that are found dead
@@ -178,9 +110,8 @@ pub(super) async fn clear(
     limit: usize,
     parts_after: Duration,
 ) -> Result<CatalogAnswer, Trouble> {
-    sizes::count(session).await?;
     if begin(session).await? {
-        let today = lock::day(time_of_day()).to_string();
+        let today = bind::number(lock::day(time_of_day()));
         session.rows(sqlx::query(LOOK_BEHIND_LOCKS).bind(today)).await?;
         session.commit().await?;
     }
@@ -251,7 +182,6 @@ async fn clear_one_upload(session: &mut Session, left: &mut usize, parts_after: 
     }
     let rows = session.rows(sqlx::query(NEXT_UPLOAD).bind(first_recent_note(time_of_day()))).await?;
     let next = each(&rows, |row| Ok((row.get::<String>("upload")?, row.get::<i64>("noted")?)))?.pop();
-    // The empty text is no upload, and comes first.
     let next = next.and_then(|(text, noted)| Some((MayBeDead::read(&text)?, noted)));
     let Some((next, noted)) = next else {
         session.roll_back().await?;
@@ -371,6 +301,8 @@ impl Surplus {
             return Ok(true);
         }
         let column = |number: fn(&(i64, i64, i64)) -> i64| self.versions.iter().map(number).collect::<Vec<i64>>();
+        // The statement must begin after the wait, or it would not see a new retention.
+        super::bucket::share(session, bucket).await?;
         let keys: BTreeSet<i64> = self.versions.iter().map(|(id, _, _)| *id).collect();
         let remove = sqlx::query(REMOVE)
             .bind(column(|(id, _, _)| *id))

@@ -4,8 +4,8 @@
 //! on. The second writes, provided that none of it has changed:
 //!
 //! - The key must have the same revision, which every change of the key or of its versions increments.
-//! - The bucket must be the same, and have the same retention and the same setting for locks. All of this stays fixed during
-//!   the write (see [`super::bucket`]). Its floor must be the same when the statement begins.
+//! - The bucket must have the same revision, and keeps it during the write (see [`super::bucket::hold`]). Its floor must be
+//!   the same when the statement begins.
 //! - The blob must still be unknown, which its unique ID ensures.
 //!
 //! The upsert waits for a concurrent write of the same key and checks the revision that it left. So if several writers
@@ -23,16 +23,15 @@ use lode_core::catalog::{
 use lode_core::time::WallTime;
 
 use super::bind::{self, StateColumns};
+use super::bucket::LOCK_KEY;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
 use super::{locks, uploads, versioning};
 
-const LOCK: &str = "SELECT id FROM lode.keys WHERE bucket = $1 AND key = $2 FOR UPDATE";
-
 const READ: &str = "
-    SELECT b.bucket IS NOT NULL AS has_bucket, b.retention, g.mode, g.since, s.value AS lock,
-           s.value IS NOT NULL AND EXISTS (SELECT FROM lode.uploads_to_clear WHERE upload = '') AS keeps_all, c.created, c.floor, k.revision, k.last,
+    SELECT b.bucket IS NOT NULL AS has_bucket, b.revision AS bucket_revision, b.retention, g.mode, g.since, s.value AS lock,
+           s.value IS NOT NULL AND (SELECT may_lack_objects FROM lode.catalog_state) AS keeps_all, c.created, c.floor, k.revision, k.last,
            v.version, v.blob, v.written, v.size_bytes, v.checksum, v.content_type, v.metadata_names, v.metadata_values,
            -- Only needed to check conditions.
            CASE WHEN $4 THEN (SELECT p.properties FROM lode.properties p WHERE p.blob = v.blob) END AS properties,
@@ -49,7 +48,7 @@ const READ: &str = "
     LEFT JOIN lode.blobs l ON l.blob = $3
     LEFT JOIN lode.forgotten f ON f.uploader = left($3, 16)";
 
-/// Returns no row if the key has changed, or if the blob was condemned and forgotten since it was looked up. The new
+/// Returns no row if the key or the bucket has changed, or if the blob was condemned and forgotten since it was looked up. The new
 /// version displaces those that `Retention::keeps` rejects: all but a given number of the existing versions, and not those
 /// that are locked. They are
 /// read from the snapshot of the statement. Either that snapshot shows the expected revision, or the upsert finds
@@ -57,15 +56,14 @@ const READ: &str = "
 const WRITE: &str = "
     WITH now AS MATERIALIZED (
         -- Times never decrease from one version to the next, even if the clock was set back.
-        SELECT lode.now_millis() AS millis, greatest(lode.now_millis(), $16::bigint) AS written
+        SELECT lode.clock_millis() AS millis, greatest(lode.clock_millis(), $16::bigint) AS written
     ), key AS (
         INSERT INTO lode.keys AS k (bucket, key, last, revision, is_listed, current, size_bytes, checksum, written,
                                     s3_tag, storage_class, tagged)
-        SELECT $1, $2, $3, 1, $4, $3, $10, $11, now.written, $20, $24, $3
-        FROM now, lode.buckets b LEFT JOIN lode.bucket_creations c USING (bucket)
-        LEFT JOIN lode.bucket_settings s ON s.bucket = b.bucket AND s.name = 'object-lock'
-        WHERE b.bucket = $1 AND b.retention IS NOT DISTINCT FROM $5 AND s.value IS NOT DISTINCT FROM $23
-            AND c.created IS NOT DISTINCT FROM $18 AND c.floor IS NOT DISTINCT FROM $19
+        SELECT $1, $2, $3, 1, $4, $3, $10, $11, now.written, $20, $18, $3
+        FROM now
+        WHERE (SELECT lode.share_bucket($1)) = $5
+            AND (SELECT floor FROM lode.bucket_creations WHERE bucket = $1) IS NOT DISTINCT FROM $19
             AND NOT EXISTS (SELECT FROM lode.forgotten WHERE uploader = left($9, 16) AND last >= $9)
         ON CONFLICT (bucket, key) DO UPDATE
             SET last = excluded.last, revision = k.revision + 1, is_listed = excluded.is_listed,
@@ -81,7 +79,7 @@ const WRITE: &str = "
             ORDER BY old.version DESC OFFSET $7 LIMIT $8
         ) old
         WHERE v.key_id = old.key_id AND v.version = old.version
-            AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = old.blob AND l.until > lode.now_millis())
+            AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = old.blob AND l.until > lode.clock_millis())
         RETURNING v.blob, v.version
     ), garbage AS (
         UPDATE lode.blobs l SET garbage_since = now.millis, claimed_by = NULL, claimed_until = NULL,
@@ -105,6 +103,7 @@ const WRITE: &str = "
 
 /// Everything that the decision depends on.
 struct Found {
+    bucket_revision: Option<i64>,
     retention: Option<Retention>,
     versioning: Option<BucketVersioning>,
     /// The setting of the bucket for locks.
@@ -177,7 +176,7 @@ async fn lock(session: &mut Session, commit: &Commit, has_begun: bool) -> Result
         session.begin().await?;
     }
     let (bucket, key) = (commit.path.bucket.as_str(), commit.path.key.as_str());
-    session.rows(sqlx::query(LOCK).bind(bucket).bind(key)).await.map(drop)
+    session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await.map(drop)
 }
 
 impl Found {
@@ -195,6 +194,7 @@ async fn read(session: &mut Session, commit: &Commit) -> Result<Found, Trouble> 
     let row = Reading(&row);
     let has_current = row.optional_version("version")?.is_some();
     Ok(Found {
+        bucket_revision: row.get("bucket_revision")?,
         retention: if row.get("has_bucket")? { Some(row.retention()?) } else { None },
         versioning: row.versioning()?,
         lock: row.get("lock")?,
@@ -230,7 +230,7 @@ async fn write(session: &mut Session, commit: &Commit, found: &Found, version: V
         .bind(commit.path.key.as_str())
         .bind(bind::version(version))
         .bind(matches!(commit.state, State::Object(_)))
-        .bind(bind::retention(retention))
+        .bind(found.bucket_revision)
         .bind(found.revision)
         .bind(kept)
         .bind(most_surplus)
@@ -243,13 +243,11 @@ async fn write(session: &mut Session, commit: &Commit, found: &Found, version: V
         .bind(bind::texts(&commit.holders))
         .bind(not_before.map(millis))
         .bind(columns.properties)
-        .bind(found.created.map(millis))
+        .bind(columns.storage_class)
         .bind(found.floor.map(bind::version))
         .bind(columns.s3_tag)
         .bind(locked_until)
-        .bind(locked_for)
-        .bind(&found.lock)
-        .bind(columns.storage_class);
+        .bind(locked_for);
     let rows = session.write(statement).await?;
     let Some(row) = rows.first() else {
         return Err(Trouble::Overtaken(format!("too many requests write {} at the same time", commit.path)));

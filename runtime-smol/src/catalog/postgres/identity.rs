@@ -1,8 +1,5 @@
 //! The identity of this catalog, whose uploads belong to it, and whether it lacks something that was committed to it:
 //! see [`lode_core::catalog::stale`].
-//!
-//! All tables but `uploaders` were added without a new schema number. Servers of the previous release ignore them, so they can use the
-//! same database.
 
 use std::time::Duration;
 
@@ -18,24 +15,6 @@ use super::session::Session;
 use super::trouble::Trouble;
 use super::uploads;
 
-/// Runs when the catalog is opened, which servers do one at a time.
-pub(super) const MAKE: &str = "
-    CREATE TABLE IF NOT EXISTS lode.identity (
-        only_one BOOLEAN PRIMARY KEY DEFAULT true CHECK (only_one),
-        id BIGINT NOT NULL,
-        is_stale BOOLEAN NOT NULL
-    );
-    INSERT INTO lode.identity (id, is_stale)
-    SELECT ('x' || substr(md5(random()::text || clock_timestamp()::text || pg_backend_pid()::text), 1, 16))::bit(64)::bigint, false
-    WHERE NOT EXISTS (SELECT FROM lode.identity);
-    -- The data servers that were read to rebuild or reconcile the catalog, and when.
-    CREATE TABLE IF NOT EXISTS lode.read_servers (
-        server TEXT COLLATE \"C\" PRIMARY KEY,
-        at BIGINT NOT NULL
-    );
-    -- The ids that the catalog had before it was reconciled.
-    CREATE TABLE IF NOT EXISTS lode.former_ids (id BIGINT PRIMARY KEY)";
-
 /// A blob was committed if it belongs or belonged to a version. For forgotten versions, only the last blob of each
 /// uploader is known, and all earlier ones count as committed.
 const COMPARE: &str = "
@@ -46,7 +25,7 @@ const COMPARE: &str = "
             SELECT FROM lode.forgotten_versions f
             WHERE f.uploader = left(told.blob, 16) AND f.last >= told.blob COLLATE \"C\"
         )
-    ) AS lacks_one FROM lode.identity";
+    ) AS lacks_one FROM lode.catalog_state";
 
 /// A key remembers the highest version number that it has used, or else the floor of its bucket does. If neither
 /// has reached this number, the version is missing. Versions of unknown uploaders belong to another catalog. In a blob ID the uploader is followed by a hyphen.
@@ -66,24 +45,24 @@ const COMPARE_VERSIONS: &str = "
                   AND b.version IS NOT NULL AND b.garbage_since IS NULL
             )
         )
-    ) AS lacks_one FROM lode.identity";
+    ) AS lacks_one FROM lode.catalog_state";
 
 const FORGET_READING: &str = "DELETE FROM lode.read_servers";
 
 const NOTE_READING: &str = "
-    INSERT INTO lode.read_servers (server, at) SELECT DISTINCT server, lode.now_millis() FROM unnest($1::text[]) server
+    INSERT INTO lode.read_servers (server, at) SELECT DISTINCT server, lode.clock_millis() FROM unnest($1::text[]) server
     ON CONFLICT DO NOTHING";
 
-const READING: &str = "SELECT server, greatest(lode.now_millis() - at, 0) AS ago FROM lode.read_servers";
+const READING: &str = "SELECT server, greatest(lode.clock_millis() - at, 0) AS ago FROM lode.read_servers";
 
-const FOUND_STALE: &str = "UPDATE lode.identity SET is_stale = true";
+const FOUND_STALE: &str = "UPDATE lode.catalog_state SET is_stale = true";
 
 const RENEW: &str = "
     WITH former AS (
-        INSERT INTO lode.former_ids SELECT id FROM lode.identity WHERE EXISTS (SELECT FROM lode.read_servers)
+        INSERT INTO lode.former_ids SELECT id FROM lode.catalog_state WHERE EXISTS (SELECT FROM lode.read_servers)
         ON CONFLICT DO NOTHING
     )
-    UPDATE lode.identity SET id = $1, is_stale = false";
+    UPDATE lode.catalog_state SET id = $1, is_stale = false";
 
 const FORGET_FORMER_IDS: &str = "DELETE FROM lode.former_ids";
 
@@ -148,7 +127,7 @@ async fn compared(session: &mut Session, rows: &[PgRow]) -> Result<CatalogAnswer
         Ok((id, row.get::<bool>("is_stale")?, row.get::<bool>("lacks_one")?))
     })?;
     let Some((id, was_stale, lacks_one)) = standing.first().copied() else {
-        return Err(Trouble::Refused("the table lode.identity is empty".to_owned()));
+        return Err(Trouble::Refused("the table lode.catalog_state is empty".to_owned()));
     };
     if lacks_one && !was_stale {
         session.write(sqlx::query(FOUND_STALE)).await?;

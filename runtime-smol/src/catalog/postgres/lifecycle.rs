@@ -1,7 +1,4 @@
 //! Turns at carrying out lifecycle rules.
-//!
-//! The table is not part of the numbered schema. So servers of earlier releases, which ignore it, can use the same
-//! database.
 
 use lode_core::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn};
 use lode_core::s3::call::BucketSetting;
@@ -11,22 +8,13 @@ use super::session::Session;
 use super::trouble::Trouble;
 use super::{bind, remove};
 
-/// Part of opening the catalog, where one session at a time does this.
-pub(super) const MAKE: &str = "
-    CREATE TABLE IF NOT EXISTS lode.lifecycle_turn (
-        id BIGINT PRIMARY KEY CHECK (id = 1),
-        -- The run of an API server.
-        holder BIGINT NOT NULL,
-        until BIGINT NOT NULL
-    )";
-
 /// Has no row if the turn is not granted, and a row without a bucket if no bucket has rules. Of two requests at the same
 /// time, the second waits for the first and then sees its result.
 const TAKE_TURN: &str = "
     WITH taken AS (
-        INSERT INTO lode.lifecycle_turn AS t (id, holder, until) VALUES (1, $1, lode.now_millis() + $2)
+        INSERT INTO lode.lifecycle_turn AS t (id, holder, until) VALUES (1, $1, lode.clock_millis() + $2)
         ON CONFLICT (id) DO UPDATE SET holder = excluded.holder, until = excluded.until
-        WHERE t.holder = excluded.holder OR t.until <= lode.now_millis() OR t.until > excluded.until
+        WHERE t.holder = excluded.holder OR t.until <= lode.clock_millis() OR t.until > excluded.until
         RETURNING until - $2 AS now
     )
     SELECT taken.now, s.bucket FROM taken LEFT JOIN lode.bucket_settings s ON s.name = $3 ORDER BY s.bucket";

@@ -1,8 +1,4 @@
 //! Locks of versions: see [`lode_core::catalog::lock`].
-//!
-//! The table was added without a new schema number. Servers of the previous release do not know it. If one of them wants to
-//! remove a locked version, or old versions from a bucket with locks altogether, a trigger lets the whole request fail. This release looks at the locks first, and a change of a
-//! lock counts as a change of the key, so that none is overlooked.
 
 use lode_core::catalog::lock::LockEnd;
 use lode_core::catalog::{
@@ -10,69 +6,15 @@ use lode_core::catalog::{
     VersionRules, lock,
 };
 
+use super::bucket::LOCK_KEY;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
 use super::{bind, remove};
 
-/// Runs when the catalog is opened, which servers do one at a time. The notes about a version go with it. A function
-/// that does not know the notes about tags is replaced.
-pub(super) const MAKE: &str = "
-    DO $$ BEGIN
-        IF EXISTS (SELECT FROM pg_trigger t JOIN pg_proc p ON p.oid = t.tgfoid
-                   WHERE tgname = 'locked_stays' AND tgrelid = 'lode.versions'::regclass AND prosrc LIKE '%tags/%') THEN
-            RETURN;
-        END IF;
-        CREATE TABLE IF NOT EXISTS lode.locks (
-            blob TEXT COLLATE \"C\" PRIMARY KEY,
-            -- 0: no lock, but maybe a note.
-            until BIGINT NOT NULL
-        );
-        CREATE OR REPLACE FUNCTION lode.locked_stays() RETURNS trigger LANGUAGE plpgsql AS $f$
-        DECLARE
-            kept BIGINT;
-        BEGIN
-            DELETE FROM lode.locks WHERE blob = OLD.blob RETURNING until INTO kept;
-            IF kept IS NULL THEN
-                RETURN OLD;
-            END IF;
-            IF kept > lode.now_millis() THEN
-                RAISE EXCEPTION 'the version is locked by S3 Object Lock';
-            END IF;
-            WITH note AS (
-                UPDATE lode.keys SET revision = revision + 1, is_listed = FALSE, current = NULL
-                WHERE bucket = 'lode.buckets' AND key IN ('lock/' || OLD.blob, 'tags/' || OLD.blob) RETURNING id
-            ), removed AS (
-                DELETE FROM lode.versions v USING note WHERE v.key_id = note.id RETURNING v.blob
-            )
-            UPDATE lode.blobs l SET garbage_since = lode.now_millis(), claimed_by = NULL, claimed_until = NULL,
-                                    holders = l.holders || l.retired, retired = '{}'
-            FROM removed WHERE l.blob = removed.blob;
-            RETURN OLD;
-        END $f$;
-        IF NOT EXISTS (SELECT FROM pg_trigger WHERE tgname = 'locked_stays' AND tgrelid = 'lode.versions'::regclass) THEN
-            CREATE TRIGGER locked_stays BEFORE DELETE ON lode.versions FOR EACH ROW EXECUTE FUNCTION lode.locked_stays();
-        END IF;
-    END $$;
-    DO $$ BEGIN
-        IF EXISTS (SELECT FROM pg_trigger WHERE tgname = 'locks_need_versions' AND tgrelid = 'lode.buckets'::regclass) THEN
-            RETURN;
-        END IF;
-        CREATE FUNCTION lode.locks_need_versions() RETURNS trigger LANGUAGE plpgsql AS $f$ BEGIN
-            IF EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = NEW.bucket AND name = 'object-lock') THEN
-                RAISE EXCEPTION 'a bucket with S3 Object Lock keeps old versions';
-            END IF;
-            RETURN NEW;
-        END $f$;
-        CREATE TRIGGER locks_need_versions BEFORE UPDATE OF retention ON lode.buckets FOR EACH ROW
-            WHEN (NEW.retention = 0) EXECUTE FUNCTION lode.locks_need_versions();
-    END $$";
-
-const LOCK_KEY: &str = "SELECT id FROM lode.keys WHERE bucket = $1 AND key = $2 FOR UPDATE";
-
 /// Runs after the key is locked.
 const READ: &str = "
-    SELECT v.blob, v.written, p.properties, lode.now_millis() AS now FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id
+    SELECT v.blob, v.written, p.properties, lode.clock_millis() AS now FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id
     LEFT JOIN lode.properties p ON p.blob = v.blob
     WHERE k.bucket = $1 AND k.key = $2 AND v.version = $3 AND v.size_bytes IS NOT NULL";
 
@@ -95,7 +37,7 @@ const RESTORE: &str = "
     INSERT INTO lode.locks (blob, until) SELECT * FROM unnest($1::text[], $2::bigint[])
     ON CONFLICT (blob) DO UPDATE SET until = excluded.until";
 
-const MAY_LACK: &str = "SELECT FROM lode.uploads_to_clear WHERE upload = ''";
+const MAY_LACK: &str = "SELECT FROM lode.catalog_state WHERE may_lack_objects";
 
 const OF_BUCKET: &str = "SELECT value FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock'";
 

@@ -3,17 +3,16 @@
 use lode_core::catalog::{CatalogAnswer, ObjectPath, Version};
 
 use super::bind;
+use super::bucket::LOCK_KEY;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
 
-const LOCK: &str = "SELECT id FROM lode.keys WHERE bucket = $1 AND key = $2 FOR UPDATE";
-
 const READ: &str = "
     SELECT k.id, k.revision,
-           EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.now_millis())
+           EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.clock_millis())
            -- The catalog may lack notes about locks.
-           OR (v.size_bytes IS NOT NULL AND EXISTS (SELECT FROM lode.uploads_to_clear WHERE upload = '')
+           OR (v.size_bytes IS NOT NULL AND (SELECT may_lack_objects FROM lode.catalog_state)
                AND EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock')) AS is_locked
     FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id AND v.version = $3
     WHERE k.bucket = $1 AND k.key = $2";
@@ -22,19 +21,19 @@ const READ: &str = "
 /// catalog.
 const READ_HIDDEN: &str = "
     SELECT k.id, k.revision, FALSE AS is_locked FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id AND v.version = $3
-    WHERE k.bucket = $1 AND k.key = $2 AND NOT (SELECT is_stale FROM lode.identity)
-      AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.now_millis())
-      AND NOT (v.size_bytes IS NOT NULL AND EXISTS (SELECT FROM lode.uploads_to_clear WHERE upload = '')
+    WHERE k.bucket = $1 AND k.key = $2 AND NOT (SELECT is_stale FROM lode.catalog_state)
+      AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.clock_millis())
+      AND NOT (v.size_bytes IS NOT NULL AND (SELECT may_lack_objects FROM lode.catalog_state)
                AND EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock'))
       AND (EXISTS (SELECT FROM lode.versions later WHERE later.key_id = k.id AND later.version > $3)
            OR (NOT EXISTS (SELECT FROM lode.versions o WHERE o.key_id = k.id AND o.size_bytes IS NOT NULL)
-               AND NOT EXISTS (SELECT FROM lode.uploads_to_clear WHERE upload = '')))";
+               AND NOT (SELECT may_lack_objects FROM lode.catalog_state)))";
 
 /// After the removal, listings show the latest remaining version, if that is an object. It is read from the snapshot of
 /// the statement. Either that snapshot shows the expected revision, or the update finds another revision.
 const WRITE: &str = "
     WITH now AS MATERIALIZED (
-        SELECT lode.now_millis() AS millis
+        SELECT lode.clock_millis() AS millis
     ), left_over AS MATERIALIZED (
         SELECT v.*, substring(p.properties FROM '(?:^| )s3-etag=([^ ]+)') AS s3_tag,
                substring(p.properties FROM '(?:^| )s3-storage-class=([^ ]+)') AS storage_class
@@ -46,7 +45,7 @@ const WRITE: &str = "
             current = l.version, size_bytes = l.size_bytes, checksum = l.checksum, written = l.written,
             s3_tag = l.s3_tag, storage_class = l.storage_class, tagged = l.version
         FROM (SELECT) one LEFT JOIN left_over l ON TRUE
-        WHERE k.id = $1 AND k.revision = $2
+        WHERE k.id = $1 AND k.revision = $2 AND (SELECT lode.share_bucket($4)) IS NOT NULL
         RETURNING k.id
     ), removed AS (
         DELETE FROM lode.versions v USING key WHERE v.key_id = key.id AND v.version = $3 RETURNING v.blob
@@ -85,7 +84,7 @@ async fn remove(
 ) -> Result<CatalogAnswer, Trouble> {
     if locked {
         session.begin().await?;
-        session.rows(sqlx::query(LOCK).bind(path.bucket.as_str()).bind(path.key.as_str())).await?;
+        session.rows(sqlx::query(LOCK_KEY).bind(path.bucket.as_str()).bind(path.key.as_str())).await?;
     }
     read_and_write(session, read, path, version).await
 }
@@ -117,7 +116,7 @@ async fn read_and_write(
         return Ok(CatalogAnswer::Locked);
     }
     let (id, revision): (i64, i64) = (row.get("id")?, row.get("revision")?);
-    let write = sqlx::query(WRITE).bind(id).bind(revision).bind(number);
+    let write = sqlx::query(WRITE).bind(id).bind(revision).bind(number).bind(bucket);
     let rows = session.write(write).await?;
     let garbage = each(&rows, |row| row.garbage()).map_err(Trouble::behind_the_write)?.pop();
     if garbage.is_none() {

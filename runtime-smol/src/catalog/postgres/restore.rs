@@ -1,6 +1,6 @@
 //! Restores versions that a catalog has lost, all in one transaction.
 //!
-//! The transaction locks the table of keys, so that no version numbers are assigned in the meantime. Only a request
+//! The transaction holds their buckets, so that no version numbers are assigned in the meantime. Only a request
 //! that settles one of the blobs can still interfere. Blob IDs are unique, so one of the two waits for the other and
 //! finds the blob there, and the restore is retried.
 
@@ -10,15 +10,12 @@ use lode_core::catalog::uploads::OfUpload;
 use lode_core::catalog::{CatalogAnswer, HeldBlob, ObjectPath, Version};
 
 use super::bind::{self, StateColumns};
+use super::bucket::LOCK_KEY;
 use super::limits::ANSWER_LIMIT;
 use super::row::each;
 use super::session::{PLAN_FREELY, Session};
 use super::trouble::Trouble;
 use super::{locks, uploads};
-
-/// Stronger than the lock for setting a bucket: it also blocks transactions that lock the row of a key in order to
-/// write it.
-const HOLD_ALL_KEYS: &str = "LOCK TABLE lode.keys IN EXCLUSIVE MODE";
 
 /// Whether each of the given versions may be restored, in the given order.
 const MAY_BE_PUT_BACK: &str = "
@@ -87,16 +84,14 @@ const MAY_HAVE_ENDED: &str = "
 
 /// Restores the versions whose bucket exists and whose number and blob are both unknown.
 pub(super) async fn restore(session: &mut Session, versions: &[HeldBlob]) -> Result<CatalogAnswer, Trouble> {
-    session.begin().await?;
+    let buckets: BTreeSet<_> = versions.iter().map(|held| &held.path.bucket).collect();
+    super::bucket::hold(session, buckets).await?;
     session.script(PLAN_FREELY, ANSWER_LIMIT).await?;
-    session.rows(sqlx::query(HOLD_ALL_KEYS).persistent(false)).await?;
     let unknown = unknown(session, versions).await?;
     put_back(session, &unknown).await?;
     session.commit().await?;
     Ok(CatalogAnswer::Done)
 }
-
-const HOLD_KEY: &str = "SELECT id FROM lode.keys WHERE bucket = $1 AND key = $2 FOR UPDATE";
 
 const RENUMBER: &str = "
     UPDATE lode.versions v SET version = $3 WHERE v.key_id = $1 AND v.version = $2
@@ -119,7 +114,7 @@ pub(super) async fn renumber(
     number: Version,
 ) -> Result<CatalogAnswer, Trouble> {
     session.begin().await?;
-    let key = sqlx::query(HOLD_KEY).bind(path.bucket.as_str()).bind(path.key.as_str());
+    let key = sqlx::query(LOCK_KEY).bind(path.bucket.as_str()).bind(path.key.as_str());
     let keys = each(&session.rows(key).await?, |row| row.get::<i64>("id"))?;
     for key in keys {
         let renumber = sqlx::query(RENUMBER).bind(key).bind(bind::version(version)).bind(bind::version(number));

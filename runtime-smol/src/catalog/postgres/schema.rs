@@ -6,18 +6,16 @@ use sqlx::Row as _;
 use super::limits::MIGRATION_LIMIT;
 use super::session::{PLAN_FREELY, Session};
 use super::trouble::{Trouble, sentence};
-use super::{
-    access_keys, bucket, clearing, identity, lifecycle, locks, properties, settings, sick_reports, sizes, versioning,
-};
 
 /// Each script migrates the schema to the next version, starting from an empty database. Never change a script after
 /// its release: add another file instead.
-const MIGRATIONS: [&str; 5] = [
+const MIGRATIONS: [&str; 6] = [
     include_str!("schema/1.sql"),
     include_str!("schema/2.sql"),
     include_str!("schema/3.sql"),
     include_str!("schema/4.sql"),
     include_str!("schema/5.sql"),
+    include_str!("schema/6.sql"),
 ];
 
 /// Only one process at a time migrates. The lock is held until the end of the transaction, so the next process finds
@@ -79,17 +77,6 @@ pub(super) async fn migrate(session: &mut Session) -> Result<(), SchemaTrouble> 
         session.script(script, MIGRATION_LIMIT).await?;
         session.rows(sqlx::query(NOTE_VERSION).bind(version)).await?;
     }
-    session.script(identity::MAKE, MIGRATION_LIMIT).await?;
-    session.script(properties::MAKE, MIGRATION_LIMIT).await?;
-    session.script(bucket::MAKE, MIGRATION_LIMIT).await?;
-    session.script(sick_reports::MAKE, MIGRATION_LIMIT).await?;
-    session.script(access_keys::MAKE, MIGRATION_LIMIT).await?;
-    session.script(clearing::MAKE, MIGRATION_LIMIT).await?;
-    session.script(settings::MAKE, MIGRATION_LIMIT).await?;
-    session.script(versioning::MAKE, MIGRATION_LIMIT).await?;
-    session.script(sizes::MAKE, MIGRATION_LIMIT).await?;
-    session.script(lifecycle::MAKE, MIGRATION_LIMIT).await?;
-    session.script(locks::MAKE, MIGRATION_LIMIT).await?;
     session.commit().await?;
     Ok(())
 }

@@ -1,7 +1,4 @@
 //! Settings of buckets.
-//!
-//! The table was added without a new schema number. Servers of the previous release ignore it, so they can use the same
-//! database. If such a server deletes a bucket, the settings go as well, because the table says so.
 
 use lode_core::catalog::{
     Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, SettingName, SettingValue, VersionRules,
@@ -11,15 +8,6 @@ use super::row::{Reading, each};
 use super::session::Session;
 use super::sizes;
 use super::trouble::Trouble;
-
-/// Runs when the catalog is opened, which servers do one at a time.
-pub(super) const MAKE: &str = "
-    CREATE TABLE IF NOT EXISTS lode.bucket_settings (
-        bucket TEXT COLLATE \"C\" NOT NULL REFERENCES lode.buckets (bucket) ON DELETE CASCADE,
-        name TEXT COLLATE \"C\" NOT NULL,
-        value TEXT COLLATE \"C\" NOT NULL,
-        PRIMARY KEY (bucket, name)
-    )";
 
 /// Waits for a running deletion of the bucket. Without a value, the setting is removed.
 const SET: &str = "
@@ -33,9 +21,6 @@ const SET: &str = "
     )
     SELECT FROM bucket";
 
-/// Waits for all running commits, and makes new ones wait.
-const HOLD_ALL_KEYS: &str = "LOCK TABLE lode.keys IN EXCLUSIVE MODE";
-
 const RULES: &str = "
     SELECT b.retention, g.mode, g.since, s.value AS lock
     FROM lode.buckets b LEFT JOIN lode.bucket_versioning g USING (bucket)
@@ -47,8 +32,7 @@ const READ: &str = "
                greatest(least(coalesce(sum(bytes), 0), 9223372036854775807), 0)::bigint AS bytes
         FROM lode.bucket_sizes WHERE bucket = $1
     )
-    SELECT b.retention, c.created, g.mode, g.since, s.name, s.value, size.objects, size.bytes,
-           EXISTS (SELECT FROM lode.bucket_sizes WHERE bucket = '') AS is_counted
+    SELECT b.retention, c.created, g.mode, g.since, s.name, s.value, size.objects, size.bytes
     FROM lode.buckets b LEFT JOIN lode.bucket_creations c USING (bucket)
     LEFT JOIN lode.bucket_versioning g USING (bucket) LEFT JOIN lode.bucket_settings s USING (bucket)
     CROSS JOIN size WHERE b.bucket = $1";
@@ -75,8 +59,7 @@ async fn set_lock(
     name: &SettingName,
     value: Option<&SettingValue>,
 ) -> Result<CatalogAnswer, Trouble> {
-    session.begin().await?;
-    session.rows(sqlx::query(HOLD_ALL_KEYS).persistent(false)).await?;
+    super::bucket::hold(session, [bucket]).await?;
     let rows = session.rows(sqlx::query(RULES).bind(bucket.as_str())).await?;
     let refused = match rows.first().map(Reading) {
         None => Some(CatalogAnswer::NoSuchBucket),
@@ -107,6 +90,6 @@ pub(super) async fn read(session: &mut Session, bucket: &Bucket) -> Result<Catal
         None => Ok(None),
     })?;
     let values = values.into_iter().flatten().collect();
-    let settings = BucketSettings::new(record, values).with_size(sizes::size(&first)?);
+    let settings = BucketSettings::new(record, values).with_size(Some(sizes::size(&first)?));
     Ok(CatalogAnswer::BucketSettings(Some(settings)))
 }

@@ -1,7 +1,4 @@
 //! What API servers report about data servers that do not work.
-//!
-//! The table is not part of the numbered schema. So servers of earlier releases, which ignore it, can use the same
-//! database.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,26 +12,17 @@ use super::row::each;
 use super::session::Session;
 use super::trouble::Trouble;
 
-/// Part of opening the catalog, where one session at a time does this.
-pub(super) const MAKE: &str = "
-    CREATE TABLE IF NOT EXISTS lode.sick_reports (
-        -- The run of an API server.
-        reporter BIGINT PRIMARY KEY,
-        servers TEXT[] NOT NULL,
-        until BIGINT NOT NULL
-    )";
-
 /// The SELECT sees the table as it was before this statement. Reports that expired are deleted only after an hour: their
 /// API server may be about to replace them, and two such statements could wait for each other.
 const REPORT: &str = "
     WITH old AS (
-        DELETE FROM lode.sick_reports WHERE reporter <> $1 AND until < lode.now_millis() - 3600000
+        DELETE FROM lode.sick_reports WHERE reporter <> $1 AND until < lode.clock_millis() - 3600000
     ), new AS (
-        INSERT INTO lode.sick_reports (reporter, servers, until) VALUES ($1, $2, lode.now_millis() + $3)
+        INSERT INTO lode.sick_reports (reporter, servers, until) VALUES ($1, $2, lode.clock_millis() + $3)
         ON CONFLICT (reporter) DO UPDATE SET servers = excluded.servers, until = excluded.until
         RETURNING reporter, servers
     )
-    SELECT reporter, servers FROM lode.sick_reports WHERE reporter <> $1 AND until > lode.now_millis()
+    SELECT reporter, servers FROM lode.sick_reports WHERE reporter <> $1 AND until > lode.clock_millis()
     UNION ALL
     SELECT reporter, servers FROM new WHERE $3 > 0";
 

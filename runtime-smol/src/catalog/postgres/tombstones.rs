@@ -16,7 +16,7 @@ use super::trouble::Trouble;
 
 /// Those of the keys that have a tombstone as their only version.
 const READ: &str = "
-    SELECT k.id, k.revision, v.written, b.retention, g.mode, g.since, lode.now_millis() AS now
+    SELECT k.id, k.revision, v.written, b.retention, g.mode, g.since, lode.clock_millis() AS now
     FROM unnest($1::text[], $2::text[]) AS given (bucket, key)
     JOIN lode.keys k ON k.bucket = given.bucket AND k.key = given.key
     JOIN LATERAL (SELECT * FROM lode.versions v WHERE v.key_id = k.id ORDER BY v.version DESC LIMIT 1) v
@@ -31,8 +31,8 @@ const FORGET: &str = concat!(
     "
     WITH due AS MATERIALIZED (
         SELECT k.id FROM lode.keys k JOIN unnest($1::bigint[], $2::bigint[]) AS seen (id, revision) USING (id, revision)
-        WHERE NOT (SELECT is_stale FROM lode.identity)
-          AND NOT EXISTS (SELECT FROM lode.uploads_to_clear WHERE upload = '')
+        WHERE NOT (SELECT is_stale FROM lode.catalog_state)
+          AND NOT (SELECT may_lack_objects FROM lode.catalog_state)
           AND NOT EXISTS (SELECT FROM lode.blobs WHERE garbage_since <= $3 AND holders <> '{}')
         FOR UPDATE OF k SKIP LOCKED
     ), forgotten AS (

@@ -143,6 +143,7 @@ pub(super) async fn hold(session: &mut Session, upload: &UploadId) -> Result<Opt
 
 /// Removes up to `left` versions of the parts of a dead upload. Returns whether all are gone.
 pub(super) async fn remove_parts(session: &mut Session, upload: &UploadId, left: &mut usize) -> Result<bool, Trouble> {
+    super::bucket::share(session, &lode_core::catalog::Bucket::uploads()).await?;
     // The second text begins with the character after the slash.
     let (first, end) = (parts_prefix(upload), format!("{}0", upload.as_str()));
     let remove = sqlx::query(REMOVE_PARTS).bind(&first).bind(&end).bind(bind::limit(*left));

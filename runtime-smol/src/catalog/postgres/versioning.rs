@@ -1,7 +1,4 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
-//!
-//! The table was added without a new schema number. Servers of the previous release ignore it, so they can use the same
-//! database. They write no mark.
 
 use lode_core::catalog::version_listing::VersionRow;
 use lode_core::catalog::{
@@ -9,6 +6,7 @@ use lode_core::catalog::{
 };
 use lode_core::time::WallTime;
 
+use super::bucket::LOCK_KEY;
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
@@ -16,20 +14,8 @@ use super::trouble::Trouble;
 use super::versions::VERSIONS_OF_KEY;
 use super::{bind, locks};
 
-/// Runs when the catalog is opened, which servers do one at a time.
-pub(super) const MAKE: &str = "
-    CREATE TABLE IF NOT EXISTS lode.bucket_versioning (
-        bucket TEXT COLLATE \"C\" PRIMARY KEY REFERENCES lode.buckets (bucket) ON DELETE CASCADE,
-        mode TEXT COLLATE \"C\" NOT NULL,
-        -- Versions without a mark are null if they were written until then.
-        since BIGINT NOT NULL
-    )";
-
-/// Waits for all running commits, also those that replace the version `null`, and makes new ones wait.
-const HOLD_ALL_KEYS: &str = "LOCK TABLE lode.keys IN EXCLUSIVE MODE";
-
 const READ: &str = "
-    SELECT b.retention, g.mode, g.since, lode.now_millis() AS now
+    SELECT b.retention, g.mode, g.since, lode.clock_millis() AS now
     FROM lode.buckets b LEFT JOIN lode.bucket_versioning g USING (bucket) WHERE b.bucket = $1";
 
 const SET: &str = "
@@ -44,15 +30,13 @@ const REMOVE: &str = concat!(
     WITH removed AS (
         DELETE FROM lode.versions v USING lode.keys k
         WHERE k.bucket = $1 AND k.key = $2 AND v.key_id = k.id AND v.version = ANY($3)
-            AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.now_millis())
+            AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.clock_millis())
         RETURNING v.blob
     )",
     make_garbage!("removed"),
     "
     RETURNING l.blob, l.version, l.holders"
 );
-
-const LOCK: &str = "SELECT id FROM lode.keys WHERE bucket = $1 AND key = $2 FOR UPDATE";
 
 /// Runs after the key is locked, so that it shows what another change of the properties has left.
 const READ_PROPERTIES: &str = "
@@ -70,8 +54,7 @@ pub(super) async fn change_rules(
     bucket: &Bucket,
     change: impl FnOnce(VersionRules, WallTime) -> VersionRules,
 ) -> Result<CatalogAnswer, Trouble> {
-    session.begin().await?;
-    session.rows(sqlx::query(HOLD_ALL_KEYS).persistent(false)).await?;
+    super::bucket::hold(session, [bucket]).await?;
     let rows = session.rows(sqlx::query(READ).bind(bucket.as_str())).await?;
     let Some(row) = rows.first().map(Reading) else {
         session.roll_back().await?;
@@ -135,7 +118,7 @@ pub(super) async fn change_property(
     }
     session.begin().await?;
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
-    session.rows(sqlx::query(LOCK).bind(bucket).bind(key)).await?;
+    session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await?;
     let read = sqlx::query(READ_PROPERTIES).bind(bucket).bind(key).bind(bind::version(version));
     let rows = session.rows(read).await?;
     let Some(row) = rows.first().map(Reading) else {

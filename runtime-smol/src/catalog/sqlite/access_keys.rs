@@ -1,7 +1,6 @@
 //! The access keys of S3 clients. Writes run inside a transaction.
 //!
-//! The table was added without a new schema number. Servers of the previous release ignore it, so they can use the same
-//! file. The secrets are stored as they are: the file of the catalog must be readable by its owner alone.
+//! The secrets are stored as they are: anybody who can read the catalog can use all keys.
 
 use std::error::Error;
 use std::str::FromStr;
@@ -16,24 +15,6 @@ use rusqlite::{Connection, Row, params};
 use super::row::{self, value};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
-
-/// Creates the table if it does not exist.
-pub(super) fn make(connection: &Connection) -> Result<()> {
-    let is_there = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'access_keys'";
-    if connection.prepare(is_there)?.exists(())? {
-        return Ok(());
-    }
-    connection.execute_batch(
-        "CREATE TABLE IF NOT EXISTS access_keys (
-             id TEXT PRIMARY KEY,
-             secret TEXT NOT NULL,
-             name TEXT NOT NULL,
-             access TEXT NOT NULL,
-             is_enabled INTEGER NOT NULL,
-             created INTEGER NOT NULL
-         ) STRICT, WITHOUT ROWID",
-    )
-}
 
 pub(super) fn answer(connection: &Connection, now: WallTime, request: &KeyRequest) -> Result<KeyAnswer> {
     let changed = match request {

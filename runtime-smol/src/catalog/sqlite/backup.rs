@@ -32,7 +32,9 @@ impl SqliteCatalog {
         let connection = connect(path).map_err(unreadable)?;
         // The copy holds the secrets of access keys, like the catalog.
         File::options().write(true).create_new(true).mode(0o600).open(new).map_err(failed)?;
-        connection.execute("VACUUM INTO ?1", [new.to_string_lossy()]).map_err(unreadable)?;
+        // Half a copy would keep a full disk full.
+        let copied = connection.execute("VACUUM INTO ?1", [new.to_string_lossy()]);
+        copied.inspect_err(|_| _ = fs::remove_file(new)).map_err(unreadable)?;
         let size_bytes = File::open(new).and_then(|file| {
             file.sync_all()?;
             fs::rename(new, copy)?;

@@ -1,8 +1,4 @@
-//! Buckets. Each function except [`make`] runs inside a transaction.
-//!
-//! The creation times of buckets, and what is remembered of deleted buckets, are in a table that was added without a
-//! new schema number. Servers of the previous release ignore the table, so they can use the same file. A bucket has no
-//! row there if it is `objects` or if such an older server created it.
+//! Buckets. Each function runs inside a transaction.
 
 use lode_core::catalog::{
     Bucket, BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME, Key, ObjectPath, Retention, Version, VersionRules,
@@ -12,24 +8,9 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::read::{self, BucketRow};
 use super::row::{self, optional, value};
-use super::{commit, locks, sizes};
+use super::{commit, locks};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
-
-/// Creates the table if it does not exist.
-pub(super) fn make(connection: &Connection) -> Result<()> {
-    let is_there = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'bucket_creations'";
-    if connection.prepare(is_there)?.exists(())? {
-        return Ok(());
-    }
-    connection.execute_batch(
-        "CREATE TABLE IF NOT EXISTS bucket_creations (
-             bucket INTEGER PRIMARY KEY,  -- 0: the row for all deleted buckets
-             created INTEGER,             -- for deleted buckets: the time of the last deletion
-             floor INTEGER                -- new versions get higher numbers than this
-         ) STRICT",
-    )
-}
 
 /// Creates a bucket, or changes the retention of an existing one.
 pub(super) fn set_bucket(
@@ -59,8 +40,8 @@ pub(super) fn create_bucket(connection: &Connection, now: WallTime, bucket: &Buc
 
 /// Returns whether the bucket is new.
 fn create(connection: &Connection, now: WallTime, bucket: &Bucket) -> Result<bool> {
-    let mut select = connection.prepare_cached("SELECT created + 1 FROM bucket_creations WHERE bucket = 0")?;
-    let behind_the_last: Option<WallTime> = select.query_row((), |row| value(row, 0)).optional()?;
+    let mut select = connection.prepare_cached("SELECT last_bucket_deletion + 1 FROM catalog_state")?;
+    let behind_the_last: Option<WallTime> = select.query_row((), |row| optional(row, 0))?;
     insert(connection, bucket, Some(now).max(behind_the_last))
 }
 
@@ -72,7 +53,7 @@ fn insert(connection: &Connection, bucket: &Bucket, created: Option<WallTime>) -
     if let Some(id) = id {
         let mut insert = connection.prepare_cached(
             "INSERT INTO bucket_creations (bucket, created, floor)
-             VALUES (?1, ?2, (SELECT floor FROM bucket_creations WHERE bucket = 0))",
+             VALUES (?1, ?2, (SELECT floor FROM catalog_state))",
         )?;
         insert.execute(params![id, created.map(row::time).transpose()?])?;
     }
@@ -137,13 +118,14 @@ pub(super) fn delete_bucket(connection: &Connection, now: WallTime, name: &Bucke
         return Ok(CatalogAnswer::BucketShrunk);
     }
     connection.prepare_cached("DELETE FROM bucket_creations WHERE bucket = ?1")?.execute([bucket.id])?;
-    sizes::forget(connection, bucket.id)?;
+
     connection.prepare_cached("DELETE FROM buckets_to_clear WHERE bucket = ?1")?.execute([bucket.id])?;
     connection.prepare_cached("DELETE FROM buckets WHERE id = ?1")?.execute([bucket.id])?;
-    let mut select = connection.prepare_cached("SELECT created, floor FROM bucket_creations WHERE bucket = 0")?;
-    let before = select.query_row((), |row| Ok((optional(row, 0)?, optional(row, 1)?))).optional()?.unwrap_or_default();
-    let created = before.0.max(bucket.created).max(Some(now));
-    note(connection, BucketRow { id: 0, created, floor: floor.max(before.1), ..bucket })?;
+    connection.execute(
+        "UPDATE catalog_state
+         SET last_bucket_deletion = max(coalesce(last_bucket_deletion, 0), ?1), floor = coalesce(max(floor, ?2), floor, ?2)",
+        params![row::time(bucket.created.unwrap_or(now).max(now))?, floor.map(row::version).transpose()?],
+    )?;
     Ok(CatalogAnswer::BucketDeleted)
 }
 

@@ -1,8 +1,5 @@
 //! What is removed later, a little at a time: parts of dead uploads (see [`lode_core::catalog::pieces`]), and old
-//! versions that a bucket no longer keeps. Each function except [`make`] runs inside a transaction.
-//!
-//! The tables were added without a new schema number. Servers of the previous release do not know them, so triggers keep
-//! them up to date, whichever server removes a version or changes a bucket.
+//! versions that a bucket no longer keeps. Each function runs inside a transaction.
 
 use std::time::Duration;
 
@@ -22,55 +19,6 @@ type Result<T> = std::result::Result<T, rusqlite::Error>;
 
 /// How many keys one request looks at while it searches for old versions. Other writers wait for that long.
 const KEYS_AT_A_TIME: usize = 1000;
-
-/// Creates the tables and triggers if they do not exist. Buckets of a catalog that has none yet may keep fewer versions
-/// than before, and are gone through once.
-pub(super) fn make(connection: &Connection) -> Result<()> {
-    let is_there = "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND name = 'upload_removed'";
-    if connection.prepare(is_there)?.exists(())? {
-        return Ok(());
-    }
-    connection.execute_batch(
-        "BEGIN IMMEDIATE;
-         CREATE TABLE IF NOT EXISTS buckets_to_clear (
-             bucket INTEGER PRIMARY KEY,
-             -- The last key that was looked at. For 0: the day on which the buckets with locks were last added.
-             after TEXT NOT NULL
-         ) STRICT;
-         INSERT OR IGNORE INTO buckets_to_clear (bucket, after)
-             SELECT id, '' FROM buckets WHERE old_versions IS NOT NULL AND EXISTS (SELECT 1 FROM versions)
-             AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND name = 'upload_removed');
-         CREATE TRIGGER IF NOT EXISTS bucket_keeps_fewer AFTER UPDATE OF old_versions ON buckets
-             WHEN NEW.old_versions IS NOT NULL AND (OLD.old_versions IS NULL OR NEW.old_versions < OLD.old_versions)
-             BEGIN
-                 DELETE FROM buckets_to_clear WHERE bucket = NEW.id;
-                 INSERT INTO buckets_to_clear (bucket, after) VALUES (NEW.id, '');
-             END;
-         -- Which blobs refer to parts of an upload.
-         CREATE TABLE IF NOT EXISTS piece_references (
-             upload TEXT NOT NULL,
-             blob BLOB NOT NULL,
-             PRIMARY KEY (upload, blob)
-         ) STRICT, WITHOUT ROWID;
-         CREATE INDEX IF NOT EXISTS piece_references_by_blob ON piece_references (blob);
-         -- Uploads that may be dead, and after a `g` single ones that no object has referred to yet. The empty text: the
-         -- catalog may lack objects, and no parts are removed.
-         CREATE TABLE IF NOT EXISTS uploads_to_clear (upload TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
-         CREATE TRIGGER IF NOT EXISTS reference_removed AFTER DELETE ON versions
-             WHEN EXISTS (SELECT 1 FROM piece_references WHERE blob = OLD.blob)
-             BEGIN
-                 INSERT OR IGNORE INTO uploads_to_clear (upload)
-                     SELECT upload FROM piece_references WHERE blob = OLD.blob;
-                 DELETE FROM piece_references WHERE blob = OLD.blob;
-             END;
-         CREATE TRIGGER IF NOT EXISTS upload_removed AFTER DELETE ON versions
-             WHEN length(OLD.key) = 48 AND OLD.bucket = (SELECT id FROM buckets WHERE name = 'lode.uploads')
-             BEGIN
-                 INSERT OR IGNORE INTO uploads_to_clear (upload) VALUES (OLD.key);
-             END;
-         COMMIT;",
-    )
-}
 
 /// Records the uploads that this version refers to.
 pub(super) fn added(connection: &Connection, record: &VersionRecord) -> Result<()> {
@@ -92,10 +40,7 @@ pub(super) fn restored(connection: &Connection, path: &ObjectPath) -> Result<()>
 
 /// Says whether the catalog may lack objects that need parts of uploads.
 pub(super) fn hold_pieces(connection: &Connection, hold: bool) -> Result<CatalogAnswer> {
-    connection.execute("DELETE FROM uploads_to_clear WHERE upload = ''", ())?;
-    if hold {
-        connection.execute("INSERT INTO uploads_to_clear (upload) VALUES ('')", ())?;
-    }
+    connection.execute("UPDATE catalog_state SET may_lack_objects = ?1", [hold])?;
     Ok(CatalogAnswer::Done)
 }
 
@@ -199,11 +144,9 @@ pub(super) fn clear(
 
 /// Adds the buckets with locks once a day. Old versions that were locked before may now go.
 fn look_behind_locks(connection: &Connection, now: WallTime) -> Result<()> {
-    let mut note = connection.prepare_cached(
-        "INSERT INTO buckets_to_clear (bucket, after) VALUES (0, ?1)
-         ON CONFLICT (bucket) DO UPDATE SET after = excluded.after WHERE after != excluded.after",
-    )?;
-    if note.execute([lock::day(now).to_string()])? == 0 {
+    let mut note =
+        connection.prepare_cached("UPDATE catalog_state SET day_of_locks = ?1 WHERE day_of_locks IS NOT ?1")?;
+    if note.execute([row::number(lock::day(now))?])? == 0 {
         return Ok(());
     }
     let mut add = connection.prepare_cached(
@@ -223,7 +166,7 @@ fn is_done(connection: &Connection, text: &str) -> Result<()> {
 fn next_waiting(connection: &Connection, now: WallTime, parts_after: Duration) -> Result<Option<WaitingUpload>> {
     let mut select = connection.prepare_cached(
         "SELECT upload FROM uploads_to_clear WHERE upload >= ?1 AND upload < ?2
-             AND NOT EXISTS (SELECT 1 FROM uploads_to_clear WHERE upload = '')
+             AND NOT (SELECT may_lack_objects FROM catalog_state)
          ORDER BY upload LIMIT 1",
     )?;
     let end = WaitingUpload::end_of_due(now, parts_after);
@@ -233,10 +176,11 @@ fn next_waiting(connection: &Connection, now: WallTime, parts_after: Duration) -
 
 /// The next upload that may be dead, unless no parts may be removed.
 fn next_upload(connection: &Connection, now: WallTime) -> Result<Option<MayBeDead>> {
-    let mut select =
-        connection.prepare_cached("SELECT upload FROM uploads_to_clear WHERE upload < ?1 ORDER BY upload LIMIT 1")?;
+    let mut select = connection.prepare_cached(
+        "SELECT upload FROM uploads_to_clear WHERE upload < ?1 AND NOT (SELECT may_lack_objects FROM catalog_state)
+         ORDER BY upload LIMIT 1",
+    )?;
     let text: Option<String> = select.query_row([first_recent_note(now)], |row| row.get(0)).optional()?;
-    // The empty text is no upload, and comes first.
     Ok(text.and_then(|text| MayBeDead::read(&text)))
 }
 

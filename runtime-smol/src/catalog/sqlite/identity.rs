@@ -1,8 +1,5 @@
 //! The identity of this catalog, whose uploads belong to it, and whether it lacks something that was committed to it:
 //! see [`lode_core::catalog::stale`].
-//!
-//! All tables but `uploaders` were added without a new schema number. Servers of the previous release ignore them, so they can use the
-//! same file.
 
 use std::time::Duration;
 
@@ -17,33 +14,6 @@ use super::clearing::is_part_of_the_dead;
 use super::{read, row};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
-
-/// Creates the tables if they do not exist.
-pub(super) fn make(connection: &Connection) -> Result<()> {
-    let mut select = connection.prepare(
-        "SELECT count(*) = 3 FROM sqlite_schema WHERE type = 'table' AND name IN ('identity', 'read_servers', 'former_ids')",
-    )?;
-    if select.query_row((), |row| row.get(0))? {
-        return Ok(());
-    }
-    connection.execute_batch(
-        "BEGIN IMMEDIATE;
-         CREATE TABLE IF NOT EXISTS identity (
-             only INTEGER PRIMARY KEY CHECK (only = 1),
-             id INTEGER NOT NULL,
-             is_stale INTEGER NOT NULL
-         ) STRICT;
-         INSERT OR IGNORE INTO identity (only, id, is_stale) VALUES (1, random(), 0);
-         -- The data servers that were read to rebuild or reconcile the catalog, and when.
-         CREATE TABLE IF NOT EXISTS read_servers (
-             server TEXT PRIMARY KEY,
-             at INTEGER NOT NULL
-         ) STRICT, WITHOUT ROWID;
-         -- The ids that the catalog had before it was reconciled.
-         CREATE TABLE IF NOT EXISTS former_ids (id INTEGER PRIMARY KEY) STRICT;
-         COMMIT;",
-    )
-}
 
 pub(super) fn compare(
     connection: &Connection,
@@ -71,10 +41,10 @@ pub(super) fn compare_versions(connection: &Connection, versions: &[HeldVersion]
 
 pub(super) fn renew(connection: &Connection, id: CatalogId) -> Result<CatalogAnswer> {
     connection.execute(
-        "INSERT OR IGNORE INTO former_ids SELECT id FROM identity WHERE EXISTS (SELECT 1 FROM read_servers)",
+        "INSERT OR IGNORE INTO former_ids SELECT id FROM catalog_state WHERE EXISTS (SELECT 1 FROM read_servers)",
         (),
     )?;
-    connection.execute("UPDATE identity SET id = ?1, is_stale = 0", [id.number().cast_signed()])?;
+    connection.execute("UPDATE catalog_state SET id = ?1, is_stale = 0", [id.number().cast_signed()])?;
     Ok(CatalogAnswer::Done)
 }
 
@@ -136,7 +106,7 @@ pub(super) fn is_stale(connection: &Connection) -> Result<bool> {
 }
 
 fn standing(connection: &Connection) -> Result<CatalogStanding> {
-    let mut select = connection.prepare_cached("SELECT id, is_stale FROM identity")?;
+    let mut select = connection.prepare_cached("SELECT id, is_stale FROM catalog_state")?;
     let (id, is_stale): (i64, bool) = select.query_row((), |row| Ok((row.get(0)?, row.get(1)?)))?;
     Ok(CatalogStanding { id: CatalogId::new(id.cast_unsigned()), is_stale })
 }
@@ -149,7 +119,7 @@ fn compared(
 ) -> Result<CatalogAnswer> {
     let is_stale = before.is_stale || lacks_one()?;
     if is_stale && !before.is_stale {
-        connection.execute("UPDATE identity SET is_stale = 1", ())?;
+        connection.execute("UPDATE catalog_state SET is_stale = 1", ())?;
     }
     Ok(CatalogAnswer::Compared(CatalogStanding { is_stale, ..before }))
 }

@@ -1,6 +1,4 @@
 //! Turns at carrying out lifecycle rules, and the removal of hidden versions.
-//!
-//! The table is not part of the numbered schema. So servers of earlier releases, which ignore it, can use the same file.
 
 use lode_core::catalog::{Bucket, CatalogAnswer, LifecycleRequest, LifecycleTurn, ObjectPath, Version};
 use lode_core::s3::call::BucketSetting;
@@ -11,21 +9,6 @@ use super::row::{self, value};
 use super::{commit, identity, locks};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
-
-/// Creates the table, if it does not exist.
-pub(super) fn make(connection: &Connection) -> Result<()> {
-    let is_there = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'lifecycle_turn'";
-    if connection.prepare(is_there)?.exists(())? {
-        return Ok(());
-    }
-    connection.execute_batch(
-        "CREATE TABLE IF NOT EXISTS lifecycle_turn (
-             only INTEGER PRIMARY KEY CHECK (only = 1),
-             holder INTEGER NOT NULL,   -- the run of an API server
-             until INTEGER NOT NULL
-         ) STRICT",
-    )
-}
 
 /// Part of a transaction.
 pub(super) fn answer(connection: &Connection, now: WallTime, request: &LifecycleRequest) -> Result<CatalogAnswer> {
@@ -71,7 +54,7 @@ fn is_hidden(connection: &Connection, path: &ObjectPath, version: Version) -> Re
          )
          SELECT 1 WHERE EXISTS (SELECT 1 FROM of_key WHERE version > ?3)
              OR (NOT EXISTS (SELECT 1 FROM of_key WHERE size IS NOT NULL)
-                 AND NOT EXISTS (SELECT 1 FROM uploads_to_clear WHERE upload = ''))",
+                 AND NOT (SELECT may_lack_objects FROM catalog_state))",
     )?;
     select.exists(params![path.bucket.as_str(), path.key.as_str(), row::version(version)?])
 }

@@ -1,7 +1,4 @@
-//! Locks of versions: see [`lode_core::catalog::lock`]. Each function except [`make`] runs inside a transaction.
-//!
-//! The table was added without a new schema number. Servers of the previous release do not know it. If one of them wants to
-//! remove a locked version, or old versions from a bucket with locks altogether, a trigger lets the whole request fail.
+//! Locks of versions: see [`lode_core::catalog::lock`]. Each function runs inside a transaction.
 
 use lode_core::catalog::{
     BlobId, CatalogAnswer, LockChange, LockRequest, ObjectPath, Properties, State, Version, VersionRecord,
@@ -15,37 +12,6 @@ use super::read::{self, BucketRow};
 use super::row::{self, value};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
-
-/// Creates the table and the triggers, if they do not exist. The first trigger allows for a second, because the requests have read
-/// the clock a moment earlier.
-pub(super) fn make(connection: &Connection) -> Result<()> {
-    let is_there = "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND name = 'locks_need_versions'";
-    if connection.prepare(is_there)?.exists(())? {
-        return Ok(());
-    }
-    connection.execute_batch(
-        "BEGIN IMMEDIATE;
-         CREATE TABLE IF NOT EXISTS locks (
-             blob BLOB PRIMARY KEY,
-             until INTEGER NOT NULL          -- 0: no lock, but maybe a note
-         ) STRICT, WITHOUT ROWID;
-         CREATE TRIGGER IF NOT EXISTS locked_stays BEFORE DELETE ON versions
-             WHEN EXISTS (
-                 SELECT 1 FROM locks WHERE blob = OLD.blob
-                     AND until > CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER) + 1000
-             )
-             BEGIN
-                 SELECT RAISE(ABORT, 'the version is locked by S3 Object Lock');
-             END;
-         CREATE TRIGGER IF NOT EXISTS locks_need_versions BEFORE UPDATE OF old_versions ON buckets
-             WHEN NEW.old_versions = 0
-                 AND EXISTS (SELECT 1 FROM bucket_settings WHERE bucket = NEW.id AND name = 'object-lock')
-             BEGIN
-                 SELECT RAISE(ABORT, 'a bucket with S3 Object Lock keeps old versions');
-             END;
-         COMMIT;",
-    )
-}
 
 pub(super) fn answer(connection: &Connection, now: WallTime, request: &LockRequest) -> Result<CatalogAnswer> {
     match request {
@@ -69,12 +35,9 @@ pub(super) fn remove(
         return Ok(CatalogAnswer::Locked);
     }
     if let Some(record) = &found
-        && let Some(lock) = lock::of_version(path, record)
+        && lock::of_version(path, record).is_some_and(|lock| !lock.allows_removal(record.written, now, bypasses))
     {
-        if !lock.allows_removal(record.written, now, bypasses) {
-            return Ok(CatalogAnswer::Locked);
-        }
-        set(connection, record.blob, WallTime::EPOCH)?;
+        return Ok(CatalogAnswer::Locked);
     }
     commit::remove_version(connection, now, path, version)
 }
@@ -152,7 +115,7 @@ fn of_path(connection: &Connection, path: &ObjectPath) -> Result<bool> {
 
 /// Whether the catalog may lack notes about locks in this bucket. Then nothing there is removed.
 pub(super) fn keeps_all(connection: &Connection, bucket: BucketRow) -> Result<bool> {
-    let may_lack = "SELECT 1 FROM uploads_to_clear WHERE upload = ''";
+    let may_lack = "SELECT 1 FROM catalog_state WHERE may_lack_objects";
     Ok(bucket.lock.is_some() && connection.prepare_cached(may_lack)?.exists(())?)
 }
 

@@ -5,7 +5,7 @@ mod file_system;
 
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rusqlite::config::DbConfig;
@@ -15,10 +15,7 @@ use rustix::fs::Access;
 use super::OpenError;
 use super::checkpoint::journal_kept_bytes;
 use super::failure::reason;
-use super::{
-    access_keys, bucket, clearing, identity, lifecycle, locks, place, properties, settings, sick_reports, sizes,
-    versioning,
-};
+use super::{SqliteCatalog, place};
 
 /// How long to wait for another process that is writing before reporting that the catalog is unavailable.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
@@ -27,13 +24,20 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 const APPLICATION: u32 = u32::from_be_bytes(*b"LODE");
 
 /// Each script migrates the previous schema to the next. The first one creates schema 1.
-const MIGRATIONS: [&str; 5] = [
+const MIGRATIONS: [&str; 6] = [
     include_str!("schema_1.sql"),
     include_str!("schema_2.sql"),
     include_str!("schema_3.sql"),
     include_str!("schema_4.sql"),
     include_str!("schema_5.sql"),
+    include_str!("schema_6.sql"),
 ];
+
+/// Text columns that releases with schema 5 added when they opened a catalog, each with its table.
+const LATE_COLUMNS: [(&str, &str); 3] = [("versions", "properties"), ("listed", "s3_tag"), ("listed", "storage_class")];
+
+/// How long to wait for another process that may be migrating the catalog.
+const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Page cache per connection, in KiB. This is enough for the upper levels of all indexes with some ten million names.
 const WRITER_CACHE_KIB: i64 = 64 << 10;
@@ -118,19 +122,7 @@ fn try_for_writing(path: &Path) -> Result<Connection, Trouble> {
     // Check this first: a file that belongs to another program must not be changed.
     schema_of(&connection)?;
     set_up(&connection, path)?;
-    migrate(&mut connection)?;
-    identity::make(&connection)?;
-    properties::make(&connection)?;
-    bucket::make(&connection)?;
-    sick_reports::make(&connection)?;
-    access_keys::make(&connection)?;
-    clearing::make(&connection)?;
-    settings::make(&connection)?;
-    versioning::make(&connection)?;
-    sizes::make(&connection)?;
-    lifecycle::make(&connection)?;
-    locks::make(&connection)?;
-    super::uploads::make(&connection)?;
+    migrate(&mut connection, path)?;
     Ok(connection)
 }
 
@@ -183,19 +175,42 @@ pub(super) fn check_schema(connection: &Connection) -> Result<(), String> {
     }
 }
 
-/// Migrates to the latest schema. Several processes may do this at the same time.
-fn migrate(connection: &mut Connection) -> Result<(), Trouble> {
-    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-    let schema = schema_of(&transaction)?;
-    let missing = MIGRATIONS.iter().skip(usize::try_from(schema).unwrap_or(usize::MAX));
-    if missing.len() > 0 {
-        for migration in missing {
-            transaction.execute_batch(migration)?;
-        }
-        transaction.pragma_update(None, "application_id", APPLICATION)?;
-        transaction.pragma_update(None, "user_version", known_schema())?;
+/// Migrates to the latest schema, in one transaction. Several processes may try this at the same time.
+fn migrate(connection: &mut Connection, path: &Path) -> Result<(), Trouble> {
+    if (1..known_schema()).contains(&schema_of(connection)?) {
+        connection.busy_timeout(MIGRATION_TIMEOUT)?;
     }
+    let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
+    transaction.busy_timeout(PATIENCE)?;
+    let found = schema_of(&transaction)?;
+    if found == known_schema() {
+        return Ok(transaction.commit()?);
+    }
+    if found > 0 {
+        // The transaction keeps other writers out, so the backup has everything that an older server has acknowledged.
+        let backup = place::with_suffix(path, &format!("-schema-{found}"));
+        tracing::info!(backup = %backup.display(), "backing up the catalog before it is migrated");
+        SqliteCatalog::backup(path, &backup).map_err(|error| Trouble::NoBackup { backup, error })?;
+        tracing::info!(from = found, to = known_schema(), "migrating the catalog; older API servers stop working");
+    }
+    for (schema, script) in (1..).zip(MIGRATIONS).filter(|(schema, _)| *schema > found) {
+        if schema == 6 {
+            add_late_columns(&transaction)?;
+        }
+        transaction.execute_batch(script)?;
+    }
+    transaction.pragma_update(None, "application_id", APPLICATION)?;
+    transaction.pragma_update(None, "user_version", known_schema())?;
     Ok(transaction.commit()?)
+}
+
+fn add_late_columns(connection: &Connection) -> Result<(), rusqlite::Error> {
+    for (table, column) in LATE_COLUMNS {
+        if !connection.column_exists(None, table, column)? {
+            connection.execute_batch(&format!("ALTER TABLE {table} ADD COLUMN {column} TEXT"))?;
+        }
+    }
+    Ok(())
 }
 
 /// The schema of the catalog, or 0 if the file is empty.
@@ -240,6 +255,8 @@ enum Trouble {
     Newer { schema: u32 },
     #[error("the file is not a catalog")]
     NotACatalog,
+    #[error("the catalog cannot be backed up: {error}")]
+    NoBackup { backup: PathBuf, error: OpenError },
     #[error(transparent)]
     Sqlite(#[from] rusqlite::Error),
 }
@@ -251,6 +268,11 @@ impl Trouble {
             Self::NoWal => OpenError::FileSystem { path },
             Self::Newer { schema } => OpenError::Newer { path, found: schema, known: known_schema() },
             Self::NotACatalog => OpenError::NotACatalog { path },
+            Self::NoBackup { backup, error } => {
+                let cause = if let OpenError::Other { reason, .. } = error { reason } else { error.to_string() };
+                let reason = format!("before its migration it must be copied to {}: {cause}", backup.display());
+                OpenError::Other { path, reason }
+            }
             Self::Sqlite(error) => match error.sqlite_error_code() {
                 Some(ErrorCode::NotADatabase) => OpenError::NotACatalog { path },
                 Some(ErrorCode::ReadOnly) => OpenError::ReadOnly { path },

@@ -1,7 +1,4 @@
 //! Settings of buckets.
-//!
-//! The table was added without a new schema number. Servers of the previous release ignore it, so they can use the same
-//! file. If such a server deletes a bucket, the settings go as well, because the table says so.
 
 use lode_core::catalog::{Bucket, BucketLock, BucketSettings, CatalogAnswer, SettingName, SettingValue};
 use rusqlite::{Connection, params};
@@ -9,22 +6,6 @@ use rusqlite::{Connection, params};
 use super::{bucket, row, sizes};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
-
-/// Creates the table if it does not exist.
-pub(super) fn make(connection: &Connection) -> Result<()> {
-    let is_there = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'bucket_settings'";
-    if connection.prepare(is_there)?.exists(())? {
-        return Ok(());
-    }
-    connection.execute_batch(
-        "CREATE TABLE IF NOT EXISTS bucket_settings (
-             bucket INTEGER NOT NULL REFERENCES buckets (id) ON DELETE CASCADE,
-             name TEXT NOT NULL,
-             value TEXT NOT NULL,
-             PRIMARY KEY (bucket, name)
-         ) STRICT, WITHOUT ROWID",
-    )
-}
 
 /// Stores a setting, or removes it. Runs inside a transaction.
 pub(super) fn set(
@@ -58,5 +39,5 @@ pub(super) fn read(connection: &Connection, bucket: &Bucket) -> Result<CatalogAn
     let rows = select.query_map([bucket.as_str()], |row| Ok((row::value(row, 0)?, row::value(row, 1)?)))?;
     let values = rows.collect::<Result<_>>()?;
     let size = sizes::of_bucket(&transaction, bucket)?;
-    Ok(CatalogAnswer::BucketSettings(Some(BucketSettings::new(record, values).with_size(size))))
+    Ok(CatalogAnswer::BucketSettings(Some(BucketSettings::new(record, values).with_size(Some(size)))))
 }

@@ -1,6 +1,4 @@
 //! What API servers report about data servers that do not work.
-//!
-//! The table is not part of the numbered schema. So servers of earlier releases, which ignore it, can use the same file.
 
 use std::time::Duration;
 
@@ -12,21 +10,6 @@ use rusqlite::{Connection, params};
 use super::row::{self, Holders, value};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
-
-/// Creates the table, if it does not exist.
-pub(super) fn make(connection: &Connection) -> Result<()> {
-    let is_there = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'sick_reports'";
-    if connection.prepare(is_there)?.exists(())? {
-        return Ok(());
-    }
-    connection.execute_batch(
-        "CREATE TABLE IF NOT EXISTS sick_reports (
-             reporter INTEGER PRIMARY KEY,  -- the run of an API server
-             servers TEXT NOT NULL,
-             until INTEGER NOT NULL
-         ) STRICT",
-    )
-}
 
 /// Records a report and returns all that still count. Part of a transaction.
 pub(super) fn report(

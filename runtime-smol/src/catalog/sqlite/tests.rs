@@ -3,11 +3,10 @@
 mod full_disk;
 mod growing;
 mod links;
-mod locks;
+
 mod migration;
 mod opening;
 mod remembered;
-mod sizes;
 
 use super::*;
 use lode_core::address::ServerAddress;

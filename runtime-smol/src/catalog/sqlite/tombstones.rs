@@ -57,7 +57,7 @@ fn find_due(connection: &Connection, path: &ObjectPath, cutoff: WallTime) -> Res
 /// Whether the catalog may lack objects, or garbage from before the cutoff still has copies.
 fn may_be_needed(connection: &Connection, cutoff: WallTime) -> Result<bool> {
     let mut select = connection.prepare_cached(
-        "SELECT 1 FROM uploads_to_clear WHERE upload = ''
+        "SELECT 1 FROM catalog_state WHERE may_lack_objects
          UNION ALL
          SELECT 1 FROM garbage INDEXED BY garbage_with_copies WHERE holders <> '' AND since <= ?1",
     )?;

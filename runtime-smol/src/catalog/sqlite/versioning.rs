@@ -1,7 +1,4 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
-//!
-//! The table was added without a new schema number. Servers of the previous release ignore it, so they can use the same
-//! file. They leave the column `properties` of what they write empty, which means that it has no mark.
 
 use lode_core::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan, WhichVersion,
@@ -18,21 +15,6 @@ use super::row::{self, optional, value};
 use super::{bucket, commit, locks};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
-
-/// Creates the table if it does not exist.
-pub(super) fn make(connection: &Connection) -> Result<()> {
-    let is_there = "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = 'bucket_versioning'";
-    if connection.prepare(is_there)?.exists(())? {
-        return Ok(());
-    }
-    connection.execute_batch(
-        "CREATE TABLE IF NOT EXISTS bucket_versioning (
-             bucket INTEGER PRIMARY KEY REFERENCES buckets (id) ON DELETE CASCADE,
-             mode TEXT NOT NULL,
-             since INTEGER NOT NULL      -- versions without a mark are null if they were written until then
-         ) STRICT",
-    )
-}
 
 /// Changes how a bucket treats versions. Runs inside a transaction.
 pub(super) fn change_rules(

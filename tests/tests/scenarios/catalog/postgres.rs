@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lode_core::catalog::{
-    Bucket, BucketSize, CatalogAnswer, CatalogRequest, LockChange, LockRequest, Version, tagging,
-};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, LockChange, LockRequest, Version};
 use lode_smol::catalog::{Catalog, PostgresCatalog};
 use lode_tests::extent::some_or_all;
 use lode_tests::postgres::Postgres;
@@ -68,30 +66,8 @@ fn an_object_that_is_copied_has_its_parts() {
     uploads::a_copy_has_its_parts(&two_handles(), some_or_all(30, 300));
 }
 
-/// Drops the table and triggers of this release, and opens the catalog again.
 #[test]
-fn what_an_earlier_release_has_written_is_counted() {
-    let database = Postgres::shared().database();
-    let catalog = open(&database);
-    let write = |catalog: &PostgresCatalog, number: u64, bytes| {
-        let written = ask(catalog, commit(&path(&number.to_string()), blob(1, number), object(bytes), &[]));
-        assert!(matches!(written, CatalogAnswer::Written(_)), "{written:?}");
-    };
-    (0..5).for_each(|number| write(&catalog, number, 10));
-    let of_the_earlier = "DROP TRIGGER size_added ON lode.versions; DROP TRIGGER size_removed ON lode.versions;
-                          DROP FUNCTION lode.size_changed; DROP TABLE lode.bucket_sizes";
-    Postgres::shared().sql(&database, of_the_earlier);
-    let catalog = open(&database);
-    write(&catalog, 5, 1 << 40);
-    ask(&catalog, CatalogRequest::RemoveVersion { path: path("0"), version: Version::FIRST });
-    assert_eq!(ask(&catalog, CatalogRequest::BucketSizes), CatalogAnswer::BucketSizes(None));
-    assert_eq!(ask(&catalog, CatalogRequest::Clear { limit: 10 }), CatalogAnswer::Cleared(false));
-    let counted = vec![(Bucket::objects(), BucketSize::new(5, 40 + (1 << 40)))];
-    assert_eq!(ask(&catalog, CatalogRequest::BucketSizes), CatalogAnswer::BucketSizes(Some(counted)));
-}
-
-#[test]
-fn an_earlier_release_cannot_remove_what_is_locked() {
+fn no_statement_removes_what_is_locked() {
     let database = Postgres::shared().database();
     let catalog = open(&database);
     ask(&catalog, commit(&path("a"), blob(1, 1), object(1), &[]));
@@ -103,25 +79,6 @@ fn an_earlier_release_cannot_remove_what_is_locked() {
         Postgres::shared().sql(&database, remove);
         assert_eq!(Postgres::shared().sql(&database, "SELECT count(*) FROM lode.versions"), left);
     }
-}
-
-/// Puts a trigger function without notes about tags in place, and opens the catalog again.
-#[test]
-fn the_trigger_of_an_earlier_release_learns_to_remove_notes_about_tags() {
-    let database = Postgres::shared().database();
-    drop(open(&database));
-    let earlier =
-        "CREATE OR REPLACE FUNCTION lode.locked_stays() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END'";
-    Postgres::shared().sql(&database, earlier);
-    let (catalog, note, version) = (open(&database), tagging::note_path(blob(1, 1)).expect("a path"), Version::FIRST);
-    let versions = || Postgres::shared().sql(&database, "SELECT count(*) FROM lode.versions");
-    ask(&catalog, CatalogRequest::CreateBucket { bucket: note.bucket.clone() });
-    ask(&catalog, commit(&path("a"), blob(1, 1), object(1), &[]));
-    ask(&catalog, CatalogRequest::ChangeProperty { path: path("a"), version, name: "s3-tagging", value: None });
-    ask(&catalog, commit(&note, blob(1, 2), object(0), &[]));
-    assert_eq!(versions(), "2");
-    ask(&catalog, CatalogRequest::RemoveVersion { path: path("a"), version });
-    assert_eq!(versions(), "0");
 }
 
 #[test]

@@ -84,3 +84,44 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
     let forget = CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: 10 };
     assert_eq!(answer(forget), CatalogAnswer::Forgotten(1));
 }
+
+const UNDO_6: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/6_undo.sql");
+
+/// The way back writes the special rows of version 5, and the migration reads them again.
+#[test]
+fn version_6_is_undone_and_done_again_and_nothing_is_lost() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
+    ask(commit(&path("a"), blob(1, 1), &[]));
+    postgres.sql(
+        &database,
+        "UPDATE lode.catalog_state SET is_stale = true, may_lack_objects = true, last_bucket_deletion = 5, floor = 70",
+    );
+    let state = || postgres.sql(&database, "SELECT * FROM lode.catalog_state");
+    let (before, sizes) = (state(), ask(CatalogRequest::BucketSizes));
+
+    postgres.sql(&database, UNDO_6);
+    let of_version_5 = "
+        SELECT is_stale, created, floor, lode.now_millis() > 0, (SELECT max(version) FROM lode.schema_version)
+        FROM lode.identity, lode.bucket_creations, lode.uploads_to_clear WHERE bucket = '' AND upload = ''";
+    assert_eq!(postgres.sql(&database, of_version_5), "t|5|70|t|5");
+
+    assert_eq!(ask(CatalogRequest::BucketSizes), sizes);
+    assert_eq!(state(), before);
+}
+
+#[test]
+fn a_running_server_of_version_5_fails_and_learns_why() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    drop(connect(&database));
+    for statement in ["lode.now_millis()", "is_stale FROM lode.identity"] {
+        let tried = format!(
+            "CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $$ BEGIN
+                 PERFORM {statement}; RETURN 'it works';
+             EXCEPTION WHEN raise_exception THEN RETURN SQLERRM; END $$;
+             SELECT pg_temp.try()"
+        );
+        let said = postgres.sql(&database, &tried);
+        assert!(said.contains("upgrade this API server"), "{statement}: {said}");
+    }
+}

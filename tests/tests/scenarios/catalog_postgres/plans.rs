@@ -42,7 +42,7 @@ const FILL: &str = "
     INSERT INTO lode.properties SELECT blob, '' FROM new;
     INSERT INTO lode.locks SELECT blob, 0 FROM new;
     INSERT INTO lode.blobs (blob, garbage_since, holders)
-    SELECT '0000000000000008-' || lpad(to_hex(n), 16, '0'), lode.now_millis(),
+    SELECT '0000000000000008-' || lpad(to_hex(n), 16, '0'), lode.clock_millis(),
            CASE n % 2 WHEN 0 THEN '{10.0.0.1:1}' ELSE '{}' END::text[]
     FROM generate_series(1, 2000) n";
 

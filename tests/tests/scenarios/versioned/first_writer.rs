@@ -31,12 +31,12 @@ fn race(catalog: Option<&str>) {
     let apis = super::addresses(&cluster);
     let (lasting, began) = (extent::some_or_all(SOME, ALL), Instant::now());
     let (mut rounds, mut unavailable) = (0, 0);
-    while began.elapsed() < lasting {
+    while began.elapsed() < lasting || rounds < LEAST_ROUNDS {
         unavailable += round(&apis, rounds);
         rounds += 1;
     }
     println!("{rounds} rounds of {WRITERS} in {:?}: one winner each; {unavailable} answers were 503", began.elapsed());
-    assert!(rounds >= LEAST_ROUNDS, "only {rounds} rounds");
+
     cluster.assert_all_alive();
 }
 

@@ -2,6 +2,8 @@
 
 use super::*;
 use lode_core::catalog::listing::{ListQuery, Listed};
+use lode_core::catalog::stale::{CatalogId, CatalogStanding};
+use lode_core::catalog::{BucketSize, LifecycleRequest};
 use lode_core::catalog::{Fate, Found, Garbage, HeldBlob, VersionRecord};
 use lode_core::id::Incarnation;
 use lode_core::time::WallTime;
@@ -79,41 +81,6 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
     assert_eq!(answer(forget), CatalogAnswer::Forgotten(1));
 }
 
-/// The previous release names the columns that it reads and writes.
-#[test]
-fn properties_are_kept_while_the_release_before_writes_to_the_same_file() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("catalog");
-    let catalog = open(&file);
-    let written = |key: &str, number: u64, properties: &str| {
-        let CatalogRequest::Commit(mut commit) = commit(key, number, 1) else { panic!("a commit") };
-        let State::Object(stored) = &mut commit.state else { panic!("an object") };
-        stored.metadata = stored.metadata.clone().with_properties(properties.parse().unwrap());
-        let state = commit.state.clone();
-        assert!(is_written(&ask(&catalog, CatalogRequest::Commit(commit))));
-        state
-    };
-    let state = written("new", 1, "content-encoding=gzip of-a-later-release=1");
-    let connection = rusqlite::Connection::open(&file).unwrap();
-    let insert =
-        "INSERT INTO versions (bucket, key, version, blob, written, size, checksum, content_type, metadata, holders)
-                  VALUES (1, 'old', 1, ?1, 5000, 1, ?2, NULL, NULL, '')";
-    connection.execute(insert, params![blob(9).to_bytes(), [1_u8; 32]]).unwrap();
-    let state_of = |catalog: &SqliteCatalog, key: &str| match ask(
-        catalog,
-        CatalogRequest::Read { path: path(key), version: None },
-    ) {
-        Ok(CatalogAnswer::Found(Some(found))) => found.record.state,
-        other => panic!("{other:?}"),
-    };
-    let (checksum, metadata) = (Checksum::new([1; 32]), Metadata::default());
-    let old = State::Object(Stored { size_bytes: 1, checksum, content_type: None, metadata });
-    assert_eq!((state_of(&catalog, "new"), state_of(&catalog, "old")), (state.clone(), old.clone()));
-    drop(catalog);
-    let again = open(&file);
-    assert_eq!((state_of(&again, "new"), state_of(&again, "old")), (state, old));
-}
-
 /// Before schema 4, the table for listings contained only the keys.
 #[test]
 fn a_listing_tells_the_current_versions_that_schema_1_has_left() {
@@ -134,4 +101,73 @@ fn a_listing_tells_the_current_versions_that_schema_1_has_left() {
     let (checksum, written) = (Checksum::new([9; 32]), WallTime::from_millis(5000));
     let a = Listed { key: "a".parse().unwrap(), version: version(2), size_bytes: 7, checksum, written };
     assert!(matches!(answer, CatalogAnswer::Listed(Some(page)) if page.objects == [a] && page.next.is_none()));
+}
+
+/// Creates a catalog with schema 5 that is stale and may lack objects. A bucket with versions up to 70 was deleted, at a
+/// time that is still to come.
+fn make_with_schema_5(file: &Path) {
+    make_with_schema_1(file);
+    let connection = rusqlite::Connection::open(file).unwrap();
+    let later = [
+        include_str!("../schema_2.sql"),
+        include_str!("../schema_3.sql"),
+        include_str!("../schema_4.sql"),
+        include_str!("../schema_5.sql"),
+        "CREATE TABLE identity (only INTEGER PRIMARY KEY, id INTEGER, is_stale INTEGER);
+         INSERT INTO identity VALUES (1, 42, 1);
+         CREATE TABLE bucket_creations (bucket INTEGER PRIMARY KEY, created INTEGER, floor INTEGER);
+         INSERT INTO bucket_creations VALUES (0, 9000000000000, 70);
+         CREATE TABLE uploads_to_clear (upload TEXT PRIMARY KEY);
+         INSERT INTO uploads_to_clear VALUES ('');
+         PRAGMA user_version = 5",
+    ];
+    later.into_iter().for_each(|script| connection.execute_batch(script).unwrap());
+}
+
+fn schema_of(file: &Path) -> u32 {
+    rusqlite::Connection::open(file).unwrap().pragma_query_value(None, "user_version", |row| row.get(0)).unwrap()
+}
+
+#[test]
+fn what_schema_5_kept_in_special_rows_still_holds() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog");
+    make_with_schema_5(&file);
+    let catalog = open(&file);
+    let answer = |request| ask(&catalog, request).unwrap();
+
+    let standing = CatalogStanding { id: CatalogId::new(42), is_stale: true };
+    assert_eq!(answer(CatalogRequest::Compare { catalog: None, commits: vec![] }), CatalogAnswer::Compared(standing));
+    let sizes = vec![(Bucket::objects(), BucketSize::new(1, 7))];
+    assert_eq!(answer(CatalogRequest::BucketSizes), CatalogAnswer::BucketSizes(Some(sizes)));
+
+    let CatalogRequest::Commit(mut first) = commit("a", 9, 1) else { panic!("a commit") };
+    first.path.bucket = "new".parse().unwrap();
+    answer(CatalogRequest::CreateBucket { bucket: first.path.bucket.clone() });
+    let CatalogAnswer::Written(written) = answer(CatalogRequest::Commit(first)) else { panic!("it is written") };
+    assert_eq!((written.version, written.written), (version(71), Some(WallTime::from_millis(9_000_000_000_001))));
+
+    // The tombstone of `b` stays as long as objects may be missing.
+    answer(CatalogRequest::Renew { id: CatalogId::new(43) });
+    let remove = || CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path: path("b"), version: version(1) });
+    assert_eq!(answer(remove()), CatalogAnswer::Removed(None));
+    answer(CatalogRequest::HoldPieces { hold: false });
+    assert!(matches!(answer(remove()), CatalogAnswer::Removed(Some(_))));
+}
+
+#[test]
+fn a_catalog_is_migrated_only_after_its_backup() {
+    let folder = tempfile::tempdir().unwrap();
+    let (file, backup) = (folder.path().join("catalog"), folder.path().join("catalog-schema-5"));
+    make_with_schema_5(&file);
+
+    std::fs::create_dir(&backup).unwrap();
+    let error = SqliteCatalog::open(&file).err().unwrap().to_string();
+    assert!(error.contains("must be copied to") && error.contains("catalog-schema-5"), "{error}");
+    assert_eq!(schema_of(&file), 5);
+    std::fs::remove_dir(&backup).unwrap();
+
+    std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (6, 5));
+    assert!(is_there(&open(&backup), "a"));
 }

@@ -61,7 +61,7 @@ fn a_later_schema_is_left_alone() {
     drop(open(&file));
     rusqlite::Connection::open(&file).unwrap().pragma_update(None, "user_version", 7).unwrap();
     let error = refusal(&file);
-    assert!(matches!(error, OpenError::Newer { found: 7, known: 5, .. }), "{error:?}");
+    assert!(matches!(error, OpenError::Newer { found: 7, known: 6, .. }), "{error:?}");
     assert!(error.to_string().contains("use the version of Lode that wrote it, or a later one"), "{error}");
 }
 

@@ -1,0 +1,82 @@
+//! Who waits for whom: a change of a bucket waits for the writes to that bucket, and for nothing else.
+
+use std::thread;
+use std::time::Duration;
+
+use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, ObjectPath, Retention, Versioning};
+use lode_smol::catalog::Catalog as _;
+use lode_tests::postgres::Postgres;
+use lode_tests::wait;
+
+use super::{blob, commit, connect, path};
+
+const LIMIT: Duration = Duration::from_secs(60);
+
+fn other() -> Bucket {
+    "other".parse().expect("a name")
+}
+
+fn wait_for(database: &str, condition: &str) {
+    let query = format!("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND {condition}");
+    wait::until_true(LIMIT, condition, || Postgres::shared().sql(database, &query) != "0");
+}
+
+/// Runs `meanwhile` while another transaction has run these statements and is still open.
+fn beside(database: &str, statements: &str, meanwhile: impl FnOnce()) {
+    let postgres = Postgres::shared();
+    postgres.sql(database, "CREATE TABLE done ()");
+    let open = format!(
+        "DO $$ BEGIN {statements};
+             FOR turn IN 1..1200 LOOP EXIT WHEN EXISTS (SELECT FROM done); PERFORM pg_sleep(0.05); END LOOP;
+         END $$"
+    );
+    thread::scope(|scope| {
+        scope.spawn(|| postgres.sql(database, &open));
+        wait_for(database, "wait_event = 'PgSleep'");
+        meanwhile();
+        postgres.sql(database, "INSERT INTO done DEFAULT VALUES");
+    });
+}
+
+/// A request that waited would fail after the limit for a statement.
+#[test]
+fn a_bucket_is_changed_beside_a_vacuum_and_a_write_to_another_one() {
+    let database = Postgres::shared().database();
+    let catalog = connect(&database);
+    let ask = |request| smol::block_on(catalog.ask(request)).expect("the catalog answers");
+    let like_vacuum_and_write = "
+        LOCK TABLE lode.keys, lode.versions, lode.buckets, lode.bucket_creations IN SHARE UPDATE EXCLUSIVE MODE;
+        PERFORM lode.share_bucket('objects')";
+    beside(&database, like_vacuum_and_write, || {
+        assert_eq!(ask(CatalogRequest::CreateBucket { bucket: other() }), CatalogAnswer::BucketCreated);
+        let versioning = Versioning::Enabled;
+        assert_eq!(ask(CatalogRequest::SetVersioning { bucket: other(), versioning }), CatalogAnswer::Done);
+        let retention = Retention::Old(3);
+        assert_eq!(ask(CatalogRequest::SetRetention { bucket: other(), retention }), CatalogAnswer::Done);
+        assert_eq!(ask(CatalogRequest::DeleteBucket { bucket: other() }), CatalogAnswer::BucketDeleted);
+        assert_eq!(ask(CatalogRequest::CreateBucket { bucket: Bucket::objects() }), CatalogAnswer::BucketExists);
+    });
+}
+
+#[test]
+fn a_write_that_waits_for_its_bucket_sees_the_change_and_holds_up_no_other() {
+    let database = Postgres::shared().database();
+    let catalog = connect(&database);
+    let ask = |request| smol::block_on(catalog.ask(request)).expect("the catalog answers");
+    ask(CatalogRequest::CreateBucket { bucket: other() });
+    let delete = "PERFORM lode.hold_bucket('other'); DELETE FROM lode.buckets WHERE bucket = 'other'";
+    thread::scope(|scope| {
+        let mut waiting = None;
+        beside(&database, delete, || {
+            assert!(matches!(ask(commit(&path("a"), blob(1, 1), &[])), CatalogAnswer::Written(_)));
+            let write = commit(&ObjectPath { bucket: other(), ..path("a") }, blob(1, 2), &[]);
+            // On a slow machine, the wait may exceed the limit for a statement.
+            let catalog = &catalog;
+            waiting = Some(scope.spawn(move || {
+                wait::until(LIMIT, "the write is answered", || smol::block_on(catalog.ask(write.clone())).ok())
+            }));
+            wait_for(&database, "wait_event = 'advisory'");
+        });
+        assert_eq!(waiting.expect("it has begun").join().expect("it ends"), CatalogAnswer::NoSuchBucket);
+    });
+}
