@@ -169,6 +169,25 @@ impl Plan {
     }
 }
 
+/// Makes a store whose catalog was moved to a shared database one of several machines. Call it before a start with that
+/// database is [planned](Plan::of). `was_moved` says whether the folder at a position has a catalog that was moved.
+///
+/// A disk that has already followed the move tells the others of its store, which may have been absent or not yet written.
+pub fn follow_move(folders: &mut [Folder], was_moved: impl Fn(usize) -> bool) {
+    let moved = folders.iter().enumerate().filter_map(|(at, folder)| {
+        let Content::Disk(_, set) = &folder.content else { return None };
+        (set.catalog == CatalogHome::Shared || was_moved(at)).then_some(set.store)
+    });
+    let moved: Vec<StoreId> = moved.collect();
+    for folder in folders {
+        if let Content::Disk(_, set) = &mut folder.content
+            && moved.contains(&set.store)
+        {
+            set.catalog = CatalogHome::Shared;
+        }
+    }
+}
+
 impl DiskSet {
     const fn new(store: StoreId, is_shared: bool) -> Self {
         let catalog = if is_shared { CatalogHome::Shared } else { CatalogHome::NotMade };

@@ -5,6 +5,7 @@
 //! [`lode_core::catalog::model::Catalog`].
 
 mod memory;
+mod moving;
 pub mod postgres;
 pub mod sqlite;
 mod url;
@@ -13,6 +14,7 @@ use futures::future::BoxFuture;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
 pub use self::memory::MemoryCatalog;
+pub use self::moving::{MoveError, MoveProgress, move_to_postgres};
 pub use self::postgres::PostgresCatalog;
 pub use self::url::{CatalogUrl, CatalogUrlError};
 

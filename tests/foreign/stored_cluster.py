@@ -241,4 +241,13 @@ def imported(cluster: Cluster) -> Iterator[None]:
         yield
 
 
-WAYS = {way.__name__: way for way in (opened, restored, rebuilt, imported)}
+@contextmanager
+def moved(cluster: Cluster) -> Iterator[None]:
+    """With the catalog that the release has left in SQLite, moved to PostgreSQL."""
+    cluster.lode("catalog", "move", "--catalog", f"sqlite:{cluster.folder}/catalog.db", "--to", cluster.catalog)
+    with cluster.running():
+        cluster.wait_until_ready()
+        yield
+
+
+WAYS = {way.__name__: way for way in (opened, restored, rebuilt, imported, moved)}

@@ -30,7 +30,7 @@ pub struct OneMachine {
     pub key: (String, String),
     pub scratch: Scratch,
     starts: usize,
-    _claim: Claim,
+    claim: Claim,
 }
 
 impl OneMachine {
@@ -49,8 +49,14 @@ impl OneMachine {
             key,
             scratch,
             starts: 0,
-            _claim: claim,
+            claim,
         }
+    }
+
+    /// An address at which other machines can reach its disks.
+    #[must_use]
+    pub fn cluster_address(&self) -> SocketAddr {
+        self.claim.api_address(3)
     }
 
     /// Adds options.

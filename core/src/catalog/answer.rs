@@ -83,7 +83,7 @@ pub enum CatalogAnswer {
     NoSuchUpload,
     /// Whether there may be more to remove.
     Cleared(bool),
-    /// How much each bucket holds, ordered by name. `None` while a catalog of an earlier release is being counted.
+    /// How much each bucket holds, ordered by name. `None` if the catalog does not know yet; Lode's own always do.
     BucketSizes(Option<Vec<(Bucket, BucketSize)>>),
     /// A bucket with its settings; `None` if there is no such bucket.
     BucketSettings(Option<BucketSettings>),

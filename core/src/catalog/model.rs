@@ -130,7 +130,8 @@ impl Catalog {
                 self.buckets.set_one(bucket, name, value.as_ref())
             }
             CatalogRequest::Lock(request) => self.lock(now, request),
-            CatalogRequest::BucketSettings { bucket } => self.settings(bucket),
+            CatalogRequest::BucketSettings { bucket } => self.settings(bucket, true),
+            CatalogRequest::BucketConfiguration { bucket } => self.settings(bucket, false),
             CatalogRequest::SetVersioning { bucket, versioning } => {
                 self.buckets.change_rules(bucket, |rules| rules.with_mode(*versioning, now))
             }

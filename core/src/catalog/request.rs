@@ -283,6 +283,9 @@ pub enum CatalogRequest {
     },
     /// Reads the record of a bucket, all of its settings, and how much it holds. Answered by `BucketSettings`.
     BucketSettings { bucket: Bucket },
+    /// Like [`BucketSettings`](Self::BucketSettings), but tells how much the bucket holds only if it has a quota. That is all
+    /// that a write needs, and the size can cost more than the rest.
+    BucketConfiguration { bucket: Bucket },
     /// Sets the versioning of a bucket as S3 defines it; see [`versioning`](super::versioning). The bucket then keeps
     /// old versions: all of them, unless it already kept a number of them. Answered by `Done` or `NoSuchBucket`, or by
     /// `Locked` if it would be suspended in a bucket with [locks](super::lock).

@@ -78,7 +78,7 @@ impl BucketRecord {
 pub struct BucketSettings {
     pub record: BucketRecord,
     pub values: BTreeMap<SettingName, SettingValue>,
-    /// What the bucket holds. `None` while a catalog of an earlier release is being counted.
+    /// What the bucket holds. `None` if it [was not asked for](super::CatalogRequest::BucketConfiguration).
     pub size: Option<BucketSize>,
 }
 

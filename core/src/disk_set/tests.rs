@@ -183,3 +183,23 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_store_joins_others_only_after_its_catalog_was_moved() {
+    let own = Machine::of(3).folders();
+    let shared = |mut folders: Vec<Folder>, moved: Option<usize>| {
+        follow_move(&mut folders, |at| Some(at) == moved);
+        Plan::of(&folders, true, || 99).map(|plan| (plan.set.catalog, folders))
+    };
+    assert_eq!(shared(own.clone(), None), Err(Objection::OtherKind(0)));
+    let (home, followed) = shared(own.clone(), Some(1)).unwrap();
+    assert_eq!(home, CatalogHome::Shared);
+
+    // The first start was interrupted after it had written one disk.
+    assert!(shared(vec![own[0].clone(), followed[1].clone()], None).is_ok());
+
+    let mut stranger = own[0].clone();
+    let Content::Disk(_, set) = &mut stranger.content else { panic!("a disk") };
+    set.store = StoreId(777);
+    assert_eq!(shared(vec![stranger, followed[1].clone()], None), Err(Objection::OtherKind(0)));
+}

@@ -34,6 +34,7 @@ mod commit;
 mod copies;
 mod garbage;
 mod identity;
+mod import;
 mod lifecycle;
 mod limits;
 mod locks;
@@ -73,6 +74,7 @@ use self::schema::SchemaTrouble;
 use self::trouble::Trouble;
 use super::{Asked, Catalog};
 
+pub(super) use self::import::Import;
 pub use self::url::{PostgresUrl, PostgresUrlError};
 
 /// Pause between two attempts to open an unreachable catalog.

@@ -23,6 +23,7 @@ mod commit;
 mod copies;
 mod damage;
 mod error;
+mod export;
 mod failure;
 mod garbage;
 mod identity;
@@ -58,6 +59,7 @@ use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use smol::channel::Sender;
 
 pub use self::error::OpenError;
+pub(super) use self::export::Export;
 pub use self::unfinished::UnfinishedCatalog;
 
 use self::place::FileId;
@@ -120,6 +122,12 @@ impl SqliteCatalog {
     #[must_use]
     pub fn damage(path: &Path) -> Option<String> {
         damage::of(path)
+    }
+
+    /// Whether the catalog at `path` was [moved](super::move_to_postgres). Changes nothing. Blocks.
+    #[must_use]
+    pub fn was_moved(path: &Path) -> bool {
+        open::for_reading(path).is_ok_and(|connection| matches!(open::moved_to(&connection), Ok(Some(_))))
     }
 
     fn noting_failure(&self, outcome: Outcome) -> Outcome {

@@ -1,6 +1,7 @@
-//! `lode catalog`: backs up a catalog or its settings, and brings a restored one up to date.
+//! `lode catalog`: backs up a catalog or its settings, brings a restored one up to date, and moves one to PostgreSQL.
 
 mod accept;
+mod moving;
 mod start_afresh;
 
 use std::sync::Arc;
@@ -51,6 +52,7 @@ pub(super) fn run(args: &CatalogArgs, output: Output) -> Result<(), Failure> {
         CatalogAction::Reconcile(args) => smol::block_on(reconcile(args, output)),
         CatalogAction::Accept(args) => smol::block_on(accept::run(args, output)),
         CatalogAction::StartAfresh(args) => smol::block_on(start_afresh::run(args, output)),
+        CatalogAction::Move(args) => smol::block_on(moving::run(args, output)),
         CatalogAction::ExportSettings(args) => settings_file::export(args, output),
         CatalogAction::ImportSettings(args) => settings_file::import(args, output),
         CatalogAction::EncryptionKeys(args) => keys_in_use::run(args, output),

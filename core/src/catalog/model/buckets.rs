@@ -164,9 +164,11 @@ impl Buckets {
 }
 
 impl Catalog {
-    pub(super) fn settings(&self, bucket: &Bucket) -> CatalogAnswer {
-        let settings = self.buckets.settings(bucket);
-        CatalogAnswer::BucketSettings(settings.map(|settings| settings.with_size(Some(self.size_of(bucket)))))
+    pub(super) fn settings(&self, bucket: &Bucket, needs_size: bool) -> CatalogAnswer {
+        CatalogAnswer::BucketSettings(self.buckets.settings(bucket).map(|settings| {
+            let size = (needs_size || settings.get(QUOTA).is_some()).then(|| self.size_of(bucket));
+            settings.with_size(size)
+        }))
     }
 
     pub(super) fn sizes(&self) -> CatalogAnswer {

@@ -180,7 +180,8 @@ async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool
         CatalogRequest::SetBucketSetting { bucket, name, value } => {
             settings::set(session, bucket, name, value.as_ref()).await
         }
-        CatalogRequest::BucketSettings { bucket } => settings::read(session, bucket).await,
+        CatalogRequest::BucketSettings { bucket } => settings::read(session, bucket, true).await,
+        CatalogRequest::BucketConfiguration { bucket } => settings::read(session, bucket, false).await,
         CatalogRequest::SetVersioning { bucket, versioning } => {
             versioning::change_rules(session, bucket, |rules, now| rules.with_mode(*versioning, now)).await
         }
@@ -269,6 +270,7 @@ const fn effect_of(request: &CatalogRequest) -> Effect {
         | CatalogRequest::BucketSizes
         | CatalogRequest::DescribeBuckets { .. }
         | CatalogRequest::BucketSettings { .. }
+        | CatalogRequest::BucketConfiguration { .. }
         | CatalogRequest::ListVersions(_)
         | CatalogRequest::FindVersion { .. } => Effect::Reads,
     }

@@ -1,7 +1,7 @@
 //! Settings of buckets.
 
 use lode_core::catalog::{
-    Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, SettingName, SettingValue, VersionRules,
+    Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue, VersionRules,
 };
 
 use super::row::{Reading, each};
@@ -30,7 +30,8 @@ const READ: &str = "
     WITH size AS MATERIALIZED (
         SELECT greatest(coalesce(sum(objects), 0), 0)::bigint AS objects,
                greatest(least(coalesce(sum(bytes), 0), 9223372036854775807), 0)::bigint AS bytes
-        FROM lode.bucket_sizes WHERE bucket = $1
+        FROM lode.bucket_sizes
+        WHERE bucket = $1 AND ($2 OR EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name = 'quota'))
     )
     SELECT b.retention, c.created, g.mode, g.since, s.name, s.value, size.objects, size.bytes
     FROM lode.buckets b LEFT JOIN lode.bucket_creations c USING (bucket)
@@ -79,9 +80,9 @@ async fn set_lock(
     Ok(CatalogAnswer::Done)
 }
 
-/// Reads a bucket, its settings and its size.
-pub(super) async fn read(session: &mut Session, bucket: &Bucket) -> Result<CatalogAnswer, Trouble> {
-    let rows = session.rows(sqlx::query(READ).bind(bucket.as_str())).await?;
+/// Reads a bucket and its settings, and its size if that is needed or it has a quota.
+pub(super) async fn read(session: &mut Session, bucket: &Bucket, needs_size: bool) -> Result<CatalogAnswer, Trouble> {
+    let rows = session.rows(sqlx::query(READ).bind(bucket.as_str()).bind(needs_size)).await?;
     let Some(first) = rows.first().map(Reading) else { return Ok(CatalogAnswer::BucketSettings(None)) };
     let record = BucketRecord::new(bucket.clone(), first.retention()?, first.optional_time("created")?);
     let record = record.with_versioning(first.versioning()?);
@@ -90,6 +91,7 @@ pub(super) async fn read(session: &mut Session, bucket: &Bucket) -> Result<Catal
         None => Ok(None),
     })?;
     let values = values.into_iter().flatten().collect();
-    let settings = BucketSettings::new(record, values).with_size(Some(sizes::size(&first)?));
-    Ok(CatalogAnswer::BucketSettings(Some(settings)))
+    let settings = BucketSettings::new(record, values);
+    let size = (needs_size || settings.get(QUOTA).is_some()).then(|| sizes::size(&first)).transpose()?;
+    Ok(CatalogAnswer::BucketSettings(Some(settings.with_size(size))))
 }

@@ -67,6 +67,24 @@ pub enum OpenError {
         /// What is wrong, and what to do.
         reason: String,
     },
+    /// The catalog was [moved](crate::catalog::move_to_postgres), and this file is out of date.
+    #[error(
+        "the catalog {} was moved to {to}: give that as --catalog. `lode server` then also needs --bus, --cluster-key and \
+         --cluster-address",
+        .path.display()
+    )]
+    Moved {
+        /// The given path.
+        path: PathBuf,
+        /// The URL of the database, without its password.
+        to: String,
+    },
+    /// A server has the catalog open, so it cannot be moved.
+    #[error("another program has the catalog {} open: stop all API servers first", .path.display())]
+    InUse {
+        /// The given path.
+        path: PathBuf,
+    },
     /// Any other error from SQLite or the operating system.
     #[error(
         "the catalog {} cannot be opened ({reason}): check its permissions, the free space on its disk, and whether \

@@ -123,7 +123,12 @@ fn try_for_writing(path: &Path) -> Result<Connection, Trouble> {
     schema_of(&connection)?;
     set_up(&connection, path)?;
     migrate(&mut connection, path)?;
-    Ok(connection)
+    moved_to(&connection)?.map_or(Ok(connection), |to| Err(Trouble::Moved { to }))
+}
+
+/// The database that has taken the place of this catalog, if one has.
+pub(super) fn moved_to(connection: &Connection) -> Result<Option<String>, rusqlite::Error> {
+    connection.query_row("SELECT moved_to FROM catalog_state", (), |row| row.get(0))
 }
 
 fn flags(access: OpenFlags) -> OpenFlags {
@@ -257,6 +262,8 @@ enum Trouble {
     NotACatalog,
     #[error("the catalog cannot be backed up: {error}")]
     NoBackup { backup: PathBuf, error: OpenError },
+    #[error("the catalog was moved to {to}")]
+    Moved { to: String },
     #[error(transparent)]
     Sqlite(#[from] rusqlite::Error),
 }
@@ -268,6 +275,7 @@ impl Trouble {
             Self::NoWal => OpenError::FileSystem { path },
             Self::Newer { schema } => OpenError::Newer { path, found: schema, known: known_schema() },
             Self::NotACatalog => OpenError::NotACatalog { path },
+            Self::Moved { to } => OpenError::Moved { path, to },
             Self::NoBackup { backup, error } => {
                 let cause = if let OpenError::Other { reason, .. } = error { reason } else { error.to_string() };
                 let reason = format!("before its migration it must be copied to {}: {cause}", backup.display());

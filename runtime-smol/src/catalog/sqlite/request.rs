@@ -41,6 +41,7 @@ pub(super) const fn way_of(request: &CatalogRequest) -> Way {
         CatalogRequest::AccessKeys(request) if request.writes() => Way::InTurn,
         CatalogRequest::DescribeBuckets { bucket: Some(_) }
         | CatalogRequest::BucketSettings { .. }
+        | CatalogRequest::BucketConfiguration { .. }
         | CatalogRequest::AccessKeys(_) => Way::AtOnce,
         // Skips versions that S3 does not show.
         CatalogRequest::ListVersions(_) => Way::Apart,
@@ -116,6 +117,7 @@ pub(super) fn rows_of(write: &CatalogRequest) -> usize {
         | CatalogRequest::SetRetention { .. }
         | CatalogRequest::SetBucketSetting { .. }
         | CatalogRequest::BucketSettings { .. }
+        | CatalogRequest::BucketConfiguration { .. }
         | CatalogRequest::CreateBucket { .. }
         | CatalogRequest::RestoreBucket { .. }
         | CatalogRequest::Compare { .. }
@@ -192,7 +194,8 @@ pub(super) fn carry_out(
         CatalogRequest::SetBucketSetting { bucket, name, value } => {
             settings::set(connection, bucket, name, value.as_ref())
         }
-        CatalogRequest::BucketSettings { bucket } => settings::read(connection, bucket),
+        CatalogRequest::BucketSettings { bucket } => settings::read(connection, bucket, true),
+        CatalogRequest::BucketConfiguration { bucket } => settings::read(connection, bucket, false),
         CatalogRequest::SetVersioning { bucket, versioning } => {
             versioning::change_rules(connection, bucket, |rules| rules.with_mode(*versioning, now))
         }

@@ -147,7 +147,8 @@ CREATE TABLE catalog_state (
     may_lack_objects INTEGER NOT NULL,  -- then no parts of uploads are removed, and nothing in buckets with locks
     last_bucket_deletion INTEGER,       -- a new bucket gets a later creation time
     floor INTEGER,                      -- the highest version number in any deleted bucket
-    day_of_locks INTEGER                -- when the buckets with locks were last added to buckets_to_clear
+    day_of_locks INTEGER,               -- when the buckets with locks were last added to buckets_to_clear
+    moved_to TEXT                       -- the database that has taken its place
 ) STRICT;
 
 -- Schema 5 kept these facts in rows for the bucket 0 and for the empty upload.
@@ -159,6 +160,7 @@ INSERT INTO catalog_state VALUES (
     EXISTS (SELECT 1 FROM uploads_to_clear WHERE upload = ''),
     (SELECT created FROM bucket_creations WHERE bucket = 0),
     (SELECT floor FROM bucket_creations WHERE bucket = 0),
+    NULL,
     NULL
 );
 DROP TABLE identity;

@@ -1,6 +1,6 @@
 //! Settings of buckets.
 
-use lode_core::catalog::{Bucket, BucketLock, BucketSettings, CatalogAnswer, SettingName, SettingValue};
+use lode_core::catalog::{Bucket, BucketLock, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue};
 use rusqlite::{Connection, params};
 
 use super::{bucket, row, sizes};
@@ -29,15 +29,15 @@ pub(super) fn set(
     Ok(CatalogAnswer::Done)
 }
 
-/// Reads a bucket, its settings and its size from the same state of the catalog.
-pub(super) fn read(connection: &Connection, bucket: &Bucket) -> Result<CatalogAnswer> {
+/// Reads a bucket and its settings from the same state of the catalog, and its size if that is needed or it has a quota.
+pub(super) fn read(connection: &Connection, bucket: &Bucket, needs_size: bool) -> Result<CatalogAnswer> {
     let transaction = connection.unchecked_transaction()?;
     let Some(record) = bucket::record(&transaction, bucket)? else { return Ok(CatalogAnswer::BucketSettings(None)) };
     let mut select = transaction.prepare_cached(
         "SELECT s.name, s.value FROM bucket_settings s JOIN buckets b ON b.id = s.bucket WHERE b.name = ?1",
     )?;
     let rows = select.query_map([bucket.as_str()], |row| Ok((row::value(row, 0)?, row::value(row, 1)?)))?;
-    let values = rows.collect::<Result<_>>()?;
-    let size = sizes::of_bucket(&transaction, bucket)?;
-    Ok(CatalogAnswer::BucketSettings(Some(BucketSettings::new(record, values).with_size(Some(size)))))
+    let settings = BucketSettings::new(record, rows.collect::<Result<_>>()?);
+    let size = (needs_size || settings.get(QUOTA).is_some()).then(|| sizes::of_bucket(&transaction, bucket));
+    Ok(CatalogAnswer::BucketSettings(Some(settings.with_size(size.transpose()?))))
 }

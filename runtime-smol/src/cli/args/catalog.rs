@@ -14,7 +14,7 @@ use super::tls::CommandTlsArgs;
 use super::values::{CatalogParser, address_or_disk, server_address};
 use crate::cli::exit::EXIT_STATUS_HELP;
 
-/// Back up the catalog or its settings, or bring a restored one up to date
+/// Back up the catalog, bring a restored one up to date, or move it to PostgreSQL
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(in crate::cli) struct CatalogArgs {
@@ -51,6 +51,11 @@ pub(in crate::cli) enum CatalogAction {
     /// The empty catalog has no keys and settings: its plain interface is open until you run `lode key require on`. To get the
     /// objects of a lost catalog back, restore its backup or use `lode rebuild-catalog`.
     StartAfresh(StartAfreshArgs),
+    /// Move an SQLite catalog to PostgreSQL, so that more machines can join
+    ///
+    /// Stop the API servers first; the data stays where it is. The command copies the catalog into an empty database and
+    /// compares the two. After that, the SQLite file can no longer be opened. If the command is interrupted, run it again.
+    Move(MoveArgs),
     /// Write the S3 keys and the settings of all buckets to a file
     ///
     /// A lost catalog can be rebuilt from the data servers, but these come back only with the root key. The file contains
@@ -203,6 +208,19 @@ pub(in crate::cli) struct StartAfreshArgs {
     pub(in crate::cli) output: OutputArgs,
 }
 
+#[derive(Debug, Args)]
+pub(in crate::cli) struct MoveArgs {
+    #[command(flatten)]
+    pub(in crate::cli) place: CatalogPlace,
+
+    /// An empty database: postgres://user:password@host:port/database. The password may also be in PGPASSWORD
+    #[arg(long, value_name = "URL", value_parser = CatalogParser)]
+    pub(in crate::cli) to: CatalogUrl,
+
+    #[command(flatten)]
+    pub(in crate::cli) output: OutputArgs,
+}
+
 impl CatalogArgs {
     /// Output options of the chosen action.
     pub(in crate::cli) const fn output(&self) -> OutputArgs {
@@ -211,6 +229,7 @@ impl CatalogArgs {
             CatalogAction::Reconcile(args) => args.output,
             CatalogAction::Accept(args) => args.output,
             CatalogAction::StartAfresh(args) => args.output,
+            CatalogAction::Move(args) => args.output,
             CatalogAction::ExportSettings(args) => args.output,
             CatalogAction::ImportSettings(args) => args.output,
             CatalogAction::EncryptionKeys(args) => args.output,
@@ -223,5 +242,6 @@ Examples:
   lode catalog backup /backup/catalog.db --catalog sqlite:/var/lib/lode/catalog.db --replace
   lode catalog reconcile --catalog sqlite:/var/lib/lode/catalog.db \\
       --data 10.0.0.11:7501 10.0.0.12:7501 10.0.0.13:7501
+  lode catalog move --catalog sqlite:/var/lib/lode/catalog.db --to postgres://lode@db/lode
   lode catalog export-settings /backup/settings.json --catalog postgres://lode@db/lode --replace
 ";

@@ -8,7 +8,8 @@ use std::path::PathBuf;
 
 use lode_core::address::{DiskId, ServerAddress};
 use lode_core::catalog::Bucket;
-use lode_core::disk_set::{CatalogHome, DiskSet, Folder, Objection, Plan, Role};
+use lode_core::disk_set::{CatalogHome, DiskSet, Folder, Objection, Plan, Role, follow_move};
+use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::cluster_key::random_secret;
 use lode_smol::http::client::HttpClient;
 use lode_smol::rebuild::{recollection, tell_former};
@@ -48,7 +49,12 @@ impl Store {
     /// # Errors
     /// If they do not make one store.
     pub(super) fn plan(found: Vec<Surveyed>, is_shared: bool) -> Result<Self, Failure> {
-        let folders: Vec<Folder> = found.iter().map(|found| found.folder.clone()).collect();
+        let mut folders: Vec<Folder> = found.iter().map(|found| found.folder.clone()).collect();
+        if is_shared {
+            follow_move(&mut folders, |at| {
+                found.get(at).is_some_and(|found| SqliteCatalog::was_moved(&found.dir.catalog()))
+            });
+        }
         let secret = random_secret().map_err(no_random_bytes)?;
         let mut random = blake3::Hasher::new_derive_key("lode server: ids").update(&secret).finalize_xof();
         let draw = || {
@@ -227,8 +233,8 @@ fn explain(objection: Objection, found: &[Surveyed], is_shared: bool) -> Failure
             format!("{} and {} hold the same disk, so one is a copy of the other: leave it out", dir(one), dir(other))
         }
         Objection::OtherKind(at) if is_shared => format!(
-            "{} is a disk of a store with a catalog of its own: start it without --bus and --catalog, and give empty folders \
-             to several machines",
+            "{} is a disk of a store with a catalog of its own: start it without --bus and --catalog, or first take that \
+             catalog to PostgreSQL with `lode catalog move`",
             dir(at)
         ),
         Objection::OtherKind(at) => format!(

@@ -77,6 +77,7 @@ impl World<'_> {
                 | CatalogRequest::SetRetention { .. }
                 | CatalogRequest::SetBucketSetting { .. }
                 | CatalogRequest::BucketSettings { .. }
+                | CatalogRequest::BucketConfiguration { .. }
                 | CatalogRequest::CommitMarker(_)
                 | CatalogRequest::SetVersioning { .. }
                 | CatalogRequest::RestoreVersioning { .. }

@@ -65,7 +65,9 @@ pub(crate) fn catalog_request(request: &CatalogRequest) -> String {
         CatalogRequest::DescribeBuckets { .. } => "describe buckets".to_owned(),
         CatalogRequest::SetRetention { bucket, .. } => format!("set what bucket {bucket} keeps"),
         CatalogRequest::SetBucketSetting { bucket, name, .. } => format!("set {} of bucket {bucket}", name.as_str()),
-        CatalogRequest::BucketSettings { bucket } => format!("settings of bucket {bucket}"),
+        CatalogRequest::BucketSettings { bucket } | CatalogRequest::BucketConfiguration { bucket } => {
+            format!("settings of bucket {bucket}")
+        }
         CatalogRequest::SetVersioning { bucket, versioning } => format!("versioning of bucket {bucket}: {versioning}"),
         CatalogRequest::RestoreVersioning { bucket, .. } => format!("restore the versioning of bucket {bucket}"),
         CatalogRequest::ListVersions(query) => format!("list {} versions", query.limit),

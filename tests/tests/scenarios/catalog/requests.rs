@@ -145,6 +145,7 @@ fn about_buckets() -> impl Strategy<Value = CatalogRequest> {
                 value: value.map(|value| value.parse::<SettingValue>().expect("a value")),
             }),
         1 => bucket().prop_map(|bucket| CatalogRequest::BucketSettings { bucket }),
+        1 => bucket().prop_map(|bucket| CatalogRequest::BucketConfiguration { bucket }),
     ]
 }
 

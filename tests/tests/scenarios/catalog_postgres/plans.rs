@@ -94,6 +94,7 @@ fn requests(round: u64) -> Vec<CatalogRequest> {
             CatalogRequest::List(list.clone()),
             CatalogRequest::ListTagged(list),
             CatalogRequest::ListVersions(versions),
+            CatalogRequest::BucketConfiguration { bucket: bucket.clone() },
             CatalogRequest::BucketSettings { bucket },
         ]);
     }

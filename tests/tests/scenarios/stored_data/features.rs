@@ -58,6 +58,11 @@ fn a_store_with_postgres_opens_whole() {
 }
 
 #[test]
+fn a_store_with_sqlite_gives_the_same_answers_after_its_move_to_postgres() {
+    check("sqlite", SQLITE_PORT_BASE, ["moved", "write"], Some(Postgres::shared().database()));
+}
+
+#[test]
 #[ignore = "a variation of its neighbour: tests/run --all"]
 fn a_backup_of_sqlite_is_restored_and_reconciled() {
     with_sqlite("restored");

@@ -1,0 +1,141 @@
+//! Moves a catalog from SQLite to PostgreSQL.
+//!
+//! | if the move is interrupted | SQLite      | PostgreSQL | the next attempt           |
+//! |----------------------------|-------------|------------|----------------------------|
+//! | while it copies            | works       | is unused  | begins again               |
+//! | while it compares          | works       | has a copy | compares, and ends the move |
+//! | after its end              | is refused  | works      | says where the catalog is  |
+//!
+//! The copy has the same id, so the data servers take it for the same catalog.
+
+use std::path::Path;
+
+use lode_core::catalog::listing::{ListQuery, MAX_PAGE};
+use lode_core::catalog::{Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, KeyRequest};
+
+use super::postgres::Import;
+use super::sqlite::{Export, OpenError};
+use super::{Catalog as _, PostgresCatalog};
+
+/// How far a move is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MoveProgress {
+    /// So many rows are copied.
+    Copied(u64),
+    /// So many versions are compared.
+    Compared(u64),
+}
+
+/// Why a catalog was not moved. The one in SQLite stays as it was.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum MoveError {
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    /// One of the databases has failed.
+    #[error("the move has stopped ({}): run the command again", .0.clone().into_reason())]
+    Failed(#[from] CatalogFailure),
+    /// PostgreSQL has another catalog.
+    #[error("{to} is already in use as a catalog: give a new, empty database")]
+    InUse { to: String },
+    /// The copy answers a request in another way.
+    #[error(
+        "the {what} in {to} differ from those in SQLite. If no server has used that database, run DROP SCHEMA lode CASCADE \
+         there, and then this command again"
+    )]
+    Differs { to: String, what: &'static str },
+}
+
+/// Copies the SQLite catalog at `from` into an unused one, compares the two, and then closes the first for good. Returns the
+/// number of versions. Blocks while it reads the file. Its memory does not grow with the catalog.
+///
+/// # Errors
+/// If a server has the file open, if `to` was used, or if a database fails.
+pub async fn move_to_postgres(
+    from: &Path,
+    to: &PostgresCatalog,
+    mut progress: impl FnMut(MoveProgress),
+) -> Result<u64, MoveError> {
+    let both = Both { from: Export::open(from)?, to };
+    let standing = CatalogRequest::Compare { catalog: None, commits: Vec::new() };
+    if let Some(mut import) = Import::begin(to).await? {
+        let mut copied = 0;
+        let add = async |table, rows, count| {
+            copied += count;
+            progress(MoveProgress::Copied(copied));
+            import.add(table, rows).await
+        };
+        both.from.rows(add).await?;
+        import.commit().await?;
+    } else if both.from.ask(&standing)? != to.ask(standing.clone()).await? {
+        return Err(MoveError::InUse { to: to.place() });
+    }
+    both.agree("states of the catalog", standing).await?;
+    both.compare_the_rest().await?;
+    let versions = both.compare_versions(|versions| progress(MoveProgress::Compared(versions))).await?;
+    both.from.finish(&to.place())?;
+    Ok(versions)
+}
+
+/// The two catalogs are compared by their answers, so that a mistake in the copying cannot repeat itself here.
+struct Both<'a> {
+    from: Export,
+    to: &'a PostgresCatalog,
+}
+
+impl Both<'_> {
+    /// The answer that both give.
+    async fn agree(&self, what: &'static str, request: CatalogRequest) -> Result<CatalogAnswer, MoveError> {
+        let answer = self.from.ask(&request)?;
+        if self.to.ask(request).await? == answer {
+            Ok(answer)
+        } else {
+            Err(MoveError::Differs { to: self.to.place(), what })
+        }
+    }
+
+    async fn compare_versions(&self, mut progress: impl FnMut(u64)) -> Result<u64, MoveError> {
+        let (mut after, mut versions) = (None, 0);
+        while let CatalogAnswer::Blobs(page) =
+            self.agree("versions", CatalogRequest::Blobs { on: None, after, limit: MAX_PAGE }).await?
+            && let Some(last) = page.last()
+        {
+            after = Some(last.record.blob);
+            versions += page.len() as u64;
+            progress(versions);
+        }
+        Ok(versions)
+    }
+
+    async fn compare_the_rest(&self) -> Result<(), MoveError> {
+        self.agree("access keys", CatalogRequest::AccessKeys(KeyRequest::Read { only: None })).await?;
+        self.agree("registered API servers", CatalogRequest::Uploaders).await?;
+        self.agree("former ids", CatalogRequest::FormerIds).await?;
+        if let CatalogAnswer::Buckets(buckets) = self.agree("buckets", CatalogRequest::Buckets).await? {
+            for (bucket, _) in buckets {
+                self.compare_bucket(bucket).await?;
+            }
+        }
+        let mut after = None;
+        while let CatalogAnswer::Garbage(page) =
+            self.agree("deleted blobs", CatalogRequest::Garbage { after, limit: MAX_PAGE }).await?
+            && let Some(last) = page.last()
+        {
+            after = Some(last.blob);
+        }
+        Ok(())
+    }
+
+    async fn compare_bucket(&self, bucket: Bucket) -> Result<(), MoveError> {
+        self.agree("settings of buckets", CatalogRequest::BucketSettings { bucket: bucket.clone() }).await?;
+        let mut query = ListQuery { bucket, prefix: String::new(), delimiter: None, after: None, limit: MAX_PAGE };
+        while let CatalogAnswer::ListedTagged(Some(listed)) =
+            self.agree("listings", CatalogRequest::ListTagged(query.clone())).await?
+            && listed.page.next.is_some()
+        {
+            query.after = listed.page.next;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,182 @@
+//! Reads a whole catalog as the rows of PostgreSQL's tables, while nobody else can use it.
+
+use std::path::Path;
+
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use rusqlite::{Connection, ErrorCode};
+
+use super::failure::{reason, unavailable};
+use super::request::carry_out;
+use super::{OpenError, open, place};
+use crate::clock::time_of_day;
+
+/// A batch of rows ends when its text is this long.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// PostgreSQL has a row with a number for each key.
+const NUMBER_KEYS: &str = "
+    PRAGMA temp_store = file;
+    CREATE TEMPORARY TABLE keys (id INTEGER PRIMARY KEY, bucket INTEGER, key TEXT, last INTEGER, UNIQUE (bucket, key));
+    INSERT INTO keys (bucket, key, last)
+    SELECT bucket, key, max(version)
+    FROM (SELECT bucket, key, version FROM versions UNION ALL SELECT bucket, key, version FROM removed) GROUP BY bucket, key";
+
+/// The text of the blob id in this column.
+macro_rules! id {
+    ($column:literal) => {
+        concat!("lower(hex(substr(", $column, ", 1, 8)) || '-' || hex(substr(", $column, ", 9)))")
+    };
+}
+
+/// The addresses in this column as an array.
+macro_rules! servers {
+    ($column:literal) => {
+        concat!("json(iif(", $column, r#" = '', '[]', '["' || replace("#, $column, r#", ' ', '","') || '"]'))"#)
+    };
+}
+
+/// Each table of PostgreSQL, with the members of a JSON object for its rows and where they come from. Sizes are left to the
+/// triggers there. Claims, turns and reports of running servers are left out.
+const TABLES: [(&str, &str, &str); 20] = [
+    (
+        "catalog_state",
+        "'only_one', 1, 'id', id, 'is_stale', is_stale, 'may_lack_objects', may_lack_objects,
+         'last_bucket_deletion', last_bucket_deletion, 'floor', floor, 'day_of_locks', day_of_locks",
+        "catalog_state",
+    ),
+    ("buckets", "'bucket', name, 'retention', old_versions, 'revision', 0", "buckets"),
+    (
+        "bucket_creations",
+        "'bucket', name, 'created', created, 'floor', floor",
+        "bucket_creations JOIN buckets ON id = bucket",
+    ),
+    (
+        "bucket_settings",
+        "'bucket', b.name, 'name', s.name, 'value', value",
+        "bucket_settings s JOIN buckets b ON id = bucket",
+    ),
+    (
+        "bucket_versioning",
+        "'bucket', name, 'mode', mode, 'since', since",
+        "bucket_versioning JOIN buckets ON id = bucket",
+    ),
+    ("buckets_to_clear", "'bucket', name, 'after', after", "buckets_to_clear JOIN buckets ON id = bucket"),
+    (
+        "keys",
+        r"'id', k.id, 'bucket', b.name, 'key', key, 'last', last, 'revision', 1, 'is_listed', version IS NOT NULL,
+          'current', version, 'tagged', version, 'size_bytes', size, 'checksum', iif(size >= 0, '\x' || hex(checksum), NULL),
+          'written', written, 's3_tag', s3_tag, 'storage_class', storage_class",
+        "keys k LEFT JOIN listed USING (bucket, key) CROSS JOIN buckets b ON b.id = k.bucket",
+    ),
+    (
+        "versions",
+        concat!(
+            "'key_id', id, 'version', version, 'blob', ",
+            id!("blob"),
+            r", 'written', written, 'size_bytes', size, 'checksum', iif(size >= 0, '\x' || hex(checksum), NULL),
+            'content_type', content_type,
+            'metadata_names', json(iif(size >= 0, (SELECT json_group_array(m.key) FROM json_each(metadata) m), NULL)),
+            'metadata_values', json(iif(size >= 0, (SELECT json_group_array(m.value) FROM json_each(metadata) m), NULL))"
+        ),
+        "versions JOIN keys USING (bucket, key)",
+    ),
+    (
+        "blobs",
+        concat!(
+            "'blob', ",
+            id!("blob"),
+            ", 'key_id', id, 'version', version, 'holders', ",
+            servers!("holders"),
+            ", 'retired', ",
+            servers!("retired")
+        ),
+        "versions JOIN keys USING (bucket, key)",
+    ),
+    (
+        "blobs",
+        concat!(
+            "'blob', ",
+            id!("blob"),
+            ", 'version', was, 'garbage_since', since, 'retired', json_array(), 'holders', ",
+            servers!("holders")
+        ),
+        "garbage",
+    ),
+    (
+        "properties",
+        concat!("'blob', ", id!("blob"), ", 'properties', properties"),
+        "versions WHERE properties IS NOT NULL",
+    ),
+    ("locks", concat!("'blob', ", id!("blob"), ", 'until', until"), "locks"),
+    ("piece_references", concat!("'upload', upload, 'blob', ", id!("blob")), "piece_references"),
+    ("uploads_to_clear", "'upload', upload, 'noted', 1", "uploads_to_clear"),
+    (
+        "access_keys",
+        "'id', id, 'secret', secret, 'name', name, 'access', access, 'is_enabled', is_enabled, 'created', created",
+        "access_keys",
+    ),
+    ("uploaders", "'uploader', uploader", "uploaders"),
+    ("forgotten", concat!("'uploader', lower(hex(uploader)), 'last', ", id!("last")), "forgotten"),
+    ("forgotten_versions", concat!("'uploader', lower(hex(uploader)), 'last', ", id!("last")), "forgotten_versions"),
+    ("read_servers", "'server', server, 'at', at", "read_servers"),
+    ("former_ids", "'id', id", "former_ids"),
+];
+
+/// A catalog that this process has for itself, until this is dropped.
+pub(in crate::catalog) struct Export {
+    connection: Connection,
+}
+
+impl Export {
+    /// # Errors
+    /// If the catalog cannot be opened, or another process has it open.
+    pub(in crate::catalog) fn open(path: &Path) -> Result<Self, OpenError> {
+        let real = place::behind_links(path);
+        if let Some(reason) = place::unsafe_links(path, &real) {
+            return Err(OpenError::Link { path: path.to_owned(), reason });
+        }
+        let connection = open::for_writing(&real)?;
+        let locked = connection.execute_batch("PRAGMA locking_mode = exclusive; BEGIN EXCLUSIVE; COMMIT");
+        locked.map_err(|error| match error.sqlite_error_code() {
+            Some(ErrorCode::DatabaseBusy) => OpenError::InUse { path: path.to_owned() },
+            _ => OpenError::Other { path: path.to_owned(), reason: reason(&error) },
+        })?;
+        Ok(Self { connection })
+    }
+
+    /// Answers a request that changes nothing.
+    pub(in crate::catalog) fn ask(&self, request: &CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
+        carry_out(&self.connection, time_of_day(), request).map_err(|error| unavailable(&error))
+    }
+
+    /// Calls `take` with the name of a table, some of its rows as a JSON array, and their number, until all rows are taken. A
+    /// row comes after those that it refers to.
+    pub(in crate::catalog) async fn rows(
+        &self,
+        mut take: impl AsyncFnMut(&'static str, String, u64) -> Result<(), CatalogFailure>,
+    ) -> Result<(), CatalogFailure> {
+        let failed = |error| unavailable(&error);
+        self.connection.execute_batch(NUMBER_KEYS).map_err(failed)?;
+        for (table, members, from) in TABLES {
+            let mut select =
+                self.connection.prepare(&format!("SELECT json_object({members}) FROM {from}")).map_err(failed)?;
+            let mut rows = select.query_map((), |row| row.get::<_, String>(0)).map_err(failed)?.peekable();
+            while rows.peek().is_some() {
+                let (mut batch, mut count) = (String::new(), 0);
+                while let Some(row) = rows.next_if(|_| batch.len() < BATCH_BYTES) {
+                    batch.push(if count == 0 { '[' } else { ',' });
+                    batch.push_str(&row.map_err(failed)?);
+                    count += 1;
+                }
+                take(table, batch + "]", count).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Records that the catalog is now at this place. Nothing can open this file afterwards.
+    pub(in crate::catalog) fn finish(self, moved_to: &str) -> Result<(), CatalogFailure> {
+        let marked = self.connection.execute("UPDATE catalog_state SET moved_to = ?1", [moved_to]);
+        marked.map(drop).map_err(|error| unavailable(&error))
+    }
+}

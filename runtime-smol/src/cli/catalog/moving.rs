@@ -1,0 +1,40 @@
+//! `lode catalog move`: takes a catalog from SQLite to PostgreSQL.
+
+use lode_smol::catalog::{CatalogUrl, MoveProgress, PostgresCatalog, move_to_postgres};
+use serde_json::json;
+
+use super::versions;
+use crate::cli::args::MoveArgs;
+use crate::cli::failure::Failure;
+use crate::cli::output::Output;
+use crate::cli::progress::Counting;
+
+pub(super) async fn run(args: &MoveArgs, output: Output) -> Result<(), Failure> {
+    let (CatalogUrl::Sqlite(from), CatalogUrl::Postgres(url)) = (&args.place.catalog, &args.to) else {
+        let advice = "a catalog moves from SQLite to PostgreSQL: give --catalog sqlite:PATH and --to postgres://…";
+        return Err(Failure::Usage(advice.to_owned()));
+    };
+    if !from.is_file() {
+        let advice = "`lode server` has it in lode.sys/catalog/catalog.db, on one of its disks";
+        return Err(Failure::Usage(format!("the catalog {} is no file. {advice}", from.display())));
+    }
+    let to = PostgresCatalog::connect(url).await.map_err(|error| Failure::Start(error.to_string()))?;
+    let (mut copying, mut comparing) = (Some(Counting::without_end(output, "copying", "rows")), None);
+    let moved = move_to_postgres(from, &to, |progress| {
+        if let MoveProgress::Copied(rows) = progress {
+            copying.iter().for_each(|bar| bar.done(rows));
+        } else if let MoveProgress::Compared(versions) = progress {
+            copying = None;
+            comparing.get_or_insert_with(|| Counting::without_end(output, "comparing", "versions")).done(versions);
+        }
+    });
+    let count = moved.await.map_err(|error| Failure::Start(error.to_string()))?;
+    drop((copying, comparing));
+    let told = format!(
+        "moved the catalog with {} to {url}; both gave the same answers\nStart the servers with that catalog now. {} is no \
+         longer used\n",
+        versions(usize::try_from(count).unwrap_or(usize::MAX)),
+        from.display()
+    );
+    output.done(&told, &json!({ "from": args.place.catalog.to_string(), "to": url.to_string(), "versions": count }))
+}
