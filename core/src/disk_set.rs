@@ -170,15 +170,27 @@ impl Plan {
 }
 
 /// Makes a store whose catalog was moved to a shared database one of several machines. Call it before a start with that
-/// database is [planned](Plan::of). `was_moved` says whether the folder at a position has a catalog that was moved.
+/// database is [planned](Plan::of). `id_if_moved` gives the id of the catalog in the folder at a position, if that was moved.
+/// Only the latest catalog of the store counts: a disk that was away may have an outdated one.
 ///
-/// A disk that has already followed the move tells the others of its store, which may have been absent or not yet written.
-pub fn follow_move(folders: &mut [Folder], was_moved: impl Fn(usize) -> bool) {
-    let moved = folders.iter().enumerate().filter_map(|(at, folder)| {
-        let Content::Disk(_, set) = &folder.content else { return None };
-        (set.catalog == CatalogHome::Shared || was_moved(at)).then_some(set.store)
+/// Returns the id that the database must have, if no disk has followed the move yet. One that has tells the others of its
+/// store, which may have been absent or not yet written.
+pub fn follow_move(folders: &mut [Folder], id_if_moved: impl Fn(usize) -> Option<CatalogId>) -> Option<CatalogId> {
+    let known = || {
+        folders.iter().enumerate().filter_map(|(at, folder)| {
+            let Content::Disk(disk, set) = &folder.content else { return None };
+            Some((at, *disk, set))
+        })
+    };
+    let shared = known().filter(|(_, _, set)| set.catalog == CatalogHome::Shared);
+    let mut moved: Vec<StoreId> = shared.map(|(_, _, set)| set.store).collect();
+    let latest = known().map(|(_, _, set)| set).max_by_key(|set| (set.catalog.generation(), set.revision));
+    let id = latest.filter(|set| !moved.contains(&set.store)).and_then(|set| {
+        let home = set.catalog.own()?.disk;
+        let id = id_if_moved(known().find(|(_, disk, _)| *disk == home)?.0)?;
+        moved.push(set.store);
+        Some(id)
     });
-    let moved: Vec<StoreId> = moved.collect();
     for folder in folders {
         if let Content::Disk(_, set) = &mut folder.content
             && moved.contains(&set.store)
@@ -186,6 +198,7 @@ pub fn follow_move(folders: &mut [Folder], was_moved: impl Fn(usize) -> bool) {
             set.catalog = CatalogHome::Shared;
         }
     }
+    id
 }
 
 impl DiskSet {

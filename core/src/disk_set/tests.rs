@@ -188,12 +188,14 @@ proptest! {
 fn a_store_joins_others_only_after_its_catalog_was_moved() {
     let own = Machine::of(3).folders();
     let shared = |mut folders: Vec<Folder>, moved: Option<usize>| {
-        follow_move(&mut folders, |at| Some(at) == moved);
+        follow_move(&mut folders, |at| (Some(at) == moved).then_some(CatalogId::new(1)));
         Plan::of(&folders, true, || 99).map(|plan| (plan.set.catalog, folders))
     };
     assert_eq!(shared(own.clone(), None), Err(Objection::OtherKind(0)));
-    let (home, followed) = shared(own.clone(), Some(1)).unwrap();
-    assert_eq!(home, CatalogHome::Shared);
+    // Only one folder has the latest catalog.
+    let mut accepted: Vec<_> = (0..3).filter_map(|at| shared(own.clone(), Some(at)).ok()).collect();
+    let (home, followed) = accepted.pop().unwrap();
+    assert_eq!((home, accepted.len()), (CatalogHome::Shared, 0));
 
     // The first start was interrupted after it had written one disk.
     assert!(shared(vec![own[0].clone(), followed[1].clone()], None).is_ok());

@@ -55,6 +55,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
+use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use smol::channel::Sender;
 
@@ -124,10 +125,12 @@ impl SqliteCatalog {
         damage::of(path)
     }
 
-    /// Whether the catalog at `path` was [moved](super::move_to_postgres). Changes nothing. Blocks.
+    /// The id of the catalog at `path`, if that was [moved](super::move_to_postgres). Changes nothing. Blocks.
     #[must_use]
-    pub fn was_moved(path: &Path) -> bool {
-        open::for_reading(path).is_ok_and(|connection| matches!(open::moved_to(&connection), Ok(Some(_))))
+    pub fn id_if_moved(path: &Path) -> Option<CatalogId> {
+        let select = "SELECT id FROM catalog_state WHERE moved_to IS NOT NULL";
+        let id: i64 = open::for_reading(path).ok()?.query_row(select, (), |row| row.get(0)).ok()?;
+        Some(CatalogId::new(id.cast_unsigned()))
     }
 
     fn noting_failure(&self, outcome: Outcome) -> Outcome {

@@ -122,6 +122,9 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
 fn start(args: &ServerArgs, settings: &Settings, disks: Disks, process: &Process) -> Result<Option<Started>, Failure> {
     let mut store = Store::plan(survey::all(&settings.folders)?, settings.cluster.is_some())?;
     let shared = settings.cluster.as_ref().map(|cluster| open_catalog::open_or_await(&cluster.catalog)).transpose()?;
+    if let Some((id, catalog)) = store.moved_catalog.zip(shared.as_ref().and_then(|shared| shared.catalog.as_deref())) {
+        smol::block_on(recovery::assert_moved_to(catalog, id))?;
+    }
     let audit = args.audit_log.as_deref().map(audit_log).transpose()?;
     store.create_disks()?;
     settings.log(args);

@@ -11,7 +11,8 @@ use super::trouble::Trouble;
 /// The source may take a while between two batches. No server may begin to use the catalog meanwhile.
 const BEGIN: &str = "
     SET LOCAL idle_in_transaction_session_timeout = 0;
-    LOCK TABLE lode.catalog_state, lode.buckets, lode.uploaders, lode.access_keys";
+    LOCK TABLE lode.catalog_state, lode.buckets, lode.uploaders, lode.access_keys;
+    SELECT lode.hold_bucket('objects')";
 
 const IS_USED: &str = "
     SELECT WHERE EXISTS (SELECT FROM lode.keys) OR EXISTS (SELECT FROM lode.blobs) OR EXISTS (SELECT FROM lode.uploaders)

@@ -4,6 +4,7 @@
 //! A key that is written again afterwards counts its revisions from 1. A commit that has read the forgotten key is not
 //! misled by that, because the floor of the bucket has changed: see [`super::commit`].
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lode_core::catalog::{CatalogAnswer, ObjectPath, VersionRules, tombstones};
@@ -58,6 +59,7 @@ pub(super) async fn expire(
     age: Duration,
 ) -> Result<CatalogAnswer, Trouble> {
     let paths = paths.iter().filter(|path| tombstones::expire_in(&path.bucket));
+    let shared: BTreeSet<_> = paths.clone().map(|path| &path.bucket).collect();
     let (buckets, keys): (Vec<_>, Vec<_>) = paths.map(|path| (path.bucket.as_str(), path.key.as_str())).unzip();
     let rows = session.rows(sqlx::query(READ).bind(buckets).bind(keys)).await?;
     let now = rows.first().map(|row| Reading(row).time("now")).transpose()?;
@@ -71,8 +73,14 @@ pub(super) async fn expire(
     if ids.is_empty() {
         return Ok(CatalogAnswer::Forgotten(0));
     }
+    // The deletion of a bucket looks at its first keys and then removes them. They must stay the first ones meanwhile.
+    session.begin().await?;
+    for bucket in shared {
+        super::bucket::share(session, bucket).await?;
+    }
     let rows =
-        session.write(sqlx::query(FORGET).bind(ids).bind(revisions).bind(bind::number(cutoff.as_millis()))).await?;
-    let counts = each(&rows, |row| row.count()).map_err(Trouble::behind_the_write)?;
+        session.rows(sqlx::query(FORGET).bind(ids).bind(revisions).bind(bind::number(cutoff.as_millis()))).await?;
+    let counts = each(&rows, |row| row.count())?;
+    session.commit().await?;
     Ok(CatalogAnswer::Forgotten(counts.into_iter().sum()))
 }

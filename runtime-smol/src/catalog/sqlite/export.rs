@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
-use rusqlite::{Connection, ErrorCode};
+use rusqlite::{Connection, ErrorCode, OpenFlags};
 
 use super::failure::{reason, unavailable};
 use super::request::carry_out;
@@ -135,12 +135,19 @@ impl Export {
         if let Some(reason) = place::unsafe_links(path, &real) {
             return Err(OpenError::Link { path: path.to_owned(), reason });
         }
-        let connection = open::for_writing(&real)?;
-        let locked = connection.execute_batch("PRAGMA locking_mode = exclusive; BEGIN EXCLUSIVE; COMMIT");
-        locked.map_err(|error| match error.sqlite_error_code() {
+        let lock = |connection: &Connection| {
+            connection.execute_batch("PRAGMA locking_mode = exclusive; BEGIN EXCLUSIVE; COMMIT")
+        };
+        let not_locked = |error: rusqlite::Error| match error.sqlite_error_code() {
             Some(ErrorCode::DatabaseBusy) => OpenError::InUse { path: path.to_owned() },
+            Some(ErrorCode::NotADatabase) => OpenError::NotACatalog { path: path.to_owned() },
             _ => OpenError::Other { path: path.to_owned(), reason: reason(&error) },
-        })?;
+        };
+        // Opening may migrate the catalog. That must not stop an older server, only for the move to be refused.
+        let trial = Connection::open_with_flags(&real, OpenFlags::SQLITE_OPEN_READ_WRITE);
+        trial.and_then(|trial| lock(&trial)).map_err(not_locked)?;
+        let connection = open::for_writing(&real)?;
+        lock(&connection).map_err(not_locked)?;
         Ok(Self { connection })
     }
 

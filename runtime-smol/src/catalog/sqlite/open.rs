@@ -123,12 +123,8 @@ fn try_for_writing(path: &Path) -> Result<Connection, Trouble> {
     schema_of(&connection)?;
     set_up(&connection, path)?;
     migrate(&mut connection, path)?;
-    moved_to(&connection)?.map_or(Ok(connection), |to| Err(Trouble::Moved { to }))
-}
-
-/// The database that has taken the place of this catalog, if one has.
-pub(super) fn moved_to(connection: &Connection) -> Result<Option<String>, rusqlite::Error> {
-    connection.query_row("SELECT moved_to FROM catalog_state", (), |row| row.get(0))
+    let moved_to: Option<String> = connection.query_row("SELECT moved_to FROM catalog_state", (), |row| row.get(0))?;
+    moved_to.map_or(Ok(connection), |to| Err(Trouble::Moved { to }))
 }
 
 fn flags(access: OpenFlags) -> OpenFlags {
@@ -194,6 +190,8 @@ fn migrate(connection: &mut Connection, path: &Path) -> Result<(), Trouble> {
     if found > 0 {
         // The transaction keeps other writers out, so the backup has everything that an older server has acknowledged.
         let backup = place::with_suffix(path, &format!("-schema-{found}"));
+        // The disk may have no room for a second copy beside that of an attempt that has failed.
+        let _removed = std::fs::remove_file(&backup);
         tracing::info!(backup = %backup.display(), "backing up the catalog before it is migrated");
         SqliteCatalog::backup(path, &backup).map_err(|error| Trouble::NoBackup { backup, error })?;
         tracing::info!(from = found, to = known_schema(), "migrating the catalog; older API servers stop working");

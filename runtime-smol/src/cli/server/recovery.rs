@@ -16,6 +16,7 @@ use lode_core::catalog::{
     BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Retention, State, Version,
 };
 use lode_core::copies::Copies;
+use lode_core::catalog::stale::CatalogId;
 use lode_core::disk_set::{CatalogFile, CatalogStep, OwnCatalog};
 use lode_smol::catalog::Catalog;
 use lode_smol::catalog::sqlite::{OpenError, SqliteCatalog};
@@ -93,6 +94,20 @@ pub(super) fn leave_drained_disk(store: &mut Store) -> Result<(), Failure> {
     store.set.rebuilt(disk, own.id, &store.working());
     tracing::info!("the catalog was moved from the drained {from} to {to}");
     store.save()
+}
+
+/// Checks that the catalog with this id was moved to that database, before the disks join the cluster for good.
+///
+/// # Errors
+/// If it has another catalog, or does not answer.
+pub(super) async fn assert_moved_to(catalog: &dyn Catalog, id: CatalogId) -> Result<(), Failure> {
+    if rebuild::standing(catalog, None, &[]).await?.id == id {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!(
+        "the catalog of these disks was not moved to {}: give as --catalog the database of `lode catalog move --to`",
+        catalog.place()
+    )))
 }
 
 /// Why there is no catalog.

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 
 use lode_core::address::{DiskId, ServerAddress};
 use lode_core::catalog::Bucket;
+use lode_core::catalog::stale::CatalogId;
 use lode_core::disk_set::{CatalogHome, DiskSet, Folder, Objection, Plan, Role, follow_move};
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::cluster_key::random_secret;
@@ -30,6 +31,8 @@ pub(super) struct Store {
     pub(super) unread: BTreeSet<DiskId>,
     /// The buckets that a new store gets from the empty folders in its disks.
     pub(super) buckets: Vec<Bucket>,
+    /// At the first start after its catalog was moved: the id that the shared database must have.
+    pub(super) moved_catalog: Option<CatalogId>,
     /// Whether this is its first start.
     pub(super) is_new: bool,
 }
@@ -50,11 +53,8 @@ impl Store {
     /// If they do not make one store.
     pub(super) fn plan(found: Vec<Surveyed>, is_shared: bool) -> Result<Self, Failure> {
         let mut folders: Vec<Folder> = found.iter().map(|found| found.folder.clone()).collect();
-        if is_shared {
-            follow_move(&mut folders, |at| {
-                found.get(at).is_some_and(|found| SqliteCatalog::was_moved(&found.dir.catalog()))
-            });
-        }
+        let id_if_moved = |at: usize| SqliteCatalog::id_if_moved(&found.get(at)?.dir.catalog());
+        let moved_catalog = is_shared.then(|| follow_move(&mut folders, id_if_moved)).flatten();
         let secret = random_secret().map_err(no_random_bytes)?;
         let mut random = blake3::Hasher::new_derive_key("lode server: ids").update(&secret).finalize_xof();
         let draw = || {
@@ -67,7 +67,8 @@ impl Store {
         let leading = leader.and_then(|at| found.get(at)?.file.clone());
         let settings_key = leading.as_ref().map_or(SettingsKey(secret), |file| file.settings_key.clone());
         let is_new = leading.is_none() || set.catalog == CatalogHome::NotMade;
-        let mut store = Self { set, settings_key, disks: Vec::new(), unread, buckets: Vec::new(), is_new };
+        let mut store =
+            Self { set, settings_key, disks: Vec::new(), unread, buckets: Vec::new(), is_new, moved_catalog };
         for (Surveyed { dir, file, lock, buckets, trouble, is_forbidden, .. }, role) in found.into_iter().zip(roles) {
             let trouble = trouble.unwrap_or_else(|| format!("{dir} does not exist"));
             match role {
@@ -233,8 +234,8 @@ fn explain(objection: Objection, found: &[Surveyed], is_shared: bool) -> Failure
             format!("{} and {} hold the same disk, so one is a copy of the other: leave it out", dir(one), dir(other))
         }
         Objection::OtherKind(at) if is_shared => format!(
-            "{} is a disk of a store with a catalog of its own: start it without --bus and --catalog, or first take that \
-             catalog to PostgreSQL with `lode catalog move`",
+            "{} is a disk of a store with a catalog of its own: start it without --bus and --catalog, or first take its \
+             latest catalog to PostgreSQL with `lode catalog move`",
             dir(at)
         ),
         Objection::OtherKind(at) => format!(

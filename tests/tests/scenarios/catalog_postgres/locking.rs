@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, ObjectPath, Retention, Versioning};
+use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, Commit, ObjectPath, Retention, State, Versioning};
 use lode_smol::catalog::Catalog as _;
 use lode_tests::postgres::Postgres;
 use lode_tests::wait;
@@ -79,4 +79,25 @@ fn a_write_that_waits_for_its_bucket_sees_the_change_and_holds_up_no_other() {
         });
         assert_eq!(waiting.expect("it has begun").join().expect("it ends"), CatalogAnswer::NoSuchBucket);
     });
+}
+
+/// The deletion of a bucket relies on it that no keys vanish between its statements.
+#[test]
+fn tombstones_do_not_expire_while_their_bucket_is_held() {
+    let database = Postgres::shared().database();
+    let catalog = connect(&database);
+    let ask = |request| smol::block_on(catalog.ask(request));
+    let path = ObjectPath { bucket: other(), ..path("a") };
+    let CatalogRequest::Commit(delete) = commit(&path, blob(1, 2), &[]) else { unreachable!() };
+    for request in [
+        CatalogRequest::CreateBucket { bucket: other() },
+        commit(&path, blob(1, 1), &[]),
+        CatalogRequest::Commit(Commit { state: State::Tombstone, ..delete.clone() }),
+        CatalogRequest::NoteHolders { blob: blob(1, 1), held: Vec::new(), gone: delete.holders },
+    ] {
+        ask(request).expect("the catalog answers");
+    }
+    let expire = || ask(CatalogRequest::ExpireTombstones { paths: vec![path.clone()], age: Duration::ZERO });
+    beside(&database, "PERFORM lode.hold_bucket('other')", || assert!(expire().is_err(), "it has not waited"));
+    assert_eq!(expire(), Ok(CatalogAnswer::Forgotten(1)));
 }

@@ -114,10 +114,15 @@ fn version_6_is_undone_and_done_again_and_nothing_is_lost() {
 fn a_running_server_of_version_5_fails_and_learns_why() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
-    for statement in ["lode.now_millis()", "is_stale FROM lode.identity"] {
+    for statement in [
+        "PERFORM lode.now_millis()",
+        "PERFORM is_stale FROM lode.identity",
+        "UPDATE lode.buckets SET retention = 3",
+        "INSERT INTO lode.bucket_settings VALUES ('objects', 'object-lock', '')",
+    ] {
         let tried = format!(
             "CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $$ BEGIN
-                 PERFORM {statement}; RETURN 'it works';
+                 {statement}; RETURN 'it works';
              EXCEPTION WHEN raise_exception THEN RETURN SQLERRM; END $$;
              SELECT pg_temp.try()"
         );

@@ -46,6 +46,10 @@ fn a_pilot_becomes_a_cluster_with_its_disks_as_they_are() {
     assert_says(&pilot.refusal().1, &["was moved to", "--bus"]);
 
     let mut pilot = joined(pilot);
+    let url = pilot.options.iter().position(|option| *option == *database).expect("it is given");
+    pilot.options[url] = used.into();
+    assert_says(&pilot.refusal().1, &["was not moved to"]);
+    pilot.options[url] = (&database).into();
     pilot.start();
     assert_holds(&pilot, 0..9);
     let _ = pilot.send("GET", "/photos/9", "").expect(404);

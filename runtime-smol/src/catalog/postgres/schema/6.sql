@@ -7,6 +7,10 @@ DO $$ BEGIN
         RAISE EXCEPTION 'an older backup was restored over a newer catalog, and the two are mixed'
             USING HINT = 'run DROP SCHEMA lode CASCADE, and restore the backup again';
     END IF;
+    -- Running servers read this table first. To lock it later could deadlock.
+    IF to_regclass('lode.identity') IS NOT NULL THEN
+        LOCK TABLE lode.identity;
+    END IF;
 END $$;
 
 LOCK TABLE lode.keys, lode.versions, lode.buckets;
@@ -36,7 +40,7 @@ END $$;
 
 -- Waits for the writes to the bucket. Those that have read it before must read it again.
 CREATE FUNCTION lode.hold_bucket(TEXT) RETURNS void LANGUAGE plpgsql VOLATILE AS $$ BEGIN
-    PERFORM pg_advisory_xact_lock(1819239526, hashtext($1));
+    PERFORM pg_advisory_xact_lock(1819239526, hashtext($1)), set_config('lode.holds_bucket', 'yes', true);
     UPDATE lode.buckets SET revision = DEFAULT WHERE bucket = $1 COLLATE "C";
 END $$;
 
@@ -53,6 +57,19 @@ CREATE TABLE IF NOT EXISTS lode.bucket_settings (
     value TEXT COLLATE "C" NOT NULL,
     PRIMARY KEY (bucket, name)
 );
+
+-- API servers of version 5 make these two changes without reading the clock, and commits would miss them.
+CREATE FUNCTION lode.needs_its_bucket() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    IF current_setting('lode.holds_bucket', true) IS DISTINCT FROM 'yes' THEN
+        PERFORM lode.now_millis();
+    END IF;
+    RETURN NEW;
+END $$;
+
+CREATE TRIGGER needs_its_bucket BEFORE UPDATE OF retention ON lode.buckets
+    FOR EACH ROW EXECUTE FUNCTION lode.needs_its_bucket();
+CREATE TRIGGER needs_its_bucket BEFORE INSERT ON lode.bucket_settings
+    FOR EACH ROW WHEN (NEW.name = 'object-lock') EXECUTE FUNCTION lode.needs_its_bucket();
 
 CREATE TABLE IF NOT EXISTS lode.bucket_versioning (
     bucket TEXT COLLATE "C" PRIMARY KEY REFERENCES lode.buckets (bucket) ON DELETE CASCADE,

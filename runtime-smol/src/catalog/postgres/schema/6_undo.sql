@@ -21,7 +21,7 @@ INSERT INTO lode.uploads_to_clear (upload, noted) SELECT '', 1 FROM lode.catalog
 INSERT INTO lode.bucket_creations (bucket, created, floor) SELECT '', last_bucket_deletion, floor FROM lode.catalog_state;
 DROP TABLE lode.catalog_state, lode.bucket_sizes;
 
-DROP FUNCTION lode.size_changed, lode.share_bucket, lode.hold_bucket CASCADE;
+DROP FUNCTION lode.size_changed, lode.share_bucket, lode.hold_bucket, lode.needs_its_bucket CASCADE;
 ALTER TABLE lode.buckets DROP COLUMN revision;
 
 DROP FUNCTION lode.now_millis;
