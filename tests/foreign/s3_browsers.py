@@ -192,8 +192,8 @@ class Quotas(WithBucket):
     def test_a_bucket_takes_what_fits(self):
         self.put("a", 600_000)
         self.set("1MB")
-        # Until the quota is known everywhere, this object may be stored.
-        self.until(lambda: all(self.is_full(s3) for s3 in (self.s3, self.other)))
+        for s3 in (self.s3, self.other):
+            self.assertTrue(self.is_full(s3))
         self.put("b", 300_000)
         link = self.s3.generate_presigned_url("put_object", {"Bucket": self.bucket, "Key": "large"})
         status, body = announce(link, 10**9)
@@ -221,19 +221,12 @@ class Quotas(WithBucket):
             self.assertEqual(error.response["Error"]["Code"], "QuotaExceeded")
             self.assertEqual(error.response["ResponseMetadata"]["HTTPStatusCode"], 403)
             return True
-        self.s3.delete_object(Bucket=self.bucket, Key="too large")
         return False
-
-    def is_refused(self, url, data):
-        status = send("PUT", url, data=data)[0]
-        if status == 200:
-            send("DELETE", url)
-        return status == 507
 
     def test_the_plain_interface_refuses_too(self):
         self.set("1000", "objects")
         url = f"http://{SERVER}/objects/large"
-        self.until(lambda: self.is_refused(url, b"x" * 2000))
+        self.assertEqual(send("PUT", url, data=b"x" * 2000)[0], 507)
         self.assertEqual(json.loads(announce(url, 10**9)[1])["error"]["code"], "quota_exceeded")
         self.assertEqual(send("PUT", url, data=b"x" * 900)[0], 200)
         metrics = send("GET", f"http://{SERVER}/metrics")[2].decode()

@@ -213,6 +213,21 @@ class Encryption(unittest.TestCase):
         self.s3.delete_bucket_encryption(Bucket=self.bucket)
         self.told(self.s3.put_object(**self.a, Body=b"1"), "plain")
 
+    def test_a_setting_holds_at_once_for_writes_through_another_server(self):
+        bucket = {"Bucket": self.bucket}
+        before = self.other.put_object(**self.a, Body=b"1")
+        self.assertEqual((before.get("ServerSideEncryption"), before.get("VersionId")), (None, None))
+        rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}
+        self.s3.put_bucket_encryption(**bucket, ServerSideEncryptionConfiguration={"Rules": [rule]})
+        self.assertEqual(self.other.put_object(**self.a, Body=b"2")["ServerSideEncryption"], "AES256")
+        self.s3.put_bucket_versioning(**bucket, VersioningConfiguration={"Status": "Enabled"})
+        self.assertIn("VersionId", self.other.put_object(**self.a, Body=b"3"))
+        deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:DeleteObject", "Resource": f"arn:aws:s3:::{self.bucket}/*"}
+        self.s3.put_bucket_policy(**bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [deny]}))
+        self.refused("AccessDenied", self.other.delete_object, **self.a)
+        self.s3.delete_bucket_policy(**bucket)
+        self.assertTrue(self.other.delete_object(**self.a)["DeleteMarker"])
+
     def test_a_bucket_blocks_keys_of_clients(self):
         self.s3.put_object(**self.a, **KEY, Body=b"1")
         rule = {"BlockedEncryptionTypes": {"EncryptionType": ["SSE-C"]}, "BucketKeyEnabled": True}

@@ -30,7 +30,6 @@ mod objects_bucket;
 mod parts;
 mod policy;
 mod post;
-mod quotas;
 mod received_body;
 mod settings;
 mod single_part;
@@ -53,11 +52,10 @@ use self::holders::Wanted;
 use self::objects_bucket::ObjectsBucket;
 use self::parts::PartCopyTerms;
 use self::policy::{Details, check_anonymous};
-use self::quotas::Quotas;
-use self::settings::RememberedSettings;
+use self::settings::{KnownSettings, RememberedSettings};
 use self::sources::Manifests;
 use crate::catalog::ObjectPath;
-use crate::s3::access::AccessKey;
+use crate::s3::access::{AccessKey, Need};
 use crate::s3::acl::CannedAcl;
 use crate::s3::body::MAX_XML_BYTES;
 use crate::s3::call::{BucketCall, BucketSetting, ObjectCall, Owner, S3Call, SettingAction, refuse_other_apis};
@@ -108,7 +106,7 @@ pub struct Settings {
     /// Up to this size, an encrypted object is one blob. The default is [`MAX_SINGLE_BYTES`], and more counts as that.
     pub max_encrypted_blob_bytes: u64,
     /// How long the settings of a bucket are remembered, and so how long a change through another API server may go
-    /// unnoticed. The default is 3 s.
+    /// unnoticed by reads. Writes always ask the catalog. The default is 3 s.
     pub settings_max_age: Duration,
 }
 
@@ -137,17 +135,19 @@ impl Default for Settings {
 pub struct State {
     keys: Keys,
     settings: RememberedSettings,
-    quotas: Quotas,
     objects: ObjectsBucket,
     manifests: Manifests,
 }
 
 /// Serves the clients of one interface of an API server.
+#[derive(Clone)]
 pub struct Service {
     host: Arc<dyn Host>,
-    config: Settings,
-    owner: Owner,
+    config: Arc<Settings>,
+    owner: Arc<Owner>,
     nobody: Arc<AccessKey>,
+    /// In the service [for one write](Self::for_write): the settings of its bucket.
+    written: Option<Arc<KnownSettings>>,
 }
 
 /// A request that is allowed and has its place.
@@ -192,6 +192,8 @@ struct Admitted {
     login: Option<Login>,
     /// `None` for a form, whose signature is in its body.
     allowed: Option<(Payload, Permit)>,
+    /// The service that has allowed a write, and carries it out.
+    writer: Option<Service>,
 }
 
 impl Service {
@@ -200,7 +202,13 @@ impl Service {
     pub fn new(host: Arc<dyn Host>, settings: Settings) -> Self {
         let id = settings.root.as_ref().map(|root| root.id.to_string()).unwrap_or_default();
         let owner = Owner { id, display_name: "root".to_owned() };
-        Self { host, config: settings, owner, nobody: Arc::new(auth::nobody()) }
+        Self {
+            host,
+            config: Arc::new(settings),
+            owner: Arc::new(owner),
+            nobody: Arc::new(auth::nobody()),
+            written: None,
+        }
     }
 
     /// Handles a request of S3. Nothing of its body is read before it is allowed, except the fields of a form.
@@ -233,7 +241,7 @@ impl Service {
     }
 
     async fn serve(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Response, S3Error> {
-        let Admitted { call, login, allowed } = match self.admit(request, exchange).await {
+        let Admitted { call, login, allowed, writer } = match self.admit(request, exchange).await {
             Ok(admitted) => admitted,
             Err(error) => {
                 self.add_region(request, exchange);
@@ -245,6 +253,7 @@ impl Service {
             return Box::pin(self.post(request, exchange, bucket)).await.map(Response::Reply);
         };
         let cx = &mut Context::new(request, exchange, payload, Client(login.as_ref()), permit)?;
+        let service = writer.as_ref().unwrap_or(self);
         // All but reads are boxed, so that the future of a read stays small.
         match call {
             S3Call::Object { path, version, call: ObjectCall::Get { head_only, part, overrides } } => {
@@ -254,18 +263,18 @@ impl Service {
                 }
             }
             S3Call::Object { path, call: ObjectCall::Put, .. } => {
-                Box::pin(self.put(cx, path)).await.map(Response::Reply)
+                Box::pin(service.put(cx, path)).await.map(Response::Reply)
             }
             S3Call::Object { path, call: ObjectCall::PutPart { upload, part }, .. } => {
-                Box::pin(self.put_part(cx, path, upload, part)).await.map(Response::Reply)
+                Box::pin(service.put_part(cx, path, upload, part)).await.map(Response::Reply)
             }
             S3Call::Object {
                 path,
                 call: call @ (ObjectCall::Copy(_) | ObjectCall::CopyPart { .. } | ObjectCall::CompleteUpload { .. }),
                 ..
-            } => Box::pin(self.long_call(cx, path, call)).await,
+            } => Box::pin(service.long_call(cx, path, call)).await,
             call @ (S3Call::ListBuckets(_) | S3Call::Bucket { .. } | S3Call::Object { .. }) => {
-                Box::pin(self.bucket_call(cx, call)).await.map(Response::Reply)
+                Box::pin(service.bucket_call(cx, call)).await.map(Response::Reply)
             }
         }
     }
@@ -288,14 +297,19 @@ impl Service {
         exchange.note(Note::Operation(call.operation()));
         let payload = match &login {
             None if matches!(call, S3Call::Bucket { call: BucketCall::PostObject, .. }) => {
-                return Ok(Admitted { call, login, allowed: None });
+                return Ok(Admitted { call, login, allowed: None, writer: None });
             }
             None => check_anonymous(&call).and_then(|()| Payload::anonymous(head))?,
             Some(login) if is_signed => login.payload.clone(),
             Some(_) => Payload::anonymous(head)?,
         };
-        let permit = self.authorize(request, login.as_ref(), Action::of(&call, Details::Head)).await?;
-        Ok(Admitted { call, login, allowed: Some((payload, permit)) })
+        let writer = match call.writes().then(|| Need::of(&call)).flatten() {
+            Some(need) => Some(Box::pin(self.for_write(need.bucket())).await?),
+            None => None,
+        };
+        let service = writer.as_ref().unwrap_or(self);
+        let permit = service.authorize(request, login.as_ref(), Action::of(&call, Details::Head)).await?;
+        Ok(Admitted { call, login, allowed: Some((payload, permit)), writer })
     }
 
     /// Returns the error for a request that is not admitted. After many failed logins, this waits first.

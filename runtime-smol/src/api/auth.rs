@@ -3,6 +3,7 @@
 //!
 //! The catalog says whether this interface requires a key (see [`lode_core::resource::access`]). The server asks it every
 //! three seconds, so that requests need not wait for the answer. While the catalog does not answer, the last answer counts.
+//! A request that writes an object reads the settings of its bucket anyway, and so finds the interface closed at once.
 //! A server can also be started so that it always requires one, and the address of the console always does.
 
 mod login;
@@ -59,19 +60,21 @@ pub(super) struct Auth {
 }
 
 /// A request that may go on.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Default)]
 pub(super) struct Admitted {
     /// The SHA-256 that the body must have, if the client has signed it.
     pub(super) body_sha256: Option<[u8; 32]>,
     /// Whether the answer may have the content of an object, which must not use the key of the person who opens it.
     pub(super) is_sandboxed: bool,
+    /// For a write of an object: the service with the settings that its bucket has now.
+    pub(super) writer: Option<Service>,
 }
 
 impl Admitted {
-    fn of(payload: &Payload, is_sandboxed: bool) -> Result<Self, Box<Reply>> {
+    fn of(payload: &Payload, is_sandboxed: bool, writer: Option<Service>) -> Result<Self, Box<Reply>> {
         match payload {
-            Payload::Unsigned => Ok(Self { body_sha256: None, is_sandboxed }),
-            Payload::Hashed(sha256) => Ok(Self { body_sha256: Some(*sha256), is_sandboxed }),
+            Payload::Unsigned => Ok(Self { body_sha256: None, is_sandboxed, writer }),
+            Payload::Hashed(sha256) => Ok(Self { body_sha256: Some(*sha256), is_sandboxed, writer }),
             Payload::Chunked(_) => {
                 let message = "signed chunks are supported only by the S3 interface: sign with UNSIGNED-PAYLOAD, or the SHA-256 of \
                                the body";
@@ -84,7 +87,7 @@ impl Admitted {
     ///
     /// # Errors
     /// If they contradict each other.
-    pub(super) fn add_to(self, digests: RequestedDigests) -> Result<RequestedDigests, Misunderstood> {
+    pub(super) fn add_to(&self, digests: RequestedDigests) -> Result<RequestedDigests, Misunderstood> {
         match (digests.sha256, self.body_sha256) {
             (Some(one), Some(other)) if one != other => {
                 let (one, other) = (Digest::Sha256(one), Digest::Sha256(other));
@@ -157,7 +160,8 @@ impl Auth {
         {
             return Err(other_origin().into());
         }
-        if rule == Some(false) && self.service.objects_policy_can_deny() == Some(false) {
+        let is_read = matches!(method, Method::Get | Method::Head);
+        if is_read && rule == Some(false) && self.service.objects_policy_can_deny() == Some(false) {
             return Ok(Admitted::default());
         }
         Box::pin(self.check(exchange, routed, rule, has_session)).await
@@ -186,19 +190,22 @@ impl Auth {
             Some(is_required) => Some(is_required),
             None => self.ask_catalog().await,
         };
+        // Where a key is required, a client without one causes no work for the catalog.
+        let mut writer = if is_required == Some(false) { self.writer(request).await? } else { None };
         match is_required {
             Some(true) => {}
+            Some(false) if writer.as_ref().is_some_and(Service::write_needs_key) => {}
             Some(false) => {
-                let Err(denied) = self.authorize(request, None, None).await else {
-                    return Ok(Admitted::default());
+                let Err(denied) = self.authorize(writer.as_ref(), request, None, None).await else {
+                    return Ok(Admitted { writer, ..Admitted::default() });
                 };
                 // The policy may deny this to everybody but one key.
                 if exchange.header("authorization").is_none() {
                     return Err(denied);
                 }
                 let Ok(login) = self.log_in(exchange, request).await else { return Err(denied) };
-                self.authorize(request, Some(&login), None).await?;
-                return Admitted::of(&login.payload, false);
+                self.authorize(writer.as_ref(), request, Some(&login), None).await?;
+                return Admitted::of(&login.payload, false, writer);
             }
             // These pages tell operators what is wrong with the catalog.
             None if matches!(routed.handler(), Some(Handler::Cluster | Handler::Metrics)) => {
@@ -210,21 +217,31 @@ impl Auth {
         }
         let login =
             if has_session { self.resume(exchange, request).await? } else { self.log_in(exchange, request).await? };
-        self.authorize(request, Some(&login), Some(&need)).await?;
-        Admitted::of(&login.payload, matches!(need, Need::Objects { .. }))
+        if writer.is_none() {
+            writer = self.writer(request).await?;
+        }
+        self.authorize(writer.as_ref(), request, Some(&login), Some(&need)).await?;
+        Admitted::of(&login.payload, matches!(need, Need::Objects { .. }), writer)
+    }
+
+    /// The service for this request, if it writes an object.
+    async fn writer(&self, request: &Request<'_>) -> Result<Option<Service>, Box<Reply>> {
+        self.service.for_plain_write(request).await.map_err(|refusal| Reply::refusal(&refusal).into())
     }
 
     /// Asks the core whether the client may go on. `need` is `None` if no key is required.
     async fn authorize(
         &self,
+        writer: Option<&Service>,
         request: &Request<'_>,
         login: Option<&Login>,
         need: Option<&Need>,
     ) -> Result<(), Box<Reply>> {
-        let mut decided = self.service.authorize(request, login, Action::of_route(need)).await;
+        let service = writer.unwrap_or(&self.service);
+        let mut decided = service.authorize(request, login, Action::of_route(need)).await;
         if matches!(decided, Err(Denial::Undecided(_))) && self.service.objects_policy_can_deny().is_none() {
             self.ask_catalog().await;
-            decided = self.service.authorize(request, login, Action::of_route(need)).await;
+            decided = service.authorize(request, login, Action::of_route(need)).await;
         }
         Err(Box::new(match (decided, login) {
             (Ok(_), _) => return Ok(()),
@@ -425,7 +442,7 @@ mod tests {
     #[test]
     fn a_signed_body_must_have_its_digest() {
         let digests = |sha256| RequestedDigests { sha256, md5: None };
-        let add = |signed, given| Admitted { body_sha256: signed, is_sandboxed: false }.add_to(digests(given)).ok();
+        let add = |signed, given| Admitted { body_sha256: signed, ..Admitted::default() }.add_to(digests(given)).ok();
         assert_eq!(add(None, None), Some(digests(None)));
         assert_eq!(add(Some([1; 32]), None), Some(digests(Some([1; 32]))));
         assert_eq!(add(None, Some([1; 32])), Some(digests(Some([1; 32]))));

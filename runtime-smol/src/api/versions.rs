@@ -76,7 +76,7 @@ pub(super) async fn serve(
             Ok(digests) => body = Some(Box::new(CopiesBody::new(new.declared_bytes, digests))),
             Err(error) => return request::respond(exchange, Reply::misunderstood(&error)).await,
         }
-        if let Err(refusal) = service.prepare_plain_put(new).await {
+        if let Err(refusal) = Box::pin(admitted.writer.as_ref().unwrap_or(service).prepare_plain_put(new)).await {
             return request::respond(exchange, Reply::refusal(&refusal)).await;
         }
     }

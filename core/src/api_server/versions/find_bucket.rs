@@ -3,6 +3,8 @@
 //! the bucket keeps versions, and its default retention, for the case that the catalog is lost. The catalog itself decides
 //! both at the commit.
 //!
+//! The lookup is left out for an object that was [prepared](NewVersion::prepare_for) by a caller who has just read the bucket.
+//!
 //! | state   | bucket exists                | no such bucket | catalog fails |
 //! |---------|------------------------------|----------------|---------------|
 //! | finding | → [`PutVersion`], as a write | 404            | 503           |
@@ -13,10 +15,41 @@ use super::super::context::Context;
 use super::super::messages::versions::NewVersion;
 use super::context::refusal_of_read;
 use super::put::PutVersion;
-use crate::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath};
+use crate::catalog::{
+    Bucket, BucketRecord, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath, Properties, PropertiesError,
+};
 use crate::conditions::Conditions;
 use crate::id::RequestId;
 use crate::refusal::Refusal;
+
+/// The property of a [prepared](NewVersion::prepare_for) object. No header of a client becomes this property. It is taken
+/// off before anything is stored, so no copy of an object inherits it either.
+const PREPARED: &str = "prepared";
+
+impl NewVersion {
+    /// Adds what the object gets from its bucket, so that the state machine does not look the bucket up. If there is no room
+    /// for that, nothing changes.
+    pub(crate) fn prepare_for(&mut self, bucket: &BucketRecord) {
+        if let Ok(mut properties) = self.properties_in(bucket) {
+            let _has_room = properties.change(PREPARED, Some("1"));
+            self.set_properties(properties);
+        }
+    }
+
+    fn properties_in(&self, bucket: &BucketRecord) -> Result<Properties, PropertiesError> {
+        let mut properties = self.metadata.properties().clone();
+        if let Some(created) = bucket.created.filter(|_| bucket.bucket != Bucket::objects()) {
+            properties = properties.of_bucket(created)?;
+        }
+        let mut properties = properties.with_versioning(bucket.rules().mark());
+        bucket.lock.map_or(Ok(()), |lock| lock.add_default(&mut properties))?;
+        Ok(properties)
+    }
+
+    fn set_properties(&mut self, properties: Properties) {
+        self.metadata = core::mem::take(&mut self.metadata).with_properties(properties);
+    }
+}
 
 /// A write whose bucket is being looked up.
 #[derive(Debug, Clone)]
@@ -40,13 +73,21 @@ pub(in super::super) enum Write {
 impl Write {
     /// Whether the bucket must be looked up. The bucket `objects`, used by the plain interface, always exists.
     pub(in super::super) fn needs_its_bucket(&self) -> bool {
-        *self.bucket() != Bucket::objects()
+        let is_prepared = matches!(self, Self::Object(new) if new.metadata.properties().get(PREPARED).is_some());
+        !is_prepared && *self.bucket() != Bucket::objects()
     }
 
     /// Starts the write.
     pub(in super::super) fn begin(self, request: RequestId, context: &mut Context<'_>) -> PutVersion {
         match self {
-            Self::Object(new) => PutVersion::object(request, new, context),
+            Self::Object(mut new) => {
+                if new.metadata.properties().get(PREPARED).is_some() {
+                    let mut properties = new.metadata.properties().clone();
+                    let _is_shorter = properties.change(PREPARED, None);
+                    new.set_properties(properties);
+                }
+                PutVersion::object(request, new, context)
+            }
             Self::Tombstone { path, conditions, marks } => {
                 PutVersion::tombstone(request, path, conditions, marks, context)
             }
@@ -92,15 +133,8 @@ impl FindBucket {
     fn write_to(&self, bucket: &BucketRecord) -> Result<Write, Refusal> {
         let mut write = self.write.clone();
         if let Write::Object(new) = &mut write {
-            let mut properties = new.metadata.properties().clone();
-            if let Some(created) = bucket.created {
-                let of_bucket = properties.of_bucket(created);
-                properties = of_bucket.map_err(|error| Refusal::BrokenBody { reason: error.to_string() })?;
-            }
-            let mut properties = properties.with_versioning(bucket.rules().mark());
-            let retained = bucket.lock.map_or(Ok(()), |lock| lock.add_default(&mut properties));
-            retained.map_err(|error| Refusal::BrokenBody { reason: error.to_string() })?;
-            new.metadata = core::mem::take(&mut new.metadata).with_properties(properties);
+            let properties = new.properties_in(bucket);
+            new.set_properties(properties.map_err(|error| Refusal::BrokenBody { reason: error.to_string() })?);
         }
         Ok(write)
     }

@@ -20,7 +20,7 @@ impl Service {
         path: &ObjectPath,
         sent: Option<CannedAcl>,
     ) -> Result<Option<Acl>, S3Error> {
-        let settings = self.settings_for_access(&path.bucket).await?;
+        let settings = self.settings(&path.bucket).await?;
         let is_within = client.access().is_some_and(|access| access.may(Right::Write, &path.bucket, path.key.as_str()));
         settings.guard().acl_of_new(sent, client.signer().as_ref(), is_within)
     }

@@ -211,7 +211,7 @@ impl Service {
             // attempt has stored the object, so it is not stored again over the newer one. The upload stays. A bucket with
             // versioning keeps both.
             Turn::Overtaken { by } => {
-                let settings = self.current_settings(&path.bucket).await?;
+                let settings = self.settings(&path.bucket).await?;
                 if let Some(made) = self.made_since(path, upload, by).await? {
                     self.clear_away(path, upload, None).await;
                     return Ok(Some(made));

@@ -267,7 +267,7 @@ impl Service {
         algorithms: Vec<ChecksumAlgorithm>,
         sealing: Option<Sealing>,
     ) -> Result<(VersionResponse, Option<BodySums>), S3Error> {
-        let new = self.marked(new).await;
+        let new = self.marked(new).await?;
         self.check_quota(&new.path.bucket, new.object_bytes()).await?;
         let Stored { response, sums, .. } = self.host.store(new, sources, algorithms, sealing).await;
         let written = answer::granted(response).map_err(|error| {

@@ -54,7 +54,7 @@ impl Service {
     ) -> Result<Deleted, S3Error> {
         let Some(id) = version else { return self.delete_current(path, conditions).await };
         // Where no versions are kept, the version `null` is the object.
-        if *id == VersionId::NULL && self.current_settings(&path.bucket).await?.record.rules().mode().is_none() {
+        if *id == VersionId::NULL && self.settings(&path.bucket).await?.record.rules().mode().is_none() {
             let deleted = self.delete_current(path, conditions).await?;
             return Ok(Deleted { version: Some(VersionId::NULL), ..deleted });
         }
@@ -71,7 +71,6 @@ impl Service {
         if expected.is_empty() {
             return self.mark_deleted(path, conditions).await;
         }
-        self.require_bucket(&path.bucket).await?;
         for _ in 0..ATTEMPTS {
             let current = self.current(path).await?;
             let Some(record @ VersionRecord { state: State::Object(stored), .. }) = &current else {
@@ -173,7 +172,6 @@ impl Service {
     pub(super) async fn delete_objects(&self, cx: &mut Context<'_>, bucket: &Bucket) -> Result<Reply, S3Error> {
         let (named, expected) = DeleteObjects::read_with_conditions(&cx.document().await?)?;
         let (request, client) = (cx.request, cx.client);
-        self.require_bucket(bucket).await?;
         // A policy can take a while to decide. Other tasks get their turn between any two decisions.
         let has_policy = !self.settings(bucket).await?.guard().is_idle();
         let mut outcomes = Vec::with_capacity(named.objects.len());

@@ -129,8 +129,7 @@ impl Service {
         if *requested == Requested::Operator {
             return self.require_operator_key().map(Some);
         }
-        // These settings were just read to decide about access.
-        let settings = self.settings_for_access(bucket).await?;
+        let settings = self.settings(bucket).await?;
         let of_bucket = settings.get(BucketSetting::Encryption.name());
         match requested.client() {
             Some(key) => of_bucket.map_or(Ok(()), permit_client_keys).map(|()| Some(NewKey::Client(key))),

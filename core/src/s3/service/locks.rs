@@ -46,9 +46,9 @@ impl Service {
     }
 
     async fn require_locks(&self, bucket: &Bucket) -> Result<(), S3Error> {
-        // Another API server may have enabled them a moment ago.
+        // A read may not know yet that another API server has enabled them.
         let has_locks = self.settings(bucket).await?.record.lock.is_some()
-            || self.current_settings(bucket).await?.record.lock.is_some();
+            || (self.written.is_none() && self.current_settings(bucket).await?.record.lock.is_some());
         if has_locks { Ok(()) } else { Err(no_locks()) }
     }
 
@@ -62,7 +62,7 @@ impl Service {
         let Some(need) = Need::of(call).filter(|_| asks_to_bypass(&request.head).unwrap_or(false)) else {
             return Ok(false);
         };
-        let settings = self.settings_for_access(need.bucket()).await?;
+        let settings = self.settings(need.bucket()).await?;
         Ok(settings.guard().may_bypass(&need, client.access(), &self.policy_context(request, &request.head, client)))
     }
 

@@ -157,7 +157,7 @@ impl Service {
         body: ReceivedBody,
         sealing: Option<Sealing>,
     ) -> Result<Reply, S3Error> {
-        let new = self.marked(new).await;
+        let new = self.marked(new).await?;
         let path = new.path.clone();
         let (written, sums) = self.receive_version(cx, new, body, sealing).await?;
         self.reply_of_put(&path, &written, sums.as_ref()).await

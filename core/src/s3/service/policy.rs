@@ -196,10 +196,14 @@ impl Service {
         }
         let Some(call) = s3_call(request.head.method, request.head.target) else { return Ok(()) };
         let (since, guard) = self.host.state(|state| (state.objects.since, state.objects.guard.clone()));
-        if since.is_none() && self.config.has_catalog {
+        if self.written.is_none() && since.is_none() && self.config.has_catalog {
             let reason = "it has not said yet what the policy of the bucket denies".to_owned();
             return Err(Denial::Undecided(Refusal::CatalogUnavailable { reason }));
         }
+        let guard = match &self.written {
+            Some(settings) => Some(settings.guard()).filter(|guard| guard.can_deny()),
+            None => guard.as_deref(),
+        };
         let Some((guard, need)) = guard.zip(Need::of(&call)) else { return Ok(()) };
         let tags =
             if guard.asks_for_tags(&need) { self.tags_of(&need).await.map_err(Denial::Undecided)? } else { None };
@@ -249,7 +253,7 @@ impl Service {
         let (mut object, mut source, mut hidden) = (None, None, HiddenDetails::default());
         for (need, is_source) in [(Some(&need), false), (source_need.as_ref(), true)] {
             let Some(need) = need else { continue };
-            let settings = self.settings_for_access(need.bucket()).await?;
+            let settings = self.settings(need.bucket()).await?;
             let guard = settings.guard();
             // Most requests need nothing more.
             let is_within = client.access().is_some_and(|access| guard.is_within(need, access));

@@ -31,15 +31,15 @@ impl Service {
         let (form, file) = read_fields(request, exchange).await?;
         let path = ObjectPath { bucket, key: form.key()? };
         exchange.note(Note::FormKey(&path.key));
-        let (lengths, acl) = match self.allow(request, exchange, &form, &path).await {
+        let (writer, lengths, acl) = match self.allow(request, exchange, &form, &path).await {
             Ok(allowed) => allowed,
             Err(error) => return Err(self.refuse(request, error).await),
         };
         self.check_owner_in(&form)?;
         let (new, body, encryption) = new_version(&form, file, lengths, path.clone(), acl)?;
-        self.check_lock(&path.bucket, &new.metadata).await?;
+        writer.check_lock(&path.bucket, &new.metadata).await?;
         let mut cx = Context::new(request, exchange, Payload::Unsigned, Client(None), Permit::default())?;
-        let stored = self.receive_object(&mut cx, new, body, &encryption).await?;
+        let stored = writer.receive_object(&mut cx, new, body, &encryption).await?;
         Ok(reply_of_form(&Success::of(&form), &path, &self.url_of(request, &path), stored))
     }
 
@@ -50,16 +50,16 @@ impl Service {
         self.check_owner(&RequestHead { method: "POST", target: b"/", headers: &[(name, owner.as_bytes())] })
     }
 
-    /// Checks the signature of the form, and what its client and its policy may do. Returns the allowed lengths of the file,
-    /// and the access control list that the object gets. A form without a signature needs a bucket where everybody can store
-    /// objects.
+    /// Checks the signature of the form, and what its client and its policy may do. Returns the service for the write, the
+    /// allowed lengths of the file, and the access control list that the object gets. A form without a signature needs a bucket
+    /// where everybody can store objects.
     async fn allow(
         &self,
         request: &Request<'_>,
         exchange: &mut dyn Exchange,
         form: &Form,
         path: &ObjectPath,
-    ) -> Result<(RangeInclusive<u64>, Option<Acl>), S3Error> {
+    ) -> Result<(Self, RangeInclusive<u64>, Option<Acl>), S3Error> {
         let sent = ["acl", "x-amz-acl"].into_iter().find_map(|field| form.get(field).filter(|name| !name.is_empty()));
         let sent = sent.map(CannedAcl::named).transpose()?;
         let call = S3Call::Object { path: path.clone(), version: None, call: ObjectCall::Put };
@@ -68,12 +68,14 @@ impl Service {
             None => None,
         };
         login.iter().for_each(|login| exchange.note(login.note()));
-        self.authorize(request, login.as_ref(), Action::of(&call, Details::Form(form))).await?;
+        let writer = self.for_write(&path.bucket).await?;
+        writer.authorize(request, login.as_ref(), Action::of(&call, Details::Form(form))).await?;
         let lengths = match &login {
             Some(login) => Policy::read(&login.form_policy)?.check(form, &path.bucket, self.host.time_of_day())?,
             None => 0..=u64::MAX,
         };
-        Ok((lengths, self.acl_of_new(Client(login.as_ref()), path, sent).await?))
+        let acl = writer.acl_of_new(Client(login.as_ref()), path, sent).await?;
+        Ok((writer, lengths, acl))
     }
 }
 

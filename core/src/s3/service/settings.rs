@@ -1,4 +1,8 @@
-//! Reads and writes the settings of buckets, and remembers them for a moment.
+//! Reads and writes the settings of buckets.
+//!
+//! A request that writes reads them from the catalog at its start, and [keeps them](Service::for_write) to its end. So a
+//! setting holds for writes through every server once it is acknowledged. Reads take settings that are remembered for a
+//! moment.
 
 use alloc::collections::BTreeMap;
 use alloc::string::ToString as _;
@@ -6,8 +10,11 @@ use alloc::sync::Arc;
 use core::ops::Deref;
 
 use super::buckets::no_such_bucket;
-use super::{Service, answer};
+use super::{Service, answer, is_reserved};
+use crate::api_server::messages::ApiResponse;
+use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
 use crate::catalog::{Bucket, BucketSettings, CatalogAnswer, CatalogRequest, SettingValue};
+use crate::refusal::Refusal;
 use crate::s3::access::BucketGuard;
 use crate::s3::call::BucketSetting;
 use crate::s3::cors::CorsRules;
@@ -22,23 +29,16 @@ const BUCKETS: usize = 256;
 #[derive(Default)]
 pub(super) struct RememberedSettings {
     by_bucket: BTreeMap<Bucket, Remembered>,
-    /// Counts the changes through this server. An answer that was requested before a change is not remembered after it.
-    changes: u64,
+    /// How many questions were sent to the catalog. Their numbers order them, also within one tick of the clock.
+    questions: u64,
+    /// The last question before the latest change through this server. Answers up to it are not remembered.
+    outdated: u64,
 }
 
-#[derive(Clone)]
 struct Remembered {
+    question: u64,
     asked: Instant,
     settings: Arc<KnownSettings>,
-    purpose: Purpose,
-}
-
-/// What settings were read for. Each request reads them to decide about access. Other uses do not take these, because they
-/// would more often miss that another API server has just turned on versioning.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Purpose {
-    Access,
-    All,
 }
 
 /// The settings of a bucket as they were a moment ago.
@@ -68,6 +68,11 @@ impl KnownSettings {
         Self { parsed: same.map_or_else(parse, |same| Arc::clone(&same.parsed)), settings }
     }
 
+    /// Checks the quota for a new object of this length, if that is known.
+    pub(super) fn check_room(&self, bytes: Option<u64>) -> Result<(), Refusal> {
+        self.size.map_or(Ok(()), |size| size.check_quota(bytes))
+    }
+
     /// The lifecycle rules of the bucket, if it has any.
     pub(super) fn lifecycle(&self) -> Option<&Lifecycle> {
         self.parsed.lifecycle.as_ref()
@@ -93,7 +98,23 @@ impl Deref for KnownSettings {
 }
 
 impl RememberedSettings {
+    /// Returns the number of a new question, and what is known about the bucket so far.
+    fn ask(&mut self, bucket: &Bucket) -> (u64, Option<Arc<KnownSettings>>) {
+        self.questions += 1;
+        (self.questions, self.by_bucket.get(bucket).map(|known| Arc::clone(&known.settings)))
+    }
+
+    fn forget(&mut self, bucket: &Bucket) {
+        self.outdated = self.questions;
+        self.by_bucket.remove(bucket);
+    }
+
+    /// Answers may overtake each other. The one to the latest question counts.
     fn remember(&mut self, bucket: &Bucket, new: Remembered) {
+        let latest = self.by_bucket.get(bucket).map_or(0, |known| known.question);
+        if new.question <= latest.max(self.outdated) {
+            return;
+        }
         self.by_bucket.insert(bucket.clone(), new);
         if self.by_bucket.len() > BUCKETS {
             let oldest = self.by_bucket.iter().min_by_key(|(_, known)| known.asked).map(|(bucket, _)| bucket.clone());
@@ -105,49 +126,93 @@ impl RememberedSettings {
 impl Service {
     /// Forgets the settings of a bucket, because it was changed or deleted.
     pub(super) fn forget_settings(&self, bucket: &Bucket) {
-        self.host.state(|state| {
-            state.settings.changes += 1;
-            state.settings.by_bucket.remove(bucket)
-        });
+        self.host.state(|state| state.settings.forget(bucket));
     }
 
-    /// The settings of a bucket, at most [`settings_max_age`](super::Settings::settings_max_age) old. Changes through this server show at once. Use
-    /// [`current_settings`](Self::current_settings) if an old answer could do harm.
+    /// The service for one request that writes to this bucket. It has the [`settings`](Self::settings) that the bucket has
+    /// now.
+    ///
+    /// # Errors
+    /// `NoSuchBucket`, or if the catalog fails.
+    pub(super) async fn for_write(&self, bucket: &Bucket) -> Result<Self, S3Error> {
+        Ok(self.writing_to(self.fresh_settings(bucket).await?))
+    }
+
+    pub(super) fn writing_to(&self, settings: Arc<KnownSettings>) -> Self {
+        Self { written: Some(settings), ..self.clone() }
+    }
+
+    /// The settings of a bucket. For the bucket that a request [writes to](Self::for_write), they are those of its start.
+    /// Others are at most [`settings_max_age`](super::Settings::settings_max_age) old, and show changes through this server at
+    /// once.
     ///
     /// # Errors
     /// `NoSuchBucket`, or if the catalog fails.
     pub(super) async fn settings(&self, bucket: &Bucket) -> Result<Arc<KnownSettings>, S3Error> {
-        self.settings_for(bucket, Purpose::All).await
+        if let Some(settings) = self.written.as_ref().filter(|settings| settings.record.bucket == *bucket) {
+            return Ok(Arc::clone(settings));
+        }
+        let now = self.host.now();
+        let remembered = self.host.state(|state| {
+            let known = state.settings.by_bucket.get(bucket)?;
+            (now < known.asked + self.config.settings_max_age).then(|| Arc::clone(&known.settings))
+        });
+        match remembered {
+            Some(settings) => Ok(settings),
+            None => self.fresh_settings(bucket).await,
+        }
     }
 
-    /// The settings of a bucket for a decision about access, as old as those of [`settings`](Self::settings).
+    async fn fresh_settings(&self, bucket: &Bucket) -> Result<Arc<KnownSettings>, S3Error> {
+        self.learn_settings(bucket)
+            .await
+            .map_err(|refusal| S3Error::from(&refusal))?
+            .ok_or_else(|| no_such_bucket(bucket))
+    }
+
+    /// Reads the settings of a bucket from the catalog, and remembers them. `None` if there is no such bucket.
+    pub(super) async fn learn_settings(&self, bucket: &Bucket) -> Result<Option<Arc<KnownSettings>>, Refusal> {
+        let asked = self.host.now();
+        let (question, before) = self.host.state(|state| state.settings.ask(bucket));
+        let read = VersionOperation::AskCatalog(CatalogRequest::BucketSettings { bucket: bucket.clone() });
+        let settings = match self.host.ask(read).await {
+            ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::BucketSettings(settings))) => settings,
+            // Nothing is written yet, so the client need not be left in doubt.
+            ApiResponse::Refused(Refusal::OutcomeUnknown { reason }) => {
+                return Err(Refusal::CatalogUnavailable { reason });
+            }
+            ApiResponse::Refused(refusal) => return Err(refusal),
+            ApiResponse::Version(_)
+            | ApiResponse::Stored { .. }
+            | ApiResponse::Removed
+            | ApiResponse::Located(_)
+            | ApiResponse::AllLocated { .. } => unreachable!("the answer of the catalog fits the request"),
+        };
+        let Some(settings) = settings else { return Ok(None) };
+        let settings = Arc::new(KnownSettings::new(settings, before.as_deref()));
+        let new = Remembered { question, asked, settings: Arc::clone(&settings) };
+        self.host.state(|state| state.settings.remember(bucket, new));
+        Ok(Some(settings))
+    }
+
+    /// Adds to a new object what it gets from its bucket, so that the state machine need not look that up.
+    pub(super) async fn marked(&self, mut new: NewVersion) -> Result<NewVersion, S3Error> {
+        if !is_reserved(&new.path.bucket) {
+            let settings = self.settings(&new.path.bucket).await?;
+            new.prepare_for(&settings.record);
+        }
+        Ok(new)
+    }
+
+    /// Checks whether a bucket has room for a new object of this length, if that is known.
     ///
     /// # Errors
-    /// `NoSuchBucket`, or if the catalog fails.
-    pub(super) async fn settings_for_access(&self, bucket: &Bucket) -> Result<Arc<KnownSettings>, S3Error> {
-        self.settings_for(bucket, Purpose::Access).await
-    }
-
-    async fn settings_for(&self, bucket: &Bucket, purpose: Purpose) -> Result<Arc<KnownSettings>, S3Error> {
-        let asked = self.host.now();
-        let (before, changes) =
-            self.host.state(|state| (state.settings.by_bucket.get(bucket).cloned(), state.settings.changes));
-        let before = match before {
-            Some(known)
-                if asked - known.asked < self.config.settings_max_age
-                    && (known.purpose == Purpose::All || purpose == Purpose::Access) =>
-            {
-                return Ok(known.settings);
-            }
-            before => before.map(|before| before.settings),
-        };
-        let settings = Arc::new(KnownSettings::new(self.current_settings(bucket).await?, before.as_deref()));
-        self.host.state(|state| {
-            if state.settings.changes == changes {
-                state.settings.remember(bucket, Remembered { asked, settings: Arc::clone(&settings), purpose });
-            }
-        });
-        Ok(settings)
+    /// If it has none.
+    pub(super) async fn check_quota(&self, bucket: &Bucket, bytes: Option<u64>) -> Result<(), S3Error> {
+        if is_reserved(bucket) {
+            return Ok(());
+        }
+        self.settings(bucket).await?.check_room(bytes).map_err(|refusal| S3Error::from(&refusal))
     }
 
     /// Reads the settings of a bucket from the catalog.
@@ -188,5 +253,29 @@ impl Service {
         // Also after a failure, since the setting may have changed.
         self.forget_settings(bucket);
         if set? == CatalogAnswer::Done { Ok(()) } else { Err(answer::unexpected()) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog::{BucketRecord, Retention};
+
+    #[test]
+    fn an_older_answer_replaces_no_newer_one_and_outlives_no_change() {
+        let (mut cache, bucket) = (RememberedSettings::default(), Bucket::objects());
+        let answer = |cache: &mut RememberedSettings, question| {
+            let record = BucketRecord::new(Bucket::objects(), Retention::Unlimited, None);
+            let settings = Arc::new(KnownSettings::new(BucketSettings::new(record, BTreeMap::new()), None));
+            cache.remember(&bucket, Remembered { question, asked: Instant::START, settings });
+            cache.by_bucket.get(&bucket).map(|known| known.question)
+        };
+        let [first, second, third] = [(); 3].map(|()| cache.ask(&bucket).0);
+        assert_eq!(answer(&mut cache, second), Some(second));
+        assert_eq!(answer(&mut cache, first), Some(second));
+        cache.forget(&bucket);
+        assert_eq!(answer(&mut cache, third), None);
+        let fourth = cache.ask(&bucket).0;
+        assert_eq!(answer(&mut cache, fourth), Some(fourth));
     }
 }

@@ -60,7 +60,7 @@ impl SinglePart {
 
 impl Service {
     /// Whether objects of this size are stored in a part.
-    pub(super) const fn is_large(&self, length_bytes: u64) -> bool {
+    pub(super) fn is_large(&self, length_bytes: u64) -> bool {
         length_bytes >= self.config.large_object_bytes
     }
 
@@ -83,7 +83,7 @@ impl Service {
     /// Prepares to store the data of this object in a part. Checks the conditions, so that no data is sent in vain. Only
     /// [`finish_part`](Self::finish_part) has the final say.
     pub(super) async fn begin_part(&self, new: &NewVersion) -> Result<SinglePart, S3Error> {
-        let bucket_created = self.current_settings(&new.path.bucket).await?.record.created;
+        let bucket_created = self.settings(&new.path.bucket).await?.record.created;
         self.check_quota(&new.path.bucket, new.declared_bytes).await?;
         if new.conditions.restrict_writes() {
             check_conditions(&new.conditions, self.current(&new.path).await?.as_ref())?;
@@ -136,15 +136,16 @@ impl Service {
         checksum: Checksum,
         sums: Option<&BodySums>,
     ) -> Result<Version, S3Error> {
-        // The bucket may have been deleted and created again while the data arrived.
-        if self.current_settings(&new.path.bucket).await?.record.created != part.bucket_created {
+        // While the data arrived, the bucket may have filled up, or have been deleted and created again.
+        let writer = self.for_write(&new.path.bucket).await?;
+        if writer.settings(&new.path.bucket).await?.record.created != part.bucket_created {
             return Err(no_such_bucket(&new.path.bucket));
         }
         let etag = sums.and_then(BodySums::etag).unwrap_or(S3ETag::Checksum(checksum));
         let sum = sums.and_then(BodySums::object_checksum);
         let is_encrypted = new.metadata.properties().is_encrypted();
         if size_bytes == 0 {
-            return self.write_empty(new, &kept::of_body(Some(&etag), sum.as_ref())?).await;
+            return writer.write_empty(new, &kept::of_body(Some(&etag), sum.as_ref())?).await;
         }
         let mut manifest = part.manifest(size_bytes).ok_or_else(answer::unexpected)?;
         if is_encrypted {
@@ -157,7 +158,7 @@ impl Service {
         }
         let metadata = kept::of_upload(new.metadata, part.upload.as_str(), &etag, sum.as_ref(), Some(&pieces))?;
         let new = NewVersion { declared_bytes: Some(text.len() as u64), metadata, ..new };
-        let (written, _) = self.store(new, vec![Source::Bytes(text)], Vec::new()).await?;
+        let (written, _) = writer.store(new, vec![Source::Bytes(text)], Vec::new()).await?;
         let VersionResponse::Written { version, .. } = written else { return Err(answer::unexpected()) };
         Ok(version)
     }

@@ -113,7 +113,7 @@ impl Service {
         head: Result<NewUpload, S3Error>,
     ) -> Result<Reply, S3Error> {
         let NewUpload { upload, checksum, encryption } = head?;
-        let bucket = self.bucket_record(&path.bucket).await?;
+        let settings = self.settings(&path.bucket).await?;
         let encrypting = self.encrypting(&path.bucket, &encryption).await?;
         let layout = if encrypting.is_some() { Layout::Encrypted } else { Layout::Lasting };
         let id = format!("{:032x}{}", self.host.random_u128(), layout.hash_of(&path));
@@ -124,7 +124,7 @@ impl Service {
         if let Some(encrypting) = &encrypting {
             metadata = with_encryption_of_upload(metadata, &encrypting.encryption)?;
         }
-        if let Some(bucket) = BucketOfUpload::of(&bucket) {
+        if let Some(bucket) = BucketOfUpload::of(&settings.record) {
             metadata = bucket.add_to(metadata).map_err(|_| answer::unexpected())?;
         }
         let content = path.to_string().into_bytes();

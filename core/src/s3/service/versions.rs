@@ -6,9 +6,8 @@ use alloc::vec::Vec;
 
 use super::buckets::no_such_bucket;
 use super::locks::as_state;
-use super::objects_bucket::add_from_bucket;
 use super::{Reply, Service, answer};
-use crate::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation};
+use crate::api_server::messages::versions::{VersionHead, VersionOperation};
 use crate::catalog::listing::ListQuery;
 use crate::catalog::version_listing::{ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion};
 use crate::catalog::versioning::note_path;
@@ -27,17 +26,6 @@ impl Service {
             return Err(answer::unexpected());
         }
         self.note_bucket(&self.current_settings(bucket).await?.record).await
-    }
-
-    /// Records in a new object whether its bucket keeps versions, for the case that the catalog is lost. The machine does that
-    /// for all buckets except `objects`, because it does not look that one up.
-    pub(super) async fn marked(&self, mut new: NewVersion) -> NewVersion {
-        if new.path.bucket == Bucket::objects()
-            && let Ok(settings) = self.settings(&new.path.bucket).await
-        {
-            add_from_bucket(&settings.record, &mut new);
-        }
-        new
     }
 
     /// Removes the note about a bucket that was deleted.

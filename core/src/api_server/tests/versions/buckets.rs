@@ -100,6 +100,33 @@ fn each_object_says_when_its_bucket_was_created() {
     assert_eq!(cluster.description.as_ref().and_then(|said| said.properties().bucket_created()), None);
 }
 
+#[test]
+fn the_bucket_of_a_prepared_object_is_not_looked_up_but_checked_at_the_commit() {
+    let mut cluster = Cluster::of(3);
+    cluster.clock = WallTime::from_millis(5000);
+    ask(&mut cluster, CatalogRequest::CreateBucket { bucket: photos() });
+    let CatalogAnswer::BucketSettings(Some(settings)) =
+        ask(&mut cluster, CatalogRequest::BucketSettings { bucket: photos() })
+    else {
+        panic!("the bucket exists")
+    };
+    let path = ObjectPath { bucket: photos(), key: "a".parse().unwrap() };
+    let (conditions, content_type, metadata) = (Conditions::default(), None, Metadata::default());
+    let mut new = NewVersion { path, declared_bytes: Some(SIZE), conditions, content_type, metadata };
+    new.prepare_for(&settings.record);
+    cluster.asked.clear();
+    cluster.request(VersionOperation::Put(new.clone()));
+    assert!(matches!(cluster.asked[..], [CatalogRequest::Commit(_), ..]), "{:?}", cluster.asked);
+    assert_eq!(cluster.description.as_ref().unwrap().properties(), &"bucket-created=5000".parse().unwrap());
+
+    delete(&mut cluster, "a");
+    assert_eq!(ask(&mut cluster, CatalogRequest::DeleteBucket { bucket: photos() }), CatalogAnswer::BucketDeleted);
+    cluster.clock = WallTime::from_millis(6000);
+    ask(&mut cluster, CatalogRequest::CreateBucket { bucket: photos() });
+    cluster.request(VersionOperation::Put(new));
+    assert_eq!(cluster.last_refusal(), &Refusal::NoSuchBucket);
+}
+
 /// The bucket has more keys than are cleared in one transaction.
 #[test]
 fn a_bucket_goes_in_steps_where_much_was_deleted() {

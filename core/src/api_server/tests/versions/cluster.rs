@@ -69,6 +69,8 @@ pub(super) struct Cluster {
     pub(super) fetches: VecDeque<Trouble>,
     pub(super) relays: VecDeque<Trouble>,
     pub(super) asks: VecDeque<Trouble>,
+    /// The requests to the catalog, in this order.
+    pub(super) asked: Vec<CatalogRequest>,
     /// Properties that are learned while the next body passes.
     pub(super) learned: Option<Properties>,
     /// The description sent with the last upload.
@@ -107,6 +109,7 @@ impl Cluster {
             size_bytes,
             bench: Bench::with(servers, 0),
             catalog: Catalog::new(),
+            asked: Vec::new(),
             clock: WallTime::EPOCH,
             stored: BTreeMap::new(),
             uploads: VecDeque::new(),
@@ -386,6 +389,7 @@ impl Cluster {
             self.overwritten_before_commits = left;
             self.put("a", &[]);
         }
+        self.asked.push(what.clone());
         let reason = "it was restarted".to_string();
         match self.asks.pop_front().unwrap_or(Trouble::None) {
             Trouble::AnswerLost => {
