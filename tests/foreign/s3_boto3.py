@@ -319,6 +319,16 @@ class S3(unittest.TestCase):
         self.assertEqual([{name: row[name] for name in parts[0]} for row in listed], parts)
         return self.s3.complete_multipart_upload(MultipartUpload={"Parts": parts}, **upload), parts
 
+    def test_a_small_object_knows_its_part(self):
+        a = {"Bucket": self.bucket, "Key": "a"}
+        for more in ({"ChecksumAlgorithm": "SHA256"}, {"ChecksumAlgorithm": "CRC32", "ChecksumType": "FULL_OBJECT"}):
+            _, [part] = self.upload("a", [b"small"], **more)
+            name = "Checksum" + more["ChecksumAlgorithm"]
+            got = self.other.get_object(PartNumber=1, ChecksumMode="ENABLED", **a)
+            self.assertEqual((got["Body"].read(), got["PartsCount"], got[name]), (b"small", 1, part[name]))
+            [row] = self.other.get_object_attributes(ObjectAttributes=["ObjectParts"], **a)["ObjectParts"]["Parts"]
+            self.assertEqual((row["PartNumber"], row["Size"], row[name]), (1, 5, part[name]))
+
     def test_an_object_knows_its_parts(self):
         bodies = [os.urandom(5 << 20), os.urandom(6 << 20), b"last"]
         content, a = b"".join(bodies), {"Bucket": self.bucket, "Key": "a"}

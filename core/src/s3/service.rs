@@ -98,7 +98,7 @@ pub struct Settings {
     pub operator_keys: Option<Arc<OperatorKeys>>,
     /// The least size of every part of an upload except the last one. The default is 5 MiB, as on S3.
     pub min_part_bytes: u64,
-    /// Up to this size, parts are copied; a larger copy or upload refers to their data. The default is 1 MiB.
+    /// Up to this size, a copied part or the only part of an upload is stored again; more is referred to. The default is 1 MiB.
     pub max_copied_bytes: u64,
     /// From this size on, an object is stored so that copies can refer to its data. That costs one more blob. The default is
     /// 16 MiB: to copy less takes a fraction of a second.

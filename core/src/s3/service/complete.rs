@@ -1,6 +1,6 @@
 //! Completes a multipart upload: creates an object from its parts.
 //!
-//! The object refers to the parts, so no data is copied, unless there is little of it, or an API server of an earlier
+//! The object refers to the parts, so no data is copied, unless there is one small part, or an API server of an earlier
 //! release has begun the upload ([`Layout`]).
 //!
 //! The new version becomes current only if the object has not changed since the first attempt to complete the upload.
@@ -238,8 +238,11 @@ impl Service {
             Err(error) => return Err(error),
         }
 
+        // Only a manifest keeps the numbers, the lengths and the checksums of parts, unless they are those of the object.
+        let is_one_part = matches!(&parts[..], [only] if only.stored.number.get() == 1)
+            && checksum.is_none_or(|sum| sum.parts.is_none());
         let refers = match layout {
-            Layout::Lasting => total_bytes > self.config.max_copied_bytes,
+            Layout::Lasting => total_bytes > if is_one_part { self.config.max_copied_bytes } else { 0 },
             // Their key may be unknown now.
             Layout::Encrypted => total_bytes > 0,
             Layout::Shared => false,

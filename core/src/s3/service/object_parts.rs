@@ -93,6 +93,14 @@ impl Service {
         };
         let behind = all.iter().filter(|part| u32::from(part.number.get()) > marker);
         let mut parts: Vec<_> = behind.take(max_parts + 1).map(listed).collect();
+        // The data of an upload with one small part was copied.
+        let is_one_part = manifest.is_none() && matches!(etag(&head), S3ETag::Parts { count: 1, .. });
+        if is_one_part && marker == 0 {
+            let checksum = kept::checksum(properties).filter(|sum| sum.parts.is_none()).map(|sum| sum.checksum);
+            let size_bytes = size_of(&head.object.content);
+            parts.push(ListedPart { number: 1, last_modified: head.written, etag: etag(&head), size_bytes, checksum });
+        }
+        let count = if is_one_part { 1 } else { all.len() };
         let is_truncated = parts.len() > max_parts;
         parts.truncate(max_parts);
         let page = ObjectPartsPage { parts: &parts, marker, max_parts, is_truncated };
@@ -101,7 +109,7 @@ impl Service {
             size_bytes: size_of(&head.object.content),
             checksum: kept::checksum(properties),
             storage_class: kept::storage_class(properties),
-            parts: u16::try_from(all.len()).ok().filter(|count| *count > 0).map(|count| (count, page)),
+            parts: u16::try_from(count).ok().filter(|count| *count > 0).map(|count| (count, page)),
         };
         let document = attributes.answer(&request.head)?;
         let reply = answer::xml(document).header("last-modified", &self.last_modified(head.written).to_string());
