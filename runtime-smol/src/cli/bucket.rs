@@ -92,7 +92,7 @@ async fn set(
         let value = quota.map_or_else(|| "none".to_owned(), |bytes| bytes.to_string());
         change(&servers, &format!("/buckets/{bucket}?quota={value}")).await?;
         let meaning = quota.map_or_else(|| "has no quota".to_owned(), |bytes| format!("may hold {}", ByteSize(bytes)));
-        said += &format!("{bucket} {meaning}; all API servers know within ten seconds\n");
+        said += &format!("{bucket} {meaning}\n");
         json["quota"] = json!(quota);
     }
     if let Some(public) = public {
