@@ -174,7 +174,7 @@ impl Service {
     pub(super) async fn learn_settings(&self, bucket: &Bucket) -> Result<Option<Arc<KnownSettings>>, Refusal> {
         let asked = self.host.now();
         let (question, before) = self.host.state(|state| state.settings.ask(bucket));
-        let read = VersionOperation::AskCatalog(CatalogRequest::BucketSettings { bucket: bucket.clone() });
+        let read = VersionOperation::AskCatalog(CatalogRequest::BucketConfiguration { bucket: bucket.clone() });
         let settings = match self.host.ask(read).await {
             ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::BucketSettings(settings))) => settings,
             // Nothing is written yet, so the client need not be left in doubt.

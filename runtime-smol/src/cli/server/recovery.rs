@@ -11,12 +11,11 @@ use std::time::{Duration, Instant};
 use lode_core::address::DiskId;
 use lode_core::catalog::rebuild::{Rebuild, Rebuilt};
 use lode_core::catalog::settings_copy::{FoundSettings, Series};
-use lode_core::catalog::stale::CatalogStanding;
+use lode_core::catalog::stale::{CatalogId, CatalogStanding};
 use lode_core::catalog::{
     BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Retention, State, Version,
 };
 use lode_core::copies::Copies;
-use lode_core::catalog::stale::CatalogId;
 use lode_core::disk_set::{CatalogFile, CatalogStep, OwnCatalog};
 use lode_smol::catalog::Catalog;
 use lode_smol::catalog::sqlite::{OpenError, SqliteCatalog};
