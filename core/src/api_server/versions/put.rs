@@ -17,6 +17,9 @@
 //! | any         | the disk of the catalog is full               | done, 507                                |
 //! | any         | the catalog fails in any other way            | done, 503                                |
 //!
+//! The commit names the quorum, and also the servers whose copy is on its way. So the catalog is written to once, as a
+//! rule (see `late_copies`). If the outcome stays unknown, a named server whose copy fails is left to the audit.
+//!
 //! If settling happens very late, the version may have been written, overwritten and forgotten in the meantime. Then
 //! the outcome stays unknown.
 //!
@@ -47,6 +50,7 @@ use super::super::pending::{Committed, LateCopy};
 use super::super::readiness::copies_now;
 use super::clearing::Clearing;
 use super::context::{refusal_of, refusal_of_read};
+use super::late_copies::NAMED_FOR;
 use super::targets::has_room;
 use crate::address::ServerAddress;
 use crate::catalog::{
@@ -58,6 +62,7 @@ use crate::copies::{Durable, QuorumWrite};
 use crate::id::{OperationId, RequestId};
 use crate::inventory::CommittedBlob;
 use crate::refusal::Refusal;
+use crate::time::Instant;
 use crate::transfer::RemoveOutcome;
 
 /// A running PUT or DELETE of an object.
@@ -77,6 +82,10 @@ pub(in super::super) struct PutVersion {
     resendable: bool,
     /// Whether the driver holds the whole body.
     is_body_held: bool,
+    /// The servers that the commit names before they have their copy, and [until when](NAMED_FOR) that is relied on.
+    named: BTreeMap<ServerAddress, Instant>,
+    /// The servers that are known to be among the holders of the commit, and have their copy.
+    recorded: Vec<ServerAddress>,
     state: Progress,
 }
 
@@ -143,6 +152,8 @@ impl PutVersion {
             uploads,
             resendable,
             is_body_held: false,
+            named: BTreeMap::new(),
+            recorded: Vec::new(),
             state,
         }
     }
@@ -273,7 +284,13 @@ impl PutVersion {
             }
             Described::Tombstone => State::Tombstone,
         };
-        let (holders, conditions) = (durable.holders.clone(), self.conditions.clone());
+        // A copy that has stalled will probably not come in time.
+        let coming = self.write.taken().filter(|server| self.uploads.values().any(|target| target == *server));
+        self.named = coming.map(|server| (server.clone(), context.now + NAMED_FOR)).collect();
+        self.recorded.clone_from(&durable.holders);
+        let mut holders: Vec<_> = durable.holders.iter().chain(self.named.keys()).cloned().collect();
+        holders.sort();
+        let conditions = self.conditions.clone();
         let commit = Commit { path, blob: self.blob, state, holders, conditions };
         self.state = Progress::Committing(durable);
         let what = if self.marks { CatalogRequest::CommitMarker(commit) } else { CatalogRequest::Commit(commit) };
@@ -289,9 +306,13 @@ impl PutVersion {
             Some(note) => context.label(note, &holders),
             None => context.note_commit(blob, &holders),
         }
-        let late: Vec<_> = holders.into_iter().filter(|server| !durable.holders.contains(server)).collect();
-        if !late.is_empty() {
-            context.tell_catalog(CatalogRequest::NoteHolders { blob, held: late, gone: Vec::new() });
+        let has_failed = |server: &&ServerAddress| {
+            !holders.contains(server) && !self.uploads.values().any(|target| target == *server)
+        };
+        let gone: Vec<_> = self.named.keys().filter(has_failed).cloned().collect();
+        let held: Vec<_> = holders.into_iter().filter(|server| !self.recorded.contains(server)).collect();
+        if !held.is_empty() || !gone.is_empty() {
+            context.tell_catalog(CatalogRequest::NoteHolders { blob, held, gone });
         }
         for server in self.write.mangled() {
             context.remove_copy(blob, server);
@@ -336,7 +357,8 @@ impl PutVersion {
     /// The remaining uploads continue without the request.
     fn leave_uploads(&mut self, committed: Option<Committed>, context: &mut Context<'_>) {
         for (upload, server) in core::mem::take(&mut self.uploads) {
-            context.pending.is_late(upload, LateCopy { blob: self.blob, server, committed });
+            let named_until = self.named.get(&server).copied();
+            context.pending.is_late(upload, LateCopy { blob: self.blob, server, committed, named_until });
         }
     }
 

@@ -20,6 +20,7 @@ use crate::id::Incarnation;
 use crate::refusal::Refusal;
 use crate::s3::etag::S3ETag;
 use crate::time::WallTime;
+use crate::transfer::{TransferFailure, UploadOutcome};
 
 fn written(cluster: &Cluster) -> u64 {
     match cluster.last_version_response() {
@@ -128,9 +129,50 @@ fn two_of_three_are_enough_and_the_late_one_is_noted() {
     cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::None]);
     cluster.put("a", &[]);
     assert_eq!(written(&cluster), 1);
-    assert_eq!((cluster.bench.server.late_copies_under_way(), cluster.read("a").unwrap().holders.len()), (1, 2));
+    assert_eq!((cluster.bench.server.late_copies_under_way(), cluster.read("a").unwrap().holders.len()), (1, 3));
     cluster.late_ones_end();
     assert_eq!((cluster.bench.server.late_copies_under_way(), cluster.read("a").unwrap().holders.len()), (0, 3));
+}
+
+#[test]
+fn a_small_put_writes_to_the_catalog_once() {
+    for third in [Trouble::None, Trouble::Late] {
+        let mut cluster = Cluster::of(3);
+        cluster.put("first", &[]);
+        cluster.asked.clear();
+        cluster.uploads.extend([Trouble::None, Trouble::None, third]);
+        cluster.put("a", &[]);
+        cluster.late_ones_end();
+        assert!(matches!(cluster.asked[..], [CatalogRequest::Commit(_)]), "{:?}", cluster.asked);
+        assert_eq!(cluster.read("a").unwrap().holders.len(), 3);
+    }
+}
+
+#[test]
+fn a_named_copy_that_fails_or_differs_is_struck_off() {
+    for third in [Trouble::FailsForGood, Trouble::Mangles, Trouble::Late] {
+        let mut cluster = Cluster::of(3);
+        cluster.uploads.extend([Trouble::None, Trouble::None, third]);
+        cluster.put("a", &[]);
+        for input in cluster.take_late() {
+            let ApiInput::Uploaded { upload, .. } = input else { panic!("{input:?}") };
+            let outcome = UploadOutcome::Failed { failure: TransferFailure::TimedOut, resendable: false };
+            let effects = cluster.bench.feed(ApiInput::Uploaded { upload, outcome });
+            cluster.carry_out(effects);
+        }
+        assert_eq!(cluster.read("a").unwrap().holders.len(), 2, "{third:?}");
+    }
+}
+
+#[test]
+fn a_slow_copy_is_recorded_again_because_others_may_have_struck_it_off() {
+    let mut cluster = Cluster::of(3);
+    cluster.uploads.extend([Trouble::None, Trouble::None, Trouble::Late]);
+    cluster.put("a", &[]);
+    cluster.pass(core::time::Duration::from_secs(1));
+    cluster.asked.clear();
+    cluster.late_ones_end();
+    assert!(matches!(&cluster.asked[..], [CatalogRequest::NoteHolders { held, .. }] if held.len() == 1));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::cluster::{Cluster, SIZE, Trouble};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionResponse;
-use crate::catalog::State;
+use crate::catalog::{CatalogRequest, State};
 use crate::checksum::Checksum;
 
 fn trouble_with_uploads() -> impl Strategy<Value = Trouble> {
@@ -85,10 +85,19 @@ proptest! {
             cluster.late_ones_end();
         }
         prop_assert_eq!(cluster.bench.server.late_copies_under_way(), 0);
-        // Each listed holder has a copy.
-        if let Some(found) = cluster.read("a") {
+        // Each listed holder has a copy, unless the catalog has failed to strike it off. Nobody is struck off either if it
+        // stays unknown whether the version was written: that is left to the audit.
+        let is_in_doubt = |response: &ApiResponse| matches!(response, ApiResponse::Refused(why) if why.code() == "outcome_unknown");
+        if let Some(found) = cluster.read("a").filter(|_| !cluster.responses.iter().any(is_in_doubt)) {
             let holders = cluster.holders("a");
-            let noted: Vec<_> = found.holders.into_iter().filter(|noted| !holders.contains(noted)).collect();
+            let is_struck_off = |server: &_| {
+                cluster.asked.iter().any(|asked| {
+                    matches!(asked, CatalogRequest::NoteHolders { blob, gone, .. }
+                        if *blob == found.record.blob && gone.contains(server))
+                })
+            };
+            let noted = found.holders.iter().filter(|noted| !holders.contains(noted) && !is_struck_off(noted));
+            let noted: Vec<_> = noted.cloned().collect();
             prop_assert_eq!(noted, Vec::new());
         }
     }

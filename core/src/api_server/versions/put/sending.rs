@@ -48,6 +48,9 @@ impl PutVersion {
         match outcome {
             UploadOutcome::Stored { size_bytes, checksum: Some(checksum) } => {
                 self.write.stored(&server, size_bytes, checksum);
+                if self.named.get(&server).is_some_and(|until| context.now < *until) {
+                    self.recorded.push(server);
+                }
             }
             UploadOutcome::Stored { checksum: None, .. } => {
                 let reason = "it did not say what it has stored".into();
