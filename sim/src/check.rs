@@ -37,7 +37,10 @@ pub mod no_holder_forgotten;
 pub mod nothing_lost;
 pub mod refused_bodies;
 pub mod removed_is_gone;
+pub(crate) mod s3;
+#[deprecated(note = "the simulator runs the rules of S3 from the core, and records and checks their calls itself")]
 pub mod s3_bodies;
+#[deprecated(note = "the simulator runs the rules of S3 from the core, and records and checks their calls itself")]
 pub mod s3_writes;
 #[cfg(test)]
 mod sample;
@@ -72,6 +75,7 @@ pub const ALL: [fn(&Facts<'_>) -> Verdict; 16] = [
 ];
 
 /// All checkers for histories with a catalog. The first one is the same as in [`ALL`].
+#[allow(deprecated, reason = "the length of the list is part of its type")]
 pub const VERSIONED: [fn(&Facts<'_>) -> Verdict; 14] = [
     coherent_history::check,
     answers_fit::check,
@@ -91,6 +95,7 @@ pub const VERSIONED: [fn(&Facts<'_>) -> Verdict; 14] = [
 
 /// The checkers for histories in which the catalog was restored from a backup. Earlier answers to clients no longer
 /// match such a catalog.
+#[allow(deprecated, reason = "the length of the list is part of its type")]
 pub const SET_BACK: [fn(&Facts<'_>) -> Verdict; 8] = [
     coherent_history::check,
     answers_fit::check,

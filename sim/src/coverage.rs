@@ -68,23 +68,25 @@ impl fmt::Display for Coverage {
 
 /// Defines all points.
 macro_rules! points {
-    ($($group:literal: { $($point:ident = $name:literal,)* })*) => {
+    ($($group:literal: { $($point:ident = $name:literal,)* })* deprecated { $($old:ident = $old_name:literal,)* }) => {
         /// A coverage point.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum Point { $($($point,)*)* }
+        pub enum Point { $($($point,)*)* $(#[deprecated(note = "no run reaches it")] $old,)* }
 
+        #[allow(deprecated, reason = "these points keep their names")]
         impl Point {
+            /// All points that are not deprecated.
             pub const ALL: &[Self] = &[$($(Self::$point,)*)*];
 
             /// The group of the point.
             #[must_use]
             pub const fn group(self) -> &'static str {
-                match self { $($(Self::$point => $group,)*)* }
+                match self { $($(Self::$point => $group,)*)* $(Self::$old => "s3",)* }
             }
 
             #[must_use]
             pub const fn name(self) -> &'static str {
-                match self { $($(Self::$point => $name,)*)* }
+                match self { $($(Self::$point => $name,)*)* $(Self::$old => $old_name,)* }
             }
         }
     };
@@ -170,19 +172,20 @@ points! {
         OperatorScrubs = "an operator scrubs a server",
     }
     "s3": {
-        S3CompletedInPieces = "an upload became an object in pieces",
-        S3CompletedByCopying = "an upload became an object of one piece",
+        S3Stored = "an object stored",
+        S3Copied = "an object copied",
+        S3Deleted = "an object or a version deleted",
+        S3VersionChanged = "the tags or the ACL of a version changed",
+        S3LockChanged = "the lock of a version changed",
+        S3Configured = "a setting or an access key changed",
+        S3BucketDeleted = "a bucket deleted",
+        S3Expires = "a lifecycle rule deletes an object",
+        S3ClientGone = "a handler dropped with its client",
+        S3Completed = "an upload completed",
         S3CompletedAgain = "a completed upload completed again",
-        S3CompletedAtOnce = "the object or upload changed meanwhile",
-        S3Overtaken = "another write overtook an upload",
         S3Aborted = "an upload aborted",
-        S3CopiedPieces = "a copy refers to the pieces of its source",
-        S3CopiedBytes = "the bytes of a source copied",
-        S3PartRefers = "a copied part refers to the pieces of its source",
-        S3PartCopied = "the bytes of a copied part stored",
-        S3PartStoredAgain = "a part that refers too far stored after all",
-        S3CopySourceGone = "the source of a copy replaced meanwhile",
-        S3PartsCleared = "a part of a dead upload removed",
+        S3PartCopied = "a part copied",
+        S3PartsCleared = "a blob that nothing needs is gone",
         S3TombstoneExpired = "a tombstone expired",
     }
     "api input": {
@@ -412,6 +415,11 @@ points! {
         CheckedUpkeep = "copies were counted after all faults",
         CheckedS3Bodies = "s3_bodies",
         CheckedS3Writes = "s3_writes",
+        CheckedS3Uploads = "s3_uploads",
+        CheckedS3Locks = "s3_locks",
+        CheckedS3Settings = "s3_settings",
+        CheckedS3Access = "s3_access",
+        CheckedS3State = "two servers were compared through S3",
         CheckedRebuild = "a catalog was rebuilt from the disks",
         CheckedSetBack = "nothing_lost",
         CheckedCore = "the core was asked while other servers stayed broken",
@@ -419,5 +427,17 @@ points! {
     }
     "undecided": {
         Undecided = "a history that is too complex to check",
+    }
+    // Branches within the rules of S3, which a client cannot see.
+    deprecated {
+        S3CompletedInPieces = "an upload became an object in pieces",
+        S3CompletedByCopying = "an upload became an object of one piece",
+        S3CompletedAtOnce = "the object or upload changed meanwhile",
+        S3Overtaken = "another write overtook an upload",
+        S3CopiedPieces = "a copy refers to the pieces of its source",
+        S3CopiedBytes = "the bytes of a source copied",
+        S3PartRefers = "a copied part refers to the pieces of its source",
+        S3PartStoredAgain = "a part that refers too far stored after all",
+        S3CopySourceGone = "the source of a copy replaced meanwhile",
     }
 }

@@ -372,7 +372,8 @@ pub struct History {
     pub outside: BTreeSet<Node>,
     /// What the catalog did; `None` in a cluster without one.
     pub catalog: Option<Catalogued>,
-    /// What clients did through S3.
+    /// Empty after a run.
+    #[deprecated(note = "the simulator runs the rules of S3 from the core, and records and checks their calls itself")]
     pub s3: S3History,
     /// Whether the settings allow the promise that at the end all servers are known and answer in time. Limits that are
     /// smaller than the cluster, and timeouts that are shorter than the message delays, do not.
@@ -383,6 +384,7 @@ pub struct History {
     pub end: Instant,
 }
 
+#[allow(deprecated, reason = "all fields need a value")]
 impl Default for History {
     fn default() -> Self {
         Self {

@@ -39,6 +39,7 @@ pub mod node;
 pub mod picture;
 pub mod plan;
 pub mod run;
+mod s3_log;
 pub mod scale;
 pub mod scenario;
 pub mod shrink;

@@ -16,7 +16,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::catalog::{CatalogSetup, Condition, UpkeepSetup};
 pub use self::outside::{Ability, Demands, FOREVER_US};
-pub use self::s3::{COPIED_BYTES, S3Action, UploadEnd};
+pub(crate) use self::s3::SECOND_BUCKET_FROM;
+pub use self::s3::{BucketChange, COPIED_BYTES, LifecycleRule, S3Action, S3Lock, S3Policy, S3Retention, UploadEnd};
 use crate::node::Node;
 
 /// One run. Times are in microseconds of virtual time since the run began.

@@ -52,7 +52,7 @@ use self::faults::Faults;
 use self::names::{address_text, last_reader, object_names, servers_of, shared, twins_of};
 use self::process::Process;
 use self::queue::{Event, Lane, Queue};
-use self::s3::S3Clients;
+use self::s3::S3World;
 use self::seed::SeedNode;
 use self::window::Window;
 use crate::assertion;
@@ -84,7 +84,7 @@ pub(crate) struct World<'a> {
     seeds: Vec<SeedNode>,
     broker: Broker,
     catalog: Option<CatalogNode>,
-    s3: S3Clients,
+    s3: S3World,
     exchanges: Window<Exchange>,
     next_exchange: u64,
     addresses: BTreeMap<ServerAddress, Node>,
@@ -150,7 +150,7 @@ impl<'a> World<'a> {
         let count = |wanted: fn(&Node) -> bool| servers.iter().filter(|node| wanted(node)).count();
         let (apis, datas) = (count(|node| matches!(node, Node::Api(_))), count(|node| matches!(node, Node::Data(_))));
         let listeners = |wanted: fn(&Node) -> bool| servers.iter().copied().filter(wanted).collect();
-        let api_config = validate::api_config(&plan.cluster).unwrap_or_default();
+        let api_config = s3::with_short_days(plan, validate::api_config(&plan.cluster).unwrap_or_default());
         let longest_body = ending::longest_body_of(plan);
         let longest_request = ending::longest_request_of(plan, &api_config, longest_body);
         Self {
@@ -168,7 +168,7 @@ impl<'a> World<'a> {
             seeds: (0..servers.len() - apis - datas).map(|_| SeedNode::default()).collect(),
             broker: Broker::default(),
             catalog: CatalogNode::of(plan),
-            s3: S3Clients::default(),
+            s3: S3World::default(),
             exchanges: Window::default(),
             next_exchange: 0,
             addresses,
@@ -222,11 +222,11 @@ impl<'a> World<'a> {
             Err(assertion) => self.note_assertion(&assertion),
         }
         self.history.end = self.now;
-        self.history.s3 = self.s3.history();
+        let s3_log = self.take_s3_log();
         let Self { mut violations, trace, history, mut coverage, steps, now, traffic, .. } = self;
         // After a failed assertion the history means nothing, so it is not judged.
         if !has_failed {
-            for verdict in crate::check::verdicts(&history) {
+            for verdict in crate::check::verdicts(&history).into_iter().chain(crate::check::s3::verdicts(&s3_log)) {
                 coverage.judged(verdict.checker, verdict.judged, verdict.undecided);
                 violations.extend(verdict.violations);
             }
@@ -320,7 +320,7 @@ impl<'a> World<'a> {
                 }
             }
             Event::Seed { node, run, step } => self.seed_step(node, run, step),
-            Event::S3(step) => self.s3_breaks_off(step),
+            Event::S3 { step, .. } => self.s3_breaks_off(step),
             Event::FinalReads if self.history.calm == Instant::START => self.wait_for_quiet(),
             Event::FinalReads => self.next_last_call(),
         }
@@ -355,6 +355,7 @@ fn target_of(event: &Event, world: &World<'_>) -> Option<Node> {
         | Event::Disk { node, .. }
         | Event::Api { node, .. }
         | Event::Data { node, .. }
+        | Event::S3 { node, .. }
         | Event::Seed { node, .. } => Some(*node),
         Event::Catalog { request, step: CatalogStep::Answers(_) | CatalogStep::GivenUp } => {
             Some(world.catalog.as_ref()?.asker(*request)?.node)
@@ -370,7 +371,6 @@ fn target_of(event: &Event, world: &World<'_>) -> Option<Node> {
         | Event::Wake { .. }
         | Event::Binds { .. }
         | Event::Catalog { step: CatalogStep::Arrives | CatalogStep::Acts | CatalogStep::ActsLate, .. }
-        | Event::S3(_)
         | Event::FinalReads => None,
     }
 }

@@ -2,6 +2,7 @@
 //! the upload was completed with, or of the source of the copy. A copied part has bytes that its source had. After all
 //! faults, each version that exists can be read through each API server, as long as the faults have left a sound copy
 //! of each blob that it needs.
+#![allow(deprecated, reason = "this judges the deprecated history")]
 
 use super::facts::Facts;
 use super::verdict::Verdict;

@@ -9,6 +9,7 @@
 //! - A version that was written while versioning was on goes only if a client removes exactly that version. Of the others,
 //!   a key has at most one: the version `null`.
 //! - A read returns the current version, and 404 only if there is no object.
+#![allow(deprecated, reason = "this judges the deprecated history")]
 
 use lode_core::s3::call::UploadId;
 use lode_core::time::Instant;

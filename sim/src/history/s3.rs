@@ -1,4 +1,4 @@
-//! What clients asked through S3, and which versions the catalog made of it.
+//! The input of the deprecated checkers for S3. Runs no longer fill it in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,26 +1,22 @@
-//! Uploads in parts through S3. The rules `s3_writes` and `s3_bodies` judge what became of them.
-
-use std::collections::BTreeSet;
+//! Uploads in parts through S3. The checkers for S3 judge what became of them.
 
 use super::{Scenario, Seen, Story, ensure};
 use crate::coverage::Point;
-use crate::history::s3::{S3Answer, S3Asked};
 use crate::node::Node::{Api, Data};
 use crate::plan::{CatalogSetup, FaultKind, S3Action, UploadEnd};
 use crate::run::Run;
 
 /// Parts this small are copied into one piece.
-const SMALL: u64 = 100;
-const LARGE: u64 = 10_000;
+const SMALL: u64 = 50;
+const LARGE: u64 = 2_000;
 
 const fn upload(part_bytes: u64, end: UploadEnd) -> S3Action {
     S3Action::Upload { parts: 2, part_bytes, pause_us: 1, end }
 }
 
-/// How many uploads were completed and answered with a version.
-fn completed(run: &Run) -> usize {
-    let calls = run.history.s3.calls.iter().filter(|call| matches!(call.asked, S3Asked::Complete(_)));
-    calls.filter(|call| matches!(call.answer, Some(S3Answer::Written(Some(_))))).count()
+/// How many calls to complete an upload have succeeded.
+fn completed(run: &Run) -> u64 {
+    run.coverage.hits(Point::S3Completed) + run.coverage.hits(Point::S3CompletedAgain)
 }
 
 pub(super) const TWICE: Scenario = Scenario {
@@ -111,7 +107,7 @@ pub(super) const PARTS_COPIED: Scenario = Scenario {
     },
     expect: |run| {
         let seen = Seen::of(run);
-        seen.touched(Point::S3PartRefers)?;
+        seen.touched(Point::S3PartCopied)?;
         seen.touched(Point::S3PartsCleared)?;
         let completed = completed(run);
         ensure(completed > 150, || format!("{completed} of 200 uploads were completed"))
@@ -136,8 +132,10 @@ pub(super) const TOMBSTONES_EXPIRE: Scenario = Scenario {
         let seen = Seen::of(run);
         seen.touched(Point::FaultKill)?;
         seen.touched(Point::S3TombstoneExpired)?;
-        let versions = &run.history.s3.versions;
-        let numbers: BTreeSet<_> = versions.iter().map(|version| (version.key, version.version)).collect();
-        ensure(numbers.len() == 150, || format!("150 writes have {} different numbers", numbers.len()))
+        let stored = run.coverage.hits(Point::S3Stored);
+        ensure(stored == 100, || format!("{stored} of 100 objects were stored"))?;
+        let commits = run.history.catalog.iter().flat_map(|catalogued| &catalogued.commits);
+        let late = commits.filter(|commit| commit.content.is_some() && commit.version > 2).count();
+        ensure(late == 50, || format!("{late} of 50 objects got a higher number than their tombstones"))
     },
 };

@@ -10,9 +10,10 @@ mod versions;
 use std::collections::BTreeMap;
 
 use lode_core::api_server::ApiServer;
-use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
+use lode_core::api_server::messages::versions::{VersionInput, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse, RelayFailure, UploadTerms};
 use lode_core::bus::BusEvent;
+use lode_core::catalog::Properties;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::locate::Probe;
 use lode_core::machine::{Effects, Machine as _};
@@ -22,7 +23,7 @@ use lode_core::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, TransferFai
 use self::upkeep::Copying;
 use self::versions::{VersionedTask, relayed};
 use super::World;
-use super::exchange::{Answer, Ask, BodyEnd, Exchange, ExchangeId, Owner, Party, PutBody};
+use super::exchange::{Answer, Ask, BodyEnd, Exchange, ExchangeId, Owner, Party, PutBody, VersionedAsk};
 use super::queue::Event;
 use super::watch::{ApiWatch, Noticed};
 use super::window::Window;
@@ -57,6 +58,8 @@ struct Task {
     client_gone: bool,
     /// Extra state for requests about versions.
     versioned: Option<VersionedTask>,
+    /// What the state machine must learn about the body before a copy is complete.
+    described: Option<Properties>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -105,6 +108,7 @@ impl World<'_> {
     pub(crate) fn api_ends(&mut self, node: Node) {
         self.end_beliefs(node);
         self.note_stale(node, false);
+        self.s3_server_ends(node);
         let slot = self.slot(node);
         if let Some(api) = self.apis.get_mut(slot) {
             *api = ApiNode::default();
@@ -219,6 +223,9 @@ impl World<'_> {
     pub(crate) fn api_accepts(&mut self, node: Node, exchange: ExchangeId, request: RequestId) {
         let Some(open) = self.exchanges.get(exchange.0) else { return };
         let ask = open.ask.clone();
+        if let Ask::Versioned(VersionedAsk::S3(sent)) = ask {
+            return self.s3_accepts(node, exchange, request, sent);
+        }
         let body = match &ask {
             Ask::Put { body, .. } => Some(ClientBody { body: *body, end: None, gone: false }),
             Ask::Get { .. }
@@ -237,13 +244,14 @@ impl World<'_> {
             relay: None,
             client_gone: false,
             versioned: self.has_catalog().then(VersionedTask::default),
+            described: if let Ask::Put { new: Some(put), .. } = &ask { put.described.clone() } else { None },
         };
         let slot = self.slot(node);
         if let Some(api) = self.apis.get_mut(slot) {
             api.tasks.insert(request.0, task);
         }
         let operation = match ask {
-            Ask::Put { new: Some(new), .. } => VersionOperation::Put(NewVersion::clone(&new)).into(),
+            Ask::Put { new: Some(put), .. } => VersionOperation::Put(put.new.clone()).into(),
             Ask::Put { name, body, only_if, .. } if self.has_catalog() => self.put_of_version(name, &body, only_if),
             Ask::Put { name, body, .. } => {
                 let declared_bytes = body.declared.then_some(body.size_bytes);
@@ -262,6 +270,9 @@ impl World<'_> {
     }
 
     fn respond_api(&mut self, node: Node, request: RequestId, response: ApiResponse) {
+        if let Some(client) = self.task(node, request).map(|task| task.client) {
+            self.s3_note_response(client, &response);
+        }
         let answer = match response {
             ApiResponse::Stored { checksum, .. } => {
                 Answer::Stored { content: checksum.and_then(super::content_of), version: None }
@@ -281,7 +292,7 @@ impl World<'_> {
     /// A client has disconnected. The task that serves it may notice this at once, or only when it writes to the
     /// client; the simulation does both.
     pub(crate) fn api_lost_client(&mut self, node: Node, request: RequestId) {
-        let Some(task) = self.task(node, request) else { return };
+        let Some(task) = self.task(node, request) else { return self.s3_lost_client(node, request) };
         task.client_gone = true;
         if task.body.is_some_and(|body| body.end.is_none()) {
             return self.api_body_ends(node, request, BodyEnd::Broken);
@@ -319,6 +330,9 @@ impl World<'_> {
     ) {
         let input = match owner {
             Owner::Upload { request, upload } => {
+                if let Some(properties) = self.task(node, request).and_then(|task| task.described.take()) {
+                    self.feed_api(node, VersionInput::Described { request, properties }.into());
+                }
                 let input = self.upload_answered(node, request, upload, sent, &answer);
                 self.feed_api(node, input);
                 return self.end_held_back_request(node, request);

@@ -93,7 +93,7 @@ impl Claim {
 #[derive(Debug)]
 struct Request {
     asker: Party,
-    ask: OperationId,
+    ask: Waiter,
     what: CatalogRequest,
     /// The generation of the catalog that the request is meant for.
     generation: u64,
@@ -107,6 +107,14 @@ struct Request {
     broken: bool,
     /// Whether the request will still be carried out, no matter what its API server was told.
     acts_later: bool,
+}
+
+/// Who waits for the answer to a request.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Waiter {
+    Machine(OperationId),
+    /// This step of an S3 handler.
+    Handler(u64),
 }
 
 /// The progress of a request.
@@ -147,7 +155,9 @@ impl CatalogNode {
         let bucket = CatalogRequest::SetBucket { bucket: Bucket::objects(), retention: setup.retention() };
         model.answer(BEGINNING, &bucket);
         if !super::s3::keys(plan).is_empty() {
-            model.answer(BEGINNING, &CatalogRequest::CreateBucket { bucket: super::s3::bucket() });
+            for bucket in crate::s3_log::BUCKETS.map(super::s3::parsed) {
+                model.answer(BEGINNING, &CatalogRequest::CreateBucket { bucket });
+            }
         }
         Some(Self {
             model,
@@ -195,6 +205,11 @@ impl World<'_> {
         self.catalog.is_some()
     }
 
+    /// Whether a backup was restored.
+    pub(crate) fn is_set_back(&self) -> bool {
+        self.history.catalog.as_ref().is_some_and(|catalogued| catalogued.set_back.is_some())
+    }
+
     /// The id of a blob. A blob that has none yet gets a new one.
     pub(crate) fn blob_id(&mut self, blob: BlobId) -> NameId {
         let Some(catalog) = &mut self.catalog else { return NameId(u32::MAX) };
@@ -234,15 +249,11 @@ impl World<'_> {
 
     /// Carries out a request at this instant.
     fn catalog_acts(&mut self, what: &CatalogRequest) -> Option<CatalogAnswer> {
-        let before = self.s3_before(what);
-        let sets_versioning = matches!(what, CatalogRequest::SetVersioning { .. }) && self.s3_versioning().is_none();
+        let before = matches!(what, CatalogRequest::ExpireTombstones { .. }).then(|| self.kept_blobs().len());
         let answer = self.look_into_catalog(what)?;
-        if sets_versioning {
-            self.s3_note_first_versioning();
-        }
         self.note_transaction(what, &answer);
-        if let Some(before) = before {
-            self.s3_note_removals(what, before);
+        if before.is_some_and(|before| self.kept_blobs().len() < before) {
+            self.hit(Point::S3TombstoneExpired);
         }
         Some(answer)
     }

@@ -66,8 +66,8 @@ impl World<'_> {
         if self.last_call.is_some_and(|call| self.history.calls.get(call).is_some_and(|call| call.ended.is_none())) {
             return self.queue.push(self.now + self.pause_between_reads(), Event::FinalReads);
         }
-        if self.s3_reads_last() {
-            return self.queue.push(self.now + self.pause_between_reads(), Event::FinalReads);
+        if self.s3_is_ending() {
+            return self.queue.push(self.now + QUIET_POLL, Event::FinalReads);
         }
         match self.last_call.take() {
             Some(call) if self.history.outside.is_empty() => self.check_promptness(call),
@@ -193,7 +193,7 @@ impl World<'_> {
         let reads = u32::try_from(self.last_calls().len()).unwrap_or(u32::MAX);
         let usual = 2 * self.longest_body + self.api_config.timing.locate_deadline();
         let read = if self.history.outside.is_empty() { usual } else { self.longest_request };
-        2 * self.longest_request + self.longest_upkeep() + reads * (read + SETTLING)
+        2 * self.longest_request + self.longest_upkeep() + self.longest_s3_ending() + reads * (read + SETTLING)
     }
 
     /// Whether the upkeep is busy all the time. This happens if members keep expiring, because each data server is

@@ -13,7 +13,7 @@ use lode_core::id::{OperationId, RequestId};
 use lode_core::time::Instant;
 use lode_core::transfer::TransferFailure;
 
-pub(crate) use self::messages::{Answer, AnswerBody, Ask, PutBody, VersionedAsk};
+pub(crate) use self::messages::{Answer, AnswerBody, Ask, PutBody, S3Put, VersionedAsk};
 use super::World;
 use super::queue::{Event, Lane};
 use crate::chance::Purpose;
@@ -92,7 +92,7 @@ pub(crate) enum Owner {
     Upkeep(Keeping),
     /// An operator's command to a data server.
     Operator,
-    /// A step of an S3 call.
+    /// A step of an S3 client or handler.
     S3(u64),
     /// A request to a seed API server.
     Seed(u64),
@@ -292,7 +292,7 @@ impl World<'_> {
         arrives: Instant,
         label: impl FnOnce() -> String,
     ) {
-        if !self.trace.is_kept() {
+        if !self.trace.is_kept() || from == to {
             return;
         }
         let sent = self.now;
@@ -322,7 +322,7 @@ pub(crate) enum Fate {
 
 impl World<'_> {
     pub(super) fn draw_fate(&mut self, asker: Node, target: Node) -> Fate {
-        if self.faults.is_empty() {
+        if self.faults.is_empty() || asker == target {
             return Fate::Good;
         }
         if self.faults.on(Kind::NoBodies, asker) || self.faults.on(Kind::NoBodies, target) {

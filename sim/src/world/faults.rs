@@ -36,7 +36,7 @@ impl Faults {
     /// When the link from one node to the other works again; `None` if it works now.
     #[inline]
     pub(crate) fn blocked_until(&self, from: Node, to: Node) -> Option<Instant> {
-        if self.is_empty() { None } else { self.blocked_by_some_until(from, to) }
+        if self.is_empty() || from == to { None } else { self.blocked_by_some_until(from, to) }
     }
 
     fn blocked_by_some_until(&self, from: Node, to: Node) -> Option<Instant> {

@@ -18,8 +18,8 @@ pub(crate) use self::versions::{catalog_outcome, catalog_request};
 
 pub(crate) fn ask(ask: &Ask) -> String {
     match ask {
-        Ask::Put { new: Some(new), body, .. } => {
-            format!("PUT {} ({} bytes, content {})", new.path.key, body.size_bytes, body.content.0)
+        Ask::Put { new: Some(put), body, .. } => {
+            format!("PUT {} ({} bytes, content {})", put.new.path.key, body.size_bytes, body.content.0)
         }
         Ask::Put { name, body, only_if, .. } => {
             let condition = only_if.map(|required| format!(" if {required}")).unwrap_or_default();

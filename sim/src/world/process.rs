@@ -301,6 +301,9 @@ impl World<'_> {
     }
 
     pub(crate) fn link_delay(&mut self, from: Node, to: Node) -> Duration {
+        if from == to {
+            return Duration::ZERO;
+        }
         let (low, high) = self.plan.pace.link_us;
         let slower = self.faults.longest(Kind::SlowLink, from, to);
         let chance = self.chance.between(from, to, Purpose::Latency);

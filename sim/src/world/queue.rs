@@ -92,8 +92,11 @@ pub(crate) enum Event {
         run: u32,
         step: super::seed::SeedStep,
     },
-    /// A pause of an S3 client is over, or it notices that its API server is gone.
-    S3(u64),
+    /// A pause of an S3 client or handler is over.
+    S3 {
+        node: Node,
+        step: u64,
+    },
     /// The cluster has had the time to recover. Each name is read once more.
     FinalReads,
 }

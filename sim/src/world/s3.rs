@@ -1,272 +1,349 @@
-//! Clients that speak S3, and the S3 endpoints of the API servers.
+//! S3: clients send signed requests to API servers, which handle them with the core's `Service`.
 //!
-//! One S3 call consists of many requests to the state machine of an API server, and a client makes many calls for one
-//! upload. Both are written as asynchronous functions, like the real endpoint. Nothing is asynchronous about running
-//! them: a task gives the world an [`Order`], and goes on when the world has its result.
-//!
-//! An S3 call ends without an answer when its API server restarts, or when one of the requests breaks off. Since a
-//! request can break off at any step, this covers an API server that is killed between any two steps.
+//! Clients and handlers are [tasks]. This file carries out what they order. An operation for the state machine is an
+//! exchange of the server with itself, which takes no time and has no faults. A handler is dropped when its process ends,
+//! and often when its client is gone.
 
-mod clients;
+mod client;
 mod ending;
-mod endpoint;
-mod ledger;
+mod host;
+mod http;
+mod operator;
+mod requests;
+mod responses;
+mod state;
+mod tasks;
 
-use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
-use std::future::Future;
-use std::pin::Pin;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use std::task::{Context, Poll, Waker};
+use std::sync::Arc;
 use std::time::Duration;
 
-use lode_core::catalog::{Bucket, Key, ObjectPath};
-use lode_core::s3::manifest::Manifest;
-use lode_core::time::Instant;
+use lode_core::api_server::messages::ApiResponse;
+use lode_core::api_server::messages::upkeep::UpkeepInput;
+use lode_core::api_server::messages::versions::{VersionHead, VersionOperation};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, ObjectPath, Version};
+use lode_core::config::ApiConfig;
+use lode_core::id::{OperationId, RequestId};
+use lode_core::s3::service::{Host as _, Service};
 
-use self::clients::Client;
+use self::client::{Client, Records};
+use self::ending::Ending;
+use self::host::Server;
+use self::http::Received;
+pub(crate) use self::http::{Sent, parsed};
+use self::tasks::{Clocks, Order, Outcome, Tasks};
 use super::World;
-use super::exchange::{Answer, AnswerBody, Ask, ExchangeId, Owner, Party};
+use super::catalog::{Waiter, wall_time};
+use super::exchange::{Answer, AnswerBody, Ask, ExchangeId, Fate, Owner, Party, PutBody, VersionedAsk};
 use super::queue::Event;
+use crate::chance::{Purpose, stream};
 use crate::coverage::Point;
-use crate::history::ContentId;
-use crate::history::s3::{Extent, S3History};
+use crate::history::NameId;
 use crate::node::Node;
-use crate::plan::{Action, Operation, Plan, S3Action};
+use crate::plan::kind::Kind;
+use crate::plan::{Action, BodyFlaw, BucketChange, FaultKind, Operation, Plan, S3Action};
+use crate::s3_log::{Bytes, DAY, Log, Signer};
 
-/// The content numbers of bodies that are sent through S3 begin here. Those of other bodies are far smaller.
-const FIRST_CONTENT: u32 = 1 << 24;
-
-/// All tasks of S3 clients and endpoints.
+/// Everything about S3 in a world.
 #[derive(Default)]
-pub(crate) struct S3Clients {
-    desk: Rc<Desk>,
-    tasks: Vec<Task>,
-    /// Answers whose bodies are still to come, by step.
-    heads: BTreeMap<u64, Answer>,
-    are_last_reads_begun: bool,
+pub(crate) struct S3World {
+    tasks: Tasks,
+    records: Rc<Records>,
+    /// The API servers that have handled a request since they started.
+    servers: BTreeMap<Node, (Arc<Server>, Rc<Service>)>,
+    /// The task of each request that a server has accepted.
+    handlers: BTreeMap<(Node, RequestId), u64>,
+    open: BTreeMap<u64, OpenStep>,
+    ending: Ending,
 }
 
-type Task = Pin<Box<dyn Future<Output = ()>>>;
-
-/// What the tasks and the world share.
-#[derive(Default)]
-struct Desk {
-    now: Cell<Instant>,
-    next_step: Cell<u64>,
-    next_content: Cell<u32>,
-    next_upload: Cell<u64>,
-    orders: RefCell<Vec<(u64, Order)>>,
-    results: RefCell<BTreeMap<u64, Option<Told>>>,
-    /// Whether a task has ended a step for which another one may wait.
-    has_ended_step: Cell<bool>,
-    begun: RefCell<Vec<Task>>,
-    points: RefCell<Vec<Point>>,
-    history: RefCell<S3History>,
-    /// The manifests, by the content of their blobs.
-    manifests: RefCell<BTreeMap<ContentId, Rc<Manifest>>>,
+/// A step whose outcome is still to come.
+struct OpenStep {
+    node: Node,
+    exchange: Option<ExchangeId>,
+    /// Whether it is a question of a server to the catalog.
+    asks_catalog: bool,
+    /// The outcome, while the answer is on its way.
+    outcome: Outcome,
 }
 
-/// What a task wants from the world.
-enum Order {
-    /// Sends a request to an API server, as a part of an S3 call. All requests of a call must reach the same run of the
-    /// server, which the first one determines.
-    Ask {
-        client: Node,
-        server: Node,
-        run: Rc<Cell<Option<u32>>>,
-        ask: Box<Ask>,
-    },
-    Wait(Duration),
-}
-
-/// A complete answer to a request.
-#[derive(Debug)]
-struct Told {
-    answer: Answer,
-    body: Option<AnswerBody>,
-}
-
-/// Waits for the result of an order. `None` means that there is no complete answer, or that the time is over.
-struct Step {
-    desk: Rc<Desk>,
-    number: u64,
-}
-
-impl Future for Step {
-    type Output = Option<Told>;
-
-    fn poll(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Told>> {
-        let result = self.desk.results.borrow_mut().remove(&self.number);
-        result.map_or(Poll::Pending, Poll::Ready)
-    }
-}
-
-impl Desk {
-    fn step(self: &Rc<Self>) -> Step {
-        let number = self.next_step.get();
-        self.next_step.set(number + 1);
-        Step { desk: Rc::clone(self), number }
-    }
-
-    fn order(self: &Rc<Self>, order: Order) -> Step {
-        let step = self.step();
-        self.orders.borrow_mut().push((step.number, order));
-        step
-    }
-
-    /// Ends a step from within a task.
-    fn end_step(&self, step: u64) {
-        self.results.borrow_mut().insert(step, None);
-        self.has_ended_step.set(true);
-    }
-
-    fn begin(&self, task: impl Future<Output = ()> + 'static) {
-        self.begun.borrow_mut().push(Box::pin(task));
-    }
-
-    fn hit(&self, point: Point) {
-        self.points.borrow_mut().push(point);
-    }
-
-    /// A new content that consists of these bytes; of its own if there are none.
-    fn content(&self, bytes: impl FnOnce(ContentId) -> Vec<Extent>) -> ContentId {
-        let number = self.next_content.get();
-        self.next_content.set(number + 1);
-        let content = ContentId(FIRST_CONTENT + number);
-        self.history.borrow_mut().objects.insert(content, bytes(content));
-        content
-    }
-
-    /// A number for each upload. Random numbers are not enough: two clients that begin at the same instant draw the same.
-    fn upload_number(&self) -> u64 {
-        self.next_upload.replace(self.next_upload.get() + 1)
-    }
-
-    /// A new content that a client sends.
-    fn sent(&self, length_bytes: u64) -> ContentId {
-        self.content(|content| vec![Extent { content, first: 0, length_bytes }])
-    }
-
-    fn bytes_of(&self, content: ContentId) -> Vec<Extent> {
-        self.history.borrow().objects.get(&content).cloned().unwrap_or_default()
-    }
-}
-
-/// The bucket of the S3 clients.
-pub(super) fn bucket() -> Bucket {
-    match "films".parse() {
-        Ok(bucket) => bucket,
-        Err(_) => unreachable!("this is the name of a bucket"),
-    }
-}
-
-fn path_of(key: u16) -> ObjectPath {
-    match format!("k{key}").parse::<Key>() {
-        Ok(key) => ObjectPath { bucket: bucket(), key },
-        Err(_) => unreachable!("this is a key"),
-    }
-}
-
-fn key_of(path: &ObjectPath) -> Option<u16> {
-    path.key.as_str().strip_prefix('k')?.parse().ok().filter(|_| path.bucket == bucket())
-}
-
-/// The keys that clients of this plan use through S3.
-pub(super) fn keys(plan: &Plan) -> std::collections::BTreeSet<u16> {
+/// The objects that clients of this plan use through S3.
+pub(super) fn keys(plan: &Plan) -> BTreeSet<u16> {
     let s3 = plan.operations.iter().filter(|operation| matches!(operation.action, Action::S3(_)));
     s3.map(|operation| operation.name).collect()
 }
 
-impl S3Clients {
-    /// Everything that happened.
-    pub(crate) fn history(&self) -> S3History {
-        self.desk.history.take()
+/// Makes days short if the plan has something for the passes that carry out lifecycle rules.
+pub(super) fn with_short_days(plan: &Plan, mut config: ApiConfig) -> ApiConfig {
+    let needs_passes = |operation: &Operation| {
+        matches!(
+            operation.action,
+            Action::S3(S3Action::Configure(BucketChange::Lifecycle(_)) | S3Action::RecreateBucket { .. })
+        )
+    };
+    if let Some(upkeep) = config.upkeep.as_mut().filter(|_| plan.operations.iter().any(needs_passes)) {
+        (upkeep.lifecycle_day, upkeep.lifecycle_every) = (DAY, DAY);
     }
+    config
 }
 
 impl World<'_> {
     /// A client begins what the plan wants it to do through S3.
     pub(crate) fn s3_client_acts(&mut self, operation: &Operation, action: S3Action) {
-        let client = self.s3_client(operation.client, operation.server, operation.name, operation.at_us);
-        self.s3.desk.begin(client.act(action));
+        let client = self.s3_client(operation.server, operation.name, &operation.at_us.to_string());
+        self.s3.tasks.spawn(operation.client, client.act(action));
         self.s3_goes_on();
     }
 
-    fn s3_client(&self, client: Node, server: Node, key: u16, at_us: u64) -> Client {
+    fn s3_client(&self, server: Node, key: u16, name: &str) -> Client {
         let apis = (1..=self.plan.cluster.apis).map(Node::Api);
         let (before, from): (Vec<_>, Vec<_>) = apis.partition(|api| *api < server);
-        let servers = from.into_iter().chain(before).collect();
-        let chance = crate::chance::stream(self.plan.seed, &format!("s3/{key}/{at_us}"));
-        Client::new(Rc::clone(&self.s3.desk), client, servers, key, chance)
+        Client {
+            desk: self.s3.tasks.desk.clone(),
+            records: Rc::clone(&self.s3.records),
+            servers: from.into_iter().chain(before).collect(),
+            key,
+            signer: Signer::Root,
+            chance: Rc::new(RefCell::new(stream(self.plan.seed, &format!("s3/{key}/{name}")))),
+            is_last: false,
+        }
     }
 
-    /// Whether any S3 client is still doing something.
+    /// Whether any client or handler is still doing something.
     pub(crate) fn s3_is_busy(&self) -> bool {
         !self.s3.tasks.is_empty()
     }
 
-    /// The head of an answer has arrived.
-    pub(crate) fn s3_answered(&mut self, step: u64, answer: Answer) {
-        if matches!(answer, Answer::Object { body: Some(_), .. }) {
-            self.s3.heads.insert(step, answer);
-        } else {
-            self.s3_step_ends(step, Some(Told { answer, body: None }));
-        }
+    /// Everything that clients were told. It can be taken once.
+    pub(crate) fn take_s3_log(&self) -> Log {
+        let has = |kind| self.plan.faults.iter().any(|fault| fault.kind.kind() == kind);
+        let slowness = (!has(Kind::ClockPause)).then(|| 1 + u32::from(has(Kind::ClockDrift)));
+        Log { clock_error: self.clock_error(), slowness, is_set_back: self.is_set_back(), ..self.s3.records.log.take() }
     }
 
-    /// The whole body has arrived.
-    pub(crate) fn s3_got_body(&mut self, step: u64, body: Option<AnswerBody>) {
-        let told = self.s3.heads.remove(&step).map(|answer| Told { answer, body });
-        self.s3_step_ends(step, told);
+    /// Whether a client may have set the versioning of a bucket, or deleted one.
+    pub(crate) fn s3_changes_buckets(&self) -> bool {
+        use crate::s3_log::{Asked, Facet};
+        self.s3.records.log.borrow().calls.iter().any(|call| {
+            matches!(
+                call.asked,
+                Asked::Set { facet: Facet::Versioning, .. } | Asked::CreateBucket { .. } | Asked::DeleteBucket
+            )
+        })
     }
 
-    /// A request has broken off, or a pause is over.
-    pub(crate) fn s3_breaks_off(&mut self, step: u64) {
-        self.s3.heads.remove(&step);
-        self.s3_step_ends(step, None);
+    /// How far the clock of the catalog may be wrong.
+    fn clock_error(&self) -> Duration {
+        let steps = self.plan.faults.iter().map(|fault| {
+            if let FaultKind::WallClockStep { node: Node::Catalog, by_us } = fault.kind {
+                by_us.unsigned_abs()
+            } else {
+                0
+            }
+        });
+        Duration::from_micros(steps.sum())
     }
 
-    fn s3_step_ends(&mut self, step: u64, told: Option<Told>) {
-        self.s3.desk.results.borrow_mut().insert(step, told);
+    fn s3_server(&mut self, node: Node) -> (Arc<Server>, Rc<Service>) {
+        let (seed, run, desk) = (self.plan.seed, self.process(node).run, &self.s3.tasks.desk);
+        let start = || {
+            let server = Arc::new(Server::new(desk.clone(), stream(seed, &format!("s3/{node}/{run}"))));
+            let service = Service::new(Arc::<Server>::clone(&server), host::settings(seed));
+            (server, Rc::new(service))
+        };
+        self.s3.servers.entry(node).or_insert_with(start).clone()
+    }
+
+    /// The request of a client has arrived.
+    pub(crate) fn s3_accepts(&mut self, node: Node, client: ExchangeId, request: RequestId, sent: Rc<Sent>) {
+        let fate = self.exchanges.get(client.0).map(|open| open.fate);
+        let is_cut = matches!(fate, Some(Fate::ResetEarly | Fate::Stalls | Fate::NoBodies));
+        let ((server, service), desk) = (self.s3_server(node), self.s3.tasks.desk.clone());
+        let task = self.s3.tasks.spawn(node, async move {
+            let response = match &*sent {
+                Sent::S3(request) => server.serve(&service, request, is_cut).await.map(Received::S3),
+                Sent::Operator(command) => Some(Received::Operator(operator::obey(&*server, command).await)),
+            };
+            desk.tell(Order::Respond { client, response });
+        });
+        self.s3.handlers.insert((node, request), task);
         self.s3_goes_on();
     }
 
-    /// Runs all tasks as far as they get, and carries out what they order.
-    fn s3_goes_on(&mut self) {
-        let desk = Rc::clone(&self.s3.desk);
-        desk.now.set(self.now);
-        let mut context = Context::from_waker(Waker::noop());
-        loop {
-            desk.has_ended_step.set(false);
-            self.s3.tasks.append(&mut desk.begun.borrow_mut());
-            self.s3.tasks.retain_mut(|task| task.as_mut().poll(&mut context).is_pending());
-            if desk.begun.borrow().is_empty() && !desk.has_ended_step.get() {
-                break;
-            }
-        }
-        for point in desk.points.take() {
-            self.hit(point);
-        }
-        for (step, order) in desk.orders.take() {
-            self.carry_out_s3(step, order);
+    /// A client has disconnected. Its handler may notice that at once, or run to its end.
+    pub(crate) fn s3_lost_client(&mut self, node: Node, request: RequestId) {
+        if let Some(handler) = self.s3.handlers.remove(&(node, request))
+            && self.chance.of(node, Purpose::Choice).bool()
+        {
+            self.hit(Point::S3ClientGone);
+            self.s3.tasks.cancel(|task, _| task == handler);
+            self.s3_goes_on();
         }
     }
 
-    fn carry_out_s3(&mut self, step: u64, order: Order) {
+    pub(crate) fn s3_server_ends(&mut self, node: Node) {
+        self.s3.servers.remove(&node);
+        self.s3.tasks.cancel(|_, of| of == node);
+        self.s3_goes_on();
+    }
+
+    /// The upkeep makes a request to its own server.
+    pub(crate) fn s3_upkeep_asks(&mut self, node: Node, ask: OperationId, operation: VersionOperation) {
+        self.hit(Point::S3Expires);
+        self.for_upkeep(node, async move |server| UpkeepInput::Answered {
+            ask,
+            response: server.ask(operation).await.into(),
+        });
+    }
+
+    pub(crate) fn s3_upkeep_reads(&mut self, node: Node, read: OperationId, upload: (ObjectPath, Version, u64)) {
+        self.for_upkeep(node, async move |server| UpkeepInput::UploadRead {
+            read,
+            target: server.target_of(upload.0, upload.1, upload.2).await,
+        });
+    }
+
+    fn for_upkeep(&mut self, node: Node, work: impl AsyncFnOnce(Arc<Server>) -> UpkeepInput + 'static) {
+        let ((server, _), desk) = (self.s3_server(node), self.s3.tasks.desk.clone());
+        self.s3.tasks.spawn(node, async move {
+            let input = work(server).await;
+            desk.tell(Order::Feed(Box::new(input.into())));
+        });
+        self.s3_goes_on();
+    }
+
+    /// The step that waits for the answer of this exchange, if one does.
+    fn step_of(&mut self, exchange: ExchangeId) -> Option<&mut OpenStep> {
+        let Owner::S3(step) = self.exchanges.get(exchange.0)?.owner else { return None };
+        self.s3.open.get_mut(&step)
+    }
+
+    /// The state machine responds. A handler gets all of the response, of which an [`Answer`] has only a part.
+    pub(crate) fn s3_note_response(&mut self, exchange: ExchangeId, response: &ApiResponse) {
+        if let Some(step) = self.step_of(exchange) {
+            step.outcome = Outcome::Response(Box::new(response.clone()));
+        }
+    }
+
+    /// The state machine begins to relay content.
+    pub(crate) fn s3_note_head(&mut self, exchange: ExchangeId, head: &VersionHead) {
+        if let Some(step) = self.step_of(exchange) {
+            step.outcome = Outcome::Content(Box::new(head.clone()), Bytes::default());
+        }
+    }
+
+    /// The head of an answer has arrived.
+    pub(crate) fn s3_answered(&mut self, step: u64, answer: &Answer) {
+        if !matches!(answer, Answer::Object { body: Some(_), .. }) {
+            self.s3_got_body(step, None);
+        }
+    }
+
+    /// The whole answer has arrived.
+    pub(crate) fn s3_got_body(&mut self, step: u64, body: Option<AnswerBody>) {
+        let Some(open) = self.s3.open.get_mut(&step) else { return };
+        let mut outcome = std::mem::replace(&mut open.outcome, Outcome::Nothing);
+        if let (Outcome::Content(_, content), Some(body)) = (&mut outcome, body) {
+            // Bytes that belong to no content become zeros, which the checkers notice.
+            let whole = body.content.and_then(|content| self.s3.tasks.desk.bytes_of(content)).unwrap_or_default();
+            let byte = |at| usize::try_from(at).ok().and_then(|at| whole.0.get(at).copied()).unwrap_or(0);
+            *content = Bytes((body.first..body.first + body.length_bytes).map(byte).collect());
+        }
+        self.s3_step_ends(step, outcome);
+    }
+
+    /// An exchange has broken off, or a pause is over.
+    pub(crate) fn s3_breaks_off(&mut self, step: u64) {
+        self.s3_step_ends(step, Outcome::Nothing);
+    }
+
+    pub(crate) fn s3_catalogued(&mut self, step: u64, outcome: Result<CatalogAnswer, CatalogFailure>) {
+        self.s3_step_ends(step, Outcome::Catalog(Box::new(outcome)));
+    }
+
+    fn s3_step_ends(&mut self, step: u64, outcome: Outcome) {
+        let is_answered = match &outcome {
+            Outcome::Response(response) => !matches!(&**response, ApiResponse::Refused(why) if why.status() >= 500),
+            Outcome::Catalog(outcome) => outcome.is_ok(),
+            Outcome::Nothing | Outcome::Http(_) | Outcome::Content(..) => true,
+        };
+        self.close_step(step, is_answered);
+        self.s3.tasks.desk.end_step(step, outcome);
+        self.s3_goes_on();
+    }
+
+    fn close_step(&mut self, step: u64, is_answered: bool) -> Option<ExchangeId> {
+        let open = self.s3.open.remove(&step)?;
+        if open.asks_catalog && !is_answered {
+            self.s3.records.log.borrow_mut().unanswered.push((open.node, self.now));
+        }
+        open.exchange
+    }
+
+    /// Runs all tasks as far as they get, and carries out what they order. That only schedules events, so this may be
+    /// called in the middle of anything.
+    fn s3_goes_on(&mut self) {
+        while let Some((task, node)) = self.s3.tasks.next_woken() {
+            let (local, wall) = (self.local_now(node), wall_time(self.wall_us(node)));
+            self.s3.tasks.poll(task, Clocks { node, world: self.now, local, wall });
+        }
+        for point in self.s3.records.points.take() {
+            self.hit(point);
+        }
+        while let Some((node, step, order)) = self.s3.tasks.desk.next_order() {
+            self.carry_out_s3(Party { node, run: self.run_of(node).unwrap_or(0) }, step, order);
+        }
+    }
+
+    fn carry_out_s3(&mut self, party: Party, step: u64, order: Order) {
+        let Party { node, run } = party;
+        let mut open = OpenStep { node, exchange: None, asks_catalog: false, outcome: Outcome::Nothing };
+        let mut ask = |world: &mut Self, target, ask, patience| {
+            open.exchange = Some(world.open_exchange(party, target, ask, Owner::S3(step), patience));
+        };
         match order {
-            Order::Wait(time) => self.queue.push(self.now + time, Event::S3(step)),
-            Order::Ask { client, server, run, ask } => {
-                let running = self.run_of(server);
-                if running.is_none() || run.get().is_some_and(|run| Some(run) != running) {
-                    let notices = self.now + self.link_delay(server, client);
-                    return self.queue.push(notices, Event::S3(step));
+            Order::Sleep(time) => return self.queue.push(self.waited(node, self.now, time), Event::S3 { node, step }),
+            Order::Feed(input) => return self.queue.push(self.now, Event::Api { node, run, input }),
+            Order::Cancel => return self.close_step(step, false).into_iter().for_each(|open| self.abandon(open)),
+            Order::Respond { client, response } => return self.s3_responds(client, response),
+            Order::Send { server, mut request, patience } => {
+                // Clients go by the clock of their server, as those do that have been told of a skew.
+                if let Sent::S3(request) = &mut request {
+                    request.sign(wall_time(self.wall_us(server)));
                 }
-                run.set(running);
-                let patience = Some(self.longest_request);
-                let _known_by_its_owner: ExchangeId =
-                    self.open_exchange(Party { node: client, run: 0 }, server, *ask, Owner::S3(step), patience);
+                ask(self, server, Ask::Versioned(VersionedAsk::S3(Rc::new(request))), Some(patience));
+            }
+            Order::Ask(operation) => {
+                let asks_catalog = matches!(*operation, VersionOperation::AskCatalog(_));
+                ask(self, node, Ask::Versioned(VersionedAsk::OfS3(operation.into())), None);
+                open.asks_catalog = asks_catalog;
+            }
+            Order::Put { put, body, is_cut } => {
+                let (content, size_bytes) = (self.s3.tasks.desk.number_of(&body), body.0.len() as u64);
+                let flaw = if is_cut { BodyFlaw::Cut } else { BodyFlaw::None };
+                let body = PutBody { content, size_bytes, declared: true, flaw, whole: true };
+                let (name, new) = (NameId::NOBODYS, Some(put.into()));
+                ask(self, node, Ask::Put { name, body, only_if: None, label: None, new }, None);
+            }
+            Order::AskCatalog(what) => {
+                self.ask_catalog(party, Waiter::Handler(step), *what);
+                open.asks_catalog = true;
             }
         }
+        self.s3.open.insert(step, open);
+    }
+
+    fn s3_responds(&mut self, client: ExchangeId, response: Option<Received>) {
+        let Some(response) = response else { return self.break_later(client, "the rest of the body is unavailable") };
+        let status = match &response {
+            Received::S3(response) => response.status,
+            Received::Operator(_) => 200,
+        };
+        if let Some(step) = self.step_of(client) {
+            step.outcome = Outcome::Http(response);
+        }
+        self.answer(client, Answer::Status(status));
     }
 }

@@ -53,8 +53,9 @@ impl World<'_> {
                 self.open_exchange(asker, target, ask, owner, Some(patience));
             }
             UpkeepEffect::ListVersions { .. } => unreachable!("no catalog is rebuilt or reconciled here"),
-            UpkeepEffect::Request { .. } | UpkeepEffect::ReadUpload { .. } => {
-                unreachable!("no bucket has lifecycle rules here")
+            UpkeepEffect::Request { ask, operation } => self.s3_upkeep_asks(asker.node, ask, *operation),
+            UpkeepEffect::ReadUpload { read, path, version, size_bytes } => {
+                self.s3_upkeep_reads(asker.node, read, (path, version, size_bytes));
             }
             UpkeepEffect::Copy { copy, blob, from, to, patience } => {
                 let (source, to) = (self.owner_of(&from), self.owner_of(&to));

@@ -22,6 +22,7 @@ use crate::history::{ContentId, NameId, Required};
 use crate::node::Node;
 use crate::plan::BodyFlaw;
 use crate::world::World;
+use crate::world::catalog::Waiter;
 use crate::world::exchange::{Answer, AnswerBody, Ask, ExchangeId, Owner, Party, PutBody, VersionedAsk};
 
 /// Maximum number of versions in one answer. Same as `MAX_PAGE` in core/src/catalog/listing.rs, the default of the API
@@ -54,7 +55,7 @@ pub(super) fn relayed(relay: OperationId, outcome: Result<(), RelayFailure>, is_
 impl World<'_> {
     pub(super) fn carry_out_version(&mut self, asker: Party, effect: VersionEffect) {
         match effect {
-            VersionEffect::AskCatalog { ask, what } => self.ask_catalog(asker, ask, what),
+            VersionEffect::AskCatalog { ask, what } => self.ask_catalog(asker, Waiter::Machine(ask), what),
             VersionEffect::UploadCopies { request, copies, blob, description, quorum: _, terms } => {
                 let name = self.blob_id(blob);
                 self.describe(name, description);
@@ -140,6 +141,7 @@ impl World<'_> {
 
     pub(super) fn version_operation(&self, asked: VersionedAsk) -> ApiOperation {
         let operation = match asked {
+            VersionedAsk::S3(_) => unreachable!("a handler takes these"),
             VersionedAsk::OfS3(operation) => VersionOperation::clone(&operation),
             VersionedAsk::Get { name, selection, version } => {
                 let version = version.and_then(Version::new);
@@ -192,7 +194,7 @@ impl World<'_> {
                 Answer::Object { head: head.object, body, version: Some(head.version.number()) }
             }
             VersionResponse::Catalog(answer) => Answer::Catalogued(answer),
-            // The S3 endpoint reads the pieces itself.
+            // The S3 handler reads the pieces itself.
             VersionResponse::Pieces(found) => {
                 let VersionHead { object: head, version, .. } = found.head;
                 Answer::Object { head, body: None, version: Some(version.number()) }

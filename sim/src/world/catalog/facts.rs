@@ -107,8 +107,7 @@ impl World<'_> {
 
     /// A server logs at level error that its catalog is stale. This is only allowed after a backup was restored.
     fn check_alarm(&mut self, commits: &[BlobId]) {
-        let was_set_back = self.history.catalog.as_ref().is_some_and(|catalogued| catalogued.set_back.is_some());
-        if !was_set_back {
+        if !self.is_set_back() {
             let text = format!(
                 "an API server considers the catalog stale, but it was never restored from a backup; it was asked \
                  about {commits:?}"
@@ -164,18 +163,26 @@ impl World<'_> {
         if let Some(catalogued) = &mut self.history.catalog {
             catalogued.commits.push(Committed { at, name, version, blob, content, holders });
         }
-        self.s3_note_commit(commit, written);
         for garbage in &written.garbage {
             self.note_gone(garbage);
         }
     }
 
-    pub(crate) fn note_gone(&mut self, garbage: &Garbage) {
+    fn note_gone(&mut self, garbage: &Garbage) {
         let (at, blob) = (self.now, self.blob_id(garbage.blob));
         self.mark(Node::Catalog, MarkKind::Version, || format!("blob {} is garbage", garbage.blob));
         if let Some(catalogued) = &mut self.history.catalog {
             catalogued.gone.push(Gone { at, blob });
         }
-        self.s3_note_gone(blob);
+    }
+
+    /// A copy was removed of a blob that the catalog does not list. The catalog drops some blobs of S3 clients without
+    /// naming them in an answer. Whether it was right to do so is for the rules of S3 to say.
+    pub(crate) fn note_unlisted(&mut self, blob: NameId) {
+        let Some(catalogued) = &mut self.history.catalog else { return };
+        let is_of_s3 = catalogued.commits.iter().any(|commit| commit.blob == blob && commit.name == NameId::NOBODYS);
+        if is_of_s3 && !catalogued.gone.iter().any(|gone| gone.blob == blob) {
+            catalogued.gone.push(Gone { at: self.now, blob });
+        }
     }
 }

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use lode_core::api_server::messages::versions::VersionInput;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
-use lode_core::id::OperationId;
 
-use super::{CatalogStep, Doing, LATEST_US, PATIENCE, Request, Stage};
+use super::{CatalogStep, Doing, LATEST_US, PATIENCE, Request, Stage, Waiter};
 use crate::chance::Purpose;
 use crate::coverage::Point;
 use crate::node::Node;
@@ -20,15 +19,18 @@ use crate::world::queue::{Event, Lane};
 
 impl World<'_> {
     /// An API server sends a request to the catalog.
-    pub(crate) fn ask_catalog(&mut self, asker: Party, ask: OperationId, what: CatalogRequest) {
+    pub(crate) fn ask_catalog(&mut self, asker: Party, ask: Waiter, what: CatalogRequest) {
         let arrives = self.now + self.link_delay(asker.node, Node::Catalog);
         let ways = (asker.node, Node::Catalog);
         self.note_message(MessageKind::Request, ways, arrives, || label::catalog_request(&what));
         let breaks_off = self.draw_break();
         let given_up = self.waited(asker.node, self.now, PATIENCE);
         let machine = self.apis.get(self.slot(asker.node)).and_then(|api| api.machine.as_ref());
-        let generation = machine.map_or(0, |machine| machine.catalog_generation(ask));
         let Some(catalog) = &mut self.catalog else { return };
+        let generation = match ask {
+            Waiter::Machine(ask) => machine.map_or(0, |machine| machine.catalog_generation(ask)),
+            Waiter::Handler(_) => catalog.generation,
+        };
         let request = catalog.next_request;
         catalog.next_request += 1;
         let (stage, told, broken, acts_later) = (Stage::Travelling, false, false, false);
@@ -127,6 +129,7 @@ impl World<'_> {
             return false;
         };
         let (asker, ask, what, told) = (open.asker, open.ask, open.what.clone(), open.told);
+        let Waiter::Machine(ask) = ask else { return false };
         self.forget_catalog_request(request);
         if !told && self.run_of(asker.node) == Some(asker.run) {
             self.feed_api(asker.node, VersionInput::Reconnected { ask, what, generation }.into());
@@ -233,10 +236,13 @@ impl World<'_> {
         self.tell_of_catalog(asker, ask, Err(CatalogFailure::Unknown { reason }));
     }
 
-    fn tell_of_catalog(&mut self, asker: Party, ask: OperationId, outcome: Result<CatalogAnswer, CatalogFailure>) {
+    fn tell_of_catalog(&mut self, asker: Party, ask: Waiter, outcome: Result<CatalogAnswer, CatalogFailure>) {
         if self.run_of(asker.node) == Some(asker.run) {
             self.note_standing(asker.node, &outcome);
-            self.feed_api(asker.node, VersionInput::Catalogued { ask, outcome }.into());
+            match ask {
+                Waiter::Machine(ask) => self.feed_api(asker.node, VersionInput::Catalogued { ask, outcome }.into()),
+                Waiter::Handler(step) => self.s3_catalogued(step, outcome),
+            }
         }
     }
 

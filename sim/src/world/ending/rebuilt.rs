@@ -1,11 +1,10 @@
-//! Rule `rebuilt_is_whole`: a catalog that is rebuilt from the data servers has all versions, with their numbers, and
-//! all pieces of their objects.
+//! Rule `rebuilt_is_whole`: a catalog that is rebuilt from the data servers has all versions, with their numbers.
 //!
 //! This is tried when every blob has its copies. A blob on the disks that is no version, or not any more, may come back
 //! as one (`lode_core::catalog::rebuild`). So objects with such a blob are left out. Versions are ordered by time, so
 //! nothing is promised if a clock was set back. A disk that has failed takes no labels until its server restarts, so a
-//! version that is only on such disks may come back with another number. The objects of S3 clients and their parts are left out if a blob is lost,
-//! or if versioning was set: the note about it, which a rebuild needs, is not modelled.
+//! version that is only on such disks may come back with another number.
+//! The objects of S3 clients are left out if a blob is lost, if versioning was set, or if a bucket was deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,6 +18,7 @@ use lode_core::wire::DiskTrouble;
 use crate::coverage::Point;
 use crate::node::Node;
 use crate::plan::kind::Kind;
+use crate::s3_log::BUCKETS;
 use crate::world::World;
 use crate::world::catalog::wall_time;
 
@@ -44,8 +44,10 @@ impl World<'_> {
         let CatalogAnswer::Blobs(back) = rebuilt.answer(self.catalog_wall(), &all) else { return };
         self.hit(Point::CheckedRebuild);
         let numbers: BTreeMap<BlobId, _> = back.iter().map(|held| (held.record.blob, held.record.version)).collect();
-        let is_whole = known.is_subset(&found) && self.s3_versioning().is_none();
-        let expected = kept.iter().filter(|held| is_whole || held.path.bucket == Bucket::objects());
+        let is_whole = known.is_subset(&found) && !self.s3_changes_buckets();
+        let expected = kept.iter().filter(|held| {
+            held.path.bucket == Bucket::objects() || (is_whole && BUCKETS.contains(&held.path.bucket.as_str()))
+        });
         for HeldBlob { path, record, .. } in expected.filter(|held| found.contains(&held.record.blob)) {
             let number = numbers.get(&record.blob);
             let is_right = number == Some(&record.version) || (number.is_some() && !numbered.contains(&record.blob));
@@ -53,9 +55,6 @@ impl World<'_> {
                 let text = format!("version {} of {path} is version {number:?} in a rebuilt catalog", record.version);
                 self.violated("rebuilt_is_whole", Node::Catalog, text);
             }
-        }
-        if let Some(missing) = self.missing_piece(&back).filter(|_| is_whole && doubtful.is_empty()) {
-            self.violated("rebuilt_is_whole", Node::Catalog, format!("in a rebuilt catalog, {missing}"));
         }
     }
 

@@ -8,13 +8,10 @@
 //! | `rot_is_mended` | no copy has a flipped bit if there are enough intact ones; otherwise it is better than none |
 //! | `copies_are_noted` | the catalog lists each copy, and lists no copy that does not exist |
 //! | `labels_are_told` | each copy has a label with its version |
-//! | `dead_parts_are_gone` | no part of an upload is left if the upload has ended and no object needs it |
 //! | `no_orphans` | no data server keeps a blob that belongs to no version, unless its clock says the blob is too young |
 //!
 //! A copy whose folder could not be synced does not count until its server restarts: it is neither counted nor missed.
 //! A version that has lost all its copies to empty disks and flipped bits cannot be repaired, so no rule applies to it.
-//!
-//! Dead parts stay for a while by the catalog's clock, so `dead_parts_are_gone` does not apply if that was set back.
 //!
 //! A data server with a failed disk is treated as gone until it restarts. Its copies are made again on other servers,
 //! and no rule applies to what is left on its disk, because labels cannot be written there and blobs cannot be removed.
@@ -33,7 +30,7 @@ use crate::coverage::Point;
 use crate::history::NameId;
 use crate::node::Node;
 use crate::plan::kind::Kind;
-use crate::plan::{Cluster, FaultKind, UpkeepSetup};
+use crate::plan::{Cluster, UpkeepSetup};
 use crate::world::World;
 
 /// More than the writes at the end of a run store.
@@ -63,7 +60,7 @@ impl World<'_> {
     }
 
     /// Time limit for the upkeep once there are no more faults.
-    pub(super) fn longest_upkeep(&self) -> Duration {
+    pub(crate) fn longest_upkeep(&self) -> Duration {
         let blobs = self.plan.operations.iter().map(|operation| operation.action.blobs()).sum();
         let longest = |setup: UpkeepSetup| setup.longest(&self.api_config, blobs, self.put_bytes());
         self.upkeep_setup().map_or(Duration::ZERO, longest) + 20 * self.longest_body
@@ -128,8 +125,8 @@ impl World<'_> {
     /// Whether the rules can be promised at all. They cannot if disks are too small for everything, if two servers
     /// share an address, or if the timeouts are too short for storing a copy.
     fn promises_upkeep(&self) -> bool {
-        let was_set_back = self.history.catalog.as_ref().is_some_and(|catalogued| catalogued.set_back.is_some());
-        let is_promised = self.promises_final_reads() && self.keeps_members() && self.twins.is_empty() && !was_set_back;
+        let is_promised =
+            self.promises_final_reads() && self.keeps_members() && self.twins.is_empty() && !self.is_set_back();
         self.upkeep_setup().is_some() && is_promised && self.has_room() && self.is_patient()
     }
 
@@ -174,13 +171,6 @@ impl World<'_> {
             self.complain_of_copies(&servers, held, name, &mut complaints);
         }
         self.complain_of_orphans(&servers, &known, &mut complaints);
-        let clock_is_steady =
-            !self.plan.faults.iter().any(
-                |fault| matches!(fault.kind, FaultKind::WallClockStep { node: Node::Catalog, by_us } if by_us < 0),
-            );
-        let dead = Self::dead_parts(&kept).filter(|_| clock_is_steady);
-        let dead = dead.map(|path| format!("{path} is still there, but its upload is dead"));
-        complaints.extend(dead.map(|text| ("dead_parts_are_gone", Node::Catalog, text)));
         complaints
     }
 

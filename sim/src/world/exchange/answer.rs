@@ -104,7 +104,7 @@ impl World<'_> {
             | Owner::Remove(_)
             | Owner::Marker(_)
             | Owner::Upkeep(_) => self.api_answered(asker.node, exchange, owner, sent, answer),
-            Owner::S3(step) => self.s3_answered(step, answer),
+            Owner::S3(step) => self.s3_answered(step, &answer),
             Owner::Operator => {}
             Owner::Seed(task) => self.seed_answered(asker.node, exchange, task, answer),
         }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::{BlobId, CatalogAnswer, VersionLabel};
+use lode_core::catalog::{BlobId, CatalogAnswer, Properties, VersionLabel};
 use lode_core::data_server::messages::{DataOperation, DataResponse};
 use lode_core::locate::Collect;
 use lode_core::refusal::Refusal;
@@ -13,17 +13,18 @@ use lode_core::select::{ObjectHead, Selection};
 use crate::history::{ContentId, NameId, Required};
 use crate::node::Node;
 use crate::plan::BodyFlaw;
+use crate::world::s3::Sent;
 
 #[derive(Debug, Clone)]
 pub(crate) enum Ask {
     /// Only clients in a cluster with a catalog set `only_if`. Only servers that copy a version set `label`. An S3
-    /// endpoint sets `new`, and the name means nothing then.
+    /// handler sets `new`, and the name means nothing then.
     Put {
         name: NameId,
         body: PutBody,
         only_if: Option<Required>,
         label: Option<VersionLabel>,
-        new: Option<Rc<NewVersion>>,
+        new: Option<Rc<S3Put>>,
     },
     Get {
         name: NameId,
@@ -71,8 +72,18 @@ pub(crate) enum VersionedAsk {
         behind: Option<NameId>,
         limit: u16,
     },
-    /// A part of an S3 call.
+    /// The request of an S3 client or an operator.
+    S3(Rc<Sent>),
+    /// What an S3 handler asks its own state machine.
     OfS3(Rc<VersionOperation>),
+}
+
+/// A version that an S3 handler stores.
+#[derive(Debug)]
+pub(crate) struct S3Put {
+    pub(crate) new: NewVersion,
+    /// What the state machine learns when the whole body has passed.
+    pub(crate) described: Option<Properties>,
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -18,7 +18,7 @@ impl World<'_> {
     pub(super) fn exchange_arrives(&mut self, exchange: ExchangeId) {
         let Some(open) = self.exchanges.get(exchange.0) else { return };
         let (asker, target, fate) = (open.asker.node, open.target, open.fate);
-        let refused = self.faults.on(Kind::Refused, target);
+        let refused = asker != target && self.faults.on(Kind::Refused, target);
         let Some(run) = self.run_of(target).filter(|_| !refused) else {
             if refused {
                 self.hit(Point::FaultRefused);

@@ -24,6 +24,7 @@ pub(super) fn ask(ask: &VersionedAsk) -> String {
         VersionedAsk::Delete { name, only_if: Some(required) } => format!("DELETE o{} if {required}", name.0),
         VersionedAsk::Remove { name, version } => format!("DELETE o{}?version={version}", name.0),
         VersionedAsk::Versions { name } => format!("versions of o{}", name.0),
+        VersionedAsk::S3(sent) => sent.to_string(),
         VersionedAsk::OfS3(asked) => operation(asked),
         VersionedAsk::List { behind: None, limit } => format!("list {limit}"),
         VersionedAsk::List { behind: Some(name), limit } => format!("list {limit} after o{}", name.0),

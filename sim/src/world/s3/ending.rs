@@ -1,80 +1,163 @@
-//! The end of a run: every version that S3 clients have stored is read through each API server, and nothing may be left
-//! of dead uploads.
+//! The end of a run with S3 clients: everything that S3 shows is read, and compared with the blobs.
+//!
+//! | checker | the rule |
+//! |---|---|
+//! | `s3_same_everywhere` | two API servers show the same |
+//! | `no_blob_is_missing` | each blob that the catalog lists is on a disk, unless a disk with a copy was replaced |
+//! | `dead_parts_are_gone` | the catalog lists no blob with bytes of a client that no version and no upload needs |
+//!
+//! `no_orphans` checks that the disks have nothing else than the catalog lists.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
 
-use lode_core::catalog::pieces::{OfUpload, upload_path};
-use lode_core::catalog::{HeldBlob, ObjectPath, State};
-use lode_core::s3::call::UploadId;
+use lode_core::time::Instant;
 
-use super::{key_of, keys};
+use super::client::Client;
+use super::keys;
+use super::state::{VisibleState, read_state};
+use crate::coverage::Point;
+use crate::history::{ContentId, HoldingEnd, NameId};
 use crate::node::Node;
-use crate::world::{World, content_of};
+use crate::s3_log::{Asked, Call, Facet};
+use crate::world::World;
+
+/// The time for the last reads of S3 clients.
+const READING: Duration = Duration::from_secs(600);
+
+#[derive(Default)]
+pub(super) enum Ending {
+    #[default]
+    NotBegun,
+    Reading {
+        states: Rc<RefCell<Vec<VisibleState>>>,
+        /// Whether all clients had finished.
+        is_quiet: bool,
+    },
+    /// The blobs with these contents must go until then.
+    Clearing(BTreeSet<ContentId>, Instant),
+    Over,
+}
 
 impl World<'_> {
-    /// Begins the last reads, unless that was done. Returns whether they are still going on.
-    pub(crate) fn s3_reads_last(&mut self) -> bool {
-        let keys = keys(self.plan);
-        if keys.is_empty() || !self.history.outside.is_empty() {
-            return false;
-        }
-        if !std::mem::replace(&mut self.s3.are_last_reads_begun, true) {
-            // Clients that are still busy have had enough time.
-            self.s3.tasks.clear();
-            self.note_lost();
-            let readers = keys.into_iter().map(|key| self.s3_client(self.last_reader, Node::Api(1), key, u64::MAX));
-            let readers: Vec<_> = readers.collect();
-            self.s3.desk.begin(async move {
-                for reader in readers {
-                    reader.read_all().await;
-                }
-            });
-            self.s3_goes_on();
-        }
-        self.s3_is_busy()
+    /// Takes the next step at the end of a run. Returns whether there are more.
+    pub(crate) fn s3_is_ending(&mut self) -> bool {
+        self.s3.ending = match std::mem::take(&mut self.s3.ending) {
+            Ending::NotBegun if keys(self.plan).is_empty() || !self.history.outside.is_empty() => Ending::Over,
+            Ending::NotBegun => self.begin_last_reads(),
+            reading @ Ending::Reading { .. } if self.s3_is_busy() => reading,
+            Ending::Reading { states, is_quiet } => self.compare(&states.take(), is_quiet),
+            Ending::Clearing(dead, until) => self.wait_for_clearing(dead, until),
+            Ending::Over => Ending::Over,
+        };
+        !matches!(self.s3.ending, Ending::Over)
     }
 
-    /// Records which versions cannot be read, because the faults have left no sound copy of a blob that they need.
-    fn note_lost(&mut self) {
-        let kept = self.kept_blobs();
-        let mut lost: BTreeSet<&ObjectPath> = BTreeSet::new();
-        let mut unreadable = BTreeSet::new();
-        for HeldBlob { path, record, .. } in &kept {
-            let name = self.blob_id(record.blob);
-            let is_shared = |node: &Node| self.history.shared_addresses.contains(node);
-            if self.sound_copies(name).iter().all(is_shared) {
-                lost.insert(path);
-                unreadable.extend(key_of(path).map(|key| (key, record.version.number())));
-            }
-        }
-        for HeldBlob { path, record, .. } in &kept {
-            let (State::Object(stored), Some(key)) = (&record.state, key_of(path)) else { continue };
-            let manifests = self.s3.desk.manifests.borrow();
-            let manifest = content_of(stored.blob_checksum()).and_then(|content| manifests.get(&content));
-            let needs_lost = |manifest: &std::rc::Rc<lode_core::s3::manifest::Manifest>| {
-                manifest.ranges(0, manifest.total_bytes()).any(|range| lost.contains(&range.path))
-            };
-            if manifest.is_some_and(needs_lost) {
-                unreadable.insert((key, record.version.number()));
-            }
-        }
-        self.s3.desk.history.borrow_mut().lost = unreadable;
+    /// Time limit for all of this.
+    pub(crate) fn longest_s3_ending(&self) -> Duration {
+        if keys(self.plan).is_empty() { Duration::ZERO } else { READING + self.longest_upkeep() }
     }
 
-    /// The parts of an upload that has ended and that no object needs.
-    pub(crate) fn dead_parts(kept: &[HeldBlob]) -> impl Iterator<Item = &ObjectPath> {
-        let mut needed: BTreeSet<UploadId> = BTreeSet::new();
-        for HeldBlob { record, .. } in kept {
-            let State::Object(stored) = &record.state else { continue };
-            let pieces = stored.metadata.properties().pieces();
-            needed.extend(pieces.iter().flat_map(|pieces| pieces.uploads().iter().cloned()));
-        }
-        let exists = |path: &ObjectPath| kept.iter().any(|held| held.path == *path);
-        kept.iter().map(|held| &held.path).filter(move |path| match OfUpload::at(path) {
-            Some(OfUpload::Part(upload)) => {
-                !needed.contains(&upload) && !upload_path(&upload).is_some_and(|path| exists(&path))
+    fn begin_last_reads(&mut self) -> Ending {
+        // Clients that are still busy have had enough time.
+        let is_quiet = !self.s3_is_busy();
+        self.s3.tasks.cancel(|_, node| matches!(node, Node::Client(_)));
+        self.check_blobs();
+        let first = Client { is_last: true, ..self.s3_client(Node::Api(1), 0, "last") };
+        let second = (self.plan.cluster.apis > 1).then(|| first.elsewhere());
+        let keys: Vec<u16> = keys(self.plan).into_iter().collect();
+        let states = Rc::new(RefCell::new(Vec::new()));
+        let read = Rc::clone(&states);
+        self.s3.tasks.spawn(self.last_reader, async move {
+            for client in [first].into_iter().chain(second) {
+                let state = read_state(&client, &keys).await;
+                read.borrow_mut().extend(state);
             }
-            Some(OfUpload::Itself(_)) | None => false,
-        })
+        });
+        self.s3_goes_on();
+        Ending::Reading { states, is_quiet }
     }
+
+    fn check_blobs(&mut self) {
+        let is_set_back = self.is_set_back();
+        for held in self.kept_blobs() {
+            let name = self.blob_id(held.record.blob);
+            let is_lost = self.sound_copies(name).iter().all(|node| self.history.shared_addresses.contains(node));
+            self.s3.records.log.borrow_mut().has_lost_blobs |= is_lost;
+            let mut holdings = self.history.holdings.iter().filter(|holding| holding.name == name);
+            let is_explained = |end| matches!(end, None | Some(HoldingEnd::DiskBlanked));
+            if is_lost && !is_set_back && !holdings.any(|holding| is_explained(holding.ended_by)) {
+                self.violated("no_blob_is_missing", Node::Catalog, format!("no disk has {}", held.record.blob));
+            }
+        }
+    }
+
+    fn compare(&mut self, states: &[VisibleState], is_quiet: bool) -> Ending {
+        let records = Rc::clone(&self.s3.records);
+        let log = records.log.borrow();
+        if !is_quiet || log.has_lost_blobs || self.is_set_back() {
+            return Ending::Over;
+        }
+        // Lifecycle rules go on removing things.
+        let sets_rules = |call: &Call| matches!(call.asked, Asked::Set { facet: Facet::Lifecycle, .. });
+        if let ([one, other], false) = (states, log.calls.iter().any(sets_rules)) {
+            self.hit(Point::CheckedS3State);
+            if one != other {
+                self.violated("s3_same_everywhere", Node::Api(2), format!("it shows {other:?}, but api-1 {one:?}"));
+            }
+        }
+        // Dead parts stay for a while by the catalog's clock.
+        match states.first().filter(|_| self.kept_up_since.is_some() && self.clock_error().is_zero()) {
+            Some(state) => {
+                let dead = dead_bodies(&log.calls, state).map(|body| self.s3.tasks.desk.number_of(body));
+                Ending::Clearing(dead.collect(), self.now + self.longest_upkeep())
+            }
+            None => Ending::Over,
+        }
+    }
+
+    fn wait_for_clearing(&mut self, dead: BTreeSet<ContentId>, until: Instant) -> Ending {
+        let blobs = self.history.catalog.iter().flat_map(|catalogued| &catalogued.blobs);
+        let blobs: Vec<NameId> = blobs.filter(|(_, content)| dead.contains(content)).map(|(blob, _)| *blob).collect();
+        match blobs.iter().find_map(|blob| self.kept_blob(*blob)) {
+            Some(_) if self.now < until => return Ending::Clearing(dead, until),
+            Some(held) => {
+                let text = format!("the catalog lists {}, which no version and no upload needs", held.record.blob);
+                self.violated("dead_parts_are_gone", Node::Catalog, text);
+            }
+            None => blobs.iter().for_each(|_| self.hit(Point::S3PartsCleared)),
+        }
+        Ending::Over
+    }
+}
+
+/// What clients have sent, and nothing needs any more. A copy may keep all the data of its source, and the data of a PUT
+/// that has failed may stay for a day.
+fn dead_bodies<'a>(calls: &'a [Call], state: &'a VisibleState) -> impl Iterator<Item = &'a crate::s3_log::Bytes> {
+    let versions = state.buckets.values().flat_map(|bucket| &bucket.versions);
+    let stamps: BTreeSet<u64> = versions.filter_map(|version| version.object.as_ref()?.stamp).collect();
+    let is_visible = move |call: &Call| call.written().is_some_and(|marks| stamps.contains(&marks.stamp));
+    let open = state.buckets.values().flat_map(|bucket| &bucket.uploads).map(|(upload, _)| upload.id.as_str());
+    let completed = calls.iter().filter(|call| is_visible(call)).filter_map(Call::upload);
+    let uploads: BTreeSet<&str> = open.chain(completed).collect();
+    let is_needed = move |call: &Call| is_visible(call) || call.upload().is_some_and(|id| uploads.contains(id));
+    let source_of = |call: &Call| {
+        if let Asked::Copy { from, .. } | Asked::CopyPart { from, .. } = call.asked { Some(from) } else { None }
+    };
+    let mut sources = BTreeSet::new();
+    // A copy that is gone still counts if it was copied in turn.
+    while let Some(source) = (calls.iter().filter(|call| is_needed(call) || sources.contains(&call.key)))
+        .find_map(|call| source_of(call).filter(|source| !sources.contains(source)))
+    {
+        sources.insert(source);
+    }
+    let dead = calls.iter().filter(move |call| !is_needed(call) && !sources.contains(&call.key));
+    let bodies = dead.filter_map(|call| match (&call.asked, call.is_acknowledged()) {
+        (Asked::Put { body, .. }, true) | (Asked::Part { body, .. }, _) => Some(body),
+        _ => None,
+    });
+    // Shorter ones may be the same by chance.
+    bodies.filter(|body| body.0.len() >= 8)
 }

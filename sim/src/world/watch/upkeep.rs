@@ -70,7 +70,7 @@ impl World<'_> {
 
     /// A copy was removed from this disk.
     pub(crate) fn watch_removal(&mut self, node: Node, blob: NameId) {
-        let Some(held) = self.kept_blob(blob) else { return };
+        let Some(held) = self.kept_blob(blob) else { return self.note_unlisted(blob) };
         if self.catalog.as_ref().is_some_and(|catalog| catalog.revived.contains(&held.record.blob)) {
             return;
         }

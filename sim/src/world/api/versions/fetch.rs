@@ -127,6 +127,7 @@ impl World<'_> {
         };
         match head {
             Some(head) => {
+                self.s3_note_head(client, &head);
                 let length_bytes = head.object.content.body().map_or(0, |(_, length_bytes)| length_bytes);
                 let body = Some(AnswerBody { length_bytes, breaks: false, ..source });
                 let version = Some(head.version.number());

@@ -1,0 +1,67 @@
+//! The rules for S3. They judge only what clients asked and were told.
+//!
+//! A call takes effect at some moment between its request and its answer. One without an answer, or with an error of the
+//! server, may take effect at any later time, or never. One that is refused takes none. A rule is broken only if no such
+//! order explains an answer.
+
+mod access;
+mod bodies;
+mod facts;
+mod locks;
+mod settings;
+#[cfg(test)]
+mod tests;
+mod uploads;
+mod writes;
+
+use self::facts::Facts;
+use super::verdict::Verdict;
+use crate::s3_log::{Call, Log};
+
+// Rules that the servers do not meet yet.
+
+/// A write that begins after versioning, a default retention, a policy or a quota was acknowledged obeys it, on every
+/// server. Reads and access keys may still lag.
+const SETTINGS_HOLD_AT_ONCE: bool = false;
+/// A repeated `CompleteMultipartUpload` gets the same answer, never a conflict, and the upload is gone after the first.
+const COMPLETE_IS_REPEATABLE: bool = false;
+/// The parts of unfinished uploads count against the quota.
+const PARTS_COUNT_AGAINST_QUOTAS: bool = false;
+/// `partNumber` selects that part, however small the object is.
+const SMALL_OBJECTS_KEEP_PARTS: bool = false;
+
+/// `None` if the rule says nothing about the call.
+type Judgement = Option<Result<(), String>>;
+
+type Rule = fn(&Facts<'_>, &Call) -> Judgement;
+
+/// The name of each checker, and its rules. Only the first holds after the catalog was restored from a backup.
+const CHECKERS: [(&str, &[Rule]); 6] = [
+    ("s3_bodies", &[bodies::was_written, bodies::is_answered]),
+    ("s3_writes", &[writes::is_current, writes::meets_condition, writes::listing_fits, writes::versions_stay]),
+    ("s3_uploads", &[uploads::stay, uploads::end, uploads::complete_once]),
+    ("s3_locks", &[locks::hold]),
+    ("s3_settings", &[settings::read_back, settings::buckets_exist, settings::version_is_named]),
+    ("s3_access", &[access::keys_work, access::policies_work, access::quotas_work]),
+];
+
+pub(crate) fn verdicts(log: &Log) -> Vec<Verdict> {
+    let facts = Facts::of(log);
+    let judge = |(name, rules): &(&'static str, &[Rule])| {
+        let mut verdict = Verdict::of(name);
+        for call in &log.calls {
+            for judgement in rules.iter().filter_map(|rule| rule(&facts, call)) {
+                verdict.judged += 1;
+                if let Err(fault) = judgement {
+                    verdict.blame(call.ended.at, call.server, format!("{call}: {fault}"));
+                }
+            }
+        }
+        verdict
+    };
+    CHECKERS.iter().take(if log.is_set_back { 1 } else { CHECKERS.len() }).map(judge).collect()
+}
+
+fn ensure(holds: bool, fault: impl FnOnce() -> String) -> Result<(), String> {
+    if holds { Ok(()) } else { Err(fault()) }
+}

@@ -1,0 +1,97 @@
+//! Checker `s3_access`: access keys, policies and quotas allow and forbid what they should, within the time that the
+//! manual gives them.
+
+use std::time::Duration;
+
+use super::facts::{Facts, SETTINGS_AGE, possible};
+use super::settings::changes_of_key;
+use super::{Judgement, PARTS_COUNT_AGAINST_QUOTAS, SETTINGS_HOLD_AT_ONCE, ensure, uploads};
+use crate::plan::S3Policy;
+use crate::s3_log::{Asked, Call, Facet, Signer, Told, Value};
+
+/// How long a revoked key works, and a new quota does not, on a server that reaches the catalog.
+const NOTICED_AFTER: Duration = Duration::from_secs(7);
+
+/// How long a revoked key works on a server that does not.
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(300);
+
+pub(super) fn keys_work(facts: &Facts<'_>, call: &Call) -> Judgement {
+    let is_rejected = call.is_refused_with("InvalidAccessKeyId");
+    if call.signer != Signer::User || !(is_rejected || call.is_acknowledged()) {
+        return None;
+    }
+    let age = if facts.reaches_catalog(call, NOTICED_AFTER) { NOTICED_AFTER } else { FORGOTTEN_AFTER };
+    let states = possible(&changes_of_key(facts, call.key), facts.known_since(call.began, age), call.ended);
+    let fits = states.iter().any(|state| (*state == Value::On) != is_rejected);
+    Some(ensure(fits, || format!("for {age:?}, the key has been {states:?}")))
+}
+
+pub(super) fn policies_work(facts: &Facts<'_>, call: &Call) -> Judgement {
+    match (call.signer, &call.told) {
+        (Signer::Nobody, Told::Object(_)) => {
+            let since = facts.known_since(call.began, SETTINGS_AGE);
+            let policies = facts.setting(call.key, Facet::Policy, since, call.ended);
+            let opens = |other: &Call| {
+                matches!(other.asked, Asked::Set { facet: Facet::Acl, value: Value::On, .. }) && other.may_act()
+            };
+            let is_public =
+                policies.contains(&Value::Policy(S3Policy::PublicRead)) || facts.of_key(call.key).any(opens);
+            Some(ensure(is_public, || "the object is not public".to_owned()))
+        }
+        (Signer::User, Told::Done { .. }) => {
+            let policies = facts.setting_for(call, Facet::Policy, SETTINGS_AGE);
+            let is_denied = policies.iter().all(|policy| *policy == Value::Policy(S3Policy::DenyPuts));
+            Some(ensure(!is_denied, || "the policy denies this".to_owned()))
+        }
+        _ => None,
+    }
+}
+
+pub(super) fn quotas_work(facts: &Facts<'_>, call: &Call) -> Judgement {
+    let quotas = || facts.setting_for(call, Facet::Quota, NOTICED_AFTER);
+    if call.is_refused_with("QuotaExceeded") {
+        return Some(ensure(quotas().iter().any(|quota| *quota != Value::Unset), || "there is no quota".to_owned()));
+    }
+    let (Asked::Put { body, .. } | Asked::Part { body, .. }, true) = (&call.asked, call.is_acknowledged()) else {
+        return None;
+    };
+    let bytes = quotas().into_iter().map(|quota| if let Value::Number(bytes) = quota { Some(bytes) } else { None });
+    let quota_bytes = bytes.collect::<Option<Vec<_>>>()?.into_iter().max()?;
+    if !SETTINGS_HOLD_AT_ONCE && (!facts.reaches_catalog(call, NOTICED_AFTER) || has_company(facts, call)) {
+        return None;
+    }
+    let used_bytes: usize =
+        facts.neighbours(call.key).filter(|key| *key != call.key).map(|key| used(facts, key, call)).sum();
+    let fits = (used_bytes + body.0.len()) as u64 <= quota_bytes;
+    Some(ensure(fits, || format!("the bucket has at least {used_bytes} bytes, and a quota of {quota_bytes}")))
+}
+
+/// While one write asks the catalog for the quota, the others go on.
+fn has_company(facts: &Facts<'_>, call: &Call) -> bool {
+    let mut others = facts.log.calls.iter().filter(|other| other.server == call.server && other.began != call.began);
+    others.any(|other| other.began < call.ended && other.over() > call.began)
+}
+
+/// How many bytes an object and its uploads had at least, during the whole call.
+fn used(facts: &Facts<'_>, key: u16, call: &Call) -> usize {
+    let bytes_of = |write: &Call| {
+        if let Asked::Put { body, .. } | Asked::Part { body, .. } = &write.asked { body.0.len() } else { 0 }
+    };
+    let before = || facts.of_key(key).filter(|write| write.is_acknowledged() && write.ended < call.began);
+    let stays = |write: &&Call| {
+        !facts.writes(key).any(|other| other.began != write.began && other.may_act_between(write.began, call.ended))
+            && !facts.may_be_deleted(key, write.began, call.ended)
+            && !facts.may_expire_after(write, call.ended)
+    };
+    let object = before().filter(|write| write.written().is_some()).find(stays).map_or(0, bytes_of);
+    // A part may be replaced by a shorter copy.
+    let is_replaced = |part: &Call| {
+        facts.of_key(key).any(|other| matches!(other.asked, Asked::CopyPart { .. }) && other.upload() == part.upload())
+    };
+    let parts = before().filter_map(|part| {
+        let Asked::Part { upload, number, body } = &part.asked else { return None };
+        let counts = PARTS_COUNT_AGAINST_QUOTAS && !is_replaced(part) && uploads::is_open(facts, key, upload, call);
+        counts.then_some(((upload, number), body.0.len()))
+    });
+    object + parts.collect::<std::collections::BTreeMap<_, _>>().values().sum::<usize>()
+}

@@ -1,0 +1,282 @@
+//! An API server as the [`Host`] of the core's rules of S3, and the connection to a client as their [`Exchange`].
+//!
+//! Unlike the runtime, this has a body completely before it passes it on, and it does not encrypt.
+
+use std::net::Ipv4Addr;
+use std::sync::{Arc, Mutex};
+use std::task::Poll;
+use std::time::Duration;
+
+use fastrand::Rng;
+use lode_core::api_server::messages::ApiResponse;
+use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath, Version};
+use lode_core::checksum::Checksum;
+use lode_core::refusal::Refusal;
+use lode_core::s3::body_check::BodySums;
+use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
+use lode_core::s3::encryption::Salt;
+use lode_core::s3::error::{ErrorCode, S3Error};
+use lode_core::s3::lifecycle::Calendar;
+use lode_core::s3::request::RequestHead;
+use lode_core::s3::service::{
+    BoxFuture, Event, Exchange, Head, HeadOf, Host, Note, ReceivedBody, Reply, Request, RequestBody, Response, Sealing,
+    Service, Settings, Source, State, Stored, describe_body,
+};
+use lode_core::time::{Instant, WallTime};
+
+use super::http::{HttpRequest, HttpResponse, ROOT, access_key};
+use super::tasks::{Desk, Order, Outcome, locked};
+use crate::plan::COPIED_BYTES;
+use crate::s3_log::{Bytes, DAY};
+use crate::world::checksum_of;
+use crate::world::exchange::S3Put;
+
+/// One run of an API server.
+pub(super) struct Server {
+    desk: Desk,
+    state: Mutex<State>,
+    chance: Mutex<Rng>,
+}
+
+/// The settings of all API servers of a run. The sizes are so small that runs reach them.
+pub(super) fn settings(seed: u64) -> Settings {
+    let mut chance = crate::chance::stream(seed, "s3/settings");
+    let mut settings = Settings::default();
+    settings.root = Some(Arc::new(access_key(ROOT)));
+    settings.calendar = Calendar::new(DAY);
+    settings.min_part_bytes = chance.u64(1..=32);
+    settings.max_copied_bytes = COPIED_BYTES >> chance.u32(0..4);
+    settings.large_object_bytes = chance.u64(100..=COPIED_BYTES);
+    settings
+}
+
+impl Server {
+    pub(super) fn new(desk: Desk, chance: Rng) -> Self {
+        Self { desk, state: Mutex::default(), chance: Mutex::new(chance) }
+    }
+
+    /// Handles a request, whose body may break off. `None` if the response breaks off.
+    pub(super) async fn serve(&self, service: &Service, request: &HttpRequest, is_cut: bool) -> Option<HttpResponse> {
+        let headers: Vec<_> = request.headers.iter().map(|(name, value)| (*name, value.as_bytes())).collect();
+        let target = request.target();
+        let head = RequestHead { method: request.method, target: target.as_bytes(), headers: &headers };
+        let body = &*request.body.0;
+        let (arrives, is_cut) = (if is_cut { body.len() / 2 } else { body.len() }, is_cut && !body.is_empty());
+        let mut connection = Connection { server: self, body: &body[..arrives], is_cut, sent: None };
+        let request = Request::new(head, Some(body.len() as u64), Ipv4Addr::LOCALHOST.into());
+        match service.handle(&request, &mut connection).await {
+            Response::Reply(Reply { head, body }) => Some(response(&head, body)),
+            Response::Head { head, .. } => Some(response(&head, Vec::new())),
+            Response::Sent => connection.sent,
+            other => unreachable!("no request of S3 gets {other:?}"),
+        }
+    }
+
+    /// Which object an upload is for, as the upkeep wants to know.
+    pub(super) async fn target_of(&self, path: ObjectPath, version: Version, size_bytes: u64) -> Option<ObjectPath> {
+        let content = self.read(Source::version(path, version, size_bytes)).await.ok()?;
+        let (bucket, key) = str::from_utf8(&content).ok()?.split_once('/')?;
+        Some(ObjectPath { bucket: bucket.parse().ok()?, key: key.parse().ok()? })
+    }
+
+    async fn read_all(&self, sources: Vec<Source>) -> Result<Vec<u8>, Refusal> {
+        let mut content = Vec::new();
+        for source in sources {
+            content.extend(self.read(source).await?);
+        }
+        Ok(content)
+    }
+
+    /// Stores a body. One without checksums has broken off.
+    async fn put(&self, new: NewVersion, body: Vec<u8>, sums: Option<&BodySums>) -> ApiResponse {
+        let put = Box::new(S3Put { new, described: sums.map(|sums| describe_body(sums, &[])) });
+        answered(self.desk.order(Order::Put { put, body: Bytes(body.into()), is_cut: sums.is_none() }).await)
+    }
+}
+
+fn answered(outcome: Outcome) -> ApiResponse {
+    let Outcome::Response(response) = outcome else {
+        unreachable!("an operation that sends no body ends with a response")
+    };
+    *response
+}
+
+fn sum_of(content: &[u8], algorithm: ChecksumAlgorithm) -> S3Checksum {
+    let mut hasher = ChecksumHasher::new(algorithm);
+    hasher.update(content);
+    hasher.finish()
+}
+
+fn response(head: &Head, body: Vec<u8>) -> HttpResponse {
+    let headers = head.headers().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+    HttpResponse { status: head.status(), headers, body, is_late: false }
+}
+
+impl Host for Server {
+    fn ask(&self, operation: VersionOperation) -> BoxFuture<'_, ApiResponse> {
+        Box::pin(async { answered(self.desk.order(Order::Ask(Box::new(operation))).await) })
+    }
+
+    fn ask_catalog(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
+        Box::pin(async {
+            let Outcome::Catalog(outcome) = self.desk.order(Order::AskCatalog(Box::new(request))).await else {
+                unreachable!("each request to the catalog has an outcome")
+            };
+            *outcome
+        })
+    }
+
+    fn store(
+        &self,
+        new: NewVersion,
+        sources: Vec<Source>,
+        algorithms: Vec<ChecksumAlgorithm>,
+        _: Option<Sealing>,
+    ) -> BoxFuture<'_, Stored> {
+        Box::pin(async move {
+            let content = self.read_all(sources).await;
+            let sums = content.as_ref().ok().map(|content| {
+                let mut sums = algorithms.iter().map(|algorithm| sum_of(content, *algorithm)).peekable();
+                let md5 = sums.next_if(|sum| sum.algorithm() == ChecksumAlgorithm::Md5);
+                BodySums { md5: md5.and_then(|md5| md5.as_bytes().try_into().ok()), checksum: sums.next() }
+            });
+            Stored { response: self.put(new, content.unwrap_or_default(), sums.as_ref()).await, sums, refused: None }
+        })
+    }
+
+    fn read(&self, source: Source) -> BoxFuture<'_, Result<Vec<u8>, Refusal>> {
+        Box::pin(async move {
+            let Some((operation, length_bytes)) = source.operation().filter(|(_, bytes)| *bytes > 0) else {
+                return Ok(if let Source::Bytes(bytes) = source { bytes } else { Vec::new() });
+            };
+            let outcome = self.desk.order(Order::Ask(Box::new(operation))).await;
+            if let Outcome::Content(_, content) = &outcome
+                && content.0.len() as u64 == length_bytes
+            {
+                return Ok(content.0.to_vec());
+            }
+            if let Outcome::Response(response) = outcome
+                && let ApiResponse::Refused(refusal) = *response
+            {
+                return Err(refusal);
+            }
+            Err(Refusal::NoCopy { failing: Vec::new() })
+        })
+    }
+
+    fn checksum(
+        &self,
+        sources: Vec<Source>,
+        algorithm: ChecksumAlgorithm,
+    ) -> BoxFuture<'_, Result<S3Checksum, Refusal>> {
+        Box::pin(async move { Ok(sum_of(&self.read_all(sources).await?, algorithm)) })
+    }
+
+    fn blob_checksum(&self, content: &[u8]) -> Checksum {
+        checksum_of(self.desk.number_of(&Bytes(content.into())))
+    }
+
+    fn now(&self) -> Instant {
+        self.desk.clocks().local
+    }
+
+    fn time_of_day(&self) -> WallTime {
+        self.desk.clocks().wall
+    }
+
+    fn random(&self) -> u64 {
+        locked(&self.chance).u64(..)
+    }
+
+    /// Without one, nothing is encrypted.
+    fn salt(&self) -> Option<Salt> {
+        None
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move { drop(self.desk.order(Order::Sleep(duration)).await) })
+    }
+
+    fn yield_now(&self) -> BoxFuture<'_, ()> {
+        let mut turns = [Poll::Pending].into_iter();
+        Box::pin(std::future::poll_fn(move |context| {
+            context.waker().wake_by_ref();
+            turns.next().unwrap_or(Poll::Ready(()))
+        }))
+    }
+
+    fn with_state(&self, work: &mut dyn FnMut(&mut State)) {
+        work(&mut locked(&self.state));
+    }
+
+    fn report(&self, _: Event<'_>) {}
+}
+
+struct Connection<'a> {
+    server: &'a Server,
+    /// What is still to be read.
+    body: &'a [u8],
+    is_cut: bool,
+    /// The response, unless it has broken off.
+    sent: Option<HttpResponse>,
+}
+
+impl RequestBody for Connection<'_> {
+    fn read<'a>(&'a mut self, into: &'a mut [u8]) -> BoxFuture<'a, Result<usize, S3Error>> {
+        let is_broken = self.is_cut && self.body.is_empty();
+        let count = std::io::Read::read(&mut self.body, into).ok().filter(|_| !is_broken);
+        Box::pin(std::future::ready(count.ok_or_else(|| ErrorCode::IncompleteBody.into())))
+    }
+}
+
+impl Exchange for Connection<'_> {
+    fn take_place(&mut self) -> Result<(), Refusal> {
+        Ok(())
+    }
+
+    fn receive(&mut self, new: NewVersion, mut body: ReceivedBody, _: Option<Sealing>) -> BoxFuture<'_, Stored> {
+        Box::pin(async move {
+            let (mut content, mut piece) = (Vec::new(), [0; 512]);
+            while let Ok(count @ 1..) = body.take(self, &mut piece).await {
+                content.extend_from_slice(&piece[..count]);
+            }
+            let response = self.server.put(new, content, body.sums()).await;
+            Stored { response, sums: body.sums().copied(), refused: body.refused().cloned() }
+        })
+    }
+
+    fn get<'a>(&'a mut self, get: VersionOperation, head_of: HeadOf<'a>) -> BoxFuture<'a, Option<ApiResponse>> {
+        Box::pin(async move {
+            match self.server.desk.order(Order::Ask(Box::new(get))).await {
+                Outcome::Response(response) => return Some(*response),
+                Outcome::Content(head, content) => self.sent = Some(response(&head_of(&head), content.0.to_vec())),
+                Outcome::Nothing | Outcome::Http(_) | Outcome::Catalog(_) => {}
+            }
+            None
+        })
+    }
+
+    fn send(&mut self, head: Head, mut sources: Vec<Source>) -> BoxFuture<'_, Result<(), Refusal>> {
+        Box::pin(async move {
+            sources.retain(|source| source.length_bytes() > 0);
+            let rest = sources.split_off(1.min(sources.len()));
+            let first = self.server.read_all(sources).await?;
+            self.sent = self.server.read_all(rest).await.ok().map(|rest| response(&head, [first, rest].concat()));
+            Ok(())
+        })
+    }
+
+    fn begin(&mut self, head: Head) {
+        self.sent = Some(HttpResponse { is_late: true, ..response(&head, Vec::new()) });
+    }
+
+    fn write<'a>(&'a mut self, bytes: &'a [u8]) -> BoxFuture<'a, bool> {
+        self.sent.iter_mut().for_each(|sent| sent.body.extend_from_slice(bytes));
+        Box::pin(std::future::ready(true))
+    }
+
+    fn add_header(&mut self, _: &str, _: &str) {}
+
+    fn note(&mut self, _: Note<'_>) {}
+}

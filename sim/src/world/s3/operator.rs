@@ -1,0 +1,61 @@
+//! Access keys and quotas, which S3 has no calls for. Does what `runtime-smol/src/api/{keys,buckets}.rs` do.
+
+use lode_core::api_server::messages::ApiResponse;
+use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
+use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, QUOTA};
+use lode_core::refusal::Refusal;
+use lode_core::s3::service::Host;
+
+use super::http::{access_key, parsed, user_of};
+use crate::s3_log::{Told, Value, bucket_of};
+
+/// Sets the access key with this number, or the quota of the bucket with this object. Without a value, it reads them.
+#[derive(Debug, Clone)]
+pub(crate) enum Command {
+    Key(u16, Option<Value>),
+    Quota(u16, Option<Value>),
+}
+
+pub(super) async fn obey(host: &dyn Host, command: &Command) -> Told {
+    let answer = match host.ask(VersionOperation::AskCatalog(request_of(command))).await {
+        ApiResponse::Version(VersionResponse::Catalog(answer)) => answer,
+        ApiResponse::Refused(Refusal::NoSuchBucket) => return Told::Refused("NoSuchBucket".to_owned()),
+        other @ (ApiResponse::Version(_)
+        | ApiResponse::Refused(_)
+        | ApiResponse::Stored { .. }
+        | ApiResponse::Removed
+        | ApiResponse::Located(_)
+        | ApiResponse::AllLocated { .. }) => return Told::Unknown(format!("{other:?}")),
+    };
+    if let CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) = &answer {
+        Told::Value(keys.first().map_or(Value::Unset, |key| if key.is_enabled { Value::On } else { Value::Off }))
+    } else if let CatalogAnswer::BucketSettings(Some(settings)) = &answer {
+        Told::Value(settings.get(QUOTA).map_or(Value::Unset, |bytes| Value::Number(parsed(bytes))))
+    } else if matches!(answer, CatalogAnswer::Done | CatalogAnswer::AccessKeys(KeyAnswer::Done)) {
+        Told::Done { version: None, name: String::new(), is_late: false }
+    } else if matches!(answer, CatalogAnswer::BucketSettings(None)) {
+        Told::Refused("NoSuchBucket".to_owned())
+    } else {
+        Told::Refused(format!("{answer:?}"))
+    }
+}
+
+fn request_of(command: &Command) -> CatalogRequest {
+    let bucket = |key: &u16| parsed::<Bucket>(bucket_of(*key));
+    match command {
+        Command::Key(number, value) => {
+            let key = access_key(&user_of(*number));
+            CatalogRequest::AccessKeys(match value {
+                None => KeyRequest::Read { only: Some(key.id) },
+                Some(Value::New) => KeyRequest::Add(key),
+                Some(Value::Unset) => KeyRequest::Remove { id: key.id },
+                Some(value) => KeyRequest::Enable { id: key.id, is_enabled: *value == Value::On },
+            })
+        }
+        Command::Quota(key, None) => CatalogRequest::BucketSettings { bucket: bucket(key) },
+        Command::Quota(key, Some(value)) => {
+            let value = if let Value::Number(bytes) = value { Some(parsed(&bytes.to_string())) } else { None };
+            CatalogRequest::SetBucketSetting { bucket: bucket(key), name: parsed(QUOTA), value }
+        }
+    }
+}
