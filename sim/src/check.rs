@@ -38,9 +38,15 @@ pub mod nothing_lost;
 pub mod refused_bodies;
 pub mod removed_is_gone;
 pub(crate) mod s3;
-#[deprecated(note = "the simulator runs the rules of S3 from the core, and records and checks their calls itself")]
+#[cfg_attr(
+    not(test),
+    deprecated(note = "the simulator runs the rules of S3 from the core, and records and checks their calls itself")
+)]
 pub mod s3_bodies;
-#[deprecated(note = "the simulator runs the rules of S3 from the core, and records and checks their calls itself")]
+#[cfg_attr(
+    not(test),
+    deprecated(note = "the simulator runs the rules of S3 from the core, and records and checks their calls itself")
+)]
 pub mod s3_writes;
 #[cfg(test)]
 mod sample;

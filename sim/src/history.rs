@@ -319,7 +319,7 @@ pub struct Committed {
     pub blob: NameId,
     /// Its content; `None` for a tombstone.
     pub content: Option<ContentId>,
-    /// The data servers on which the commit said it was durable.
+    /// The data servers that the commit names, as far as they had made the blob durable by then.
     pub holders: Vec<Node>,
 }
 

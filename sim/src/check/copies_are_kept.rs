@@ -1,4 +1,4 @@
-//! Rule (durability): the copies that a commit names were durable at the time of the commit. Each of them stays until
+//! Rule (durability): each copy that a commit names, and that was durable at the time of the commit, stays until
 //! the version is removed, the catalog retires the copy because there are too many, or its disk is replaced by an empty
 //! one. And every copy of a blob has the content that the blob was created for.
 //!

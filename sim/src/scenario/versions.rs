@@ -308,15 +308,14 @@ pub(super) const LATE_COPY: Scenario = Scenario {
 
 pub(super) const WRONG_NOTES: Scenario = Scenario {
     name: "wrong-notes-are-corrected",
-    story: "A late copy could not be recorded because the catalog was down, and the two recorded data servers come \
+    story: "A copy is struck off because its confirmation was lost, and the two recorded data servers come \
             back with empty disks. A read finds nothing there, asks all data servers, gets the object from the third \
             and corrects the catalog. The next read goes directly to the third.",
     plan: || {
         cluster(1, 3)
-            .fault(6.9, 15.0, FaultKind::SlowDisk { node: Data(1), up_to_us: 1_400_000 })
+            .fault(6.9, 15.0, FaultKind::AnswerLost { node: Data(1), permille: 1000 })
             .at(7.0)
             .put(Api(1), 0, SMALL)
-            .fault(7.2, 14.0, FaultKind::CatalogDown { node: crate::node::Node::Catalog })
             .fault(16.0, 17.0, FaultKind::BlankDisk { node: Data(2) })
             .fault(16.0, 17.0, FaultKind::BlankDisk { node: Data(3) })
             .at(30.0)
@@ -327,7 +326,7 @@ pub(super) const WRONG_NOTES: Scenario = Scenario {
     },
     expect: |run| {
         let seen = Seen::of(run);
-        seen.touched(Point::FaultCatalogDown)?;
+        seen.touched(Point::FaultAnswerLost)?;
         seen.wrote(7.0, 1)?;
         seen.whole(30.0, 7.0)?;
         ensure(seen.asked_nobody(Api(1), 30.0, 31.0).is_err(), || {

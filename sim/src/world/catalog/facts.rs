@@ -155,7 +155,8 @@ impl World<'_> {
             State::Object(stored) => content_of(stored.blob_checksum()),
             State::Tombstone => None,
         };
-        let holders: Vec<Node> = commit.holders.iter().map(|holder| self.owner_of(holder)).collect();
+        let mut holders: Vec<Node> = commit.holders.iter().map(|holder| self.owner_of(holder)).collect();
+        holders.retain(|holder| self.has_been_durable(*holder, blob));
         let (name, version) = (self.name_of_key(&commit.path.key), written.version.number());
         self.mark(Node::Catalog, MarkKind::Version, || match content {
             Some(content) => format!("version {version} of o{} has content {}", name.0, content.0),

@@ -124,21 +124,16 @@ impl World<'_> {
             Some(setup) if setup.exactly => usize::from(setup.copies) / 2 + 1,
             Some(_) | None => begun / 2 + 1,
         };
+        // A commit also names the servers whose copy is on its way. They do not count.
         let holders: BTreeSet<&ServerAddress> = commit.holders.iter().collect();
-        if holders.len() < quorum {
-            let text = format!("a blob is committed with {} copies of a quorum of {quorum}", holders.len());
+        let durable = holders.into_iter().filter(|holder| self.has_been_durable(self.owner_of(holder), blob)).count();
+        if durable < quorum {
+            let text = format!("a blob is committed with {durable} durable copies of a quorum of {quorum}");
             self.violated("commit_is_durable", node, text);
-        }
-        for holder in holders {
-            let holder = self.owner_of(holder);
-            if !self.has_been_durable(holder, blob) {
-                let text = format!("a blob is committed as if {holder} held it, which has never made it durable");
-                self.violated("commit_is_durable", node, text);
-            }
         }
     }
 
-    fn has_been_durable(&self, holder: Node, blob: NameId) -> bool {
+    pub(in crate::world) fn has_been_durable(&self, holder: Node, blob: NameId) -> bool {
         let mut held = self.history.holdings.iter().rev().filter(|held| (held.node, held.name) == (holder, blob));
         held.any(|held| held.durable.is_some())
     }
