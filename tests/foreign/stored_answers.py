@@ -30,6 +30,12 @@ def corrected(request: Request, recorded: Answer) -> Answer:
     # ListParts did not tell when a lifecycle rule aborts the upload.
     if request.target.startswith("/unversioned/") and "?uploadId=" in request.target:
         right |= {"x-amz-abort-rule-id": "uploads", "x-amz-abort-date": "Wed, 04 Dec 2126 00:00:00 GMT"}
+    # An object that was uploaded in one small part did not report that part.
+    if request.target.startswith("/unversioned/in-one-small-part?attributes="):
+        part = {"PartNumber": "1", "Size": recorded["/ObjectSize"], "ChecksumCRC64NVME": recorded["/Checksum/ChecksumCRC64NVME"]}
+        page = {"PartsCount": "1", "PartNumberMarker": "0", "NextPartNumberMarker": "0", "MaxParts": "1000", "IsTruncated": "false"}
+        right |= {f"/ObjectParts/Part/{name}": value for name, value in part.items()}
+        right |= {f"/ObjectParts/{name}": value for name, value in page.items()}
     return right
 
 

@@ -161,7 +161,8 @@ fn a_database_that_was_set_back_below_running_servers_is_noticed() {
     let cluster = hurried(&Broker::shared().vhost(), Some(&url), 4);
     put(&cluster, "before", b"before");
     put(&cluster, "overwritten", b"first");
-    let tables = ["buckets", "keys", "versions", "blobs", "uploaders", "forgotten", "forgotten_versions", "catalog_state"];
+    let tables =
+        ["buckets", "keys", "versions", "blobs", "uploaders", "forgotten", "forgotten_versions", "catalog_state"];
     let copy = tables.map(|table| format!("CREATE TABLE copy.{table} AS TABLE lode.{table};")).concat();
     postgres.sql(&url, &format!("CREATE SCHEMA copy; {copy}"));
     put(&cluster, "after", b"after");

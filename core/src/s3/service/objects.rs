@@ -62,7 +62,7 @@ impl Service {
         let mode = request.head.header("x-amz-checksum-mode")?;
         let has_checksum = mode.is_some_and(|mode| mode.eq_ignore_ascii_case("enabled"));
         let (selection, client_key) = (selection(&request.head, is_head, part)?, CustomerKey::of_read(&request.head)?);
-        let settings = self.settings(&path.bucket).await?;
+        let settings = self.settings_to_read(&path.bucket, version.as_ref()).await?;
         let expiration = if version.is_none() { self.expiration(&settings, &path) } else { None };
         let rules = settings.record.rules();
         let mut shown =

@@ -16,7 +16,7 @@ use crate::api_server::messages::versions::{NewVersion, VersionOperation, Versio
 use crate::catalog::{Bucket, BucketSettings, CatalogAnswer, CatalogRequest, SettingValue};
 use crate::refusal::Refusal;
 use crate::s3::access::BucketGuard;
-use crate::s3::call::BucketSetting;
+use crate::s3::call::{BucketSetting, VersionId};
 use crate::s3::cors::CorsRules;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::lifecycle::Lifecycle;
@@ -161,6 +161,18 @@ impl Service {
             Some(settings) => Ok(settings),
             None => self.fresh_settings(bucket).await,
         }
+    }
+
+    /// The settings for a read of this version. A client that names one may know of versioning that this server does not know
+    /// yet, and expects the id in the response.
+    pub(super) async fn settings_to_read(
+        &self,
+        bucket: &Bucket,
+        version: Option<&VersionId>,
+    ) -> Result<Arc<KnownSettings>, S3Error> {
+        let settings = self.settings(bucket).await?;
+        let may_be_behind = version.is_some() && settings.record.rules().mode().is_none() && self.written.is_none();
+        if may_be_behind { self.fresh_settings(bucket).await } else { Ok(settings) }
     }
 
     async fn fresh_settings(&self, bucket: &Bucket) -> Result<Arc<KnownSettings>, S3Error> {

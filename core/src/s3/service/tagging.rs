@@ -63,7 +63,7 @@ impl Service {
         let number = self.number_of(path, version).await?;
         match self.look_at(path.clone(), number, head_only()).await {
             Ok(head) => {
-                let rules = self.settings(&path.bucket).await?.record.rules();
+                let rules = self.settings_to_read(&path.bucket, version).await?.record.rules();
                 let id = id_of(&head, rules);
                 Ok((head, id))
             }
