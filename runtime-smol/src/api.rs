@@ -374,6 +374,7 @@ impl ApiServerBuilder {
         let node = Node {
             client,
             catalog: self.catalog,
+            catalog_reads: 0.into(),
             held: HeldMemory::new(self.held_memory_bytes),
             places: Places::new(max_requests, max_connections),
             state: Mutex::default(),

@@ -185,6 +185,7 @@ points! {
         S3CompletedAgain = "a completed upload completed again",
         S3Aborted = "an upload aborted",
         S3PartCopied = "a part copied",
+        S3PieceLookedUp = "a piece read that was looked up in a batch",
         S3PartsCleared = "a blob that nothing needs is gone",
         S3TombstoneExpired = "a tombstone expired",
     }

@@ -42,6 +42,9 @@ pub(super) fn begin(request: RequestId, operation: VersionOperation, context: &m
         VersionOperation::GetManifest { path, version } => {
             ActiveRequest::GetVersion(GetVersion::begin_manifest(request, path, version, context))
         }
+        VersionOperation::GetFound { path, found, range } => {
+            ActiveRequest::GetVersion(GetVersion::begin_found(request, path, *found, range, context))
+        }
         VersionOperation::Locate { path, collect } => {
             ActiveRequest::LocateVersion(LocateVersion::begin(request, path, collect, context))
         }
@@ -75,6 +78,7 @@ pub(super) fn is_write(operation: &VersionOperation) -> bool {
         VersionOperation::AskCatalog(what) => changes_objects(what),
         VersionOperation::Get { .. }
         | VersionOperation::GetManifest { .. }
+        | VersionOperation::GetFound { .. }
         | VersionOperation::Locate { .. }
         | VersionOperation::SetBucket { .. } => false,
     }

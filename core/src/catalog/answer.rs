@@ -32,6 +32,8 @@ pub enum CatalogAnswer {
     Removed(Option<Garbage>),
     /// The version; `None` if there is no such version.
     Found(Option<Found>),
+    /// The current version of each key, in the order of the request; `None` if it has none.
+    FoundMany(Vec<Option<Found>>),
     /// Versions of a key.
     Versions(Vec<VersionRecord>),
     /// A page of a listing; `None` if there is no such bucket.

@@ -90,6 +90,10 @@ impl Catalog {
             CatalogRequest::CommitMarker(commit) => self.commit(now, commit, true),
             CatalogRequest::RemoveVersion { path, version } => self.remove_unless_locked(now, path, *version, false),
             CatalogRequest::Read { path, version } => CatalogAnswer::Found(self.read(path, *version)),
+            CatalogRequest::ReadMany { bucket, keys } => {
+                let read = |key: &Key| self.read(&ObjectPath { bucket: bucket.clone(), key: key.clone() }, None);
+                CatalogAnswer::FoundMany(keys.iter().map(read).collect())
+            }
             CatalogRequest::Versions { path, before, limit } => self.versions(path, *before, *limit),
             CatalogRequest::List(query) => CatalogAnswer::Listed(self.list(query, |_| true).map(|listed| listed.page)),
             CatalogRequest::ListTagged(query) => CatalogAnswer::ListedTagged(self.list(query, |_| true)),

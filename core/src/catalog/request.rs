@@ -10,7 +10,7 @@ use super::stale::{CatalogId, HeldVersion};
 use super::version_listing::{VersionQuery, WhichVersion};
 use super::versioning::{BucketVersioning, Versioning};
 use super::{
-    BlobId, Bucket, HeldBlob, KeyRequest, LifecycleRequest, LockRequest, ObjectPath, Retention, SettingName,
+    BlobId, Bucket, HeldBlob, Key, KeyRequest, LifecycleRequest, LockRequest, ObjectPath, Retention, SettingName,
     SettingValue, State, Version,
 };
 use crate::address::ServerAddress;
@@ -38,6 +38,8 @@ pub enum CatalogRequest {
         /// The version; the current one if `None`.
         version: Option<Version>,
     },
+    /// Reads the current versions of several keys of a bucket. Answered by `FoundMany`.
+    ReadMany { bucket: Bucket, keys: Vec<Key> },
     /// Lists the versions of a key, latest first. Answered by `Versions`.
     Versions {
         path: ObjectPath,

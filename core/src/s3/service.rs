@@ -33,6 +33,7 @@ mod post;
 mod received_body;
 mod settings;
 mod single_part;
+mod source_queue;
 mod sources;
 mod tagging;
 mod uploads;
@@ -73,6 +74,7 @@ pub use self::host::{BoxFuture, Event, Exchange, HeadOf, Host, Note, RequestBody
 pub use self::messages::{Entrance, Head, Reply, Request, Response};
 pub use self::policy::{Action, Denial, Permit};
 pub use self::received_body::ReceivedBody;
+pub use self::source_queue::{NextSource, SourceQueue};
 pub use self::sources::{EncryptedSource, Source};
 pub use self::uploads::is_reserved;
 

@@ -94,6 +94,7 @@ async fn ask_catalog(engine: &Engine<Node>, ask: OperationId, what: CatalogReque
         return VersionInput::Catalogued { ask, outcome: engine.own.ask_catalog(what).await };
     };
     let generation = engine.driver.look(|machine, _| machine.catalog_generation(ask));
+    engine.own.count(&what);
     match catalog.ask_in(generation, what).await {
         Asked::Outcome(outcome) => VersionInput::Catalogued { ask, outcome },
         Asked::Reconnected { generation, request } => VersionInput::Reconnected { ask, what: request, generation },

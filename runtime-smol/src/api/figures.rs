@@ -1,5 +1,7 @@
 //! The figures of an API server for `GET /metrics`.
 
+use std::sync::atomic::Ordering;
+
 use lode_core::address::ServerAddress;
 use lode_core::api_server::upkeep::report::UpkeepReport;
 use lode_core::api_server::{ApiServer as Machine, Strangers};
@@ -89,7 +91,9 @@ pub(super) fn of(engine: &Engine<Node>, is_ready: bool, catalog: Option<&Catalog
     let mut figures = engine.own.places.add_to(figures);
     if let Some(catalog) = catalog {
         let is_stale = engine.driver.look(|machine, now| machine.obstacle(now) == Some(Refusal::StaleCatalog));
+        let reads = engine.own.catalog_reads.load(Ordering::Relaxed);
         figures = figures
+            .counter("lode_catalog_reads", "Requests to the catalog that look up versions.", reads)
             .gauge("lode_catalog_up", "Whether the catalog answers.", catalog.trouble.is_none().into())
             .gauge("lode_catalog_stale", "Whether the catalog is older than the data.", is_stale.into());
     }

@@ -22,7 +22,7 @@ use crate::clock::time_of_day;
 use crate::encryption::random_salt;
 use crate::engine::Engine;
 
-struct Server(Arc<Engine<Node>>);
+pub(super) struct Server(pub(super) Arc<Engine<Node>>);
 
 /// The rules for one interface of this server. Adds to the settings what all interfaces share.
 pub(super) fn service(engine: &Arc<Engine<Node>>, mut settings: Settings) -> Service {

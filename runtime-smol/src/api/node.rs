@@ -1,6 +1,6 @@
 //! What an API server needs besides its state machine.
 
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -25,6 +25,8 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
 pub(crate) struct Node {
     pub(super) client: HttpClient,
     pub(super) catalog: Option<Arc<dyn Catalog>>,
+    /// How many requests to the catalog have looked up versions.
+    pub(super) catalog_reads: AtomicU64,
     /// The memory budget for buffered bodies.
     pub(super) held: Arc<HeldMemory>,
     pub(super) places: Places,
@@ -50,9 +52,17 @@ pub(super) struct CatalogView {
 
 impl Node {
     pub(super) async fn ask_catalog(&self, what: CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
+        self.count(&what);
         match &self.catalog {
             Some(catalog) => catalog.ask(what).await,
             None => Err(CatalogFailure::Unavailable { reason: "this server has no catalog".to_owned() }),
+        }
+    }
+
+    /// Counts a request to the catalog for the metrics.
+    pub(super) fn count(&self, what: &CatalogRequest) {
+        if matches!(what, CatalogRequest::Read { .. } | CatalogRequest::ReadMany { .. }) {
+            self.catalog_reads.fetch_add(1, Ordering::Relaxed);
         }
     }
 

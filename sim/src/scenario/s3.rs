@@ -108,6 +108,7 @@ pub(super) const PARTS_COPIED: Scenario = Scenario {
     expect: |run| {
         let seen = Seen::of(run);
         seen.touched(Point::S3PartCopied)?;
+        seen.touched(Point::S3PieceLookedUp)?;
         seen.touched(Point::S3PartsCleared)?;
         let completed = completed(run);
         ensure(completed > 150, || format!("{completed} of 200 uploads were completed"))

@@ -217,6 +217,7 @@ impl World<'_> {
             | CatalogAnswer::BucketSizes(_)
             | CatalogAnswer::Removed(_)
             | CatalogAnswer::Found(_)
+            | CatalogAnswer::FoundMany(_)
             | CatalogAnswer::Settled(_)
             | CatalogAnswer::Blobs(_)
             | CatalogAnswer::Garbage(_)

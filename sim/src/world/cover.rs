@@ -253,6 +253,7 @@ const fn version_operation(operation: &VersionOperation) -> Point {
     match operation {
         VersionOperation::Put(_) => Point::VersionPut,
         VersionOperation::Get { .. } | VersionOperation::GetManifest { .. } => Point::VersionGet,
+        VersionOperation::GetFound { .. } => Point::S3PieceLookedUp,
         VersionOperation::Delete { .. } | VersionOperation::MarkDeleted { .. } => Point::VersionDelete,
         VersionOperation::Remove { .. } | VersionOperation::RemoveGoverned { .. } => Point::VersionRemove,
         VersionOperation::AskCatalog(_) | VersionOperation::Locate { .. } | VersionOperation::SetBucket { .. } => {

@@ -16,13 +16,14 @@ use core::time::Duration;
 use super::bodies::{RelayFailure, UploadTerms};
 use crate::address::ServerAddress;
 use crate::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, ContentType, Description, Metadata, ObjectPath,
-    Properties, Retention, Version,
+    BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, ContentType, Description, Found, Metadata,
+    ObjectPath, Properties, Retention, Version,
 };
 use crate::checksum::Checksum;
 use crate::conditions::Conditions;
 use crate::id::{OperationId, RequestId};
 use crate::locate::Collect;
+use crate::range::ByteRange;
 use crate::s3::etag::S3ETag;
 use crate::select::{ObjectHead, Selection};
 use crate::time::WallTime;
@@ -85,6 +86,9 @@ pub enum VersionOperation {
     /// Send the manifest of a version that consists of [pieces](crate::catalog::pieces). If the version is an encrypted
     /// blob, this sends the blob as it is.
     GetManifest { path: ObjectPath, version: Version },
+    /// Like [`Get`](Self::Get) of the current version, which the caller has [read](CatalogRequest::ReadMany) already. The
+    /// catalog is asked only if none of the holders sends it.
+    GetFound { path: ObjectPath, found: Box<Found>, range: Option<ByteRange> },
     /// Report which data servers hold the current version.
     Locate {
         path: ObjectPath,

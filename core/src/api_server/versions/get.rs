@@ -51,6 +51,7 @@ use crate::etag::ETag;
 use crate::id::{OperationId, RequestId};
 use crate::locate::{Collect, LocateOutcome};
 use crate::membership::Trust;
+use crate::range::ByteRange;
 use crate::refusal::Refusal;
 use crate::select::{ObjectHead, Selection};
 use crate::time::Instant;
@@ -131,6 +132,19 @@ impl GetVersion {
     ) -> Self {
         let get = Self { wants_manifest: true, ..Self::new(request, path, Some(version), Selection::default()) };
         get.read(context);
+        get
+    }
+
+    /// Starts fetching a version that the caller has looked up.
+    pub(in super::super) fn begin_found(
+        request: RequestId,
+        path: ObjectPath,
+        found: Found,
+        range: Option<ByteRange>,
+        context: &mut Context<'_>,
+    ) -> Self {
+        let mut get = Self::new(request, path, None, Selection { range, ..Selection::default() });
+        get.found(found, context);
         get
     }
 

@@ -17,7 +17,6 @@ use crate::s3::encryption::segments::Segments;
 use crate::s3::encryption::{BlobKey, CustomerKey, ObjectKey, kept};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::manifest::{MAX_MANIFEST_BYTES, Manifest, StoredRange};
-use crate::select::Selection;
 
 /// How often a GET is repeated because the object's pieces were removed after its version was read.
 const REPETITIONS: usize = 3;
@@ -28,7 +27,7 @@ const MAX_KEPT_BYTES: usize = 16 << 20;
 /// The most manifests that are kept. They are searched one after the other.
 const MAX_KEPT: usize = 128;
 
-/// One part of a body that no client sends.
+/// One part of a body that no client sends. A driver reads them through a [`SourceQueue`](super::SourceQueue).
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub enum Source {
@@ -46,9 +45,9 @@ pub enum Source {
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct EncryptedSource {
-    path: ObjectPath,
+    pub(super) path: ObjectPath,
     /// That of an object which is one blob. It is short, and read from its beginning. `None` for a stored part.
-    version: Option<Version>,
+    pub(super) version: Option<Version>,
     pub key: BlobKey,
     pub segments: Segments,
     /// The tags of all segments of the blob. Empty if each follows its segment.
@@ -62,36 +61,13 @@ impl Source {
         Self::Version { path, version: Some(version), range: None, length_bytes }
     }
 
-    /// The length of the content. A driver skips empty sources.
+    /// The length of the content.
     #[must_use]
     pub fn length_bytes(&self) -> u64 {
         match self {
             Self::Version { length_bytes, .. } | Self::Manifest { length_bytes, .. } => *length_bytes,
             Self::Encrypted(source) => source.segments.length_bytes(),
             Self::Bytes(bytes) => bytes.len() as u64,
-        }
-    }
-
-    /// The operation for which the state machine relays the stored bytes, and how many these are. `None` for bytes in
-    /// memory.
-    #[must_use]
-    pub fn operation(&self) -> Option<(VersionOperation, u64)> {
-        let get = |path: &ObjectPath, version, range| {
-            let selection = Selection { range, ..Selection::default() };
-            VersionOperation::Get { path: path.clone(), version, selection }
-        };
-        let get_blob = |path: &ObjectPath, version| VersionOperation::GetManifest { path: path.clone(), version };
-        match self {
-            Self::Version { path, version, range, length_bytes } => Some((get(path, *version, *range), *length_bytes)),
-            Self::Manifest { path, version, length_bytes } => Some((get_blob(path, *version), *length_bytes)),
-            Self::Encrypted(source) => Some(match source.version {
-                Some(version) => (get_blob(&source.path, version), source.segments.content_bytes()),
-                None => {
-                    let (first, length_bytes) = source.segments.stored();
-                    (get(&source.path, None, range_of(first, length_bytes)), length_bytes)
-                }
-            }),
-            Self::Bytes(_) => None,
         }
     }
 }
@@ -103,7 +79,7 @@ impl From<StoredRange> for Source {
     }
 }
 
-fn range_of(first: u64, length_bytes: u64) -> Option<ByteRange> {
+pub(super) fn range_of(first: u64, length_bytes: u64) -> Option<ByteRange> {
     ByteRange::between(first, first + length_bytes.saturating_sub(1))
 }
 

@@ -90,11 +90,11 @@ impl Reading {
     }
 
     /// Whether a data server sends the version, or [`take`](Self::take) will fail.
-    pub(super) const fn is_open(&self) -> bool {
+    const fn is_open(&self) -> bool {
         self.fetched.is_some() || self.failure.is_some()
     }
 
-    /// Waits until [`is_open`](Self::is_open). The future may be dropped and this called again.
+    /// Waits until a data server sends the version, or it is clear that none will. The future may be dropped and this called again.
     pub(super) async fn open(&mut self) {
         while !self.is_open() {
             self.failure = self.go_on().await.err();

@@ -1,16 +1,16 @@
 //! Uses stored objects as the body of a new one, or of a response. Several objects can be read one after the other and
 //! concatenated.
 
-use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::future::join;
 use lode_core::refusal::Refusal;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
-use lode_core::s3::service::Source;
+use lode_core::s3::service::{Source, SourceQueue};
 use lode_core::transfer::BodyFault;
 
+use super::super::host::Server;
 use super::super::node::Node;
 use super::reading::Unreadable;
 use super::source_reading::SourceReading;
@@ -22,8 +22,8 @@ const OPEN_NEXT_BYTES: u64 = 1 << 20;
 
 /// The concatenated content of several sources, and how much of it was read.
 pub(crate) struct StoredBody {
-    engine: Arc<Engine<Node>>,
-    sources: VecDeque<Source>,
+    server: Server,
+    sources: SourceQueue,
     length_bytes: u64,
     taken_bytes: u64,
     /// Never locked: the mutex only makes this type `Sync`, which the running requests are not.
@@ -46,8 +46,8 @@ impl StoredBody {
         let length_bytes = sources.iter().map(Source::length_bytes).sum();
         let hashers = algorithms.into_iter().map(ChecksumHasher::new).collect();
         Self {
-            engine,
-            sources: sources.into(),
+            server: Server(engine),
+            sources: SourceQueue::new(sources),
             length_bytes,
             taken_bytes: 0,
             readings: Mutex::default(),
@@ -118,42 +118,40 @@ impl StoredBody {
     }
 
     async fn read_next(&mut self, into: &mut [u8]) -> Result<usize, Unreadable> {
+        let Readings { current, next } = self.readings.get_mut().unwrap_or_else(PoisonError::into_inner);
         loop {
-            let Readings { current, next } = self.readings.get_mut().unwrap_or_else(PoisonError::into_inner);
             if let Some(reading) = current {
-                if next.is_none() && reading.left_bytes() <= OPEN_NEXT_BYTES {
-                    *next = open_next(&self.engine, &mut self.sources);
-                }
-                let count = match next.as_mut().filter(|next| !next.is_open()) {
-                    None => reading.take(into).await?,
+                let count = if reading.left_bytes() > OPEN_NEXT_BYTES {
+                    reading.take(into).await?
+                } else {
                     // Nothing polls `next` between two calls. If it were left half open while a slow client reads, its data
                     // servers would seem to stand still.
-                    Some(next) => join(reading.take(into), next.open()).await.0?,
+                    join(reading.take(into), open(&self.server, &mut self.sources, next)).await.0?
                 };
                 if count > 0 {
                     return Ok(count);
                 }
-                *current = None;
             }
-            *current = next.take().or_else(|| open_next(&self.engine, &mut self.sources));
-            if current.is_some() {
-                continue;
+            *current = next.take();
+            begin(&self.server, &mut self.sources, current).await;
+            if current.is_none() {
+                return Ok(0);
             }
-            let Some(Source::Bytes(bytes)) = self.sources.front_mut() else { return Ok(0) };
-            let count = bytes.len().min(into.len());
-            into.iter_mut().zip(bytes.drain(..count)).for_each(|(into, byte)| *into = byte);
-            return Ok(count);
         }
     }
 }
 
-/// Begins to read the next source. `None` if that is in memory, or if there is no other.
-fn open_next(engine: &Arc<Engine<Node>>, sources: &mut VecDeque<Source>) -> Option<SourceReading> {
-    // An empty source sends no data, so skip it.
-    while sources.front().is_some_and(|source| source.length_bytes() == 0) {
-        sources.pop_front();
+/// Begins to read the next source, unless there is a reading already or no source is left.
+async fn begin(server: &Server, sources: &mut SourceQueue, reading: &mut Option<SourceReading>) {
+    if reading.is_none() {
+        *reading = sources.next(server).await.map(|source| SourceReading::begin(&server.0, source));
     }
-    let reading = SourceReading::begin(engine, sources.front()?)?;
-    sources.pop_front();
-    Some(reading)
+}
+
+/// Like [`begin`], and waits until a data server sends the source.
+async fn open(server: &Server, sources: &mut SourceQueue, reading: &mut Option<SourceReading>) {
+    begin(server, sources, reading).await;
+    if let Some(reading) = reading {
+        reading.open().await;
+    }
 }

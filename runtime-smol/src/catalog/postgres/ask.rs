@@ -153,6 +153,7 @@ async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool
             remove::remove_version(session, path, *version, locked).await
         }
         CatalogRequest::Read { path, version } => read::read(session, path, *version).await,
+        CatalogRequest::ReadMany { bucket, keys } => read::many(session, bucket, keys).await,
         CatalogRequest::Versions { path, before, limit } => read::versions(session, path, *before, *limit).await,
         CatalogRequest::List(query) => read::list(session, query, Listed::Plain).await,
         CatalogRequest::ListTagged(query) => read::list(session, query, Listed::Tagged).await,
@@ -257,6 +258,7 @@ const fn effect_of(request: &CatalogRequest) -> Effect {
         | CatalogRequest::CompareVersions { .. }
         | CatalogRequest::AccessKeys(_)
         | CatalogRequest::Read { .. }
+        | CatalogRequest::ReadMany { .. }
         | CatalogRequest::Versions { .. }
         | CatalogRequest::List(_)
         | CatalogRequest::ListTagged(_)

@@ -2,7 +2,7 @@
 
 use lode_core::address::ServerAddress;
 use lode_core::catalog::listing::{ListQuery, Listing};
-use lode_core::catalog::{BlobId, CatalogAnswer, Found, ObjectPath, Version};
+use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, Found, Key, ObjectPath, Version};
 
 use super::bind;
 use super::limits::ANSWER_LIMIT;
@@ -17,6 +17,17 @@ const CURRENT: &str = "
     CROSS JOIN LATERAL (SELECT * FROM lode.versions v WHERE v.key_id = k.id ORDER BY v.version DESC LIMIT 1) v
     JOIN lode.blobs l ON l.blob = v.blob LEFT JOIN lode.properties p ON p.blob = v.blob
     WHERE k.bucket = $1 AND k.key = $2";
+
+/// One row for each key, with NULLs if it has no version. The limit makes PostgreSQL look up each key by itself.
+const MANY: &str = "
+    SELECT found.* FROM unnest($2::text[]) WITH ORDINALITY AS given (key, number)
+    LEFT JOIN LATERAL (
+        SELECT v.*, p.properties, l.holders
+        FROM lode.keys k
+        CROSS JOIN LATERAL (SELECT * FROM lode.versions v WHERE v.key_id = k.id ORDER BY v.version DESC LIMIT 1) v
+        JOIN lode.blobs l ON l.blob = v.blob LEFT JOIN lode.properties p ON p.blob = v.blob
+        WHERE k.bucket = $1 AND k.key = given.key LIMIT 1
+    ) found ON TRUE ORDER BY given.number";
 
 const THIS_ONE: &str = "
     SELECT v.*, p.properties, l.holders
@@ -95,6 +106,17 @@ pub(super) async fn read(
     let rows = session.rows(statement).await?;
     let found = |row: &Reading<'_>| Ok(Found { record: row.record()?, holders: row.holders()? });
     Ok(CatalogAnswer::Found(each(&rows, found)?.pop()))
+}
+
+/// Returns the current versions of these keys.
+pub(super) async fn many(session: &mut Session, bucket: &Bucket, keys: &[Key]) -> Result<CatalogAnswer, Trouble> {
+    let keys: Vec<&str> = keys.iter().map(Key::as_str).collect();
+    let rows = session.rows(sqlx::query(MANY).bind(bucket.as_str()).bind(keys)).await?;
+    let found = |row: &Reading<'_>| match row.optional_version("version")? {
+        Some(_) => Ok(Some(Found { record: row.record()?, holders: row.holders()? })),
+        None => Ok(None),
+    };
+    each(&rows, found).map(CatalogAnswer::FoundMany)
 }
 
 /// Lists the versions of a key, latest first.

@@ -5,8 +5,8 @@ use std::ops::Bound;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::listing::{ListQuery, Listed, Listing, Page, Scan, TaggedPage, TaggedRow};
 use lode_core::catalog::{
-    BlobId, Bucket, BucketLock, BucketVersioning, CatalogAnswer, Fate, Found, HeldBlob, ObjectPath, Retention, Version,
-    VersionRules,
+    BlobId, Bucket, BucketLock, BucketVersioning, CatalogAnswer, Fate, Found, HeldBlob, Key, ObjectPath, Retention,
+    Version, VersionRules,
 };
 use lode_core::s3::upload::storage_class_named;
 use lode_core::time::WallTime;
@@ -99,6 +99,13 @@ pub(super) fn found(connection: &Connection, path: &ObjectPath, version: Option<
          WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND key = ?2 AND version = ?3",
     )?;
     select.query_row(params![bucket, key, row::version(version)?], told).optional()
+}
+
+/// The current versions of these keys, all from the same state.
+pub(super) fn many(connection: &Connection, bucket: &Bucket, keys: &[Key]) -> Result<CatalogAnswer> {
+    let transaction = connection.unchecked_transaction()?;
+    let read = |key: &Key| found(&transaction, &ObjectPath { bucket: bucket.clone(), key: key.clone() }, None);
+    keys.iter().map(read).collect::<Result<_>>().map(CatalogAnswer::FoundMany)
 }
 
 pub(super) fn versions(

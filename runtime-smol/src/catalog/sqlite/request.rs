@@ -29,6 +29,7 @@ const SHORT_PAGE: usize = 100;
 pub(super) const fn way_of(request: &CatalogRequest) -> Way {
     match request {
         CatalogRequest::Read { .. } => Way::AtOnce,
+        CatalogRequest::ReadMany { keys, .. } => page_of(keys.len()),
         CatalogRequest::Versions { limit, .. }
         | CatalogRequest::Blobs { on: None, limit, .. }
         | CatalogRequest::ListUploads { limit, .. }
@@ -133,6 +134,7 @@ pub(super) fn rows_of(write: &CatalogRequest) -> usize {
         | CatalogRequest::Lock(_)
         | CatalogRequest::BucketSizes
         | CatalogRequest::Read { .. }
+        | CatalogRequest::ReadMany { .. }
         | CatalogRequest::Versions { .. }
         | CatalogRequest::List(_)
         | CatalogRequest::ListTagged(_)
@@ -169,6 +171,7 @@ pub(super) fn carry_out(
         CatalogRequest::RemoveVersion { path, version } => locks::remove(connection, now, path, *version, false),
         CatalogRequest::Lock(request) => locks::answer(connection, now, request),
         CatalogRequest::Read { path, version } => read::found(connection, path, *version).map(CatalogAnswer::Found),
+        CatalogRequest::ReadMany { bucket, keys } => read::many(connection, bucket, keys),
         CatalogRequest::Versions { path, before, limit } => read::versions(connection, path, *before, *limit),
         CatalogRequest::List(query) => read::page(connection, query).map(CatalogAnswer::Listed),
         CatalogRequest::ListTagged(query) => read::tagged_page(connection, query).map(CatalogAnswer::ListedTagged),

@@ -54,6 +54,7 @@ impl World<'_> {
                 CatalogRequest::Commit(_)
                 | CatalogRequest::RemoveVersion { .. }
                 | CatalogRequest::Read { .. }
+                | CatalogRequest::ReadMany { .. }
                 | CatalogRequest::Versions { .. }
                 | CatalogRequest::List(_)
                 | CatalogRequest::ListTagged(_)

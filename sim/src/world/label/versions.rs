@@ -38,6 +38,7 @@ pub(crate) fn catalog_request(request: &CatalogRequest) -> String {
             format!("commit {key} as {}, {blob} on {holders}", state(&commit.state))
         }
         CatalogRequest::RemoveVersion { path, version } => format!("remove version {version} of {}", path.key),
+        CatalogRequest::ReadMany { keys, .. } => format!("read {} keys", keys.len()),
         CatalogRequest::Read { path, version: None } => format!("read {}", path.key),
         CatalogRequest::Read { path, version: Some(version) } => format!("read version {version} of {}", path.key),
         CatalogRequest::Versions { path, .. } => format!("versions of {}", path.key),
@@ -140,6 +141,7 @@ pub(super) fn catalog_answer(answer: &CatalogAnswer) -> String {
         CatalogAnswer::Removed(Some(_)) => "removed".to_owned(),
         CatalogAnswer::Removed(None) => "no such version".to_owned(),
         CatalogAnswer::Found(Some(found)) => format!("found {}", record(&found.record)),
+        CatalogAnswer::FoundMany(found) => format!("found {}", found.iter().flatten().count()),
         CatalogAnswer::Found(None) => "none".to_owned(),
         CatalogAnswer::Versions(records) => {
             format!("versions {}", records.iter().map(record).collect::<Vec<_>>().join("; "))
@@ -227,6 +229,7 @@ pub(super) fn operation(operation: &VersionOperation) -> String {
             let version = version.map(|version| format!("?version={version}")).unwrap_or_default();
             format!("{verb} {}{version}", path.key)
         }
+        VersionOperation::GetFound { path, found, .. } => format!("GET {} from {}", path.key, found.record.blob),
         VersionOperation::GetManifest { path, version } => {
             format!("GET the manifest of {}?version={version}", path.key)
         }

@@ -20,8 +20,8 @@ use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::lifecycle::Calendar;
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::service::{
-    BoxFuture, Event, Exchange, Head, HeadOf, Host, Note, ReceivedBody, Reply, Request, RequestBody, Response, Sealing,
-    Service, Settings, Source, State, Stored, describe_body,
+    BoxFuture, Event, Exchange, Head, HeadOf, Host, NextSource, Note, ReceivedBody, Reply, Request, RequestBody,
+    Response, Sealing, Service, Settings, Source, SourceQueue, State, Stored, describe_body,
 };
 use lode_core::time::{Instant, WallTime};
 
@@ -80,12 +80,28 @@ impl Server {
         Some(ObjectPath { bucket: bucket.parse().ok()?, key: key.parse().ok()? })
     }
 
-    async fn read_all(&self, sources: Vec<Source>) -> Result<Vec<u8>, Refusal> {
+    async fn read_all(&self, mut sources: SourceQueue) -> Result<Vec<u8>, Refusal> {
         let mut content = Vec::new();
-        for source in sources {
-            content.extend(self.read(source).await?);
+        while let Some(source) = sources.next(self).await {
+            content.extend(self.read_one(source).await?);
         }
         Ok(content)
+    }
+
+    async fn read_one(&self, source: NextSource) -> Result<Vec<u8>, Refusal> {
+        let Some((operation, length_bytes)) = source.relayed else { return Ok(source.bytes) };
+        let outcome = self.desk.order(Order::Ask(Box::new(operation))).await;
+        if let Outcome::Content(_, content) = &outcome
+            && content.0.len() as u64 == length_bytes
+        {
+            return Ok(content.0.to_vec());
+        }
+        if let Outcome::Response(response) = outcome
+            && let ApiResponse::Refused(refusal) = *response
+        {
+            return Err(refusal);
+        }
+        Err(Refusal::NoCopy { failing: Vec::new() })
     }
 
     /// Stores a body. One without checksums has broken off.
@@ -135,7 +151,7 @@ impl Host for Server {
         _: Option<Sealing>,
     ) -> BoxFuture<'_, Stored> {
         Box::pin(async move {
-            let content = self.read_all(sources).await;
+            let content = self.read_all(SourceQueue::new(sources)).await;
             let sums = content.as_ref().ok().map(|content| {
                 let mut sums = algorithms.iter().map(|algorithm| sum_of(content, *algorithm)).peekable();
                 let md5 = sums.next_if(|sum| sum.algorithm() == ChecksumAlgorithm::Md5);
@@ -146,23 +162,7 @@ impl Host for Server {
     }
 
     fn read(&self, source: Source) -> BoxFuture<'_, Result<Vec<u8>, Refusal>> {
-        Box::pin(async move {
-            let Some((operation, length_bytes)) = source.operation().filter(|(_, bytes)| *bytes > 0) else {
-                return Ok(if let Source::Bytes(bytes) = source { bytes } else { Vec::new() });
-            };
-            let outcome = self.desk.order(Order::Ask(Box::new(operation))).await;
-            if let Outcome::Content(_, content) = &outcome
-                && content.0.len() as u64 == length_bytes
-            {
-                return Ok(content.0.to_vec());
-            }
-            if let Outcome::Response(response) = outcome
-                && let ApiResponse::Refused(refusal) = *response
-            {
-                return Err(refusal);
-            }
-            Err(Refusal::NoCopy { failing: Vec::new() })
-        })
+        Box::pin(self.read_all(SourceQueue::new(vec![source])))
     }
 
     fn checksum(
@@ -170,7 +170,7 @@ impl Host for Server {
         sources: Vec<Source>,
         algorithm: ChecksumAlgorithm,
     ) -> BoxFuture<'_, Result<S3Checksum, Refusal>> {
-        Box::pin(async move { Ok(sum_of(&self.read_all(sources).await?, algorithm)) })
+        Box::pin(async move { Ok(sum_of(&self.read_all(SourceQueue::new(sources)).await?, algorithm)) })
     }
 
     fn blob_checksum(&self, content: &[u8]) -> Checksum {
@@ -257,12 +257,14 @@ impl Exchange for Connection<'_> {
         })
     }
 
-    fn send(&mut self, head: Head, mut sources: Vec<Source>) -> BoxFuture<'_, Result<(), Refusal>> {
+    fn send(&mut self, head: Head, sources: Vec<Source>) -> BoxFuture<'_, Result<(), Refusal>> {
         Box::pin(async move {
-            sources.retain(|source| source.length_bytes() > 0);
-            let rest = sources.split_off(1.min(sources.len()));
-            let first = self.server.read_all(sources).await?;
-            self.sent = self.server.read_all(rest).await.ok().map(|rest| response(&head, [first, rest].concat()));
+            let mut sources = SourceQueue::new(sources);
+            let first = match sources.next(self.server).await {
+                Some(source) => self.server.read_one(source).await?,
+                None => Vec::new(),
+            };
+            self.sent = self.server.read_all(sources).await.ok().map(|rest| response(&head, [first, rest].concat()));
             Ok(())
         })
     }

@@ -108,6 +108,12 @@ fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_
     if let (CatalogRequest::Read { path, .. }, CatalogAnswer::Found(Some(found))) = (request, &mut *answer) {
         on(path, found.record.version, &mut found.record.written)?;
     }
+    if let (CatalogRequest::ReadMany { bucket, keys }, CatalogAnswer::FoundMany(found)) = (request, &mut *answer) {
+        for (key, found) in keys.iter().zip(found) {
+            let path = ObjectPath { bucket: bucket.clone(), key: key.clone() };
+            found.as_mut().map_or(Ok(()), |found| on(&path, found.record.version, &mut found.record.written))?;
+        }
+    }
     if let (CatalogRequest::Versions { path, .. }, CatalogAnswer::Versions(records)) = (request, &mut *answer) {
         records.iter_mut().try_for_each(|record| on(path, record.version, &mut record.written))?;
     }

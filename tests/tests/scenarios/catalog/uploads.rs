@@ -93,7 +93,11 @@ pub(crate) fn all_that_is_there() -> Vec<CatalogRequest> {
     };
     let list = [Bucket::uploads(), Bucket::objects()].map(|bucket| CatalogRequest::List(query(bucket)));
     let uploads = [1, 1000].map(|limit| CatalogRequest::ListUploads { after: None, limit });
-    paths().into_iter().map(versions).chain(list).chain(uploads).collect()
+    let many = [Bucket::uploads(), Bucket::objects()].map(|bucket| {
+        // Some keys are in the other bucket, and each is there twice.
+        CatalogRequest::ReadMany { bucket, keys: paths().into_iter().chain(paths()).map(|path| path.key).collect() }
+    });
+    paths().into_iter().map(versions).chain(list).chain(many).chain(uploads).collect()
 }
 
 fn write() -> impl Strategy<Value = CatalogRequest> {

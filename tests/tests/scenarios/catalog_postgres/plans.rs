@@ -71,6 +71,7 @@ fn requests(round: u64) -> Vec<CatalogRequest> {
         requests.extend([
             CatalogRequest::Read { path: path.clone(), version: None },
             CatalogRequest::Read { path: path.clone(), version: Some(old) },
+            CatalogRequest::ReadMany { bucket: path.bucket.clone(), keys: vec![path.key.clone(); 3] },
             CatalogRequest::Versions { path: path.clone(), before: None, limit: PAGE },
             CatalogRequest::FindVersion { path: path.clone(), which: WhichVersion::Latest },
             CatalogRequest::FindVersion { path: path.clone(), which: WhichVersion::Number(old) },

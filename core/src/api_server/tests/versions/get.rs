@@ -33,6 +33,26 @@ fn a_noted_holder_sends_it_and_nobody_else_is_asked() {
 }
 
 #[test]
+fn the_catalog_is_not_asked_for_a_version_that_was_looked_up() {
+    let mut cluster = stored();
+    let found = cluster.read("a").unwrap().into();
+    cluster.asked.clear();
+    cluster.request(VersionOperation::GetFound { path: path("a"), found, range: None });
+    assert!(is_whole(&cluster) && cluster.asked.is_empty(), "{:?}", cluster.asked);
+    assert_eq!(cluster.bench.server.requests_under_way(), 0);
+}
+
+#[test]
+fn a_version_is_sent_although_its_holders_have_changed_since_it_was_looked_up() {
+    let mut cluster = stored();
+    let mut found = cluster.read("a").unwrap();
+    found.holders.truncate(1);
+    cluster.stored.retain(|(server, _), _| !found.holders.contains(server));
+    cluster.request(VersionOperation::GetFound { path: path("a"), found: found.into(), range: None });
+    assert!(is_whole(&cluster));
+}
+
+#[test]
 fn nobody_is_asked_for_nothing() {
     let mut cluster = stored();
     let range = crate::range::ByteRange::parse("bytes=0-0");
