@@ -58,7 +58,7 @@ impl SourceQueue {
     pub async fn next(&mut self, host: &dyn Host) -> Option<NextSource> {
         self.left.front()?;
         let now = host.now();
-        if let Some(keys) = self.to_look_up(now) {
+        if let Some(keys) = self.next_batch(now) {
             let read = CatalogRequest::ReadMany { bucket: Bucket::uploads(), keys: keys.clone() };
             let response = host.ask(VersionOperation::AskCatalog(read)).await;
             if let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::FoundMany(found))) = response {
@@ -72,7 +72,7 @@ impl SourceQueue {
     }
 
     /// The parts to look up before the next source is read, if that is necessary.
-    fn to_look_up(&mut self, now: Instant) -> Option<Vec<Key>> {
+    fn next_batch(&mut self, now: Instant) -> Option<Vec<Key>> {
         if self.asked.is_some_and(|asked| now >= asked + MAX_AGE) {
             self.batch.clear();
         }
@@ -165,7 +165,7 @@ mod tests {
         let mut requests = Vec::new();
         for (part, second) in parts.iter().zip((0..).map(|nth| nth * seconds)) {
             let now = Instant::START + Duration::from_secs(second);
-            if let Some(keys) = queue.to_look_up(now) {
+            if let Some(keys) = queue.next_batch(now) {
                 requests.push(keys.len());
                 let all = keys.iter().map(|key| Some(found(key, second))).collect();
                 queue.learn(now, keys, all);
@@ -197,9 +197,9 @@ mod tests {
     #[test]
     fn the_state_machine_looks_for_a_part_that_the_batch_lacks() {
         let mut queue = SourceQueue::new(alloc::vec![piece(1), piece(2)]);
-        let keys = queue.to_look_up(Instant::START).unwrap();
+        let keys = queue.next_batch(Instant::START).unwrap();
         queue.learn(Instant::START, keys, alloc::vec![None, None]);
-        assert_eq!(queue.to_look_up(Instant::START), None);
+        assert_eq!(queue.next_batch(Instant::START), None);
         assert!(matches!(queue.pop().unwrap().relayed, Some((VersionOperation::Get { version: None, .. }, 1))));
     }
 
