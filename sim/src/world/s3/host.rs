@@ -69,7 +69,7 @@ impl Server {
             Response::Reply(Reply { head, body }) => Some(response(&head, body)),
             Response::Head { head, .. } => Some(response(&head, Vec::new())),
             Response::Sent => connection.sent,
-            other => unreachable!("no request of S3 gets {other:?}"),
+            other @ (Response::Located(_) | _) => unreachable!("no request of S3 gets {other:?}"),
         }
     }
 
