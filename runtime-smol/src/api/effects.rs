@@ -72,6 +72,7 @@ impl Kind for Node {
         let ApiEffect::Version(VersionEffect::AskCatalog { ask, what }) = effect else {
             unreachable!("only effects of the catalog are handed back");
         };
+        engine.own.count(&what);
         let changes_settings = settings_copy::is_outdated_by(&what);
         let catalog = engine.own.catalog.as_ref().filter(|_| !changes_settings);
         if let Some(outcome) = catalog.and_then(|catalog| catalog.ask_at_once(&what)) {
@@ -94,7 +95,6 @@ async fn ask_catalog(engine: &Engine<Node>, ask: OperationId, what: CatalogReque
         return VersionInput::Catalogued { ask, outcome: engine.own.ask_catalog(what).await };
     };
     let generation = engine.driver.look(|machine, _| machine.catalog_generation(ask));
-    engine.own.count(&what);
     match catalog.ask_in(generation, what).await {
         Asked::Outcome(outcome) => VersionInput::Catalogued { ask, outcome },
         Asked::Reconnected { generation, request } => VersionInput::Reconnected { ask, what: request, generation },
