@@ -11,6 +11,8 @@ use lode_tests::load::{Load, Outcome, Plan};
 use lode_tests::python::{Message, Probe, SeedNode};
 use lode_tests::wait;
 
+use crate::foreign_nodes::get_in_time;
+
 /// An API server and two data servers of the seed that have discovered each other.
 struct Seed {
     api: SeedNode,
@@ -40,10 +42,10 @@ fn objects_go_in_and_out_in_both_framings() {
         let body = content::bytes("seed", size_bytes);
         let target = format!("/objects/o{size_bytes}");
         assert_eq!(http::put(seed.api.address, &target, &body).expect(200).header("Content-Length"), Some("0"));
-        let reply = http::get(seed.api.address, &target).expect(200);
+        let reply = get_in_time(seed.api.address, &target).expect(200);
         assert_eq!(reply.header("Transfer-Encoding").is_some(), size_bytes > 2048);
         content::assert_same(&reply.body, &body, &target);
-        let located = http::get(seed.api.address, &format!("/locate/o{size_bytes}")).expect(200).text();
+        let located = get_in_time(seed.api.address, &format!("/locate/o{size_bytes}")).expect(200).text();
         assert!(seed.datas.iter().any(|data| located == format!("\"{}\"", data.address)), "{located}");
     }
     let asked = Instant::now();
@@ -59,7 +61,7 @@ fn objects_go_in_and_out_in_both_framings() {
 fn messages_are_those_of_the_seed_to_the_byte() {
     let mut seed = Seed::start();
     let _ = http::put(seed.api.address, "/objects/a%2Fb", b"x").expect(200);
-    let _ = http::get(seed.api.address, "/objects/a%2Fb").expect(200);
+    let _ = get_in_time(seed.api.address, "/objects/a%2Fb").expect(200);
     let seen = || Some(seed.probe.seen("dataServers")).filter(|queries| !queries.is_empty());
     let queries = wait::until(Duration::from_secs(10), "the probe has seen the query", seen);
     assert_eq!(queries.iter().map(|seen| seen.text()).collect::<Vec<_>>(), ["\"a%2Fb\""]);

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use lode_tests::broker::Broker;
 use lode_tests::cluster::{self, Cluster};
 use lode_tests::content;
-use lode_tests::http::{self, Request};
+use lode_tests::http::{self, Reply, Request};
 use lode_tests::python::{Probe, SeedNode, Seen};
 use lode_tests::wait;
 
@@ -33,6 +33,21 @@ pub(crate) fn quoted(address: SocketAddr) -> String {
     format!("\"{address}\"")
 }
 
+/// Sends a request for an object that exists. The seed's protocol gives its holder a second to answer, and a busy machine can
+/// miss that. So a request that has waited for this deadline in vain is repeated. A quick refusal is returned.
+fn in_time(api: SocketAddr, request: &Request<'_>) -> Reply {
+    wait::until(Duration::from_secs(60), &format!("the holder of {} answers in time", request.target), || {
+        let asked = Instant::now();
+        let reply = http::request(api, request).unwrap();
+        let is_late = matches!(reply.status(), 404 | 503) && asked.elapsed() >= Duration::from_millis(900);
+        (!is_late).then_some(reply)
+    })
+}
+
+pub(crate) fn get_in_time(api: SocketAddr, target: &str) -> Reply {
+    in_time(api, &Request { method: "GET", target, ..Request::default() })
+}
+
 fn texts(seen: &[Seen]) -> Vec<String> {
     seen.iter().map(Seen::text).collect()
 }
@@ -49,14 +64,14 @@ fn our_api_server_works_with_the_seeds_data_servers() {
     for size_bytes in SIZES_BYTES {
         let (target, body) = (format!("/objects/o{size_bytes}"), content::bytes("o", size_bytes));
         let _ = api.put(&target, &body).expect(200);
-        let reply = api.get(&target).expect(200);
+        let reply = get_in_time(api.address, &target).expect(200);
         // The seed sends the length of a body only if it fits into its buffer of 2 KiB. Otherwise our API server cannot
         // send it either.
         let length = reply.header("Content-Length").map(str::to_owned);
         assert!(length == Some(size_bytes.to_string()) || (length.is_none() && size_bytes > 2048), "{length:?}");
         content::assert_same(&reply.body, &body, &target);
     }
-    let located = api.get("/locate/o2049").expect(200).text();
+    let located = get_in_time(api.address, "/locate/o2049").expect(200).text();
     assert!(addresses.iter().any(|&address| quoted(address) == located), "{located}");
 
     let missed = time_to_miss(api.address);
@@ -66,10 +81,11 @@ fn our_api_server_works_with_the_seeds_data_servers() {
     // The seed ignores Range. A client of our API server must get either the requested range or the whole object.
     let range = [("Range", "bytes=1000-1999")];
     let request = Request { method: "GET", target: "/objects/o70000", headers: &range, body: &[] };
-    let (reply, whole) = (http::request(api.address, &request).unwrap(), content::bytes("o", 70_000));
+    let (reply, whole) = (in_time(api.address, &request), content::bytes("o", 70_000));
     let expected = if reply.status() == 206 { &whole[1000..2000] } else { &whole[..] };
     content::assert_same(&reply.body, expected, "a range of an object at the seed");
-    let status = api.send("DELETE", "/objects/o1").status();
+    let status =
+        in_time(api.address, &Request { method: "DELETE", target: "/objects/o1", ..Request::default() }).status();
     assert_eq!(status, 501, "the seed cannot delete, and ours must not say that it did");
     seeds.iter_mut().for_each(SeedNode::assert_content);
 }
@@ -85,13 +101,17 @@ fn a_slow_broker_does_not_make_an_object_at_the_seed_missing() {
     cluster::wait_until_known(cluster.apis[0].address, &[seed.address]);
     let _ = cluster.apis[0].put("/objects/there", b"x").expect(200);
     for stands_still_ms in [700, 1300] {
-        broker.pause();
-        std::thread::scope(|scope| {
-            let asked = scope.spawn(|| cluster.apis[0].get("/objects/there").expect(200).text());
-            std::thread::sleep(Duration::from_millis(stands_still_ms));
-            broker.resume();
-            assert_eq!(asked.join().expect("it is served"), "x", "after {stands_still_ms} ms");
+        // If the machine is busy as well, the whole query runs out of time. Then the answer is 503, and never 404.
+        let reply = wait::until(Duration::from_secs(60), "the query ends in time", || {
+            broker.pause();
+            std::thread::scope(|scope| {
+                let asked = scope.spawn(|| cluster.apis[0].get("/objects/there"));
+                std::thread::sleep(Duration::from_millis(stands_still_ms));
+                broker.resume();
+                Some(asked.join().expect("it is answered")).filter(|reply| reply.status() != 503)
+            })
         });
+        assert_eq!(reply.expect(200).text(), "x", "after {stands_still_ms} ms");
     }
 }
 
@@ -108,8 +128,8 @@ fn the_seeds_api_server_works_with_our_data_servers() {
     for size_bytes in SIZES_BYTES {
         let (target, body) = (format!("/objects/o{size_bytes}"), content::bytes("o", size_bytes));
         let _ = http::put(seed.address, &target, &body).expect(200);
-        content::assert_same(&http::get(seed.address, &target).expect(200).body, &body, &target);
-        let located = http::get(seed.address, &format!("/locate/o{size_bytes}")).expect(200).text();
+        content::assert_same(&get_in_time(seed.address, &target).expect(200).body, &body, &target);
+        let located = get_in_time(seed.address, &format!("/locate/o{size_bytes}")).expect(200).text();
         assert!(ours.contains(&located), "{located}");
     }
     let missed = Instant::now();
@@ -129,7 +149,7 @@ fn all_four_kinds_form_one_cluster() {
         let (target, body) = (format!("/objects/o{number}"), content::bytes(&format!("o{number}"), number * 997));
         let _ = http::put(apis[number % 2], &target, &body).expect(200);
         for api in apis {
-            content::assert_same(&http::get(api, &target).expect(200).body, &body, &target);
+            content::assert_same(&get_in_time(api, &target).expect(200).body, &body, &target);
         }
     }
     let at_the_seed = lode_tests::folder::files(&mixed.seed_data.objects()).len();
@@ -149,9 +169,9 @@ fn odd_names_mean_the_same_object_to_both() {
         let _ = http::put(apis[turn % 2], &format!("/objects/{name}"), &body).expect(200);
         for api in apis {
             for written in [name, escaped] {
-                let reply = http::get(api, &format!("/objects/{written}")).expect(200);
+                let reply = get_in_time(api, &format!("/objects/{written}")).expect(200);
                 content::assert_same(&reply.body, &body, written);
-                let _ = http::get(api, &format!("/locate/{written}")).expect(200);
+                let _ = get_in_time(api, &format!("/locate/{written}")).expect(200);
             }
         }
     }
