@@ -64,7 +64,8 @@ fn messages_are_those_of_the_seed_to_the_byte() {
     let _ = get_in_time(seed.api.address, "/objects/a%2Fb").expect(200);
     let seen = || Some(seed.probe.seen("dataServers")).filter(|queries| !queries.is_empty());
     let queries = wait::until(Duration::from_secs(10), "the probe has seen the query", seen);
-    assert_eq!(queries.iter().map(|seen| seen.text()).collect::<Vec<_>>(), ["\"a%2Fb\""]);
+    // A GET that was repeated has sent its query again.
+    assert!(queries.iter().all(|seen| seen.text() == "\"a%2Fb\""), "each query has the name as it was written");
     let heartbeats = seed.probe.seen("apiServers");
     for message in queries.iter().chain(&heartbeats) {
         let keys: Vec<&String> = message.properties.as_object().unwrap().keys().collect();
