@@ -18,7 +18,8 @@
 //!    [`tombstones`] expire, numbers are skipped.
 //! 4. **Conditions are checked inside the transaction.** Of any number of concurrent writers with `If-None-Match: *`,
 //!    exactly one wins.
-//! 5. **A blob belongs to one version.** Its id is never reused. When its version is removed, the blob becomes
+//! 5. **A blob belongs to one version.** Its id is never reused. If it is [shared](share), it moves to another one.
+//!    When its version is removed, the blob becomes
 //!    *garbage*, and no commit accepts it any more. So it can be deleted for good, even if requests for it are still
 //!    under way.
 //! 6. **Only an empty bucket can be deleted.** If a DELETE of the bucket races with a PUT into it, one of them wins. An
@@ -37,6 +38,7 @@ mod access_keys;
 mod answer;
 mod blob;
 mod bucket;
+pub mod changes;
 mod description;
 mod encrypted;
 mod key;
@@ -50,9 +52,12 @@ mod properties;
 mod quota;
 pub mod rebuild;
 mod record;
+
 mod request;
+pub(crate) mod s3_properties;
 mod settings;
 pub mod settings_copy;
+pub mod share;
 pub mod stale;
 pub mod tagging;
 pub mod tombstones;
@@ -88,5 +93,28 @@ pub use quota::QUOTA;
 pub use record::{Found, HeldBlob, State, Stored, VersionRecord};
 pub use request::{CatalogRequest, Commit, KEYS_CLEARED_AT_A_TIME};
 pub use settings::{BucketRecord, BucketSettings, MAX_SETTING_BYTES, SettingError, SettingName, SettingValue};
+pub use uploads::table::{
+    CompletedUpload, Upload, UploadParts, UploadQuery, UploadRecord, UploadRecordError, UploadRequest,
+};
 pub use version::{ParseLabelError, ParseVersionError, Version, VersionLabel};
 pub use versioning::{BucketVersioning, VersionRules, Versioning};
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    /// The rules of S3 build on the catalog. If each used the other, neither could be read alone.
+    #[test]
+    fn the_catalog_does_not_use_s3() {
+        let mut paths = alloc::vec![PathBuf::from("src/catalog")];
+        while let Some(path) = paths.pop() {
+            if path.is_dir() {
+                paths.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
+                continue;
+            }
+            let text = std::fs::read_to_string(&path).unwrap();
+            let mut code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+            assert_eq!(code.find(|line| line.contains("crate::s3")), None, "{}", path.display());
+        }
+    }
+}

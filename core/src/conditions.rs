@@ -10,11 +10,14 @@ pub(crate) mod date;
 mod tags;
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
 
 use date::DateHeader;
 use tags::TagList;
 pub use tags::{ConditionError, Current, MAX_TAGS};
 
+use crate::catalog::Key;
 use crate::etag::ETag;
 use crate::s3::etag::S3ETag;
 use crate::time::WallTime;
@@ -29,6 +32,8 @@ pub struct Conditions {
     times: Option<Box<Times>>,
     /// The current S3 entity tag of the object, if it has one and a condition may refer to it.
     s3_tag: Option<Box<S3ETag>>,
+    /// See [`kept_parts`](Self::kept_parts).
+    kept_parts: Option<Arc<BTreeSet<Key>>>,
 }
 
 /// What the request does to the object.
@@ -92,6 +97,19 @@ impl Conditions {
     pub fn only_for(written: WallTime, tag: &S3ETag) -> Self {
         let times = Times { unmodified_since: Some(written), ..Times::default() };
         Self { if_match: Some(TagList::only(tag)), times: Some(Box::new(times)), ..Self::default() }
+    }
+
+    /// Sets the [parts to keep](Self::kept_parts).
+    #[must_use]
+    pub fn keeping_parts(self, parts: BTreeSet<Key>) -> Self {
+        Self { kept_parts: Some(Arc::new(parts)), ..self }
+    }
+
+    /// For a write that completes an upload: the keys of the parts that the object needs. The catalog drops all others
+    /// with the commit. They travel with the conditions, because these reach the catalog and are stored nowhere.
+    #[must_use]
+    pub fn kept_parts(&self) -> Option<&BTreeSet<Key>> {
+        self.kept_parts.as_deref()
     }
 
     /// Whether any condition could prevent a write.

@@ -1,5 +1,7 @@
 //! Entity tags (RFC 9110 §8.8.3): the identifier that HTTP uses for the content of an object.
 
+pub(crate) mod s3;
+
 use alloc::string::String;
 use core::fmt;
 use core::str::FromStr;

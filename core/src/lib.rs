@@ -14,7 +14,8 @@
 //! [`api_server::ApiServer`] and [`data_server::DataServer`] are the two machines composed from these parts. They also
 //! decide what each client and server gets as an answer. Each small machine can be used on its own.
 //!
-//! The rules of S3, and who may do what, are in [`s3::service`]. They send their requests to the API server's machine.
+//! The rules of S3, and who may do what, are in [`s3::service`]. They send their requests to the API server's machine. The
+//! [`catalog`] says which objects exist, and a [`recovery`] mends it from the data servers.
 //!
 //! The crate is `no_std` and uses no clock, socket, file, thread, environment variable or random number. A driver (the
 //! crate `lode-smol`, the simulator, or your own) carries out the effects and reports their results.
@@ -106,6 +107,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod access_key;
 pub mod address;
 pub mod api_server;
 pub mod bus;
@@ -135,6 +137,7 @@ pub mod network;
 pub mod placement;
 pub mod proxy;
 pub mod range;
+pub mod recovery;
 pub mod refusal;
 pub mod resource;
 pub mod s3;

@@ -114,13 +114,13 @@ pub enum Refusal {
     #[error(
         "the catalog is older than the data on the data servers: it was restored from a backup, or a replica that lags \
          behind took over. Objects that it knows can be read, but no objects are listed, written or deleted. Run `lode catalog \
-         reconcile` to add what is missing"
+         recover` to add what is missing"
     )]
     StaleCatalog,
     /// The catalog was never used, but the data servers hold objects. It has probably replaced one that is lost.
     #[error(
         "the catalog is empty, but the data servers hold objects of another one, so nothing is served. Check --catalog. If \
-         that catalog is lost, stop the API servers, and restore its backup or run `lode rebuild-catalog`. To begin with \
+         that catalog is lost, run `lode catalog recover`. To begin with \
          the empty one instead, run `lode catalog start-afresh`; it deletes nothing"
     )]
     LostCatalog,

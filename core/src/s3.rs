@@ -111,7 +111,10 @@ pub mod conditions;
 pub mod cors;
 pub mod encryption;
 pub mod error;
-pub mod etag;
+/// S3 entity tags.
+pub mod etag {
+    pub use crate::etag::s3::{ParseS3ETagError, S3ETag};
+}
 pub mod form;
 pub mod header_text;
 pub mod health;

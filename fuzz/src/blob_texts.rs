@@ -1,6 +1,7 @@
 //! Texts about blobs that data servers and API servers exchange.
 
-use lode_core::catalog::{Description, MAX_PROPERTIES_BYTES, Properties, VersionLabel};
+use lode_core::catalog::changes::Batch;
+use lode_core::catalog::{Description, MAX_PROPERTIES_BYTES, Properties, UploadRecord, VersionLabel};
 use lode_core::inventory::text::{committed_from_text, committed_to_text, held_from_text, held_to_text};
 use lode_core::inventory::{FullPage, InventoryPage, MAX_BLOBS_AT_A_TIME};
 use lode_core::resource::data::DataResource;
@@ -14,6 +15,13 @@ pub fn blob_texts(data: &[u8]) {
         if let Ok(properties) = text.parse::<Properties>() {
             assert!(text.len() <= MAX_PROPERTIES_BYTES);
             assert_eq!(properties.to_string(), text);
+        }
+        if let Ok(upload) = text.parse::<UploadRecord>() {
+            assert_eq!(upload.to_string(), text);
+        }
+        // JSON has several spellings.
+        if let Ok(batch) = text.parse::<Batch>() {
+            assert_eq!(batch.to_string().parse(), Ok(batch));
         }
         if let Ok(label) = text.parse::<VersionLabel>() {
             assert_eq!(label.to_string(), text);

@@ -5,6 +5,7 @@ mod ask;
 mod auth;
 mod bucket_figures;
 mod buckets;
+mod change_log;
 mod client;
 mod client_body;
 mod cluster;
@@ -76,7 +77,7 @@ use crate::http::client::{ClientLimits, Directory, HttpClient};
 use crate::http::server::{Limits, serve_fairly};
 use crate::liveness::Liveness;
 use crate::s3::{RootKey, S3Endpoint};
-use crate::settings::{Secret, SettingsKey};
+use crate::settings::{KeySealer, Secret, SettingsKey};
 use crate::shutdown::Shutdown;
 use crate::start::{ReservedPort, StartError, fresh_incarnation};
 use crate::tls::{ServerTls, Trust};
@@ -360,6 +361,7 @@ impl ApiServerBuilder {
         };
         let console = self.console.map(listen_for_console).transpose()?;
         let root = self.root.or_else(|| s3.as_ref().map(|(_, endpoint)| endpoint.root().clone()));
+        let secret = self.settings_key.map(Secret::Random).or_else(|| root.clone().map(Secret::Root));
         let idle_connections_per_server = MAX_IDLE_CONNECTIONS;
         let mut client =
             HttpClient::new(ClientLimits { open_connections, idle_connections_per_server, ..ClientLimits::default() })
@@ -384,6 +386,7 @@ impl ApiServerBuilder {
             proxies: self.proxies,
             encryption: self.encryption,
             settings_have_changed: AtomicBool::new(false),
+            sealer: secret.clone().map(KeySealer::new),
         };
         let (engine, bus_work) = Engine::new(machine, node, Arc::clone(&self.executor), &*self.bus);
         let auth = Arc::new(Auth::new(Arc::clone(&engine), root.clone(), self.is_key_required || is_shared));
@@ -395,7 +398,7 @@ impl ApiServerBuilder {
             s3,
             console,
             auth,
-            secret: self.settings_key.map(Secret::Random).or_else(|| root.map(Secret::Root)),
+            secret,
             clients_wait: self.clients_wait,
             tls: self.tls,
             limits: self.limits,
@@ -544,6 +547,13 @@ impl ApiServer {
             let recording =
                 async { if has_console { engine.own.traffic.record().await } else { std::future::pending().await } };
             let beside = smol::future::or(beside, recording);
+            let logging = async {
+                if engine.own.catalog.is_none() {
+                    return std::future::pending().await;
+                }
+                change_log::keep_up(&auth.service).await;
+            };
+            let beside = smol::future::or(beside, logging);
             let mut copier = Copier::new(&engine, secret.as_ref());
             let copying = async {
                 let Some(copier) = &mut copier else { return std::future::pending().await };

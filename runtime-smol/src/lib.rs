@@ -57,6 +57,7 @@ mod metrics;
 mod pieces;
 mod proxies;
 pub mod rebuild;
+pub mod recovery;
 mod reply;
 mod request;
 pub mod s3;

@@ -1,5 +1,7 @@
-//! Rebuilds a lost catalog from the contents of the data servers: carries out what [`lode_core::catalog::rebuild`]
-//! needs.
+//! Reads data servers and compares them with a catalog. [`recovery`](crate::recovery) mends a catalog with that.
+//!
+//! The older way to mend one, step by step, is superseded: it needs memory for every blob, and takes only tags and locks from
+//! the change log. An existing catalog does not learn of removals in that way, and is refused if it lacks a shared blob.
 //!
 //! There are three steps, which can also be used separately. [`find`] reads what all data servers hold. The core turns
 //! that into versions ([`Rebuild::finish`](lode_core::catalog::rebuild::Rebuild::finish)). [`put_back`] writes the
@@ -17,6 +19,9 @@
 //! ([`note_reading`]). The contents of the others are kept, and API servers check whether the catalog lacks any of
 //! them.
 
+#![allow(deprecated, reason = "this module offers and tests the older way")]
+
+mod amend;
 mod difference;
 mod error;
 mod find;
@@ -33,6 +38,7 @@ mod tests;
 pub use self::difference::{Difference, Renumbered, compare, retentions, uploaders};
 pub use self::error::ReconcileError;
 pub use self::find::{AskError, Found, find};
+pub(crate) use self::find::{read_blob, read_copies};
 pub(crate) use self::former::tell_current;
 pub use self::former::{recollection, tell_former};
 pub use self::lineage::{Lineage, lineage, tell_successor};

@@ -13,7 +13,7 @@ use lode_core::s3::access::AccessKey;
 
 pub use self::import::{Imported, Surplus, import, replace};
 pub use self::sealed::SettingsKey;
-pub(crate) use self::sealed::{SealingKey, Secret};
+pub(crate) use self::sealed::{KeyOpener, KeySealer, SealingKey, Secret};
 use crate::catalog::Catalog;
 
 /// All access keys with their secrets, and all buckets of clients with their settings.

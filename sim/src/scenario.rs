@@ -195,6 +195,7 @@ pub const ALL: &[Scenario] = &[
     s3::ABORTED,
     s3::REMOVED_MEANWHILE,
     s3::PARTS_COPIED,
+    s3::SHARED,
     s3::TOMBSTONES_EXPIRE,
 ];
 

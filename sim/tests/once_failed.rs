@@ -14,9 +14,12 @@ use lode_sim::trace::Keep;
 /// - Two repairs kept taking the claim from each other forever.
 /// - A healthy server was probed forever, because it got no time to answer.
 /// - The checkers judged the end of runs and late questions too strictly.
-const SEEDS: [u64; 23] = [
+/// - A delete marker was removed to make room, and the version `null` stayed if versioning was enabled during its removal.
+/// - A recovery lost a shared blob if it was interrupted, a mark that only the catalog had added, or a change back.
+const SEEDS: [u64; 31] = [
     52_825, 8_153_052, 7_087_276, 7_169_203, 7_311_472, 20_156_226, 20_176_406, 20_196_521, 20_314_430, 20_844_575,
     20_336_944, 20_389_118, 31_088_088, 31_118_959, 50_088_949, 50_648_313, 3, 96, 969, 1_247, 3_041, 17_451, 19_904,
+    6_478, 7_458, 8_429, 1_600, 1_731, 1_340, 2_174, 3_670,
 ];
 
 /// Seeds with permanent faults, counted from the first such seed. They revealed:

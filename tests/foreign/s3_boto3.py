@@ -242,7 +242,7 @@ class S3(unittest.TestCase):
         # A repeated request gets the same answer, even if the object has been overwritten since.
         self.assertEqual(self.other.complete_multipart_upload(MultipartUpload={"Parts": named}, **upload)["ETag"], done["ETag"])
         self.put(a["Key"], b"newer")
-        self.refused("NoSuchUpload", complete, MultipartUpload={"Parts": named}, **upload)
+        self.assertEqual(complete(MultipartUpload={"Parts": named}, **upload)["ETag"], done["ETag"])
         self.assertEqual(self.body(a["Key"]), b"newer")
 
     def test_an_upload_is_completed_with_the_checksum_of_the_object(self):
@@ -271,6 +271,11 @@ class S3(unittest.TestCase):
                 got = self.other.get_object(ChecksumMode="ENABLED", **a)
                 self.assertEqual((got[field], got["ChecksumType"]), (base64.b64encode(digest(b"".join(summed))).decode() + end, kind))
                 self.assertEqual(got["Body"].read(), b"".join(bodies))
+
+    def test_the_uploads_of_a_key_are_listed_oldest_first(self):
+        begun = [self.s3.create_multipart_upload(Bucket=self.bucket, Key="a")["UploadId"] for _ in range(8)]
+        listed = self.other.list_multipart_uploads(Bucket=self.bucket)["Uploads"]
+        self.assertEqual([upload["UploadId"] for upload in listed], begun)
 
     def test_an_upload_is_completed_by_several_clients_at_once(self):
         body = os.urandom(5 << 20)

@@ -203,13 +203,12 @@ class Quotas(WithBucket):
         upload = {"Key": "parts", "UploadId": self.s3.create_multipart_upload(Bucket=self.bucket, Key="parts")["UploadId"]}
         self.refused("QuotaExceeded", self.s3.upload_part, **upload, PartNumber=1, Body=b"x" * 5_300_000)
         part = self.s3.upload_part(Bucket=self.bucket, **upload, PartNumber=1, Body=b"x" * 90_000)
-        self.put("c", 50_000)
-        parts = {"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}
-        self.refused("QuotaExceeded", self.s3.complete_multipart_upload, **upload, MultipartUpload=parts)
+        self.refused("QuotaExceeded", self.s3.put_object, Key="c", Body=b"x" * 50_000)
         row = next(line for line in lode("bucket", "list").splitlines() if line.startswith(self.bucket))
-        self.assertEqual(row.split()[1:6], ["3", "927.7", "KiB", "976.6", "KiB"])
-        self.s3.delete_object(Bucket=self.bucket, Key="a")
+        self.assertEqual(row.split()[1:6], ["2", "966.8", "KiB", "976.6", "KiB"])
+        parts = {"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]}
         self.s3.complete_multipart_upload(Bucket=self.bucket, **upload, MultipartUpload=parts)
+        self.s3.delete_object(Bucket=self.bucket, Key="a")
         self.put("d", 500_000)
         self.set("none")
         self.put("a", 600_000)

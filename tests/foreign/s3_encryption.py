@@ -150,7 +150,7 @@ class Encryption(unittest.TestCase):
             self.same(part["Body"].read(), body[sizes[0] : sizes[0] + sizes[1]])
 
     def test_copies_between_all_kinds(self):
-        # Plain objects are stored in another way from 16 MiB on.
+        # Plain objects are copied in another way from 16 MiB on.
         for size, sources in ((1000, KINDS), (2_000_000, KINDS), (17 << 20, ["plain"])):
             body = content(size)
             for source in sources:

@@ -18,7 +18,7 @@ use super::messages::versions::VersionResponse;
 use super::messages::{ApiEffect, ApiOperation, ApiResponse};
 use super::pending::Owner;
 use super::requests::Completion;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, State};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, State};
 use crate::id::{OperationId, RequestId};
 use crate::machine::Effects;
 use crate::refusal::Refusal;
@@ -165,6 +165,11 @@ fn denies_existence(response: &ApiResponse) -> bool {
                 | CatalogAnswer::BucketSettings(None)
                 | CatalogAnswer::NoSuchBucket
                 | CatalogAnswer::NoSuchVersion
+                | CatalogAnswer::AccessKeys(KeyAnswer::NoSuchKey)
+                | CatalogAnswer::NoSuchUpload
+                | CatalogAnswer::Upload(None)
+                | CatalogAnswer::UploadParts(_)
+                | CatalogAnswer::Uploads(_)
                 | CatalogAnswer::Versions(_)
                 | CatalogAnswer::Listed(_)
                 | CatalogAnswer::ListedTagged(_)

@@ -23,7 +23,7 @@ use self::remove::RemoveVersion;
 use super::context::Context;
 use super::messages::versions::VersionOperation;
 use super::requests::ActiveRequest;
-use crate::catalog::CatalogRequest;
+use crate::catalog::{CatalogRequest, UploadRequest};
 use crate::id::RequestId;
 use crate::refusal::Refusal;
 
@@ -67,7 +67,7 @@ pub(super) fn begin(request: RequestId, operation: VersionOperation, context: &m
     }
 }
 
-/// Whether the operation creates or removes a version or a bucket, or changes the lock or the tags of a version.
+/// Whether the operation creates or removes a version, an upload or a bucket, or changes the lock or the tags of a version.
 pub(super) fn is_write(operation: &VersionOperation) -> bool {
     match operation {
         VersionOperation::Put(_)
@@ -91,10 +91,12 @@ fn changes_objects(what: &CatalogRequest) -> bool {
         what,
         CatalogRequest::Commit(_)
             | CatalogRequest::CommitMarker(_)
+            | CatalogRequest::ShareBlob { .. }
             | CatalogRequest::RemoveVersion { .. }
             | CatalogRequest::CreateBucket { .. }
             | CatalogRequest::DeleteBucket { .. }
             | CatalogRequest::Lock(_)
+            | CatalogRequest::Upload(UploadRequest::Begin(_) | UploadRequest::End { .. })
             | CatalogRequest::ChangeProperty { name: crate::s3::kept::TAGGING, .. }
     )
 }

@@ -5,7 +5,7 @@
 
 use alloc::vec::Vec;
 
-use crate::s3::access::{AccessKey, KeyId};
+use crate::access_key::{AccessKey, KeyId};
 
 /// A request about access keys. `Debug` prints no secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]

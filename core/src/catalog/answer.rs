@@ -1,15 +1,17 @@
 //! What a catalog answers.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::changes::ChangePage;
 use super::listing::{Page, TaggedPage};
 use super::stale::{CatalogId, CatalogStanding, Reading};
 use super::version_listing::{ListedVersion, VersionPage};
 use super::{
     BlobId, Bucket, BucketRecord, BucketSettings, BucketSize, Found, HeldBlob, KeyAnswer, LifecycleTurn, Retention,
-    Version, VersionRecord,
+    Upload, UploadParts, UploadRecord, Version, VersionRecord,
 };
 use crate::address::ServerAddress;
 use crate::id::Incarnation;
@@ -78,11 +80,19 @@ pub enum CatalogAnswer {
     BucketShrunk,
     /// Records of buckets.
     BucketRecords(Vec<BucketRecord>),
+    /// Subjects of the change log.
+    Changes(ChangePage),
     /// What was done about access keys, or the keys.
     AccessKeys(KeyAnswer),
     /// The write needs an upload that is not, or no longer, in the
     /// [necessary state](super::uploads::NeededUpload). Nothing was written.
     NoSuchUpload,
+    /// The row of an upload, if it has one.
+    Upload(Option<Box<Upload>>),
+    /// An upload with its parts.
+    UploadParts(Box<UploadParts>),
+    /// Open uploads.
+    Uploads(Vec<UploadRecord>),
     /// Whether there may be more to remove.
     Cleared(bool),
     /// How much each bucket holds, ordered by name. `None` if the catalog does not know yet; Lode's own always do.
@@ -179,6 +189,11 @@ pub enum CatalogFailure {
 }
 
 impl CatalogFailure {
+    /// The failure of a catalog whose answer does not fit the request.
+    pub(crate) fn of_nonsense(answer: &CatalogAnswer) -> Self {
+        Self::Unknown { reason: alloc::format!("it gave an unexpected answer: {answer:?}") }
+    }
+
     /// What went wrong, without what that means for the request.
     #[must_use]
     pub fn into_reason(self) -> String {

@@ -50,6 +50,22 @@ pub struct DescriptionError {
 }
 
 impl Description {
+    /// How many bytes of a data server's reserve this blob must leave free. Tombstones may use all of it, because nothing could
+    /// be deleted otherwise. The change log may use half, so that a removal or a revoked key holds on full disks, too.
+    #[must_use]
+    pub fn reserve_to_leave(&self, reserve_bytes: u64) -> u64 {
+        match self.what {
+            Described::Tombstone => 0,
+            Described::Object { .. } if self.may_use_reserve() => reserve_bytes / 2,
+            Described::Object { .. } => reserve_bytes,
+        }
+    }
+
+    /// Whether this blob is offered to a full disk.
+    pub(crate) fn may_use_reserve(&self) -> bool {
+        self.what == Described::Tombstone || super::changes::is_log(&self.path)
+    }
+
     /// The object's properties, which are not part of the description's text. A tombstone has none.
     #[must_use]
     pub const fn properties(&self) -> &Properties {

@@ -7,6 +7,9 @@ use super::{Bucket, ObjectPath, Version};
 use crate::id::Incarnation;
 use crate::time::WallTime;
 
+/// The name of the setting with the rules of a bucket.
+pub(super) const SETTING: &str = "lifecycle";
+
 /// A request for carrying out [lifecycle rules](crate::s3::lifecycle::Lifecycle).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LifecycleRequest {

@@ -12,7 +12,7 @@ use super::key::after_all_with;
 use super::version_listing::ListedContent;
 use super::{Bucket, Key, Version};
 use crate::checksum::Checksum;
-use crate::s3::etag::S3ETag;
+use crate::etag::s3::S3ETag;
 use crate::time::WallTime;
 
 /// Maximum number of objects and prefixes on one page.

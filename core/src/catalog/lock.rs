@@ -20,10 +20,10 @@
 //! locks: there, the same properties belong to unfinished uploads and to notes.
 //!
 //! *After the version was written*, a lock can be changed. The data servers do not change what they have stored. So each
-//! change also stores an empty object, the [note](note_path) about this version. [`apply_notes`] brings the two together when
-//! a lost catalog is rebuilt. The catalog removes the note together with the version.
+//! change goes into the [change log](super::changes). Earlier releases stored an empty object instead, the [note](note_path)
+//! about this version, which [`apply_notes`] reads. The catalog removes a note together with its version.
 //!
-//! *While a catalog may lack objects* ([`HoldPieces`](super::CatalogRequest::HoldPieces)), it may lack such notes, too. So in
+//! *While a catalog may lack objects* ([`HoldPieces`](super::CatalogRequest::HoldPieces)), it may lack such changes, too. So in
 //! buckets with locks, it removes no objects at all.
 //!
 //! *Buckets*: locks need a bucket that has them [enabled](BucketLock). From then on, it always keeps versions.
@@ -45,7 +45,7 @@ use super::{
     VersionRecord, VersionRules, tagging,
 };
 use crate::decimal;
-use crate::s3::call::BucketSetting;
+
 use crate::time::WallTime;
 
 /// How strict a retention is.
@@ -132,6 +132,9 @@ pub enum LockPeriod {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a retention has a mode, a space, and a number of seconds")]
 pub struct ParseLockError;
+
+/// The name of the setting that is a [`BucketLock`].
+pub(crate) const SETTING: &str = "object-lock";
 
 /// The time of a lock that never ends.
 const NEVER: WallTime = WallTime::from_millis(u64::MAX);
@@ -262,7 +265,7 @@ impl BucketLock {
     /// Whether this is the setting that enables locks.
     #[must_use]
     pub fn is_setting(name: &SettingName) -> bool {
-        name.as_str() == BucketSetting::ObjectLock.name()
+        name.as_str() == SETTING
     }
 
     /// Whether the setting may be stored or removed, in a bucket that treats versions in this way. `now` is the current
@@ -367,7 +370,7 @@ pub fn noted(held: &HeldBlob) -> Option<(BlobId, &Properties)> {
 }
 
 /// The version that the object with this name is a note about.
-pub(super) fn version_of_note(path: &ObjectPath) -> Option<BlobId> {
+pub(crate) fn version_of_note(path: &ObjectPath) -> Option<BlobId> {
     path.key.as_str().strip_prefix(NOTE).filter(|_| path.bucket.as_str() == NOTES)?.parse().ok()
 }
 

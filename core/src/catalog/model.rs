@@ -3,12 +3,15 @@
 mod access_keys;
 mod blobs;
 mod buckets;
+mod changes;
 mod clearing;
 mod lifecycle;
 mod locks;
 mod restore;
+mod share;
 mod sick_reports;
 mod tombstones;
+mod uploads;
 mod versions;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -19,20 +22,25 @@ use core::time::Duration;
 use self::access_keys::AccessKeys;
 use self::blobs::{Blob, BlobState, Blobs};
 use self::buckets::{Buckets, Kept};
+use self::changes::Changes;
 use self::clearing::Clearing;
 use self::locks::is_locked;
 use self::sick_reports::SickReports;
+use super::changes::Subject;
 use super::listing::{ListQuery, Listed, Listing, Scan, TaggedPage, TaggedRow};
 use super::pieces::ID_BYTES;
 use super::stale::{CatalogId, CatalogStanding, Reading};
+use super::uploads::table::Progress;
+use super::uploads::{NeededUpload, query_of_uploads};
 use super::write::{self, Before};
 use super::{
     BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, Found, Garbage, HeldBlob, Key, ObjectPath, Retention, State,
-    Version, VersionRecord, Written, lock, uploads,
+    Upload, Version, VersionRecord, Written, lock,
 };
 use crate::address::ServerAddress;
+use crate::catalog::s3_properties::storage_class;
+use crate::catalog::uploads::id::UploadId;
 use crate::id::Incarnation;
-use crate::s3::kept::storage_class;
 use crate::time::WallTime;
 
 /// A catalog in memory.
@@ -42,6 +50,7 @@ pub struct Catalog {
     keys: BTreeMap<ObjectPath, Versions>,
     blobs: Blobs,
     clearing: Clearing,
+    uploads: BTreeMap<UploadId, Upload>,
     uploaders: BTreeSet<Incarnation>,
     /// Tombstones that are the version `null` of their key.
     null_markers: BTreeSet<BlobId>,
@@ -50,6 +59,7 @@ pub struct Catalog {
     read: Option<(BTreeSet<ServerAddress>, WallTime)>,
     sick_reports: SickReports,
     access_keys: AccessKeys,
+    changes: Changes,
     former_ids: BTreeSet<CatalogId>,
     /// Which run of an API server carries out lifecycle rules, and until when.
     lifecycle_turn: Option<(Incarnation, WallTime)>,
@@ -72,22 +82,25 @@ impl Catalog {
             keys: BTreeMap::new(),
             blobs: Blobs::default(),
             clearing: Clearing::default(),
+            uploads: BTreeMap::new(),
             uploaders: BTreeSet::new(),
             null_markers: BTreeSet::new(),
             standing: CatalogStanding { id: CatalogId::new(0), is_stale: false },
             read: None,
             sick_reports: SickReports::default(),
             access_keys: AccessKeys::default(),
+            changes: Changes::default(),
             former_ids: BTreeSet::new(),
             lifecycle_turn: None,
         }
     }
 
-    /// Carries out a request. `now` is the time of the catalog's clock.
-    pub fn answer(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
+    /// Carries out a request, and marks nothing for the change log.
+    fn carry_out(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
         match request {
             CatalogRequest::Commit(commit) => self.commit(now, commit, false),
             CatalogRequest::CommitMarker(commit) => self.commit(now, commit, true),
+            CatalogRequest::ShareBlob { manifest, version } => self.share_blob(manifest, *version),
             CatalogRequest::RemoveVersion { path, version } => self.remove_unless_locked(now, path, *version, false),
             CatalogRequest::Read { path, version } => CatalogAnswer::Found(self.read(path, *version)),
             CatalogRequest::ReadMany { bucket, keys } => {
@@ -98,7 +111,7 @@ impl Catalog {
             CatalogRequest::List(query) => CatalogAnswer::Listed(self.list(query, |_| true).map(|listed| listed.page)),
             CatalogRequest::ListTagged(query) => CatalogAnswer::ListedTagged(self.list(query, |_| true)),
             CatalogRequest::ListUploads { after, limit } => {
-                let query = uploads::query_of_uploads(after.as_deref(), *limit);
+                let query = query_of_uploads(after.as_deref(), *limit);
                 CatalogAnswer::Listed(self.list(&query, |key| key.as_str().len() == ID_BYTES).map(|listed| listed.page))
             }
             CatalogRequest::Settle { blobs, held_on } => {
@@ -181,9 +194,11 @@ impl Catalog {
             CatalogRequest::ReportSick { by, servers, lasting } => {
                 self.sick_reports.report(now, *by, servers, *lasting)
             }
+            CatalogRequest::Changes(request) => self.about_changes(now, request),
             CatalogRequest::AccessKeys(request) => CatalogAnswer::AccessKeys(self.access_keys.answer(now, request)),
             CatalogRequest::Clear { limit } => self.clear(now, *limit, Duration::ZERO),
             CatalogRequest::ClearLater { limit, parts_after } => self.clear(now, *limit, *parts_after),
+            CatalogRequest::Upload(request) => self.upload(now, request),
             CatalogRequest::BucketSizes => self.sizes(),
             CatalogRequest::HoldPieces { hold } => {
                 self.clearing.holds_pieces = *hold;
@@ -211,7 +226,7 @@ impl Catalog {
             Ok(version) => version,
             Err(why) => return why.into(),
         };
-        let needed = uploads::NeededUpload::of(&commit.path, &commit.state);
+        let needed = NeededUpload::of(&commit.path, &commit.state);
         if !self.are_met(&needed) {
             return CatalogAnswer::NoSuchUpload;
         }
@@ -221,6 +236,9 @@ impl Catalog {
         self.blobs.by_id.insert(commit.blob, Blob { holders, ..Blob::new(state) });
         let state = commit.state.marked(rules.mark());
         let state = lock::with_default(state, self.buckets.lock_of(&commit.path.bucket)).into_owned();
+        if state != commit.state {
+            self.changes.changed(now, Subject::Version { path: commit.path.clone(), version });
+        }
         if state == State::Tombstone && rules.replaces_null() {
             self.null_markers.insert(commit.blob);
         }
@@ -235,6 +253,9 @@ impl Catalog {
         versions.kept.insert(version, record);
         let surplus: Vec<_> = replaced.into_iter().chain(versions.fall_to(now, &commit.path, kept)).collect();
         let garbage = surplus.into_iter().filter_map(|record| self.becomes_garbage(now, &record)).collect();
+        if let Some(progress) = Progress::of(commit, version, rules) {
+            self.advance_upload(written, commit, progress);
+        }
         CatalogAnswer::Written(Written { version, written: Some(written), garbage })
     }
 

@@ -11,22 +11,22 @@ use core::str::FromStr;
 #[doc(hidden)]
 pub use super::uploads::{NeededUpload, OfUpload, parts_prefix, retention_of, upload_path};
 use super::{Properties, PropertiesError};
+use crate::catalog::uploads::id::UploadId;
 use crate::checksum::Checksum;
 use crate::decimal;
-use crate::s3::call::UploadId;
 
-/// The most uploads that the pieces of one object can belong to. All of them fit into the space that is reserved for
-/// Lode's own properties.
+/// The most uploads that one object can list. All of them fit into the space that is reserved for Lode's own properties. It
+/// keeps further ones through parts of these that have the property themselves.
 pub const MAX_PIECE_UPLOADS: usize = 16;
 
-/// Length of the ID of an upload: 32 random digits, and 16 of a hash of the object's path.
+/// Length of the ID of an upload: 32 digits of time and chance, and 16 of a hash of the object's path.
 pub(super) const ID_BYTES: usize = 48;
 
 /// What is known of an object with pieces besides its manifest.
 ///
 /// *Text format*: `TOTAL_BYTES MANIFEST_BYTES ID[,ID…]`, and a space and 64 hexadecimal digits if the checksum of the
 /// content is known. Each value has exactly one text; the parser refuses any other spelling.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Pieces {
     total_bytes: u64,
     manifest_bytes: u64,
@@ -36,7 +36,7 @@ pub struct Pieces {
 }
 
 impl Pieces {
-    /// The uploads keep their order, so that a manifest can refer to them by position.
+    /// The uploads keep their order.
     ///
     /// # Errors
     /// If there is no upload, if there are more than [`MAX_PIECE_UPLOADS`], if one occurs twice, or if an ID is not one
@@ -84,7 +84,7 @@ impl Pieces {
         self.manifest_bytes
     }
 
-    /// The uploads that the pieces belong to; at least one, and none twice.
+    /// The uploads that the pieces belong to, or whose parts keep those; at least one, and none twice.
     #[must_use]
     pub fn uploads(&self) -> &[UploadId] {
         &self.uploads
@@ -109,7 +109,7 @@ impl FromStr for Pieces {
         let mut number = || fields.next().and_then(decimal::read).ok_or(PiecesError::Text);
         let (total_bytes, manifest_bytes) = (number()?, number()?);
         let uploads = fields.next().ok_or(PiecesError::Text)?.split(',').take(MAX_PIECE_UPLOADS + 1);
-        let uploads = uploads.map(|text| UploadId::read(text).map_err(|_| PiecesError::Text));
+        let uploads = uploads.map(|text| UploadId::new(text).ok_or(PiecesError::Text));
         let pieces = Self::new(total_bytes, manifest_bytes, uploads.collect::<Result<_, _>>()?)?;
         let difference = fields.next().map(str::parse).transpose().map_err(|_| PiecesError::Text)?;
         Ok(Self { difference, ..pieces })
@@ -172,7 +172,7 @@ mod tests {
     use alloc::string::{String, ToString as _};
 
     fn id(number: u8) -> UploadId {
-        UploadId::read(&alloc::format!("{number:048x}")).unwrap()
+        UploadId::new(&alloc::format!("{number:048x}")).unwrap()
     }
 
     #[test]

@@ -6,8 +6,8 @@ use core::fmt;
 use core::str::FromStr;
 
 use crate::decimal;
+use crate::etag::s3::S3ETag;
 use crate::name::escape::{escape_except, unescape};
-use crate::s3::etag::S3ETag;
 use crate::time::WallTime;
 
 /// Maximum length of the text of [`Properties`] in bytes. Servers of all releases accept request heads of 16 KiB, and

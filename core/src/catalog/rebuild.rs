@@ -40,9 +40,9 @@ use super::{
     VersionLabel, VersionRecord, lock, tagging, uploads,
 };
 use crate::address::ServerAddress;
+use crate::catalog::s3_properties;
 use crate::checksum::Checksum;
 use crate::id::Incarnation;
-use crate::s3::kept;
 use crate::time::WallTime;
 
 /// How long after it was stored a blob may still be on its way into the catalog, while later blobs overtake it. Clocks
@@ -367,11 +367,11 @@ impl FoundBlob {
 }
 
 fn without_acl(metadata: Metadata) -> Metadata {
-    if metadata.properties().get(kept::ACL).is_none() {
+    if metadata.properties().get(s3_properties::ACL).is_none() {
         return metadata;
     }
     let mut properties = metadata.properties().clone();
-    let _is_smaller = properties.change(kept::ACL, None);
+    let _is_smaller = properties.change(s3_properties::ACL, None);
     metadata.with_properties(properties)
 }
 

@@ -8,7 +8,7 @@ use crate::address::ServerAddress;
 use crate::checksum::Checksum;
 use crate::conditions::{Conditions, Current};
 use crate::etag::ETag;
-use crate::s3::etag::S3ETag;
+use crate::etag::s3::S3ETag;
 use crate::time::WallTime;
 
 /// One version of a key.

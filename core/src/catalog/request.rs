@@ -5,13 +5,14 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::changes::ChangeRequest;
 use super::listing::ListQuery;
 use super::stale::{CatalogId, HeldVersion};
 use super::version_listing::{VersionQuery, WhichVersion};
 use super::versioning::{BucketVersioning, Versioning};
 use super::{
     BlobId, Bucket, HeldBlob, Key, KeyRequest, LifecycleRequest, LockRequest, ObjectPath, Retention, SettingName,
-    SettingValue, State, Version,
+    SettingValue, State, UploadRequest, Version,
 };
 use crate::address::ServerAddress;
 use crate::conditions::Conditions;
@@ -24,6 +25,16 @@ pub enum CatalogRequest {
     /// Makes a blob or a tombstone the current version of a key. Answered by `Written`, `PreconditionFailed`,
     /// `NothingToDelete`, `Condemned`, `NoSuchBucket` or `NoSuchUpload`.
     Commit(Commit),
+    /// [Shares](super::share) the blob of a version: it becomes the part of a single upload, and the version gets a manifest
+    /// of that part in its place. Answered by `Written`, with the number and the time that the version keeps; by `Condemned`;
+    /// by `NoSuchBucket` if there is no bucket of uploads; or by `PreconditionFailed` if the version is gone, is shared
+    /// already, or is not as the manifest describes it.
+    ShareBlob {
+        /// The object, and the blob of the manifest. The state is that of the version with the property `pieces`. The
+        /// conditions are ignored.
+        manifest: Commit,
+        version: Version,
+    },
     /// Removes one version for good; its blob becomes garbage. If it was the current version, the previous one becomes
     /// current. Answered by `Removed`, or by `Locked` if the version has a [lock](super::lock).
     RemoveVersion {
@@ -212,7 +223,8 @@ pub enum CatalogRequest {
     },
     /// Deletes an empty bucket. A bucket with any object version is not empty, whether the version is current or not.
     /// Tombstones count too if the bucket keeps old versions, because there they are what S3 calls delete markers.
-    /// Otherwise the tombstones are removed with the bucket, and their blobs become garbage. The bucket `objects`
+    /// Otherwise the tombstones are removed with the bucket, and their blobs become garbage. Its open uploads end.
+    /// The bucket `objects`
     /// cannot be deleted, and is reported as not empty. Answered by `BucketDeleted`, `BucketNotEmpty`, `NoSuchBucket`,
     /// or `BucketShrunk`; after the last one, send the request again.
     DeleteBucket {
@@ -250,10 +262,13 @@ pub enum CatalogRequest {
         /// How long the report counts, by the clock of the catalog.
         lasting: Duration,
     },
+    /// A request about the [change log](super::changes).
+    Changes(ChangeRequest),
     /// Reads or changes the access keys of S3 clients. Answered by `AccessKeys`.
     AccessKeys(KeyRequest),
     /// Does some of the removals that are due: of the parts of dead [uploads](super::pieces), and of old versions that
-    /// a bucket no longer keeps. Their blobs become garbage. A stale catalog removes nothing. Answered by `Cleared`.
+    /// a bucket no longer keeps. Their blobs become garbage. Uploads that ended a day ago are forgotten.
+    /// A stale catalog removes nothing. Answered by `Cleared`.
     Clear {
         /// About how many versions to remove.
         limit: usize,
@@ -266,6 +281,8 @@ pub enum CatalogRequest {
         /// How long the parts stay, by the clock of the catalog.
         parts_after: Duration,
     },
+    /// A request about multipart uploads.
+    Upload(UploadRequest),
     /// Reads how much each bucket holds and may hold. Answered by `BucketSizes`.
     BucketSizes,
     /// Says whether the catalog may lack objects, because it is being rebuilt or because some data servers were not
@@ -323,7 +340,7 @@ pub enum CatalogRequest {
         /// Only tombstones that were written at least this long ago, by the clock of the catalog.
         age: Duration,
     },
-    /// Lists the objects that represent [uploads](super::uploads), ordered by their IDs. The time for this does not depend on
+    /// Lists the [markers](super::uploads::marker) of uploads, ordered by their IDs. The time for this does not depend on
     /// the number of parts, which stay as long as the finished objects. Answered by `Listed`.
     ListUploads {
         /// Only IDs after this one.

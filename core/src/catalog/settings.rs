@@ -15,7 +15,6 @@ use super::bucket::{Bucket, BucketSize, Retention};
 use super::lock::BucketLock;
 use super::quota::QUOTA;
 use super::versioning::{BucketVersioning, VersionRules};
-use crate::s3::call::BucketSetting;
 use crate::time::WallTime;
 
 /// Maximum length of the value of a setting in bytes. A thousand lifecycle rules fit.
@@ -97,7 +96,7 @@ impl BucketSettings {
     /// Creates it from its parts. One of the settings says whether the bucket has locks.
     #[must_use]
     pub fn new(record: BucketRecord, values: BTreeMap<SettingName, SettingValue>) -> Self {
-        let lock = values.get(BucketSetting::ObjectLock.name()).map(|value| BucketLock::of_setting(value.as_str()));
+        let lock = values.get(crate::catalog::lock::SETTING).map(|value| BucketLock::of_setting(value.as_str()));
         Self { record: record.with_lock(lock), values, size: None }
     }
 

@@ -1,18 +1,15 @@
 //! Tags that were changed after their version was written.
 //!
 //! Policies and lifecycle rules depend on tags, so a rebuilt catalog must not go back to those of the upload. Each change
-//! therefore also stores an empty object with the new tags, the [note](note_path). The catalog marks a version whose tags
-//! it changes, and removes the note together with the version.
-//!
-//! A changed [lock](super::lock) has a note of its own. A catalog that was set back may lack a lock, and a change of tags
-//! must not overwrite the only record of it.
+//! goes into the [change log](super::changes). Earlier releases stored an empty object with the new tags instead, the
+//! [note](note_path). The catalog marks a version whose tags it changes, and removes a note together with its version.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 
 use super::versioning::NOTES;
 use super::{BlobId, HeldBlob, ObjectPath, Properties, PropertiesError, State, VersionRecord};
-use crate::s3::kept::TAGGING;
+use crate::catalog::s3_properties::TAGGING;
 
 /// How the keys of the notes begin.
 const NOTE: &str = "tags/";
@@ -60,12 +57,16 @@ pub fn note_of(properties: &Properties) -> Properties {
 /// The version that an object is a note about, and its tags; `None` in their place if they were removed.
 #[must_use]
 pub fn noted(held: &HeldBlob) -> Option<(BlobId, Option<String>)> {
-    let blob =
-        held.path.key.as_str().strip_prefix(NOTE).filter(|_| held.path.bucket.as_str() == NOTES)?.parse().ok()?;
+    let blob = version_of_note(&held.path)?;
     let State::Object(stored) = &held.record.state else { return None };
     // Data servers of earlier releases drop all properties. That must not look like a removal of the tags.
     let properties = Some(stored.metadata.properties()).filter(|properties| is_marked(properties))?;
     Some((blob, properties.get(TAGGING).map(String::from)))
+}
+
+/// The version that the object with this name is a note about.
+pub(crate) fn version_of_note(path: &ObjectPath) -> Option<BlobId> {
+    path.key.as_str().strip_prefix(NOTE).filter(|_| path.bucket.as_str() == NOTES)?.parse().ok()
 }
 
 /// Gives versions that were found on data servers their latest tags. The versions of each note must be in their order.

@@ -1,25 +1,31 @@
 //! Uploads in parts, as the catalog sees them.
 //!
-//! An upload is an object in a hidden bucket, and so is each of its parts. A finished object refers to the parts as its
+//! An upload is a row of a [table]. Its parts are objects in a hidden bucket. A finished object refers to them as its
 //! [pieces](super::pieces).
 //!
-//! | an upload is | its object `ID` | objects that refer to its parts | what the catalog does                   |
-//! |--------------|-----------------|---------------------------------|-----------------------------------------|
-//! | open         | exists          | none                            | accepts parts, and an object with them  |
-//! | completed    | exists, or not  | at least one                    | keeps all parts as they are             |
-//! | dead         | is gone         | none                            | removes the parts, a few at a time      |
+//! | an upload is | its row             | objects that refer to its parts | what the catalog does                  |
+//! |--------------|---------------------|---------------------------------|----------------------------------------|
+//! | open         | says so             | none                            | accepts parts, and an object with them |
+//! | completed    | has ended, or is gone | at least one                  | keeps the parts that they need         |
+//! | dead         | has ended, or is gone | none                          | removes the parts, a few at a time     |
 //!
-//! The parts of a dead upload may have to [wait](waiting) until those who read its last object have finished.
+//! The commit of the object ends the upload, and so does the deletion of its bucket. The row stays for another day.
+//!
+//! The parts of a dead upload may have to [wait](waiting) until those who read its last object have finished. Then their
+//! keys are forgotten. The key `ID` stays as a trace, so that a part that turns up later does not make the catalog
+//! [stale](super::stale).
 //!
 //! Uploads do not come back to life: their IDs are random, and never used again.
 //!
-//! An upload ends with its [bucket](of_bucket): its ID is refused from then on, and the API servers remove its object
-//! within about an hour.
+//! An upload that has no row is open while it has the [marker] of an earlier release.
 //!
-//! The body of a large PUT is stored like an upload with one part: see [`single`].
+//! The data of a large object that was copied is kept like an upload with one part: see [`single`].
 
+pub(crate) mod id;
+pub mod marker;
 pub mod of_bucket;
 pub mod single;
+pub mod table;
 pub mod waiting;
 
 use alloc::string::String;
@@ -28,8 +34,8 @@ use alloc::vec::Vec;
 use super::listing::ListQuery;
 use super::pieces::is_upload_id;
 use super::{Bucket, ObjectPath, Retention, State};
-use crate::s3::call::UploadId;
-use crate::s3::kept;
+use crate::catalog::s3_properties;
+use crate::catalog::uploads::id::UploadId;
 
 impl Bucket {
     /// The bucket of the uploads and their parts. It is created with the first upload, and hidden from clients.
@@ -46,7 +52,7 @@ impl Bucket {
     }
 }
 
-/// The object that represents an upload.
+/// The [marker] of an upload.
 #[must_use]
 pub fn upload_path(upload: &UploadId) -> Option<ObjectPath> {
     Some(ObjectPath { bucket: Bucket::uploads(), key: upload.as_str().parse().ok()? })
@@ -61,7 +67,7 @@ pub fn query_of_uploads(after: Option<&str>, limit: usize) -> ListQuery {
 /// What an object in [`Bucket::uploads`] is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OfUpload {
-    /// The upload itself. Its key is the ID.
+    /// The [marker] of the upload. Its key is the ID.
     Itself(UploadId),
     /// A part. Its key begins with the ID and a slash.
     Part(UploadId),
@@ -78,7 +84,7 @@ impl OfUpload {
         if !is_upload_id(id) || path.bucket != Bucket::uploads() {
             return None;
         }
-        let upload = UploadId::read(id).ok()?;
+        let upload = UploadId::new(id)?;
         Some(if is_part { Self::Part(upload) } else { Self::Itself(upload) })
     }
 }
@@ -90,11 +96,13 @@ pub fn parts_prefix(upload: &UploadId) -> String {
 }
 
 /// How many old versions to keep of this object, in a bucket with this retention. All versions of a part are kept: an
-/// object may need one that was replaced while the upload was being completed.
+/// object may need one that was replaced while the upload was being completed. So are the batches of the
+/// [change log](super::changes).
 #[must_use]
 pub fn retention_of(path: &ObjectPath, bucket: Retention) -> Retention {
     match OfUpload::at(path) {
         Some(OfUpload::Part(_)) => Retention::Unlimited,
+        None if super::changes::is_log(path) => Retention::Unlimited,
         Some(OfUpload::Itself(_)) | None => bucket,
     }
 }
@@ -103,7 +111,7 @@ pub fn retention_of(path: &ObjectPath, bucket: Retention) -> Retention {
 /// [`NoSuchUpload`](super::CatalogAnswer::NoSuchUpload).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NeededUpload {
-    /// The upload must be open: its own object exists, and no object refers to its parts. So the parts of a finished
+    /// The upload must be open: it has not ended, and no object refers to its parts. So the parts of a finished
     /// object never change, and an upload is completed once.
     Open(UploadId),
     /// An object must refer to parts of the upload, so that they are still there.
@@ -122,11 +130,11 @@ impl NeededUpload {
             needed.push(if single::is_single(&upload) { Self::Unknown(upload) } else { Self::Open(upload) });
         }
         let properties = stored.metadata.properties();
-        let made_by = kept::upload(properties);
+        let made_by = s3_properties::upload(properties);
         let pieces = properties.pieces();
         // The data of a small upload is copied. It must not be completed either after the upload has ended.
         let copied = made_by.filter(|upload| pieces.is_none() && is_upload_id(upload));
-        needed.extend(copied.and_then(|upload| UploadId::read(upload).ok()).map(Self::Open));
+        needed.extend(copied.and_then(UploadId::new).map(Self::Open));
         for upload in pieces.into_iter().flat_map(|pieces| pieces.uploads().to_vec()) {
             let is_completed_now = made_by == Some(upload.as_str());
             needed.push(if is_completed_now { Self::Open(upload) } else { Self::Completed(upload) });
@@ -142,8 +150,8 @@ impl NeededUpload {
         }
     }
 
-    /// Whether the upload is in the needed state. `is_there` says that its object `ID` exists, or that the catalog has
-    /// noted it as unfinished.
+    /// Whether the upload is in the needed state. `is_there` says that its row is open, that it has a marker and no row, or
+    /// that the catalog has noted it as unfinished.
     #[must_use]
     pub const fn is_met(&self, is_there: bool, is_referred_to: bool) -> bool {
         match self {
@@ -174,7 +182,7 @@ mod tests {
     use crate::catalog::pieces::Pieces;
 
     fn id(number: u8) -> UploadId {
-        UploadId::read(&alloc::format!("{number:048x}")).unwrap()
+        UploadId::new(&alloc::format!("{number:048x}")).unwrap()
     }
 
     #[test]

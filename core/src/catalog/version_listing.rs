@@ -11,9 +11,9 @@ use super::key::after_all_with;
 use super::listing::{MAX_PAGE, fold};
 use super::versioning::{VersionRules, Versioning};
 use super::{Bucket, Key, Properties, Version};
+use crate::catalog::s3_properties::storage_class;
 use crate::checksum::Checksum;
-use crate::s3::etag::S3ETag;
-use crate::s3::kept::storage_class;
+use crate::etag::s3::S3ETag;
 use crate::time::WallTime;
 
 /// Which versions to list.

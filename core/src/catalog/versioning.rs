@@ -16,8 +16,8 @@
 //! by a server of an earlier release, and are not. The time tells them apart. So a version that an older server writes
 //! into a bucket whose versioning is suspended is never replaced in silence.
 //!
-//! *A lost catalog* is rebuilt with its versions and their ids. Objects carry their mark to the data servers. In addition,
-//! there is an empty object for each bucket whose versioning was set, its [note](note_path), whose property
+//! *A lost catalog* is rebuilt with its versions and their ids. Objects carry their mark to the data servers. What was set
+//! is in the [change log](super::changes). Earlier releases stored an empty object for the bucket, its [note](note_path), whose property
 //! [`BUCKET_VERSIONING`](Properties::BUCKET_VERSIONING) says what was set. [`found_in`] reads both. Only tombstones have no
 //! place for their mark on data servers: a delete marker `null` gets its number as its id.
 

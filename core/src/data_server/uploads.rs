@@ -3,7 +3,7 @@
 use super::messages::{DataEffect, DataResponse, DiskFailure, ReceiveFailure, ReceivedBody};
 use super::receiving::Stored;
 use super::{DataServer, Disk, Work, refuse};
-use crate::catalog::{Described, Description};
+use crate::catalog::Description;
 use crate::id::OperationId;
 use crate::machine::Effects;
 use crate::refusal::Refusal;
@@ -25,9 +25,7 @@ impl DataServer {
             Disk::Failing => Some(Refusal::DiskFailed {
                 reason: "an earlier write failed, and the disk accepts no data until the server is restarted".into(),
             }),
-            // The reserved space is for tombstones. Without them nothing could be deleted, and the disk would stay
-            // full.
-            Disk::Full if description.is_some_and(|description| description.what == Described::Tombstone) => None,
+            Disk::Full if description.is_some_and(Description::may_use_reserve) => None,
             Disk::Full => Some(Refusal::NoSpace),
             Disk::Healthy => {
                 declared_bytes.is_some_and(|bytes| bytes > self.space.free_bytes).then_some(Refusal::NoSpace)

@@ -1,69 +1,16 @@
-//! Decides what a request to complete a multipart upload does to the object.
-//!
-//! A client repeats the request if it gets no answer, and the first one may still be running. So the first attempt
-//! records with the upload which version of the object was the latest. Later attempts compare:
-//!
-//! | latest version of the object  | the upload                                                          |
-//! |-------------------------------|---------------------------------------------------------------------|
-//! | was created by this upload    | is completed: repeat the answer                                     |
-//! | is the recorded one           | is written, on the condition that the object is [`unchanged`]       |
-//! | is an earlier one, or none    | the same: a client has removed versions for good, but written none  |
-//! | is a later one                | is refused, or becomes another version if the bucket keeps versions |
-//!
-//! Every attempt writes a new version of the upload before it writes the object. So a request can tell by the version
-//! number that it is the only one so far. If another write gets in its way, it knows that the upload is not completed, and
-//! begins again as the first attempt.
+//! What the completion of a multipart upload computes and compares.
+
+mod attempts;
 
 use alloc::string::ToString as _;
 
+#[allow(deprecated, reason = "they stay at their place")]
+pub use self::attempts::{Attempts, MAX_ATTEMPTS, Turn};
 use super::call::UploadId;
 use super::checksum::{ChecksumAlgorithm, ObjectChecksum, S3Checksum};
 use super::kept;
-use crate::catalog::{Properties, State, Version, VersionRecord};
+use crate::catalog::{State, VersionRecord};
 use crate::conditions::{Conditions, Current};
-
-/// The most attempts of one request while other clients write to the same object.
-pub const MAX_ATTEMPTS: usize = 32;
-
-/// What one request knows from its earlier attempts. The catalog must have refused the object of each.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct Attempts {
-    /// The version of the upload up to which only this request has tried to complete it.
-    alone_until: Option<Version>,
-}
-
-/// When it is an upload's turn to become a version of its object.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Turn {
-    /// Now: no other request has tried to complete the upload.
-    First,
-    /// Now: nobody has written to the object since the first attempt.
-    Again,
-    /// Other clients have written to the object since the first attempt.
-    Overtaken {
-        /// By how much the number of the latest version has grown.
-        by: u64,
-    },
-}
-
-impl Attempts {
-    /// Returns the turn, and the number to record with [`with_upload_base`](kept::with_upload_base). `begun` and `version`
-    /// are those of the upload. They must be read after `latest`, the latest version of the object.
-    #[must_use]
-    pub fn turn(&self, begun: &Properties, version: Version, latest: Option<&VersionRecord>) -> (Turn, u64) {
-        let latest = latest.map_or(0, |record| record.version.number());
-        match kept::upload_base(begun).filter(|_| self.alone_until != Some(version)) {
-            None => (Turn::First, latest),
-            Some(base) if latest <= base => (Turn::Again, base),
-            Some(base) => (Turn::Overtaken { by: latest - base }, base),
-        }
-    }
-
-    /// The attempt with this turn has read one version of the upload, and recorded the number in another.
-    pub fn recorded(&mut self, turn: Turn, read: Version, written: Version) {
-        self.alone_until = (turn == Turn::First && written.number() == read.number() + 1).then_some(written);
-    }
-}
 
 /// The checksum of an object whose parts have these checksums and lengths in bytes. A composite one covers the checksums
 /// of the parts, the other kind covers the content. `None` if the algorithm cannot do that.
@@ -113,9 +60,10 @@ pub fn unchanged(latest: Option<&VersionRecord>) -> Conditions {
 }
 
 #[cfg(test)]
+#[allow(deprecated, reason = "superseded items must go on working")]
 mod tests {
     use super::*;
-    use crate::catalog::{BlobId, Metadata, Stored};
+    use crate::catalog::{BlobId, Metadata, Stored, Version};
     use crate::checksum::Checksum;
     use crate::time::WallTime;
 

@@ -30,11 +30,10 @@ pub use self::reader::{FormReader, MAX_FIELDS_BYTES};
 pub use self::success::{Success, created, redirected};
 use super::call::key_of;
 use super::error::{ErrorCode, S3Error};
-use super::request::is_unreserved;
 use super::tags::{MAX_OBJECT_TAGS, Tags};
 use super::xml;
 use crate::catalog::Key;
-use crate::name::escape::escape_except;
+use crate::name::escape::{escape_except, is_unreserved};
 
 /// The fields of a form, up to its file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -11,9 +11,8 @@
 //! | `s3-upload` | the id of the multipart upload that created the object, if the data was copied | before the body |
 //! | `s3-completed` | the same, if the object refers to the [parts](super::manifest) of the upload | before the body |
 //!
-//! An unfinished multipart upload has three more: `s3-upload-checksum` is the algorithm and type that the client chose.
-//! `s3-upload-base` is the number of the version that was current when the client first tried to complete the upload.
-//! [`s3-upload-bucket`](BucketOfUpload) tells its bucket from a later one of the same name.
+//! An unfinished multipart upload has one more: `s3-upload-checksum` is the algorithm and type that the client chose. One
+//! that an earlier release has begun may have `s3-upload-base` and [`s3-upload-bucket`](BucketOfUpload).
 //!
 //! Encrypted objects have [more](super::encryption::kept).
 //!
@@ -29,24 +28,17 @@ use super::error::{ErrorCode, S3Error};
 use super::etag::S3ETag;
 use super::request::RequestHead;
 use super::tags::Tags;
-use super::upload::{UploadHeaders, storage_class_named};
+use super::upload::UploadHeaders;
 use crate::catalog::pieces::Pieces;
+pub(crate) use crate::catalog::s3_properties::ACL_IS_LOGGED;
+pub use crate::catalog::s3_properties::{ACL, STORAGE_CLASS, TAGGING, storage_class, upload};
+use crate::catalog::s3_properties::{COMPLETED, UPLOAD};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::catalog::{ContentType, Metadata, Properties, PropertiesError};
 use crate::checksum::Checksum;
 
 const ETAG: &str = Properties::S3_TAG;
 const CHECKSUM: &str = "s3-checksum";
-/// The tags of an object, as [`Tags::to_text`] writes them.
-pub const TAGGING: &str = "s3-tagging";
-/// The access control list of an object, as text.
-pub const ACL: &str = "s3-acl";
-/// The property with the storage class, unless that is the default.
-pub const STORAGE_CLASS: &str = "s3-storage-class";
-const UPLOAD: &str = "s3-upload";
-/// API servers of earlier releases remove the parts of an upload when they find its id in [`UPLOAD`]. So an object that
-/// needs the parts must not have that property.
-const COMPLETED: &str = "s3-completed";
 const UPLOAD_CHECKSUM: &str = "s3-upload-checksum";
 const UPLOAD_BASE: &str = "s3-upload-base";
 
@@ -113,20 +105,16 @@ pub fn upload_checksum(properties: &Properties) -> Option<UploadChecksum> {
 ///
 /// # Errors
 /// If the metadata becomes too large.
+#[deprecated(note = "the catalog completes an upload in the transaction of its commit")]
 pub fn with_upload_base(metadata: Metadata, version: u64) -> Result<Metadata, S3Error> {
     with_more(metadata, UPLOAD_BASE, &version.to_string())
 }
 
 /// The number recorded by [`with_upload_base`], if any.
 #[must_use]
+#[deprecated(note = "the catalog completes an upload in the transaction of its commit")]
 pub fn upload_base(properties: &Properties) -> Option<u64> {
     properties.get(UPLOAD_BASE).and_then(crate::decimal::read)
-}
-
-/// The id of the multipart upload that created an object, if any.
-#[must_use]
-pub fn upload(properties: &Properties) -> Option<&str> {
-    properties.get(COMPLETED).or_else(|| properties.get(UPLOAD))
 }
 
 /// The metadata of an object created by a multipart upload, based on the metadata of the upload. `pieces` describes the
@@ -231,6 +219,7 @@ impl UploadHeaders {
         }
         if let Some(acl) = &self.acl {
             properties.insert(ACL, &acl.to_string()).map_err(too_much)?;
+            properties.change(ACL_IS_LOGGED, Some("1")).map_err(too_much)?;
         }
         if let Some(class) = self.storage_class {
             properties.insert(STORAGE_CLASS, class).map_err(too_much)?;
@@ -294,12 +283,6 @@ pub fn tags(properties: &Properties) -> Tags {
 pub fn acl(properties: &Properties) -> Acl {
     let kept = properties.get(ACL).and_then(|text| text.parse().ok());
     kept.unwrap_or_else(|| Acl::private(User::BucketOwner))
-}
-
-/// The storage class that the client chose for an object.
-#[must_use]
-pub fn storage_class(properties: &Properties) -> &'static str {
-    storage_class_named(properties.get(STORAGE_CLASS))
 }
 
 fn too_much(error: PropertiesError) -> S3Error {

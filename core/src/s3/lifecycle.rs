@@ -14,9 +14,8 @@ pub use self::calendar::Calendar;
 use self::filter::Filter;
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
-use super::request::is_unreserved;
 use super::tags::Tags;
-use crate::name::escape::escape_except;
+use crate::name::escape::{escape_except, is_unreserved};
 use crate::time::WallTime;
 
 /// The header with the least size of objects that rules move to other storage classes, and its default. It has no effect here,

@@ -19,10 +19,19 @@
 //!
 //! Uploads come first and are counted from 0. The pieces of a part follow it. Each manifest has exactly one text.
 //!
+//! An object [lists](Pieces::uploads) at most 16 uploads. A manifest with uploads that it keeps through others begins with
+//! `lode-pieces 2`, and has two more kinds of lines:
+//!
+//! | format 2 | example |
+//! |---|---|
+//! | an upload that is not listed, and the earlier, listed one that keeps it | `upload 7a…91 16777216 0` |
+//! | a copied part of upload 0 that stays to keep others; these follow the uploads, in order | `keeper 00002/00a1b2c3d4e5f607` |
+//!
 //! If the parts are [encrypted](super::encryption), the first line is `lode-encrypted-pieces 1`. Each piece is then a whole
 //! stored part, and its length is that of the content.
 
 mod encrypted;
+mod keepers;
 mod plan;
 mod text;
 
@@ -34,11 +43,13 @@ use core::str::FromStr;
 use md5::{Digest as _, Md5};
 
 pub use self::encrypted::EncryptedRange;
+use self::keepers::Keepers;
+pub(crate) use self::plan::MAX_OTHER_UPLOADS;
 pub use self::plan::{PartContent, UploadedPart, parts_to_store};
 use super::call::{PartNumber, UploadId};
 use super::checksum::S3Checksum;
 use super::etag::S3ETag;
-use crate::catalog::pieces::{Pieces, PiecesError, parts_prefix};
+use crate::catalog::pieces::{MAX_PIECE_UPLOADS, Pieces, PiecesError, is_upload_id, parts_prefix};
 use crate::catalog::{Bucket, ObjectPath};
 use crate::hex;
 
@@ -55,6 +66,7 @@ const MAX_OBJECT_BYTES: u64 = i64::MAX.cast_unsigned();
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
     uploads: Vec<ReferredUpload>,
+    keepers: Keepers,
     parts: Vec<Part>,
     total_bytes: u64,
     is_encrypted: bool,
@@ -64,7 +76,7 @@ pub struct Manifest {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReferredUpload {
     pub id: UploadId,
-    /// The length of all its stored parts. They stay as long as any object refers to one of them.
+    /// The length of all its stored parts, and of those that it keeps. They stay as long as any object lists the upload.
     pub stored_bytes: u64,
 }
 
@@ -111,6 +123,10 @@ impl Manifest {
     /// # Errors
     /// If the uploads, parts or pieces are not as described for these types, or if there are too many of anything.
     pub fn new(uploads: Vec<ReferredUpload>, parts: Vec<Part>) -> Result<Self, ManifestError> {
+        Self::with_keepers(uploads, Keepers::default(), parts)
+    }
+
+    fn with_keepers(uploads: Vec<ReferredUpload>, keepers: Keepers, parts: Vec<Part>) -> Result<Self, ManifestError> {
         let mut pieces = 0_usize;
         let mut total_bytes = 0_u64;
         for piece in parts.iter().flat_map(|part| &part.pieces) {
@@ -127,10 +143,16 @@ impl Manifest {
         if pieces == 0 || !parts.is_sorted_by(|one, next| one.number < next.number) {
             return Err(ManifestError::Text);
         }
-        let manifest = Self { uploads, parts, total_bytes, is_encrypted: false };
-        // This checks the ids and the number of uploads.
+        let manifest = Self { uploads, keepers, parts, total_bytes, is_encrypted: false };
+        // This checks the number of listed uploads.
         manifest.described(0)?;
-        Ok(manifest)
+        let ids = manifest.uploads.iter().map(|upload| upload.id.as_str());
+        let ids: BTreeSet<_> = ids.filter(|id| is_upload_id(id)).collect();
+        if ids.len() == manifest.uploads.len() && manifest.keepers.are_sound() {
+            Ok(manifest)
+        } else {
+            Err(ManifestError::Text)
+        }
     }
 
     /// What the catalog stores about an object with this manifest, whose text has this length.
@@ -138,7 +160,7 @@ impl Manifest {
     /// # Errors
     /// Never for a manifest that exists.
     pub fn described(&self, manifest_bytes: u64) -> Result<Pieces, ManifestError> {
-        let uploads = self.uploads.iter().map(|upload| upload.id.clone()).collect();
+        let uploads = self.listed().map(|upload| upload.id.clone()).collect();
         Ok(Pieces::new(self.total_bytes, manifest_bytes, uploads)?)
     }
 
@@ -148,7 +170,7 @@ impl Manifest {
         self.total_bytes
     }
 
-    /// The uploads that the pieces belong to.
+    /// The uploads that the pieces belong to, and those that keep them.
     #[must_use]
     pub fn uploads(&self) -> &[ReferredUpload] {
         &self.uploads
@@ -160,12 +182,13 @@ impl Manifest {
         &self.parts
     }
 
-    /// The stored parts of this upload that the object refers to.
+    /// The parts of this upload that the object needs: those that it reads, and copied ones that keep other uploads for it.
     #[must_use]
     pub fn names_of(&self, upload: &UploadId) -> BTreeSet<PartName> {
         let at = self.uploads.iter().position(|referred| referred.id == *upload);
         let pieces = self.parts.iter().flat_map(|part| &part.pieces);
-        pieces.filter(|piece| Some(piece.upload) == at).map(|piece| piece.name).collect()
+        let keepers = self.keepers.parts.iter().copied().filter(|_| at == Some(0));
+        pieces.filter(|piece| Some(piece.upload) == at).map(|piece| piece.name).chain(keepers).collect()
     }
 
     /// The position and the length of the part with this number.
@@ -206,15 +229,7 @@ impl Manifest {
     /// # Errors
     /// If the range is empty, or not within the object, or if the object is encrypted.
     pub fn of_copy(&self, number: PartNumber, first: u64, length_bytes: u64) -> Result<Self, ManifestError> {
-        let mut uploads: Vec<ReferredUpload> = Vec::new();
-        let mut pieces = Vec::new();
-        for piece in self.cut(first, length_bytes) {
-            let referred = self.uploads.get(piece.upload).ok_or(ManifestError::Text)?;
-            let upload = plan::position_of(&mut uploads, referred);
-            pieces.push(Piece { upload, ..piece });
-        }
-        let copy = Self::new(uploads, alloc::vec![Part { number, checksum: None, pieces }])?;
-        if copy.total_bytes == length_bytes && !self.is_encrypted { Ok(copy) } else { Err(ManifestError::Text) }
+        self.of_copy_listing(number, (first, length_bytes), MAX_PIECE_UPLOADS)
     }
 
     /// The entity tag for a part with this manifest. The MD5 of the content is unknown, so this identifies the pieces.

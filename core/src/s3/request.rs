@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::error::{ErrorCode, S3Error};
-use crate::name::escape::{escape_except, unescape};
+use crate::name::escape::{escape_except, is_unreserved, unescape};
 use crate::resource::path_and_query;
 
 /// The beginnings of the names of headers that choose an option. Some clients send them empty if their user has chosen
@@ -185,11 +185,6 @@ pub(super) fn canonical(raw: &[u8], part: Part) -> Result<Cow<'_, [u8]>, S3Error
         return Ok(Cow::Borrowed(raw));
     }
     Ok(Cow::Owned(escape_except(&decode_bytes(raw, part)?, stays).into_bytes()))
-}
-
-/// Whether a byte is never escaped (RFC 3986 §2.3).
-pub(super) const fn is_unreserved(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.' | b'_' | b'~')
 }
 
 fn decode_bytes(raw: &[u8], part: Part) -> Result<Cow<'_, [u8]>, S3Error> {

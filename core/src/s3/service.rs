@@ -12,6 +12,7 @@ mod acls;
 mod answer;
 mod auth;
 mod buckets;
+mod change_log;
 mod complete;
 mod copy;
 mod cors;
@@ -22,8 +23,9 @@ mod holders;
 mod host;
 mod list;
 mod locks;
+mod markers;
 mod messages;
-mod notes;
+
 mod object_parts;
 mod objects;
 mod objects_bucket;
@@ -32,6 +34,7 @@ mod policy;
 mod post;
 mod received_body;
 mod settings;
+mod sharing;
 mod single_part;
 mod source_queue;
 mod sources;
@@ -65,6 +68,7 @@ use crate::s3::encryption::OperatorKeys;
 use crate::s3::encryption::segments::MAX_SINGLE_BYTES;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::lifecycle::Calendar;
+use crate::s3::manifest::MAX_OTHER_UPLOADS;
 use crate::s3::request::RequestHead;
 use crate::s3::signature::{Claim, Payload};
 
@@ -102,14 +106,21 @@ pub struct Settings {
     pub min_part_bytes: u64,
     /// Up to this size, a copied part or the only part of an upload is stored again; more is referred to. The default is 1 MiB.
     pub max_copied_bytes: u64,
-    /// From this size on, an object is stored so that copies can refer to its data. That costs one more blob. The default is
+    /// From this size on, copies refer to the data of an object. That costs one more blob at the first copy. The default is
     /// 16 MiB: to copy less takes a fraction of a second.
     pub large_object_bytes: u64,
+    /// Up to this many uploads that copied parts refer to, an object lists them all. With more, the copied parts stay to keep
+    /// them. The default is 14, and more counts as that.
+    pub max_listed_uploads: usize,
     /// Up to this size, an encrypted object is one blob. The default is [`MAX_SINGLE_BYTES`], and more counts as that.
     pub max_encrypted_blob_bytes: u64,
     /// How long the settings of a bucket are remembered, and so how long a change through another API server may go
     /// unnoticed by reads. Writes always ask the catalog. The default is 3 s.
     pub settings_max_age: Duration,
+    /// A checkpoint of the change log is due if that has so many more batches than its size needs. The default is 256.
+    pub spare_batches: u64,
+    /// How long the batches stay that a checkpoint replaces: it is acknowledged before it has its last copy. The default is 30 s.
+    pub replaced_batches_stay: Duration,
 }
 
 impl Default for Settings {
@@ -126,8 +137,11 @@ impl Default for Settings {
             min_part_bytes: 5 << 20,
             max_copied_bytes: 1 << 20,
             large_object_bytes: 16 << 20,
+            max_listed_uploads: MAX_OTHER_UPLOADS,
             max_encrypted_blob_bytes: MAX_SINGLE_BYTES,
             settings_max_age: Duration::from_secs(3),
+            spare_batches: 256,
+            replaced_batches_stay: Duration::from_secs(30),
         }
     }
 }
@@ -139,6 +153,7 @@ pub struct State {
     settings: RememberedSettings,
     objects: ObjectsBucket,
     manifests: Manifests,
+    writers: change_log::Writers,
 }
 
 /// Serves the clients of one interface of an API server.
@@ -236,6 +251,10 @@ impl Service {
     #[must_use]
     pub fn domains_of(&self, request: &Request<'_>) -> Vec<&str> {
         if request.is_at_s3_address() { self.domains() } else { Vec::new() }
+    }
+
+    fn most_listed(&self) -> usize {
+        self.config.max_listed_uploads.min(MAX_OTHER_UPLOADS)
     }
 
     fn domains(&self) -> Vec<&str> {

@@ -29,7 +29,7 @@ use core::time::Duration;
 
 pub use self::altered::{CHANGED_PART, seems_proxied};
 pub use self::form::FormClaim;
-pub use self::key::{Scope, SecretKey, SigningKey};
+pub use self::key::{Scope, SigningKey};
 use self::payload::PayloadText;
 pub use self::payload::{ChunkSigner, Chunks, Payload};
 pub use self::signer::Signer;
@@ -38,6 +38,7 @@ use self::version4::{Place, StringToSign, Version4};
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
 use super::time::{XmlTime, stamp};
+pub use crate::access_key::SecretKey;
 use crate::proxy::Forwarded;
 use crate::time::WallTime;
 

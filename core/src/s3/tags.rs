@@ -4,10 +4,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::error::{ErrorCode, S3Error};
-use super::request::{Part, RequestHead, decode, is_unreserved};
+use super::request::{Part, RequestHead, decode};
 use super::xml::read::{Received, document};
 use super::xml::{Element, NAMESPACE};
-use crate::name::escape::escape_except;
+use crate::name::escape::{escape_except, is_unreserved};
 
 /// The maximum number of tags of an object.
 pub const MAX_OBJECT_TAGS: usize = 10;

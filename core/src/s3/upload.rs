@@ -12,13 +12,12 @@ use super::error::{ErrorCode, S3Error};
 use super::header_text;
 use super::request::RequestHead;
 use super::tags::Tags;
+use crate::catalog::s3_properties::STORAGE_CLASSES;
+pub use crate::catalog::s3_properties::{DEFAULT_STORAGE_CLASS, storage_class_named};
 use crate::catalog::{Lock, Metadata, MetadataError};
 
 /// The content type of an object that was uploaded without one.
 pub const DEFAULT_CONTENT_TYPE: &str = "binary/octet-stream";
-
-/// The storage class of an object that was uploaded without one.
-pub const DEFAULT_STORAGE_CLASS: &str = "STANDARD";
 
 /// The metadata that is stored with an object and returned with it. All values are valid header values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -40,18 +39,6 @@ pub struct UploadHeaders {
 
 const STANDARD_HEADERS: [&str; 6] =
     ["cache-control", "content-disposition", "content-encoding", "content-language", "content-type", "expires"];
-
-const STORAGE_CLASSES: [&str; 9] = [
-    "REDUCED_REDUNDANCY",
-    "STANDARD_IA",
-    "ONEZONE_IA",
-    "INTELLIGENT_TIERING",
-    "GLACIER",
-    "DEEP_ARCHIVE",
-    "GLACIER_IR",
-    "OUTPOSTS",
-    "SNOW",
-];
 
 impl UploadHeaders {
     /// Reads the headers of an upload, except those about [encryption](super::encryption::Requested).
@@ -108,12 +95,6 @@ pub fn replaces(head: &RequestHead<'_>, directive: &'static str) -> Result<bool,
         Some("REPLACE") => Ok(true),
         Some(other) => Err(S3Error::argument(directive, other, "The directive must be COPY or REPLACE.")),
     }
-}
-
-/// The storage class that is stored under this name; the default one if there is none, or if only a later release knows it.
-#[must_use]
-pub fn storage_class_named(name: Option<&str>) -> &'static str {
-    name.and_then(|name| STORAGE_CLASSES.into_iter().find(|class| *class == name)).unwrap_or(DEFAULT_STORAGE_CLASS)
 }
 
 fn storage_class(head: &RequestHead<'_>) -> Result<Option<&'static str>, S3Error> {

@@ -1,4 +1,4 @@
-//! One page of a listing of unfinished uploads. They are stored by their random IDs, so they arrive in any order.
+//! One page of a listing of unfinished uploads.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use super::answer::{ListedUpload, Page};
 use super::call::{ListUploads, Owner, UploadId};
 use super::kept::UploadChecksum;
-use crate::catalog::{Bucket, Key};
+use crate::catalog::{Bucket, Key, UploadQuery, UploadRecord};
 use crate::time::WallTime;
 
 /// An upload that is neither completed nor aborted.
@@ -20,6 +20,9 @@ pub struct OpenUpload {
     pub by: Owner,
     pub storage_class: &'static str,
 }
+
+/// How many uploads to read at a time if there is a delimiter. They may all be in one folder.
+const STEP: usize = 100;
 
 /// An upload, and the checksum that its client has chosen.
 type Entry = (OpenUpload, Option<UploadChecksum>);
@@ -45,10 +48,11 @@ impl<'a> UploadListing<'a> {
 
     /// Like [`add`](Self::add), with the checksum that the client has chosen for the upload.
     pub fn add_with_checksum(&mut self, upload: OpenUpload, checksum: Option<UploadChecksum>) {
-        let ListUploads { prefix, delimiter, key_marker, upload_marker, max_uploads, .. } = self.list;
-        let Some(rest) = upload.key.as_str().strip_prefix(prefix) else { return };
-        let folder = delimiter.as_deref().and_then(|end| Some([prefix, rest.split_once(end)?.0, end].concat()));
-        let (name, id, upload) = match folder {
+        let ListUploads { prefix, key_marker, upload_marker, max_uploads, .. } = self.list;
+        if !upload.key.as_str().starts_with(prefix) {
+            return;
+        }
+        let (name, id, upload) = match self.folder_of(&upload.key) {
             Some(folder) => (folder, None, None),
             None => (upload.key.as_str().into(), Some(upload.id.clone()), Some((upload, checksum))),
         };
@@ -60,6 +64,25 @@ impl<'a> UploadListing<'a> {
         if self.entries.len() > max_uploads + 1 {
             self.entries.pop_last();
         }
+    }
+
+    fn folder_of(&self, key: &Key) -> Option<String> {
+        let (prefix, end) = (&self.list.prefix, self.list.delimiter.as_deref()?);
+        Some([prefix, key.as_str().strip_prefix(prefix)?.split_once(end)?.0, end].concat())
+    }
+
+    /// What to read from the catalog first.
+    pub(super) fn first_query(&self, bucket: &Bucket) -> UploadQuery {
+        let ListUploads { prefix, delimiter, key_marker, upload_marker, max_uploads, .. } = self.list;
+        let limit = if delimiter.is_some() { STEP.min(max_uploads + 1) } else { max_uploads + 1 };
+        let query = UploadQuery::new(bucket.clone(), prefix, limit);
+        key_marker.iter().fold(query, |query, key| query.behind(key, upload_marker.as_ref()))
+    }
+
+    /// What to read after this result of a query was added. `None` if the page is complete.
+    pub(super) fn next_query(&self, query: UploadQuery, read: &[UploadRecord]) -> Option<UploadQuery> {
+        let next = query.next(read).filter(|_| self.entries.len() <= self.list.max_uploads)?;
+        Some(self.folder_of(&read.last()?.path.key).iter().fold(next, |next, folder| next.behind_all_with(folder)))
     }
 
     /// The XML response.

@@ -33,7 +33,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The catalog of {{ $labels.instance }} is older than the data"
-          description: See "Restore a catalog" in backup.md of the manual.
+          description: See "Recover the catalog" in backup.md of the manual.
 
       - alert: LodeDiskDead
         expr: min by (job, server, folder) (lode_disk_up) == 0

@@ -314,6 +314,7 @@ impl Auth {
         if matches!(&answered, ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Done))) {
             self.rule.learned(self.engine.driver.now(), is_required);
             tracing::info!(is_required, "it was changed whether the plain interface requires a key");
+            self.service.try_to_log_changes().await;
         }
         reply_of(answered)
     }

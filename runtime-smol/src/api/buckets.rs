@@ -9,8 +9,7 @@ use lode_core::api_server::messages::versions::{VersionOperation, VersionRespons
 use lode_core::catalog::{Bucket, BucketSettings, CatalogAnswer, CatalogRequest, QUOTA};
 use lode_core::refusal::Refusal;
 use lode_core::resource::versions::{VersionResource, VersionResourceError};
-use lode_core::s3::access::{BucketGuard, BucketPolicy, settings_for_public};
-use lode_core::s3::call::BucketSetting;
+use lode_core::s3::access::{self, settings_for_public};
 
 use super::node::Node;
 use super::replies::{reply_of, reply_of_buckets};
@@ -63,6 +62,7 @@ async fn list(engine: &Engine<Node>) -> Reply {
     let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Buckets(buckets))) = asked else {
         return reply_of(asked);
     };
+
     let mut public = BTreeSet::new();
     for some in buckets.chunks(AT_A_TIME) {
         for (bucket, is_public) in join_all(some.iter().map(|(bucket, _)| is_public(engine, bucket))).await {
@@ -78,12 +78,7 @@ async fn list(engine: &Engine<Node>) -> Reply {
 
 /// Whether the policy or the access control list of the bucket is public.
 async fn is_public(engine: &Engine<Node>, bucket: &Bucket) -> (Bucket, Result<bool, Box<ApiResponse>>) {
-    let is_public = |settings: BucketSettings| {
-        let policy = settings.get(BucketSetting::Policy.name());
-        policy.is_some_and(|text| BucketPolicy::may_be_public(text, bucket))
-            || BucketGuard::of(&settings).has_public_acl()
-    };
-    (bucket.clone(), settings_of(engine, bucket).await.map(|settings| settings.is_some_and(is_public)))
+    (bucket.clone(), settings_of(engine, bucket).await.map(|settings| settings.as_ref().is_some_and(access::is_public)))
 }
 
 /// Lets clients without a key read the objects of a bucket, or do nothing.

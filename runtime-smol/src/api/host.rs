@@ -10,6 +10,7 @@ use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::checksum::Checksum;
 use lode_core::refusal::Refusal;
+use lode_core::s3::access::AccessKey;
 use lode_core::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 use lode_core::s3::encryption::Salt;
 use lode_core::s3::lifecycle::Calendar;
@@ -65,6 +66,10 @@ impl Host for Server {
         Box::pin(StoredBody::new(Arc::clone(&self.0), sources, Vec::new()).checksum(algorithm))
     }
 
+    fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async move { Some(self.0.own.sealer.as_ref()?.seal(key).await) })
+    }
+
     fn blob_checksum(&self, content: &[u8]) -> Checksum {
         Checksum::new(*blake3::hash(content).as_bytes())
     }
@@ -103,9 +108,6 @@ impl Host for Server {
                 tracing::debug!(%error, resource, id = request_id, "an S3 request is refused");
             }
             Event::MissingKey(error) => self.0.served.note_missing_key(error.message()),
-            Event::UploadLeft { error, path, upload } => {
-                tracing::warn!(%error, %path, upload = upload.as_str(), "a completed upload is still there");
-            }
             Event::UploadUnreadable(upload) => {
                 tracing::warn!(%upload, "a listing leaves out an upload that no data server sends");
             }

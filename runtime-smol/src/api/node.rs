@@ -40,6 +40,8 @@ pub(crate) struct Node {
     pub(super) encryption: Option<Arc<OperatorKeys>>,
     /// Whether this server has changed keys or settings of buckets since it last compared their copy.
     pub(super) settings_have_changed: AtomicBool,
+    /// Encrypts access keys for the change log.
+    pub(super) sealer: Option<crate::settings::KeySealer>,
 }
 
 /// The state of a catalog.

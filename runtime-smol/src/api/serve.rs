@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::{join, join3};
+use http_types::Method;
 use http_types::StatusCode;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiOperation;
@@ -171,6 +172,14 @@ impl Service {
         }
     }
 
+    /// Holds back the reply to a change until that is in the change log.
+    async fn logged(&self, exchange: &Exchange, reply: Reply) -> Reply {
+        if matches!(exchange.method(), Method::Put | Method::Delete) {
+            self.auth.service.try_to_log_changes().await;
+        }
+        reply
+    }
+
     /// Answers a request that is about no object.
     async fn answer(&self, exchange: &mut Exchange, handler: Routing) -> Result<Reply, Misunderstood> {
         let engine = &self.engine;
@@ -185,8 +194,8 @@ impl Service {
             Routing::OpenApi => Reply::text(StatusCode::Ok, "application/json", openapi()),
             Routing::Cluster => self.cluster().await,
             Routing::Maintenance => maintenance::answer(engine, exchange).await?,
-            Routing::Buckets => buckets::answer(engine, exchange).await?,
-            Routing::Keys => keys::answer(engine, exchange).await?,
+            Routing::Buckets => self.logged(exchange, buckets::answer(engine, exchange).await?).await,
+            Routing::Keys => self.logged(exchange, keys::answer(engine, exchange).await?).await,
             Routing::Access => match AccessResource::parse(exchange.target().as_bytes()) {
                 Ok(access) => self.auth.answer(exchange, access.ok_or(Misunderstood::Path)?).await,
                 Err(error) => Reply::error(StatusCode::BadRequest, "bad_target", &error.to_string()),

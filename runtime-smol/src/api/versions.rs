@@ -81,7 +81,11 @@ pub(super) async fn serve(
         }
     }
     let mut waiting = Some(Box::new(exchange));
+    let is_removal = matches!(*operation, ApiOperation::Version(VersionOperation::Remove { .. }));
     let response = carry_out(engine, &mut waiting, operation, body.as_deref_mut(), replies::version_head).await;
+    if is_removal {
+        service.try_to_log_changes().await;
+    }
     match waiting.zip(response) {
         // Boxed, so that the future for other objects stays small.
         Some((exchange, ApiResponse::Version(VersionResponse::Pieces(found)))) => {

@@ -11,7 +11,9 @@
 use std::path::Path;
 
 use lode_core::catalog::listing::{ListQuery, MAX_PAGE};
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, KeyRequest};
+use lode_core::catalog::{
+    Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, KeyRequest, UploadQuery, UploadRequest,
+};
 
 use super::postgres::Import;
 use super::sqlite::{Export, OpenError};
@@ -129,6 +131,13 @@ impl Both<'_> {
 
     async fn compare_bucket(&self, bucket: Bucket) -> Result<(), MoveError> {
         self.agree("settings of buckets", CatalogRequest::BucketSettings { bucket: bucket.clone() }).await?;
+        let mut uploads = Some(UploadQuery::new(bucket.clone(), "", MAX_PAGE));
+        while let Some(query) = uploads.take()
+            && let CatalogAnswer::Uploads(page) =
+                self.agree("uploads", UploadRequest::List(query.clone()).into()).await?
+        {
+            uploads = query.next(&page);
+        }
         let mut query = ListQuery { bucket, prefix: String::new(), delimiter: None, after: None, limit: MAX_PAGE };
         while let CatalogAnswer::ListedTagged(Some(listed)) =
             self.agree("listings", CatalogRequest::ListTagged(query.clone())).await?

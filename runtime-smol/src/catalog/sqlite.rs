@@ -16,6 +16,7 @@
 mod access_keys;
 mod backup;
 mod bucket;
+mod change_log;
 mod changes;
 mod checkpoint;
 mod clearing;
@@ -41,6 +42,7 @@ mod restore;
 mod room;
 mod row;
 mod settings;
+mod share;
 mod sick_reports;
 mod sizes;
 mod tombstones;

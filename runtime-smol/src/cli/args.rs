@@ -30,8 +30,8 @@ pub(super) use self::api_address::ApiAddress;
 pub(super) use self::bench::{BenchArgs, Choose, Workload};
 pub(super) use self::bucket::{BucketAction, BucketArgs, OneBucketArgs, Public, Quota};
 pub(super) use self::catalog::{
-    AcceptArgs, CatalogAction, CatalogArgs, EncryptionKeysArgs, ImportArgs, MoveArgs, ReconcileArgs, SaveArgs,
-    StartAfreshArgs,
+    AcceptArgs, CatalogAction, CatalogArgs, EncryptionKeysArgs, ImportArgs, MoveArgs, ReconcileArgs, RecoverArgs,
+    RecoveryArgs, SaveArgs, StartAfreshArgs,
 };
 pub(super) use self::client::{
     ClusterArgs, GetArgs, LocateArgs, NameArgs, OutputArgs, PutArgs, RemoveArgs, StatusArgs, VersionArg,

@@ -4,6 +4,7 @@ use std::io;
 use std::path::PathBuf;
 
 use lode_core::address::ServerAddress;
+use lode_core::recovery::RecoveryError;
 use lode_smol::http::client::ClientError;
 use lode_smol::rebuild::{PutBackError, ReconcileError};
 use serde_json::{Value, json};
@@ -103,6 +104,8 @@ pub(super) enum Failure {
     PutBack(#[from] PutBackError),
     #[error(transparent)]
     Reconcile(#[from] ReconcileError),
+    #[error("{0}. Nothing is lost: run this command again")]
+    Recovery(#[from] RecoveryError),
     /// Another user or command has stopped the operation that this command waited for.
     #[error("{0}")]
     Cancelled(String),
@@ -142,7 +145,9 @@ impl Failure {
             Self::RequestsFailed { .. } => "requests_failed",
             Self::ServersMissed(_) => "servers_missed",
             Self::PutBack(PutBackError::NotNew { .. }) => "catalog_not_new",
-            Self::PutBack(PutBackError::Failed(_) | PutBackError::Nonsense(_)) | Self::Reconcile(_) => "catalog_failed",
+            Self::PutBack(PutBackError::Failed(_) | PutBackError::Nonsense(_))
+            | Self::Reconcile(_)
+            | Self::Recovery(_) => "catalog_failed",
             Self::Cancelled(_) => "cancelled",
             Self::Start(_) => "start",
             Self::ReaderGone => "reader_gone",
@@ -161,6 +166,7 @@ impl Failure {
             | Self::Broken(_)
             | Self::NotMeasured(_)
             | Self::ServersMissed(_)
+            | Self::Recovery(_)
             | Self::PutBack(PutBackError::Failed(_))
             | Self::Reconcile(
                 ReconcileError::Failed(_) | ReconcileError::Missed(_) | ReconcileError::NotBroughtBack(_),
@@ -173,7 +179,7 @@ impl Failure {
             | Self::Unhealthy(_)
             | Self::DamageFound { .. }
             | Self::PutBack(PutBackError::NotNew { .. } | PutBackError::Nonsense(_))
-            | Self::Reconcile(ReconcileError::Nonsense(_))
+            | Self::Reconcile(ReconcileError::Nonsense(_) | ReconcileError::NeedsRecovery)
             | Self::Start(_) => Exit::Failed,
             Self::Refused { status, code, .. } => exit_of(*status, code),
             Self::RequestsFailed { corrupt: false, .. } => Exit::Failed,

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Properties, State, Version};
+use lode_core::catalog::{
+    Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Properties, State, UploadQuery, UploadRequest, Version,
+};
 use lode_core::s3::encryption::kept::encryption_of_upload;
 use lode_core::s3::encryption::{Encryption, Keeper, OperatorKeys};
 use lode_smol::catalog::Catalog;
@@ -46,10 +48,10 @@ pub(super) fn run(args: &EncryptionKeysArgs, output: Output) -> Result<(), Failu
 
 async fn read(catalog: &dyn Catalog, keys: &OperatorKeys) -> Result<Uses, Failure> {
     let mut uses: Uses = keys.numbers().map(|number| (Some(number), Use::default())).collect();
+    note_uploads(catalog, keys, &mut uses).await?;
     let mut after = None;
     loop {
-        let page = catalog.ask(CatalogRequest::Blobs { on: None, after, limit: PAGE }).await;
-        let page = page.map_err(|error| Failure::Start(format!("{error}; run the command again")))?;
+        let page = ask(catalog, CatalogRequest::Blobs { on: None, after, limit: PAGE }).await?;
         let CatalogAnswer::Blobs(blobs) = page else { return Err(Failure::Nonsense(format!("{page:?}"))) };
         let Some(last) = blobs.last() else { return Ok(uses) };
         after = Some(last.record.blob);
@@ -57,10 +59,31 @@ async fn read(catalog: &dyn Catalog, keys: &OperatorKeys) -> Result<Uses, Failur
     }
 }
 
+async fn ask(catalog: &dyn Catalog, request: CatalogRequest) -> Result<CatalogAnswer, Failure> {
+    catalog.ask(request).await.map_err(|error| Failure::Start(format!("{error}; run the command again")))
+}
+
+/// Adds the open uploads to what their keys are needed for.
+async fn note_uploads(catalog: &dyn Catalog, keys: &OperatorKeys, uses: &mut Uses) -> Result<(), Failure> {
+    let all = ask(catalog, CatalogRequest::Buckets).await?;
+    let CatalogAnswer::Buckets(buckets) = all else { return Err(Failure::Nonsense(format!("{all:?}"))) };
+    let mut queries: Vec<_> = buckets.into_iter().map(|(bucket, _)| UploadQuery::new(bucket, "", PAGE)).collect();
+    while let Some(query) = queries.pop() {
+        let page = ask(catalog, UploadRequest::List(query.clone()).into()).await?;
+        let CatalogAnswer::Uploads(uploads) = page else { return Err(Failure::Nonsense(format!("{page:?}"))) };
+        for number in uploads.iter().filter_map(|upload| key_of(upload.metadata.properties(), true, keys)) {
+            uses.entry(number).or_default().unfinished_uploads += 1;
+        }
+        queries.extend(query.next(&uploads));
+    }
+    Ok(())
+}
+
 /// Adds the version of this blob to what its key is needed for.
 fn note(held: &HeldBlob, keys: &OperatorKeys, uses: &mut Uses) {
     let State::Object(stored) = &held.record.state else { return };
     let properties = stored.metadata.properties();
+    // The marker of an upload that an earlier release has begun.
     let is_upload = held.path.bucket == Bucket::uploads();
     let Some(number) = key_of(properties, is_upload, keys) else { return };
     let one = uses.entry(number).or_default();

@@ -1,11 +1,11 @@
-//! Chooses and reads the copy of the access keys and the settings of buckets on the data servers, for `lode rebuild-catalog`
-//! and `lode catalog reconcile`.
+//! Chooses and reads the copy of the access keys and the settings of buckets on the data servers, for a recovery.
 
 use std::fmt;
 use std::time::{Duration, UNIX_EPOCH};
 
 use lode_core::catalog::settings_copy::{FoundSettings, Series};
-use lode_core::catalog::{Bucket, Retention};
+use lode_core::recovery::SettingsSource;
+
 use lode_smol::http::client::HttpClient;
 use lode_smol::rebuild;
 use lode_smol::s3::RootKey;
@@ -26,8 +26,8 @@ pub(super) struct SettingsReader {
 
 /// A copy that was read.
 pub(super) struct Copied {
-    pub(super) series: Series,
-    pub(super) settings: Settings,
+    series: Series,
+    settings: Settings,
     /// When it was written, for people.
     time: String,
 }
@@ -39,23 +39,35 @@ impl SettingsReader {
         Ok(Self { which: args.which, root: root_key::given(args.root_key_file.as_deref())? })
     }
 
-    /// The copy to use; `None` if there is none, or none is wanted.
+    pub(super) const fn root_key(&self) -> Option<&RootKey> {
+        self.root.as_ref()
+    }
+
+    /// Where the settings come from, and the copy among these that is used.
     ///
     /// # Errors
     /// If the copy cannot be read, or there is more than one to choose from. A copy that was passed over in silence would soon
     /// be lost.
-    pub(super) async fn choose(&self, client: &HttpClient, found: &[FoundSettings]) -> Result<Option<Copied>, Failure> {
+    pub(super) async fn choose(
+        &self,
+        client: &HttpClient,
+        found: &[FoundSettings],
+    ) -> Result<(SettingsSource, Option<Copied>), Failure> {
         let chosen = match (self.which, found) {
-            (Some(WhichSettings::None), _) | (None, []) => return Ok(None),
+            (Some(WhichSettings::None), _) => return Ok((SettingsSource::None, None)),
+            (None, []) => return Ok((SettingsSource::Log, None)),
             (None, [only]) => Some(only),
             (None, _) => None,
             (Some(WhichSettings::Of(series)), _) => found.iter().find(|copy| copy.series == series),
         };
         let Some(chosen) = chosen else { return Err(self.choices(client, found).await) };
-        self.read(client, chosen).await.map(Some).map_err(|reason| {
-            let copy = "the data servers have a copy of the access keys and the settings of buckets";
-            Failure::Usage(format!("{copy}, but {reason}. {WITHOUT}"))
-        })
+        self.read(client, chosen)
+            .await
+            .map(|copied| (source_of(copied.series, &copied.settings), Some(copied)))
+            .map_err(|reason| {
+                let copy = "the data servers have a copy of the access keys and the settings of buckets";
+                Failure::Usage(format!("{copy}, but {reason}. {WITHOUT}"))
+            })
     }
 
     async fn choices(&self, client: &HttpClient, found: &[FoundSettings]) -> Failure {
@@ -84,11 +96,6 @@ impl SettingsReader {
 }
 
 impl Copied {
-    /// How many old versions to keep in this bucket: `least`, or more if the copy says so.
-    pub(super) fn retention(copied: Option<&Self>, bucket: &Bucket, least: Retention) -> Retention {
-        copied.and_then(|copied| copied.settings.retention_of(bucket)).map_or(least, |copied| copied.max(least))
-    }
-
     pub(super) fn to_json(&self) -> Value {
         json!({ "keys": self.settings.keys.len(), "buckets": self.settings.buckets.len(), "copied": self.time })
     }
@@ -99,6 +106,10 @@ impl fmt::Display for Copied {
         let (keys, buckets) = (self.settings.keys.len(), self.settings.buckets.len());
         write!(f, "{keys} access keys and the settings of {buckets} buckets, as they were at {}", self.time)
     }
+}
+
+pub(super) fn source_of(series: Series, Settings { keys, buckets }: &Settings) -> SettingsSource {
+    SettingsSource::Copy { series, keys: keys.clone(), buckets: buckets.clone() }
 }
 
 fn time_of(copy: &FoundSettings) -> String {

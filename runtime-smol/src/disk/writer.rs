@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use futures::channel::oneshot;
-use lode_core::catalog::{BlobId, Described, Properties, PropertiesError};
+use lode_core::catalog::{BlobId, Properties, PropertiesError};
 use lode_core::checksum::Checksum;
 use lode_core::digest::ComputedDigests;
 use lode_core::inventory::Notes;
@@ -78,8 +78,8 @@ impl BlobWriter {
             return Err(StoreError::Failing);
         }
         let mut temp = TempFile::create(shared)?;
-        let is_tombstone = notes.description.as_ref().is_some_and(|says| says.what == Described::Tombstone);
-        let kept_bytes = if is_tombstone { 0 } else { shared.kept_free_bytes.load(Ordering::Relaxed) };
+        let reserve_bytes = shared.kept_free_bytes.load(Ordering::Relaxed);
+        let kept_bytes = notes.description.as_ref().map_or(reserve_bytes, |says| says.reserve_to_leave(reserve_bytes));
         temp.reserve(declared_bytes.unwrap_or(0), kept_bytes).await?;
         Ok(Self {
             journal: Arc::clone(journal),

@@ -5,19 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use lode_core::address::ServerAddress;
 use lode_core::catalog::rebuild::Rebuilt;
 use lode_core::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Retention, Version, tombstones, uploads,
+    BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Retention, Version, changes, tombstones,
+    uploads,
 };
 use lode_core::id::Incarnation;
 use lode_core::time::WallTime;
 
 use super::error::{ReconcileError, nonsense};
+use super::locks;
 use super::put_back::{PAGE, buckets_of};
 use crate::catalog::Catalog;
 
 /// The changes that bring a stale catalog up to date.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Difference {
-    /// Versions that data servers hold and the catalog lacks.
+    /// Versions that data servers hold and the catalog lacks, or has with the tags or the lock from before a logged change.
     pub missing: Vec<HeldBlob>,
     /// Versions that were written after the restore from the backup, and whose number a missing version needs.
     pub renumbered: Vec<Renumbered>,
@@ -56,15 +58,21 @@ struct Kept {
 /// Compares a catalog with everything that was read from these data servers.
 ///
 /// # Errors
-/// If the catalog fails.
+/// If the catalog fails, or [needs a recovery](ReconcileError::NeedsRecovery).
+#[deprecated(note = "use `lode_core::recovery` with `recovery::Recoverer`")]
 pub async fn compare(
     catalog: &dyn Catalog,
     found: &Rebuilt,
     last_commits: &[BlobId],
     read: &BTreeSet<ServerAddress>,
 ) -> Result<Difference, ReconcileError> {
-    let mut kept = BTreeMap::new();
+    let log = changes::path();
+    let has_log = found.versions.iter().any(|held| held.path == log);
+    let logged: BTreeMap<_, _> =
+        found.versions.iter().filter(|_| has_log).map(|held| (held.record.blob, held)).collect();
+    let (mut kept, mut changed) = (BTreeMap::new(), Vec::new());
     for_each_version(catalog, |held| {
+        changed.extend(logged.get(&held.record.blob).filter(|later| locks::differ(later, &held)).copied().cloned());
         let may_expire = tombstones::may_expire(&held);
         let HeldBlob { path, record, holders, retired } = held;
         let noted_on = holders.into_iter().chain(retired).collect();
@@ -72,6 +80,9 @@ pub async fn compare(
         kept.insert(record.blob, Kept { path, version, written, meant, noted_on, is_of_deleted: false, may_expire });
     })
     .await?;
+    if logged.iter().any(|(blob, held)| kept.get(blob).is_some_and(|kept| kept.path != held.path)) {
+        return Err(ReconcileError::NeedsRecovery);
+    }
     // The data servers may also hold blobs of other catalogs.
     let mut uploaders = recorded_uploaders(catalog, last_commits).await?;
     uploaders.extend(kept.keys().map(|blob| blob.uploader()));
@@ -101,7 +112,7 @@ pub async fn compare(
     without_copy.retain(|kept| !kept.may_expire);
     let [overtaken, without_copy] =
         [overtaken, without_copy].map(|gone| gone.into_iter().map(|kept| (kept.path.clone(), kept.version)).collect());
-    Ok(Difference { missing, renumbered, overtaken, without_copy })
+    Ok(Difference { missing: [missing, changed].concat(), renumbered, overtaken, without_copy })
 }
 
 /// For the keys of these versions, the latest version in the catalog that its bucket does not keep. A reconciliation

@@ -9,13 +9,16 @@ pub enum ReconcileError {
     #[error("{0}; the catalog is still stale: run this command again")]
     Failed(#[from] CatalogFailure),
     /// Some data servers did not answer.
-    #[error("{}; nothing was changed. Start these data servers, or leave them out with `lode catalog reconcile --without`", .0.join("; "))]
+    #[error("{}; nothing was changed. Start these data servers, or leave them out with `lode catalog recover --without`", .0.join("; "))]
     Missed(Vec<String>),
     /// The catalog did not accept all versions that were to be restored.
     #[error(
         "{0} versions could not be restored; the catalog is still stale, and no data is deleted. Run this command again"
     )]
     NotBroughtBack(usize),
+    /// The blob of a version was [shared](lode_core::catalog::share) since the backup. Only a recovery can repeat that.
+    #[error("a large object was copied since the backup; nothing was changed. Use `lode catalog recover`")]
+    NeedsRecovery,
     /// The catalog gave the wrong kind of answer, which is a bug in Lode.
     #[error("the catalog gave an unexpected answer: {0}")]
     Nonsense(String),

@@ -1,5 +1,6 @@
 //! Reads what all data servers hold.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use async_io::Timer;
@@ -8,11 +9,13 @@ use futures::stream::FuturesUnordered;
 use http_types::Method;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::rebuild::{FoundCopy, Rebuild};
-use lode_core::catalog::{BlobId, MAX_KEY_BYTES, MAX_METADATA_BYTES, MAX_PROPERTIES_BYTES};
+use lode_core::catalog::{BlobId, MAX_KEY_BYTES, MAX_METADATA_BYTES, MAX_PROPERTIES_BYTES, changes};
 use lode_core::inventory::text::InventoryTextError;
 use lode_core::inventory::{FullEntry, FullPage};
+use lode_core::recovery::RecoveryError;
 use lode_core::resource::data::InventoryQuery;
 
+use super::amend::amended;
 use crate::http::client::{ClientError, HttpClient, Request};
 
 /// Number of blobs per page.
@@ -20,6 +23,9 @@ const PAGE: usize = 500;
 
 /// The largest accepted page, in bytes. Each character that came from a client may be encoded as three.
 const PAGE_BYTES: usize = PAGE * (512 + 3 * (MAX_KEY_BYTES + 2 * MAX_METADATA_BYTES) + MAX_PROPERTIES_BYTES);
+
+/// The longest blob that is read, in bytes. The settings of 10,000 buckets with policies of 20 KiB need a fifth of that.
+const MOST_BLOB_BYTES: usize = 1 << 30;
 
 /// How often a page is requested before the data server is considered failed.
 const ATTEMPTS: u32 = 3;
@@ -53,35 +59,93 @@ pub enum AskError {
     /// The answer cannot be parsed.
     #[error("its answer is invalid: {0}")]
     Nonsense(#[from] InventoryTextError),
+    /// The change log, of which the server holds a part, cannot be applied.
+    #[error(transparent)]
+    Log(RecoveryError),
 }
 
 /// Reads all these data servers concurrently, page by page. Skips objects that were stored without a catalog, and
-/// copies that are known to be damaged. Calls `told` with the results so far after each page.
+/// copies that are known to be damaged. Applies what the change log says about versions.
+///
+/// Calls `told` with the results so far after each page.
+#[deprecated(note = "use `lode_core::recovery` with `recovery::Recoverer`")]
 pub async fn find(client: &HttpClient, servers: &[ServerAddress], mut told: impl FnMut(&Found)) -> Found {
-    let mut found = Found::default();
+    let (mut found, mut all) = (Found::default(), Vec::new());
+    let Ok(failed) = read_copies(client, servers, |copies| {
+        found.copies += copies.len() as u64;
+        all.extend_from_slice(&copies);
+        copies.into_iter().for_each(|copy| found.rebuild.add(copy));
+        told(&found);
+        Ok::<_, Infallible>(())
+    })
+    .await;
+    found.failed = failed;
+    let log = changes::path();
+    let Some(holder) = all.iter().find(|copy| copy.description.path == log).map(|copy| copy.on.clone()) else {
+        return found;
+    };
+    match amended(client, all).await {
+        Ok(copies) => {
+            found.rebuild = Rebuild::default();
+            copies.into_iter().for_each(|copy| found.rebuild.add(copy));
+        }
+        Err(error) => found.failed.push((holder, AskError::Log(error))),
+    }
+    found
+}
+
+/// Reads all these data servers concurrently, and passes each page to `take`. Returns the servers that have not sent
+/// everything, with the reasons.
+pub(crate) async fn read_copies<E>(
+    client: &HttpClient,
+    servers: &[ServerAddress],
+    mut take: impl FnMut(Vec<FoundCopy>) -> Result<(), E>,
+) -> Result<Vec<(ServerAddress, AskError)>, E> {
+    let mut failed = Vec::new();
     let mut asked: FuturesUnordered<_> = servers.iter().map(|server| page(client, server, None)).collect();
     while let Some((server, outcome)) = asked.next().await {
         match outcome {
             Ok(FullPage { blobs, next }) => {
-                blobs.into_iter().for_each(|entry| found.add(server, entry));
-                if next.is_some() {
-                    asked.push(page(client, server, next));
-                }
+                let copy = |FullEntry { blob, size_bytes, checksum, stored, label, description }| FoundCopy {
+                    on: server.clone(),
+                    blob,
+                    size_bytes,
+                    checksum,
+                    description,
+                    label,
+                    stored,
+                };
+                take(blobs.into_iter().map(copy).collect())?;
+                asked.extend(next.map(|next| page(client, server, Some(next))));
             }
-            Err(error) => found.failed.push((server.clone(), error)),
+            Err(error) => failed.push((server.clone(), error)),
         }
-        told(&found);
     }
-    found.failed.sort_by(|(one, _), (other, _)| one.cmp(other));
-    found
+    failed.sort_by(|(one, _), (other, _)| one.cmp(other));
+    Ok(failed)
 }
 
-impl Found {
-    fn add(&mut self, on: &ServerAddress, entry: FullEntry) {
-        let FullEntry { blob, size_bytes, checksum, stored, label, description } = entry;
-        self.copies += 1;
-        self.rebuild.add(FoundCopy { on: on.clone(), blob, size_bytes, checksum, description, label, stored });
+/// Reads a whole blob from the first of its holders that sends it. The error has a message for each.
+pub(crate) async fn read_blob(
+    client: &HttpClient,
+    blob: BlobId,
+    holders: &[ServerAddress],
+) -> Result<Vec<u8>, Vec<String>> {
+    let (target, mut failures) = (["/objects/", blob.name().as_str()].concat(), Vec::new());
+    for holder in holders {
+        let read = async {
+            let response = client.send(holder, &Request::new(Method::Get, &target)).await?;
+            match response.status() {
+                200 => Ok(response.read_whole(MOST_BLOB_BYTES).await?),
+                status => Err(AskError::Refused { status }),
+            }
+        };
+        match read.await {
+            Ok(content) => return Ok(content),
+            Err(error) => failures.push(format!("{holder} ({error})")),
+        }
     }
+    Err(failures)
 }
 
 /// Reads the page of blobs that follows `after` in the server's own order.

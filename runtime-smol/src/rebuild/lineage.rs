@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::BlobId;
 use lode_core::catalog::stale::{CatalogId, Memory};
+use lode_core::recovery::UNFINISHED;
 
 use super::error::ReconcileError;
 use super::reconcile::{PATIENCE, former_ids, memory, standing};
@@ -38,6 +39,8 @@ pub async fn lineage(
     servers: &[ServerAddress],
 ) -> Result<Lineage, ReconcileError> {
     let mut to_read = former_ids(catalog).await?;
+    // All catalogs that were lost once have had this id.
+    to_read.retain(|former| *former != UNFINISHED);
     to_read.push(id);
     let mut lineage = Lineage { ids: to_read.iter().copied().collect(), ..Lineage::default() };
     while let Some(next) = to_read.pop() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use lode_core::catalog::lock::{self, BucketNote, LockMode, buckets_in, noted, notes_in};
 use lode_core::catalog::{
     BlobId, Bucket, BucketRecord, BucketVersioning, CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob, Lock,
-    LockChange, LockRequest, ObjectPath, Properties, Versioning, tagging, versioning,
+    LockChange, LockRequest, ObjectPath, Properties, State, VersionRecord, Versioning, tagging, versioning,
 };
 use lode_core::s3::call::BucketSetting;
 use lode_core::s3::kept::TAGGING;
@@ -86,19 +86,59 @@ pub(super) async fn repeat_changes(catalog: &dyn Catalog, missing: &[HeldBlob]) 
         missing.iter().filter_map(|held| noted(held).map(|(blob, properties)| (blob, (held, properties)))).collect();
     for (blob, (note, properties)) in notes {
         let Some(HeldBlob { path, record, .. }) = version_to_change(catalog, note, blob).await? else { continue };
-        let now = lock::of_version(&path, &record).unwrap_or_default();
-        let Lock { retention, legal_hold } = Lock::of(properties);
-        let changes = [
-            (retention != now.retention).then_some(LockChange::Retention(retention)),
-            legal_hold.filter(|_| legal_hold != now.legal_hold).map(LockChange::LegalHold),
-        ];
-        // Only a client that may bypass governance could make this change.
-        let bypasses = retention.is_some_and(|retention| retention.mode == LockMode::Compliance);
-        for change in changes.into_iter().flatten() {
-            let (path, version) = (path.clone(), record.version);
-            let change = LockRequest::Change { path, version, change, bypasses };
-            catalog.ask(CatalogRequest::Lock(change)).await?;
-        }
+        change_lock(catalog, path, &record, properties).await?;
+    }
+    Ok(())
+}
+
+/// Gives a version the lock in these properties, unless that weakens it.
+async fn change_lock(
+    catalog: &dyn Catalog,
+    path: ObjectPath,
+    record: &VersionRecord,
+    properties: &Properties,
+) -> Result<(), CatalogFailure> {
+    let now = lock::of_version(&path, record).unwrap_or_default();
+    let Lock { retention, legal_hold } = Lock::of(properties);
+    let changes = [
+        (retention != now.retention).then_some(LockChange::Retention(retention)),
+        legal_hold.filter(|_| legal_hold != now.legal_hold).map(LockChange::LegalHold),
+    ];
+    // Only a client that may bypass governance could make this change.
+    let bypasses = retention.is_some_and(|retention| retention.mode == LockMode::Compliance);
+    for change in changes.into_iter().flatten() {
+        let (path, version) = (path.clone(), record.version);
+        let change = LockRequest::Change { path, version, change, bypasses };
+        catalog.ask(CatalogRequest::Lock(change)).await?;
+    }
+    Ok(())
+}
+
+fn properties_of(held: &HeldBlob) -> Option<&Properties> {
+    let State::Object(stored) = &held.record.state else { return None };
+    Some(stored.metadata.properties())
+}
+
+/// Whether these two states of a version have other tags or locks.
+pub(super) fn differ(one: &HeldBlob, other: &HeldBlob) -> bool {
+    let both = properties_of(one).zip(properties_of(other)).filter(|_| one.path == other.path);
+    both.is_some_and(|(one, other)| one.get(TAGGING) != other.get(TAGGING) || Lock::of(one) != Lock::of(other))
+}
+
+/// Gives those of these versions that the catalog has their tags and locks, which are from the change log.
+pub(super) async fn repeat_logged(catalog: &dyn Catalog, versions: &[HeldBlob]) -> Result<(), CatalogFailure> {
+    for later in versions {
+        let blob = later.record.blob;
+        let CatalogAnswer::Blobs(found) =
+            catalog.ask(CatalogRequest::Blobs { on: None, after: blob.before(), limit: 1 }).await?
+        else {
+            continue;
+        };
+        let held = found.into_iter().find(|held| held.record.blob == blob && differ(later, held));
+        let Some((HeldBlob { path, record, .. }, properties)) = held.zip(properties_of(later)) else { continue };
+        let (version, value) = (record.version, properties.get(TAGGING).map(String::from));
+        catalog.ask(CatalogRequest::ChangeProperty { path: path.clone(), version, name: TAGGING, value }).await?;
+        change_lock(catalog, path, &record, properties).await?;
     }
     Ok(())
 }

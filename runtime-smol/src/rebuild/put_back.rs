@@ -62,6 +62,7 @@ pub async fn assert_new(catalog: &dyn Catalog) -> Result<(), PutBackError> {
 ///
 /// # Errors
 /// If the catalog is not new, or fails. After a failure it must not be used.
+#[deprecated(note = "use `lode_core::recovery` with `recovery::Recoverer`")]
 pub async fn put_back(
     catalog: &dyn Catalog,
     retention: Retention,

@@ -131,6 +131,7 @@ pub async fn hold_pieces(catalog: &dyn Catalog, hold: bool) -> Result<(), Reconc
 ///
 /// # Errors
 /// If the catalog fails. It is then still stale, and this can be repeated.
+#[deprecated(note = "use `lode_core::recovery` with `recovery::Recoverer`")]
 pub async fn reconcile(
     catalog: &dyn Catalog,
     difference: &Difference,
@@ -151,6 +152,7 @@ pub async fn reconcile(
     }
     locks::repeat_tagging(catalog, &lost).await?;
     locks::repeat_changes(catalog, &lost).await?;
+    locks::repeat_logged(catalog, &difference.missing).await?;
     for page in lost.chunks(PAGE) {
         do_it(catalog, CatalogRequest::Restore { versions: page.to_vec() }).await?;
     }

@@ -1,18 +1,13 @@
 //! Reads a [copy of the settings](lode_core::catalog::settings_copy) from the data servers.
 
-use http_types::Method;
-use lode_core::address::ServerAddress;
 use lode_core::catalog::rebuild::Rebuild;
 use lode_core::catalog::settings_copy::{FoundSettings, Series};
 
-use super::AskError;
+use super::find::read_blob;
 use crate::catalog::Catalog;
-use crate::http::client::{HttpClient, Request};
+use crate::http::client::HttpClient;
 use crate::s3::RootKey;
 use crate::settings::{SealingKey, Secret, Settings, SettingsError, SettingsKey, known_copy};
-
-/// The longest copy that is read, in bytes. 10,000 buckets with policies of 20 KiB need a fifth of that.
-const MOST_BYTES: usize = 1 << 30;
 
 /// Why a copy of the settings cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -73,24 +68,7 @@ async fn read_and_open(
     found: &FoundSettings,
     secret: &Secret,
 ) -> Result<Settings, ReadSettingsError> {
-    let mut failures = Vec::new();
-    for holder in &found.holders {
-        match read(client, holder, found).await {
-            Ok(sealed) => {
-                let text = SealingKey::derive(secret, found.series).open(&sealed).ok_or(ReadSettingsError::OtherKey)?;
-                return Settings::of_text(&text).map_err(ReadSettingsError::Invalid);
-            }
-            Err(error) => failures.push(format!("{holder} ({error})")),
-        }
-    }
-    Err(ReadSettingsError::Unreadable(failures))
-}
-
-async fn read(client: &HttpClient, holder: &ServerAddress, found: &FoundSettings) -> Result<Vec<u8>, AskError> {
-    let target = ["/objects/", found.blob.name().as_str()].concat();
-    let response = client.send(holder, &Request::new(Method::Get, &target)).await?;
-    match response.status() {
-        200 => Ok(response.read_whole(MOST_BYTES).await?),
-        status => Err(AskError::Refused { status }),
-    }
+    let sealed = read_blob(client, found.blob, &found.holders).await.map_err(ReadSettingsError::Unreadable)?;
+    let text = SealingKey::derive(secret, found.series).open(&sealed).ok_or(ReadSettingsError::OtherKey)?;
+    Settings::of_text(&text).map_err(ReadSettingsError::Invalid)
 }

@@ -288,3 +288,34 @@ fn what_was_written_last_stays_the_current_version() {
     let numbers: Vec<_> = versions.iter().map(|record| (record.version.number(), record.blob.to_bytes()[15])).collect();
     assert_eq!(numbers, [(5, 5), (4, 4), (3, 3), (2, 2), (1, 1)]);
 }
+
+/// A catalog with the first version, and what the data servers tell after `change`, beside a batch of the log.
+fn changed_in_the_log(change: impl FnOnce(&mut HeldBlob)) -> (Failing, Rebuilt) {
+    let versions = [1, 2].map(|number| object(number, WallTime::from_millis(1_700_000_000_000))).into();
+    let (catalog, mut found) = (Failing::after(usize::MAX), Rebuilt { versions, ..Rebuilt::default() });
+    found.versions[1].path = lode_core::catalog::changes::path();
+    smol::block_on(put_back(&catalog, Retention::Old(3), &found.versions, Scope::Whole, |_| ())).unwrap();
+    change(&mut found.versions[0]);
+    (catalog, found)
+}
+
+#[test]
+fn the_older_reconciliation_takes_tags_from_the_log() {
+    let (catalog, found) = changed_in_the_log(|held| {
+        let State::Object(stored) = &mut held.record.state else { panic!("{held:?}") };
+        let mut properties = stored.metadata.properties().clone();
+        lode_core::catalog::tagging::change(&mut properties, "s3-tagging", Some("kept")).unwrap();
+        stored.metadata = Metadata::default().with_properties(properties);
+    });
+    let difference = smol::block_on(compare(&catalog, &found, &[], &BTreeSet::new())).unwrap();
+    smol::block_on(reconcile(&catalog, &difference, &[], &[])).unwrap();
+    let State::Object(stored) = catalog.blobs().remove(0).record.state else { panic!("it is an object") };
+    assert_eq!(stored.metadata.properties().get("s3-tagging"), Some("kept"));
+}
+
+#[test]
+fn the_older_reconciliation_refuses_a_catalog_that_lacks_a_shared_blob() {
+    let (catalog, found) = changed_in_the_log(|held| held.path.bucket = Bucket::uploads());
+    let compared = smol::block_on(compare(&catalog, &found, &[], &BTreeSet::new()));
+    assert!(matches!(compared, Err(ReconcileError::NeedsRecovery)), "{compared:?}");
+}

@@ -7,13 +7,18 @@
 //!
 //! With a [`SettingsKey`], the line is `lode-settings 2`, and PBKDF2 takes the 32 bytes of that key and has one round.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU32;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use lode_core::catalog::settings_copy::Series;
+use lode_core::s3::access::AccessKey;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::{hmac, pbkdf2};
 
+use super::Settings;
 use crate::s3::RootKey;
 
 const FIRST_LINE: &[u8] = b"lode-settings 1\n";
@@ -76,6 +81,49 @@ impl SealingKey {
         let mut content = content.to_vec();
         let text = self.cipher.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), &mut content).ok()?;
         String::from_utf8(text.to_vec()).ok()
+    }
+}
+
+/// Encrypts access keys for the change log: a series, a space, and in base64 a copy that has only this key.
+pub(crate) struct KeySealer {
+    secret: Secret,
+    /// Derived when it is first needed. Each process draws a series of its own.
+    key: smol::lock::OnceCell<(Series, SealingKey)>,
+}
+
+impl KeySealer {
+    pub(crate) const fn new(secret: Secret) -> Self {
+        Self { secret, key: smol::lock::OnceCell::new() }
+    }
+
+    pub(crate) async fn seal(&self, key: AccessKey) -> String {
+        let derive = || {
+            let (secret, series) = (self.secret.clone(), Series::new(fastrand::u64(..)));
+            smol::unblock(move || (series, SealingKey::derive(&secret, series)))
+        };
+        let (series, sealing) = self.key.get_or_init(derive).await;
+        let text = Settings { keys: vec![key], buckets: Vec::new() }.to_text();
+        format!("{series} {}", STANDARD.encode(sealing.seal(text)))
+    }
+}
+
+/// Decrypts what a [`KeySealer`] has encrypted.
+pub(crate) struct KeyOpener {
+    secret: Secret,
+    keys: BTreeMap<Series, SealingKey>,
+}
+
+impl KeyOpener {
+    pub(crate) const fn new(secret: Secret) -> Self {
+        Self { secret, keys: BTreeMap::new() }
+    }
+
+    /// `None` if it was encrypted with another secret. This blocks while it [derives](SealingKey::derive) a key.
+    pub(crate) fn open(&mut self, sealed: &str) -> Option<AccessKey> {
+        let (series, sealed) = sealed.split_once(' ')?;
+        let series = series.parse().ok()?;
+        let key = self.keys.entry(series).or_insert_with(|| SealingKey::derive(&self.secret, series));
+        Settings::of_text(&key.open(&STANDARD.decode(sealed).ok()?)?).ok()?.keys.pop()
     }
 }
 

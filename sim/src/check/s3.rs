@@ -18,18 +18,6 @@ use self::facts::Facts;
 use super::verdict::Verdict;
 use crate::s3_log::{Call, Log};
 
-// Rules that the servers do not meet yet.
-
-/// A write that begins after versioning, a default retention, a policy or a quota was acknowledged obeys it, on every
-/// server. Reads and access keys may still lag.
-const SETTINGS_HOLD_AT_ONCE: bool = true;
-/// A repeated `CompleteMultipartUpload` gets the same answer, never a conflict, and the upload is gone after the first.
-const COMPLETE_IS_REPEATABLE: bool = false;
-/// The parts of unfinished uploads count against the quota.
-const PARTS_COUNT_AGAINST_QUOTAS: bool = false;
-/// `partNumber` selects that part, however small the object is.
-const SMALL_OBJECTS_KEEP_PARTS: bool = true;
-
 /// `None` if the rule says nothing about the call.
 type Judgement = Option<Result<(), String>>;
 

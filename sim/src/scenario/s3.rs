@@ -115,6 +115,34 @@ pub(super) const PARTS_COPIED: Scenario = Scenario {
     },
 };
 
+pub(super) const SHARED: Scenario = Scenario {
+    name: "a-blob-is-shared-by-two-copies-while-its-object-is-replaced",
+    story: "Two clients copy each object at the same time, while a third one replaces it and a data server is down. One \
+            copy shares the blob of a large object. All copies have bytes that their source had.",
+    plan: || {
+        Story::of(2, 4)
+            .with_catalog(CatalogSetup::kept_up())
+            .fault(9.0, 11.0, FaultKind::Kill { node: Data(1) })
+            .every(0.1, 7.0, 13.0, |story, number| {
+                let begins = 7.0 + 0.1 * f64::from(number);
+                let replaces = begins + 0.5 + 0.002 * f64::from(number % 20);
+                let copy = S3Action::Copy { from: number };
+                let story = story.at(begins).s3(Api(1), number, S3Action::Put);
+                let story = story.at(begins + 0.5).s3(Api(1), 100 + number, copy).s3(Api(2), 200 + number, copy);
+                story.at(replaces).s3(Api(2), number, S3Action::Put)
+            })
+            .plan()
+    },
+    expect: |run| {
+        let seen = Seen::of(run);
+        seen.touched(Point::FaultKill)?;
+        seen.touched(Point::S3Shared)?;
+        seen.touched(Point::S3NotShared)?;
+        let copied = run.coverage.hits(Point::S3Copied);
+        ensure(copied == 120, || format!("{copied} of 120 copies were made"))
+    },
+};
+
 pub(super) const TOMBSTONES_EXPIRE: Scenario = Scenario {
     name: "tombstones-expire-while-their-keys-are-written",
     story: "Clients delete objects while a data server is down. The tombstones expire, and other clients store the \

@@ -28,6 +28,7 @@ use lode_core::name::ObjectName;
 use lode_core::time::{Instant, WallTime};
 
 use super::World;
+use super::ending::recovered::Snapshot;
 use super::exchange::Party;
 use super::window::Window;
 use crate::coverage::Point;
@@ -56,6 +57,8 @@ pub(crate) struct CatalogNode {
     generation: u64,
     /// The last backup.
     backup: Option<Catalog>,
+    /// How many more commits come before the snapshot for the check of recoveries, and that snapshot.
+    snapshot: (u64, Option<Snapshot>),
     /// Blobs that were garbage until a backup was restored in which they belong to versions. Requests to remove them may
     /// still be under way.
     pub(crate) revived: BTreeSet<BlobId>,
@@ -163,6 +166,7 @@ impl CatalogNode {
             model,
             generation: 0,
             backup: None,
+            snapshot: (1 + plan.seed % 23, None),
             revived: BTreeSet::new(),
             setup,
             wall_offset_us: 0,
@@ -174,6 +178,11 @@ impl CatalogNode {
             descriptions: BTreeMap::new(),
             claims: BTreeMap::new(),
         })
+    }
+
+    /// The catalog as it is, and the snapshot. That can be taken once.
+    pub(super) fn for_recovery(&mut self) -> (Catalog, Option<Snapshot>) {
+        (self.model.clone(), self.snapshot.1.take())
     }
 
     pub(crate) const fn setup(&self) -> CatalogSetup {
@@ -249,11 +258,15 @@ impl World<'_> {
 
     /// Carries out a request at this instant.
     fn catalog_acts(&mut self, what: &CatalogRequest) -> Option<CatalogAnswer> {
-        let before = matches!(what, CatalogRequest::ExpireTombstones { .. }).then(|| self.kept_blobs().len());
+        let before = matches!(what, CatalogRequest::ExpireTombstones { .. }).then(|| self.kept_blobs());
         let answer = self.look_into_catalog(what)?;
         self.note_transaction(what, &answer);
-        if before.is_some_and(|before| self.kept_blobs().len() < before) {
-            self.hit(Point::S3TombstoneExpired);
+        for held in before.unwrap_or_default() {
+            if self.kept_after(held.record.blob.before(), 1).first() != Some(&held) {
+                self.hit(Point::S3TombstoneExpired);
+                let snapshot = self.catalog.as_mut().and_then(|catalog| catalog.snapshot.1.as_mut());
+                snapshot.map(|snapshot| snapshot.outlived.insert(held.path));
+            }
         }
         Some(answer)
     }
@@ -284,6 +297,17 @@ impl World<'_> {
         let at = self.now;
         if let Some(catalogued) = &mut self.history.catalog {
             catalogued.set_back.get_or_insert(at);
+        }
+    }
+
+    fn take_snapshot_if_due(&mut self, what: &CatalogRequest) {
+        let Some(catalog) = self.catalog.as_mut().filter(|_| matches!(what, CatalogRequest::Commit(_))) else { return };
+        let left = catalog.snapshot.0;
+        catalog.snapshot.0 = left.saturating_sub(1);
+        if left == 1 {
+            let (model, (copies, batches)) = (catalog.model.clone(), self.disks_for_recovery());
+            let snapshot = Snapshot { catalog: model, copies, batches, outlived: BTreeSet::new() };
+            self.catalog.as_mut().map(|catalog| catalog.snapshot.1.insert(snapshot));
         }
     }
 

@@ -213,6 +213,9 @@ impl World<'_> {
             | CatalogAnswer::Condemned
             | CatalogAnswer::NoSuchBucket
             | CatalogAnswer::NoSuchUpload
+            | CatalogAnswer::Upload(_)
+            | CatalogAnswer::UploadParts(_)
+            | CatalogAnswer::Uploads(_)
             | CatalogAnswer::Cleared(_)
             | CatalogAnswer::BucketSizes(_)
             | CatalogAnswer::Removed(_)
@@ -237,6 +240,7 @@ impl World<'_> {
             | CatalogAnswer::BucketNotEmpty
             | CatalogAnswer::BucketShrunk
             | CatalogAnswer::BucketRecords(_)
+            | CatalogAnswer::Changes(_)
             | CatalogAnswer::AccessKeys(_)
             | CatalogAnswer::BucketSettings(_)
             | CatalogAnswer::ListedVersions(_)

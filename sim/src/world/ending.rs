@@ -1,7 +1,7 @@
 //! The end of a run: each name is read once more, and nothing may be left over.
 
 mod core;
-mod rebuilt;
+pub(super) mod recovered;
 mod upkeep;
 
 use std::time::Duration;

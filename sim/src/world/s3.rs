@@ -23,7 +23,9 @@ use std::time::Duration;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::upkeep::UpkeepInput;
 use lode_core::api_server::messages::versions::{VersionHead, VersionOperation};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, ObjectPath, Version};
+use lode_core::catalog::changes::Subject;
+use lode_core::catalog::{Bucket, CatalogAnswer, CatalogFailure, ObjectPath, Version};
+use lode_core::checksum::Checksum;
 use lode_core::config::ApiConfig;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::s3::service::{Host as _, Service};
@@ -32,7 +34,8 @@ use self::client::{Client, Records};
 use self::ending::Ending;
 use self::host::Server;
 use self::http::Received;
-pub(crate) use self::http::{Sent, parsed};
+pub(crate) use self::http::{Sent, access_key as unsealed, parsed};
+pub(in crate::world) use self::tasks::locked;
 use self::tasks::{Clocks, Order, Outcome, Tasks};
 use super::World;
 use super::catalog::{Waiter, wall_time};
@@ -44,7 +47,7 @@ use crate::history::NameId;
 use crate::node::Node;
 use crate::plan::kind::Kind;
 use crate::plan::{Action, BodyFlaw, BucketChange, FaultKind, Operation, Plan, S3Action};
-use crate::s3_log::{Bytes, DAY, Log, Signer};
+use crate::s3_log::{Bytes, Call, DAY, Log, Signer, Told};
 
 /// Everything about S3 in a world.
 #[derive(Default)]
@@ -123,15 +126,32 @@ impl World<'_> {
         Log { clock_error: self.clock_error(), slowness, is_set_back: self.is_set_back(), ..self.s3.records.log.take() }
     }
 
-    /// Whether a client may have set the versioning of a bucket, or deleted one.
-    pub(crate) fn s3_changes_buckets(&self) -> bool {
+    /// Whether a client has waited until this subject was in the change log. Nobody waits for what lifecycle rules remove, for
+    /// the buckets of the beginning, or here for the plain interface.
+    pub(crate) fn s3_waits_for(&self, subject: &Subject) -> bool {
         use crate::s3_log::{Asked, Facet};
-        self.s3.records.log.borrow().calls.iter().any(|call| {
-            matches!(
-                call.asked,
-                Asked::Set { facet: Facet::Versioning, .. } | Asked::CreateBucket { .. } | Asked::DeleteBucket
-            )
-        })
+        let log = self.s3.records.log.borrow();
+        let sets_rules = log.calls.iter().any(|call| matches!(call.asked, Asked::Set { facet: Facet::Lifecycle, .. }));
+        let changes_commits =
+            |call: &Call| matches!(call.asked, Asked::Set { facet: Facet::Versioning | Facet::Locks, .. });
+        let is_answered = log.calls.iter().all(|call| !matches!(call.told, Told::Unknown(_)));
+        let sets = |call: &Call| call.is_acknowledged() && matches!(call.asked, Asked::Set { .. });
+        is_answered
+            && match subject {
+                Subject::Bucket(bucket) => *bucket != Bucket::objects() && log.calls.iter().any(sets),
+                Subject::Removal { path, .. } => path.bucket != Bucket::objects() && !sets_rules,
+                // Nor for the mark of a commit that a change of these settings has overtaken.
+                Subject::Version { .. } => !log.calls.iter().any(changes_commits),
+                Subject::Deletion { .. } | Subject::Key(_) => true,
+                // A completed upload is not waited for, nor is a sharing whose copy has failed.
+                Subject::Upload(_) | Subject::Sharing { .. } => false,
+                other @ (Subject::All | _) => unreachable!("nobody has marked {other}"),
+            }
+    }
+
+    /// What was stored through S3 with this checksum.
+    pub(crate) fn s3_content(&self, checksum: Checksum) -> Option<Vec<u8>> {
+        self.s3.tasks.desk.bytes_with(checksum).map(|bytes| bytes.0.to_vec())
     }
 
     /// How far the clock of the catalog may be wrong.
@@ -164,9 +184,19 @@ impl World<'_> {
         let task = self.s3.tasks.spawn(node, async move {
             let response = match &*sent {
                 Sent::S3(request) => server.serve(&service, request, is_cut).await.map(Received::S3),
-                Sent::Operator(command) => Some(Received::Operator(operator::obey(&*server, command).await)),
+                Sent::Operator(command) => {
+                    let told = operator::obey(&*server, command).await;
+                    if matches!(told, Told::Done { .. }) {
+                        service.try_to_log_changes().await;
+                    }
+                    Some(Received::Operator(told))
+                }
             };
             desk.tell(Order::Respond { client, response });
+            // The runtime does this about once a minute.
+            if server.random().is_multiple_of(8) {
+                let _is_tried_again = service.compact_changes().await;
+            }
         });
         self.s3.handlers.insert((node, request), task);
         self.s3_goes_on();
@@ -321,6 +351,9 @@ impl World<'_> {
                 open.asks_catalog = asks_catalog;
             }
             Order::Put { put, body, is_cut } => {
+                if body.0.starts_with(b"lode-pieces 2\n") {
+                    self.hit(Point::S3HasKeepers);
+                }
                 let (content, size_bytes) = (self.s3.tasks.desk.number_of(&body), body.0.len() as u64);
                 let flaw = if is_cut { BodyFlaw::Cut } else { BodyFlaw::None };
                 let body = PutBody { content, size_bytes, declared: true, flaw, whole: true };

@@ -234,7 +234,7 @@ impl World<'_> {
             ApiEffect::Version(effect) => self.watch_version_effect(node, watch, effect),
             ApiEffect::Upkeep(effect) => self.watch_upkeep_effect(node, effect),
             ApiEffect::Upload { request, server, .. } => {
-                self.watch_upload(node, watch, *request, server);
+                self.watch_upload(node, watch, *request, server, false);
             }
             ApiEffect::Respond { request, .. } => match watch.open.remove(request) {
                 None => self.violated("answered_once", node, format!("request {} is answered twice", request.0)),
@@ -266,7 +266,15 @@ impl World<'_> {
         }
     }
 
-    fn watch_upload(&mut self, node: Node, watch: &mut ApiWatch, request: RequestId, server: &ServerAddress) {
+    /// A batch of the change log may go to a full disk, but not to one that is being drained.
+    fn watch_upload(
+        &mut self,
+        node: Node,
+        watch: &mut ApiWatch,
+        request: RequestId,
+        server: &ServerAddress,
+        is_log: bool,
+    ) {
         let Some(open) = watch.open.get_mut(&request) else {
             return self.violated("answered_once", node, format!("request {} uploads after its end", request.0));
         };
@@ -275,11 +283,15 @@ impl World<'_> {
         let Some(machine) = self.api(node).and_then(|api| api.machine.as_ref()) else { return };
         let wrong = match machine.membership().member(server) {
             None => Some("is no member"),
+            Some(_) if !is_new => Some("was tried before"),
+            Some(member) if is_log => {
+                member.details().is_none_or(|details| details.draining).then_some("takes nothing")
+            }
             Some(member) if !member.accepts_writes() => Some("takes no objects"),
             Some(member) if member.details().is_some_and(|details| details.space.free_bytes < declared) => {
                 Some("has no room")
             }
-            Some(_) if !is_new => Some("was tried before"),
+
             Some(_) => None,
         };
         if let Some(wrong) = wrong {

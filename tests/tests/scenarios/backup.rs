@@ -264,7 +264,7 @@ fn a_stale_catalog_can_be_taken_as_it_is() {
     assert!(!is_ready(cluster.apis[0].address), "nothing was changed");
     let accepted = settle("accept", &cluster, &url);
     assert_done(&accepted);
-    for (told, advice) in [(&accepted.stderr, "`lode catalog reconcile` is safer"), (&accepted.stdout, "reconcile")] {
+    for (told, advice) in [(&accepted.stderr, "`lode catalog recover` is safer"), (&accepted.stdout, "recover")] {
         let told = String::from_utf8_lossy(told);
         assert!(told.contains("1 version in the catalog without any copy") && told.contains(advice), "{told}");
     }
@@ -386,7 +386,10 @@ fn what_lies_on_data_servers_that_were_down_is_neither_cleared_away_nor_forgotte
     let command = [&["reconcile", "--data", names[0], "--without"], &names[1..]].concat();
     let done = catalog(&command, &url);
     assert_done(&done);
-    assert!(String::from_utf8_lossy(&done.stderr).contains("run this command again"), "{done:?}");
+    assert!(
+        String::from_utf8_lossy(&done.stderr).contains("run `lode catalog recover` with all data servers"),
+        "{done:?}"
+    );
     let is_noticed = || cluster.apis.iter().all(|api| finds_stale(api) == Some(false));
     wait::until_true(LIMIT, "the API servers know that the catalog was reconciled", is_noticed);
     cluster.datas[1..].iter_mut().for_each(Server::start_again);

@@ -224,9 +224,11 @@ fn what_buckets_keep_is_listed_and_set() {
     let set = ["bucket", "set", "objects", "--old-versions", "unlimited", "--json"];
     let kept = serde_json::json!({ "name": "objects", "old_versions": "unlimited" });
     assert_eq!(expect_json(&setting.lode(&set), 0), kept);
-    let listed = expect_json(&setting.lode(&["bucket", "list", "--json"]), 0)["buckets"][0].clone();
+    let listed = expect_json(&setting.lode(&["bucket", "list", "--json"]), 0);
+    let listed =
+        listed["buckets"].as_array().and_then(|all| all.iter().find(|bucket| bucket["name"] == "objects")).cloned();
     let held = serde_json::json!({ "name": "objects", "old_versions": "unlimited", "objects": 0, "bytes": 0 });
-    assert_eq!(listed, held);
+    assert_eq!(listed, Some(held));
     let refused = expect_json(&setting.lode(&["bucket", "set", "photos", "--old-versions", "2", "--json"]), NOT_FOUND);
     assert_eq!(refused["error"]["code"], "no_such_bucket");
     for old_versions in ["-1", "some", ""] {

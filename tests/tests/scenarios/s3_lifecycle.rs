@@ -22,9 +22,9 @@ fn boto3_sets_rules_and_sees_what_they_remove() {
             lines.filter_map(|line| line.strip_prefix(&name)?.trim().parse::<u64>().ok()).sum::<u64>()
         })
     };
-    // One of the uploads ended with its bucket. No client can see when that is removed.
-    wait::until_true(Duration::from_secs(60), "both uploads are removed", || removed()[2] >= 2);
-    assert_eq!(removed(), [6, 4, 2]);
+    // The other upload has ended with its bucket, and not by a rule.
+    wait::until_true(Duration::from_secs(60), "the upload is counted", || removed()[2] >= 1);
+    assert_eq!(removed(), [6, 4, 1]);
     let log = store.dev.process.stderr();
     assert!(log.contains("lifecycle rules have removed what was due") && store.dev.process.is_alive(), "{log}");
 }

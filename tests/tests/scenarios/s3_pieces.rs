@@ -163,6 +163,53 @@ fn large_objects_are_copied_without_their_data() {
     println!("{said}");
 }
 
+/// Runs one test of `s3_shared_objects.py` on a new store.
+fn shared_objects(test: &str) {
+    let store = Store::start();
+    let (plain, folder) = (store.dev.apis[0].to_string(), store.folder.join("root"));
+    let said = store.run(python("s3_shared_objects.py").args([store.endpoint(0), plain]).arg(folder).arg(test));
+    assert!(said.contains("\nOK"), "{said}");
+    println!("{said}");
+}
+
+#[test]
+fn a_large_put_is_one_blob() {
+    shared_objects("one_blob");
+}
+
+#[test]
+fn a_large_blob_is_read_to_its_end_although_it_is_deleted() {
+    shared_objects("read_to_its_end");
+}
+
+#[test]
+fn large_objects_of_every_interface_are_copied_by_reference_and_look_the_same() {
+    shared_objects("every_source");
+}
+
+#[test]
+fn a_locked_object_stays_locked_when_it_is_copied_by_reference() {
+    shared_objects("locked_source");
+}
+
+/// The sources are deleted, and the copies are read when the parts of dead uploads have been removed.
+#[test]
+fn parts_are_copied_by_reference_from_any_number_of_uploads() {
+    let folder = Scratch::new();
+    let (cluster, endpoints) = cluster_with_s3(&folder, 1, &["--garbage-age", "10s"]);
+    let mut command = python("s3_shared_objects.py");
+    command.args(endpoints).arg(cluster.claim.api_address(0).to_string()).arg(cluster.root(0)).arg("many_sources");
+    command.env("AWS_ACCESS_KEY_ID", "tester").env("AWS_SECRET_ACCESS_KEY", "tester-secret");
+    let output = command.output().expect("the client runs");
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() && said.contains("\nOK"), "{said}");
+}
+
+#[test]
+fn parts_are_looked_up_in_batches() {
+    shared_objects("many_parts");
+}
+
 /// An object that was stored with one PUT has the same checksum there as one that was stored there.
 #[test]
 fn the_plain_interface_knows_the_checksum_of_a_large_object() {

@@ -148,6 +148,36 @@ fn the_copy_of_a_large_object_is_there_again() {
     content::assert_same(&std::fs::read(&back).expect("the copy is there"), &body, "the copy");
 }
 
+/// The cluster stops right after the last change, and the command is told one data server.
+#[test]
+fn all_that_was_acknowledged_holds_in_a_restored_and_in_a_lost_catalog() {
+    let mut store = Store::start();
+    let client = |store: &Store, part: &str| {
+        let said = store.run(python("s3_recovered.py").args([&store.endpoint(0), part]));
+        assert!(said.contains("\nOK"), "{said}");
+    };
+    let [backup, new, key] = ["backup.db", "new.db", "root/s3-root-key"].map(|name| store.folder.join(name));
+    let catalog = store.folder.join("root/catalog.db");
+    let recover = |store: &Store, catalog: &Path| {
+        let mut command = lode::command();
+        command.args(["catalog", "recover", "--catalog", &format!("sqlite:{}", catalog.display())]);
+        store.run(command.args(["--data", &store.dev.datas[0].to_string(), "--s3-key-file"]).arg(&key))
+    };
+    client(&store, "Before");
+    run(
+        &store,
+        &["catalog", "backup", "--catalog", &format!("sqlite:{}", catalog.display()), &backup.display().to_string()],
+    );
+    client(&store, "After");
+    store.restart_stale(|root| replace_catalog(root, Some(&backup)));
+    recover(&store, &catalog);
+    recover(&store, &new);
+    store.restart(|_| {});
+    client(&store, "Check");
+    store.restart(|root| replace_catalog(root, Some(&new)));
+    client(&store, "Check");
+}
+
 /// Lifecycle rules and policies go by tags, so those of the upload must not come back.
 #[test]
 fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
@@ -232,7 +262,13 @@ fn keys_and_settings_of_buckets_come_back() {
     let earliest = choices.split("--settings ").nth(1).and_then(|rest| rest.split(' ').next()).expect("an id");
     let said = store.run(with_key(&store, &key).args(["--settings", earliest]));
     assert!(said.contains("1 access keys and the settings of 3 buckets"), "{said}");
-    assert_eq!(exported(&store, &new), settings);
+    // A bucket from before the first copy of the empty catalog belongs to no series, so it may come back, too.
+    let of_the_lost = |text: &str| {
+        let mut all: serde_json::Value = serde_json::from_str(text).expect("it is JSON");
+        all["buckets"].as_array_mut().expect("a list").retain(|bucket| bucket["name"] != "meanwhile");
+        all
+    };
+    assert_eq!(of_the_lost(&exported(&store, &new)), of_the_lost(&settings));
     store.restart(|root| replace_catalog(root, Some(&new)));
     let listed = store.run(installed("s5cmd").args([
         "--endpoint-url",
@@ -269,7 +305,7 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
     let mut reconcile = lode::command();
     reconcile.args(["catalog", "reconcile", "--catalog", &catalog, "--s3-key-file"]).arg(&key);
     let said = store.run(reconcile.arg("--data").args(store.dev.datas.iter().map(ToString::to_string)));
-    assert!(said.contains("brought up to date: 0 access keys"), "{said}");
+    assert!(said.contains(&format!("brought up to date: the access keys {revoked}")), "{said}");
     let (keys, buckets) = state(&store);
     assert!(!keys.contains(revoked) && !buckets.contains("\"public\":true"), "{keys} {buckets}");
     assert!(buckets.contains("\"old_versions\":5"), "{buckets}");

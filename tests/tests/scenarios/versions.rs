@@ -35,6 +35,13 @@ struct Cluster {
     catalog: Arc<MemoryCatalog>,
 }
 
+/// The blobs of the change log on this data server.
+pub(crate) fn batches_on(data: SocketAddr) -> Vec<String> {
+    let told = lode_tests::http::get(data, "/blobs/?full=1").expect(200).text();
+    let batches = told.lines().filter(|line| line.contains("lode.buckets"));
+    batches.filter_map(|line| Some(line.split_once(' ')?.0.to_owned())).collect()
+}
+
 impl Cluster {
     /// An API server with a catalog that knows `datas` data servers.
     fn of(datas: usize) -> Self {
@@ -385,21 +392,26 @@ fn the_holders_of_the_current_version_are_located() {
 #[test]
 fn a_bucket_keeps_as_many_old_versions_as_it_is_told() {
     let cluster = Cluster::of(3);
-    let kept = |cluster: &Cluster| cluster.curl("/buckets", &[]).expect(200).json()["buckets"].clone();
+    let kept = |cluster: &Cluster| {
+        let listed = cluster.curl("/buckets", &[]).expect(200).json();
+        let all = listed["buckets"].as_array().expect("a list").iter();
+        all.filter(|bucket| bucket["name"] != "lode.buckets").cloned().collect::<serde_json::Value>()
+    };
+    let of_the_log = || cluster.datas.keys().map(|data| batches_on(*data).len()).sum::<usize>();
     assert_eq!(kept(&cluster), serde_json::json!([{ "name": "objects", "old_versions": 0 }]));
     let _set = cluster.curl("/buckets/objects?old_versions=unlimited", &["-X", "PUT"]).expect(204);
     assert_eq!(kept(&cluster), serde_json::json!([{ "name": "objects", "old_versions": "unlimited" }]));
     for (count, body) in (1..).zip(["one", "two", "three"]) {
         let _stored = cluster.put("/objects/a", body, &[]).expect(200);
         // A copy that arrives after its version is gone would remain until garbage is collected.
-        wait::until_true(LIMIT, "the late copy", || cluster.blobs() == 3 * count);
+        wait::until_true(LIMIT, "the late copy", || cluster.blobs() == 3 * count + of_the_log());
     }
     assert_eq!(cluster.curl("/versions/a", &[]).expect(200).text().lines().count(), 3);
     assert_eq!(cluster.curl("/objects/a?version=1", &[]).expect(200).text(), "one");
     let _set = cluster.curl("/buckets/objects?old_versions=1", &["-X", "PUT"]).expect(204);
     let _stored = cluster.put("/objects/a", "four", &[]).expect(200);
     assert_eq!(cluster.curl("/versions/a", &[]).expect(200).text().lines().count(), 2);
-    wait::until_true(LIMIT, "the copies of the others are gone", || cluster.blobs() == 6);
+    wait::until_true(LIMIT, "the copies of the others are gone", || cluster.blobs() == 6 + of_the_log());
     let put = ["-X", "PUT"].as_slice();
     let body = ["-X", "PUT", "-d", r#"{"old_versions": 3}"#].as_slice();
     for (target, arguments, status, code) in [

@@ -1,4 +1,4 @@
-//! Carries out the lifecycle rules of all buckets, and removes the unfinished uploads to buckets that were deleted:
+//! Carries out the lifecycle rules of all buckets, and turns the markers of old uploads into rows:
 //! one pass about every hour.
 //!
 //! | state         | event                                       | next                                       |
@@ -8,7 +8,8 @@
 //! | asking        | the turn is granted                         | in the first bucket that has rules         |
 //! | in a bucket   | a page of its versions was read             | removing those that are due; the next page |
 //! | in a bucket   | that was the last page                      | in the next bucket                         |
-//! | in the uploads | as in a bucket, after all buckets          | resting                                    |
+//! | in the markers | as in a bucket, after all buckets          | in the uploads to each bucket              |
+//! | in the uploads | as in a bucket                             | resting                                    |
 //! | any           | the catalog fails, or the turn is lost      | resting                                    |
 //!
 //! The turn is recorded in the catalog, whose clock also decides what is due. It is renewed during long passes. Even if
@@ -18,15 +19,14 @@
 //!   then stays. If the bucket keeps versions, this writes a delete marker.
 //! - Old versions and delete markers are removed only while they hide no object. So a version that has become current
 //!   again stays.
-//! - If an unfinished upload has been completed in the meantime, the catalog keeps its parts.
-//! - The bucket of an upload is looked for after the upload was found. So a bucket that is missing then was deleted.
+//! - An upload is aborted only while it is open.
 //!
 //! Like the collection, this stops while the catalog is stale.
 
 mod visit;
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -37,16 +37,16 @@ use super::context::UpkeepContext;
 use super::report::LifecyclePass;
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
-use crate::catalog::listing::Page;
-use crate::catalog::uploads::of_bucket::BucketOfUpload;
+use crate::catalog::listing::{Listed, Page};
+use crate::catalog::uploads::marker::Adoption;
 use crate::catalog::{
     Bucket, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Found, LifecycleRequest, LifecycleTurn,
-    ObjectPath, State, Version,
+    ObjectPath, State, UploadQuery, UploadRecord, UploadRequest,
 };
 use crate::conditions::Conditions;
 use crate::id::OperationId;
 use crate::refusal::Refusal;
-use crate::s3::call::BucketSetting;
+use crate::s3::call::{BucketSetting, UploadId};
 use crate::s3::kept;
 use crate::s3::lifecycle::{Calendar, Lifecycle};
 use crate::time::{Instant, WallTime};
@@ -78,8 +78,6 @@ struct Pass {
     place: Place,
     /// The rules of those buckets so far that limit how long uploads may take.
     of_uploads: BTreeMap<Bucket, Lifecycle>,
-    /// Buckets of uploads that existed a moment ago.
-    existing: BTreeSet<BucketOfUpload>,
     /// What was found on the last page.
     waiting: VecDeque<Job>,
     running: BTreeMap<OperationId, Job>,
@@ -91,9 +89,11 @@ struct Pass {
 enum Place {
     BetweenBuckets,
     Bucket(Visit),
-    /// Among the unfinished uploads, behind this one.
-    Uploads(Option<String>),
-    End,
+    /// Among the markers of uploads, behind this one.
+    Markers(Option<String>),
+    BetweenUploads,
+    /// Among the open uploads to a bucket that has these rules.
+    Uploads(UploadQuery, Lifecycle),
 }
 
 #[derive(Debug, Clone)]
@@ -101,27 +101,10 @@ enum Job {
     /// Removes this if its tags fit.
     ReadTags(Candidate),
     Remove(Candidate),
-    /// Finds out which object the upload is for.
-    ReadUpload {
-        path: ObjectPath,
-        version: Version,
-        size_bytes: u64,
-        begun: WallTime,
-    },
-    /// Finds out in which bucket the upload was begun.
-    ReadBucket {
-        path: ObjectPath,
-    },
-    /// Aborts the upload if this bucket was deleted.
-    FindBucket {
-        path: ObjectPath,
-        version: Version,
-        bucket: BucketOfUpload,
-    },
-    Abort {
-        path: ObjectPath,
-        version: Version,
-    },
+    /// Finds out which object a marker is for.
+    ReadMarker(Listed),
+    Adopt(Adoption),
+    Abort(UploadId),
 }
 
 impl Lifecycles {
@@ -181,29 +164,14 @@ impl Lifecycles {
                     pass.waiting.push_front(Job::Remove(candidate));
                 }
             }
-            (Job::ReadBucket { path }, Ok(CatalogAnswer::Found(found))) => {
-                let record = found.map(|found| found.record);
-                if let Some((bucket, version)) =
-                    record.and_then(|record| Some((BucketOfUpload::of_version(&record)?, record.version)))
-                    && !pass.existing.contains(&bucket)
-                {
-                    pass.waiting.push_front(Job::FindBucket { path, version, bucket });
-                }
-            }
-            (Job::FindBucket { path, version, bucket }, Ok(CatalogAnswer::BucketRecords(found))) => {
-                if bucket.is_gone(found.first()) {
-                    pass.waiting.push_front(Job::Abort { path, version });
-                } else {
-                    pass.existing.insert(bucket);
-                }
-            }
+            (Job::Adopt(adoption), Ok(answer)) => pass.waiting.extend(adoption.answered(answer).map(Job::Adopt)),
             (Job::Remove(_), Ok(CatalogAnswer::Removed(removed))) => {
                 let count = u64::from(removed.is_some());
                 pass.done.versions += count;
                 context.state.counters.versions_expired += count;
             }
-            (Job::Abort { .. }, Ok(CatalogAnswer::Removed(removed))) => {
-                let count = u64::from(removed.is_some());
+            (Job::Abort(_), Ok(answer)) => {
+                let count = u64::from(answer == CatalogAnswer::Done);
                 pass.done.uploads += count;
                 context.state.counters.uploads_expired += count;
             }
@@ -240,14 +208,8 @@ impl Lifecycles {
         context: &mut UpkeepContext<'_>,
     ) {
         let Some(pass) = &mut self.pass else { return };
-        let Some(Job::ReadUpload { path, version, begun, .. }) = pass.running.remove(&read) else { return };
-        let (now, calendar) = (pass.now(context), calendar(context));
-        let expires = target.and_then(|target| {
-            pass.of_uploads.get(&target.bucket)?.upload_expiry(target.key.as_str(), begun, calendar)
-        });
-        if expires.is_some_and(|at| at <= now) {
-            pass.waiting.push_front(Job::Abort { path, version });
-        }
+        let Some(Job::ReadMarker(marker)) = pass.running.remove(&read) else { return };
+        pass.waiting.push_front(Job::Adopt(Adoption::new(marker.key, target.cloned())));
         self.go_on(context);
     }
 
@@ -267,7 +229,8 @@ impl Lifecycles {
             Ok(CatalogAnswer::BucketSettings(settings)) => pass.enter(settings),
             Ok(CatalogAnswer::ListedTagged(page)) => pass.read_bucket(page, Visit::objects, context),
             Ok(CatalogAnswer::ListedVersions(page)) => pass.read_bucket(page, Visit::versions, context),
-            Ok(CatalogAnswer::Listed(page)) => pass.read_uploads(page.unwrap_or_default(), context),
+            Ok(CatalogAnswer::Listed(page)) => pass.read_markers(page.unwrap_or_default()),
+            Ok(CatalogAnswer::Uploads(page)) => pass.read_uploads(page, context),
             Ok(_) | Err(_) => return self.end_pass(false, context),
         }
         self.go_on(context);
@@ -308,7 +271,7 @@ impl Pass {
             buckets: turn.buckets.into(),
             place: Place::BetweenBuckets,
             of_uploads: BTreeMap::new(),
-            existing: BTreeSet::new(),
+
             waiting: VecDeque::new(),
             running: BTreeMap::new(),
         }
@@ -332,10 +295,14 @@ impl Pass {
                 Place::Bucket(visit) => return Some(visit.question(limit)),
                 Place::BetweenBuckets => match self.buckets.pop_front() {
                     Some(bucket) => return Some(CatalogRequest::BucketSettings { bucket }),
-                    None => Place::Uploads(None),
+                    None => Place::Markers(None),
                 },
-                Place::Uploads(after) => return Some(CatalogRequest::ListUploads { after: after.clone(), limit }),
-                Place::End => return None,
+                Place::Markers(after) => return Some(CatalogRequest::ListUploads { after: after.clone(), limit }),
+                Place::BetweenUploads => {
+                    let (bucket, rules) = self.of_uploads.pop_first()?;
+                    Place::Uploads(UploadQuery::new(bucket, "", limit), rules)
+                }
+                Place::Uploads(query, _) => return Some(UploadRequest::List(query.clone()).into()),
             };
         }
     }
@@ -345,7 +312,7 @@ impl Pass {
     fn enter(&mut self, settings: Option<BucketSettings>) {
         let visit = match core::mem::replace(&mut self.place, Place::BetweenBuckets) {
             Place::Bucket(visit) => Some(visit),
-            Place::BetweenBuckets | Place::Uploads(_) | Place::End => None,
+            Place::BetweenBuckets | Place::Markers(_) | Place::BetweenUploads | Place::Uploads(..) => None,
         };
         if let Some(visit) = &visit {
             self.of_uploads.remove(&visit.bucket());
@@ -384,18 +351,20 @@ impl Pass {
         }));
     }
 
-    fn read_uploads(&mut self, page: Page, context: &UpkeepContext<'_>) {
+    fn read_markers(&mut self, page: Page) {
+        self.waiting.extend(page.objects.into_iter().map(Job::ReadMarker));
+        self.place = page.next.map_or(Place::BetweenUploads, |next| Place::Markers(Some(next)));
+    }
+
+    fn read_uploads(&mut self, page: Vec<UploadRecord>, context: &UpkeepContext<'_>) {
         let (now, calendar) = (self.now(context), calendar(context));
-        for listed in page.objects {
-            let path = ObjectPath { bucket: Bucket::uploads(), key: listed.key };
-            self.waiting.push_back(Job::ReadBucket { path: path.clone() });
-            let expires = |rules: &Lifecycle| rules.first_upload_expiry(listed.written, calendar);
-            if self.of_uploads.values().filter_map(expires).any(|at| at <= now) {
-                let (version, size_bytes, begun) = (listed.version, listed.size_bytes, listed.written);
-                self.waiting.push_back(Job::ReadUpload { path, version, size_bytes, begun });
-            }
-        }
-        self.place = page.next.map_or(Place::End, |next| Place::Uploads(Some(next)));
+        let Place::Uploads(query, rules) = core::mem::replace(&mut self.place, Place::BetweenUploads) else { return };
+        let next = query.next(&page);
+        let is_due = |upload: &UploadRecord| {
+            rules.upload_expiry(upload.path.key.as_str(), upload.begun, calendar).is_some_and(|at| at <= now)
+        };
+        self.waiting.extend(page.into_iter().filter(is_due).map(|upload| Job::Abort(upload.id)));
+        self.place = next.map_or(Place::BetweenUploads, |next| Place::Uploads(next, rules));
     }
 
     fn fits_tags(&self, candidate: &Candidate, found: Option<Found>, context: &UpkeepContext<'_>) -> bool {
@@ -420,21 +389,12 @@ impl Pass {
                 let request = LifecycleRequest::RemoveHidden { path: path.clone(), version: *version };
                 context.ask_catalog(Task::Lifecycle, CatalogRequest::Lifecycle(request))
             }
-            Job::ReadUpload { path, version, size_bytes, .. } => {
-                context.read_upload(Task::Lifecycle, path.clone(), *version, *size_bytes)
+            Job::ReadMarker(Listed { key, version, size_bytes, .. }) => {
+                let path = ObjectPath { bucket: Bucket::uploads(), key: key.clone() };
+                context.read_upload(Task::Lifecycle, path, *version, *size_bytes)
             }
-            Job::ReadBucket { path } => {
-                let read = CatalogRequest::Read { path: path.clone(), version: None };
-                context.ask_catalog(Task::Lifecycle, read)
-            }
-            Job::FindBucket { bucket, .. } => {
-                let describe = CatalogRequest::DescribeBuckets { bucket: Some(bucket.name().clone()) };
-                context.ask_catalog(Task::Lifecycle, describe)
-            }
-            Job::Abort { path, version } => {
-                let (path, version) = (path.clone(), *version);
-                context.ask_catalog(Task::Lifecycle, CatalogRequest::RemoveVersion { path, version })
-            }
+            Job::Adopt(adoption) => context.ask_catalog(Task::Lifecycle, adoption.request()),
+            Job::Abort(id) => context.ask_catalog(Task::Lifecycle, UploadRequest::End { id: id.clone() }.into()),
         }
     }
 }

@@ -111,7 +111,7 @@ impl fmt::Display for ForeignCopies {
         write!(
             f,
             "the data servers hold data of another catalog (at least {} {copies}): if that catalog is lost, `lode \
-             rebuild-catalog` recovers its objects",
+             catalog recover` brings back its objects",
             self.0
         )
     }

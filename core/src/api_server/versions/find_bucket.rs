@@ -15,8 +15,10 @@ use super::super::context::Context;
 use super::super::messages::versions::NewVersion;
 use super::context::refusal_of_read;
 use super::put::PutVersion;
+use crate::catalog::share::SHARES;
 use crate::catalog::{
     Bucket, BucketRecord, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath, Properties, PropertiesError,
+    Version,
 };
 use crate::conditions::Conditions;
 use crate::id::RequestId;
@@ -32,6 +34,23 @@ impl NewVersion {
     pub(crate) fn prepare_for(&mut self, bucket: &BucketRecord) {
         if let Ok(mut properties) = self.properties_in(bucket) {
             let _has_room = properties.change(PREPARED, Some("1"));
+            self.set_properties(properties);
+        }
+    }
+
+    /// Makes this the manifest that [shares](crate::catalog::share) the blob of an existing version, and no new version. It gets
+    /// nothing from its bucket. `None` if there is no room for the mark.
+    pub(crate) fn sharing(mut self, version: Version) -> Option<Self> {
+        let mut properties = self.metadata.properties().clone();
+        properties.change(SHARES, Some(&version.to_string())).ok()?;
+        self.set_properties(properties);
+        Some(self)
+    }
+
+    fn remove_mark(&mut self) {
+        if self.metadata.properties().get(PREPARED).is_some() {
+            let mut properties = self.metadata.properties().clone();
+            let _is_shorter = properties.change(PREPARED, None);
             self.set_properties(properties);
         }
     }
@@ -73,7 +92,8 @@ pub(in super::super) enum Write {
 impl Write {
     /// Whether the bucket must be looked up. The bucket `objects`, used by the plain interface, always exists.
     pub(in super::super) fn needs_its_bucket(&self) -> bool {
-        let is_prepared = matches!(self, Self::Object(new) if new.metadata.properties().get(PREPARED).is_some());
+        let has = |name| matches!(self, Self::Object(new) if new.metadata.properties().get(name).is_some());
+        let is_prepared = has(PREPARED) || has(SHARES);
         !is_prepared && *self.bucket() != Bucket::objects()
     }
 
@@ -81,12 +101,9 @@ impl Write {
     pub(in super::super) fn begin(self, request: RequestId, context: &mut Context<'_>) -> PutVersion {
         match self {
             Self::Object(mut new) => {
-                if new.metadata.properties().get(PREPARED).is_some() {
-                    let mut properties = new.metadata.properties().clone();
-                    let _is_shorter = properties.change(PREPARED, None);
-                    new.set_properties(properties);
-                }
-                PutVersion::object(request, new, context)
+                new.remove_mark();
+                let shares = new.metadata.properties().get(SHARES).and_then(|version| version.parse().ok());
+                PutVersion::object(request, new, shares, context)
             }
             Self::Tombstone { path, conditions, marks } => {
                 PutVersion::tombstone(request, path, conditions, marks, context)

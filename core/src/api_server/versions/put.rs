@@ -53,6 +53,7 @@ use super::context::{refusal_of, refusal_of_read};
 use super::late_copies::NAMED_FOR;
 use super::targets::has_room;
 use crate::address::ServerAddress;
+use crate::catalog::share::SHARES;
 use crate::catalog::{
     BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Described, Description, Fate, Found, ObjectPath,
     Properties, State, Stored, Version, Written,
@@ -73,6 +74,8 @@ pub(in super::super) struct PutVersion {
     conditions: Conditions,
     /// Whether a tombstone is written even if there is no object.
     marks: bool,
+    /// The version that gets this blob in the place of its own, if no new one is written.
+    shares: Option<Version>,
     /// The length of the content, if the client declared it.
     declared_bytes: Option<u64>,
     blob: BlobId,
@@ -100,12 +103,18 @@ enum Progress {
 }
 
 impl PutVersion {
-    /// Starts a PUT. If it has conditions, the catalog is asked first; otherwise sending starts at once.
-    pub(in super::super) fn object(request: RequestId, new: NewVersion, context: &mut Context<'_>) -> Self {
+    /// Starts a PUT. If it has conditions, the catalog is asked first; otherwise sending starts at once. With `shares`, the
+    /// body is the manifest that [shares](crate::catalog::share) the blob of this version.
+    pub(in super::super) fn object(
+        request: RequestId,
+        new: NewVersion,
+        shares: Option<Version>,
+        context: &mut Context<'_>,
+    ) -> Self {
         let NewVersion { path, declared_bytes, conditions, content_type, metadata } = new;
         let description = Description { path, what: Described::Object { content_type, metadata } };
         let is_restricted = conditions.restrict_writes();
-        let mut put = Self::new(request, description, conditions, declared_bytes, context);
+        let mut put = Self { shares, ..Self::new(request, description, conditions, declared_bytes, context) };
         if is_restricted {
             put.read(context);
         } else {
@@ -137,7 +146,7 @@ impl PutVersion {
         context: &mut Context<'_>,
     ) -> Self {
         let blob = BlobId::of_upload(context.ids.fresh());
-        let fits = |member: &_| has_room(member, &description.what, declared_bytes);
+        let fits = |member: &_| has_room(member, &description, declared_bytes);
         let write = QuorumWrite::new(copies_now(context.now, context.config, context.membership, fits));
         let (uploads, resendable, state) = (BTreeMap::new(), true, Progress::Judging);
         let marks = false;
@@ -146,6 +155,7 @@ impl PutVersion {
             description,
             conditions,
             marks,
+            shares: None,
             declared_bytes,
             blob,
             write,
@@ -278,7 +288,12 @@ impl PutVersion {
     fn commit(&mut self, durable: Durable, context: &mut Context<'_>) {
         let Description { path, what } = self.description.clone();
         let state = match what {
-            Described::Object { content_type, metadata } => {
+            Described::Object { content_type, mut metadata } => {
+                if self.shares.is_some() {
+                    let mut properties = metadata.properties().clone();
+                    let _is_shorter = properties.change(SHARES, None);
+                    metadata = metadata.with_properties(properties);
+                }
                 let Durable { size_bytes, checksum, .. } = durable;
                 State::Object(Stored::of_blob(size_bytes, checksum, content_type, metadata))
             }
@@ -293,7 +308,11 @@ impl PutVersion {
         let conditions = self.conditions.clone();
         let commit = Commit { path, blob: self.blob, state, holders, conditions };
         self.state = Progress::Committing(durable);
-        let what = if self.marks { CatalogRequest::CommitMarker(commit) } else { CatalogRequest::Commit(commit) };
+        let what = match self.shares {
+            Some(version) => CatalogRequest::ShareBlob { manifest: commit, version },
+            None if self.marks => CatalogRequest::CommitMarker(commit),
+            None => CatalogRequest::Commit(commit),
+        };
         context.ask_catalog(self.request, what);
     }
 
@@ -317,7 +336,9 @@ impl PutVersion {
         for server in self.write.mangled() {
             context.remove_copy(blob, server);
         }
-        if self.is_tombstone() && Clearing::is_due(&durable.holders, context) {
+        // Clients see a delete marker, so it stays, unless it was written to make room.
+        let is_marker = self.marks && written.garbage.is_empty();
+        if self.is_tombstone() && !is_marker && Clearing::is_due(&durable.holders, context) {
             let path = self.description.path.clone();
             self.state = Progress::Clearing(Clearing::begin(self.request, path, version, written.garbage, context));
             return self.leave_uploads(Some(Committed { size_bytes, checksum, note }), context);

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::super::context::Context;
 use crate::address::ServerAddress;
-use crate::catalog::{BlobId, Described};
+use crate::catalog::{BlobId, Description};
 use crate::copies::QuorumWrite;
 use crate::membership::{Member, Trust};
 use crate::placement::position::{self, Position};
@@ -13,7 +13,7 @@ use crate::placement::{Candidate, Weight, rank};
 /// What the choice depends on, besides the members.
 pub(super) struct Targets<'a> {
     pub(super) blob: BlobId,
-    pub(super) what: &'a Described,
+    pub(super) description: &'a Description,
     pub(super) declared_bytes: Option<u64>,
     /// The copies so far.
     pub(super) write: &'a QuorumWrite,
@@ -74,16 +74,15 @@ impl Targets<'_> {
     }
 
     fn fits(&self, member: &Member) -> bool {
-        has_room(member, self.what, self.declared_bytes)
+        has_room(member, self.description, self.declared_bytes)
     }
 }
 
 /// Whether the server accepts objects and has room for this one, as far as both sizes are known. Seed nodes store
-/// neither the description of a blob nor its checksum, so they are not used. A tombstone may also go to a full disk:
-/// otherwise no space could ever be freed.
-pub(super) fn has_room(member: &Member, what: &Described, declared_bytes: Option<u64>) -> bool {
+/// neither the description of a blob nor its checksum, so they are not used. Some blobs may also go to a full disk.
+pub(super) fn has_room(member: &Member, description: &Description, declared_bytes: Option<u64>) -> bool {
     match member.details() {
-        Some(details) if *what == Described::Tombstone => !details.draining,
+        Some(details) if description.may_use_reserve() => !details.draining,
         Some(details) => details.accepts_writes && declared_bytes.unwrap_or(0) <= details.space.free_bytes,
         None => false,
     }

@@ -145,7 +145,7 @@ fn catalog(setting: BucketLock) -> Catalog {
 }
 
 fn enable(setting: BucketLock) -> CatalogRequest {
-    let (bucket, name) = ("photos".parse().unwrap(), BucketSetting::ObjectLock.name().parse().unwrap());
+    let (bucket, name) = ("photos".parse().unwrap(), crate::catalog::lock::SETTING.parse().unwrap());
     CatalogRequest::SetBucketSetting { bucket, name, value: Some(setting.to_xml().parse().unwrap()) }
 }
 
@@ -159,7 +159,7 @@ fn numbers(catalog: &mut Catalog, path: ObjectPath) -> Vec<u64> {
 fn a_bucket_with_locks_keeps_versions() {
     let mut catalog = catalog(BucketLock::default());
     let bucket: Bucket = "photos".parse().unwrap();
-    let name = BucketSetting::ObjectLock.name().parse().unwrap();
+    let name = crate::catalog::lock::SETTING.parse().unwrap();
     for refused in [
         CatalogRequest::SetVersioning { bucket: bucket.clone(), versioning: Versioning::Suspended },
         CatalogRequest::SetRetention { bucket: bucket.clone(), retention: Retention::Old(0) },

@@ -2,8 +2,8 @@
 
 use alloc::collections::BTreeMap;
 
+use crate::access_key::{AccessKey, KeyId};
 use crate::catalog::{KeyAnswer, KeyRequest};
-use crate::s3::access::{AccessKey, KeyId};
 use crate::time::WallTime;
 
 #[derive(Debug, Clone, Default)]
@@ -43,8 +43,8 @@ mod tests {
     use alloc::vec;
 
     use super::*;
-    use crate::s3::access::Access;
-    use crate::s3::signature::SecretKey;
+    use crate::access_key::Access;
+    use crate::access_key::SecretKey;
 
     fn key(secret: &str) -> AccessKey {
         let secret = SecretKey::new(secret.to_string());

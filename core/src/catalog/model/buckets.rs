@@ -10,7 +10,6 @@ use crate::catalog::{
     KEYS_CLEARED_AT_A_TIME, ObjectPath, QUOTA, Retention, SettingName, SettingValue, State, Version, VersionRecord,
     VersionRules, lock, tombstones,
 };
-use crate::s3::call::BucketSetting;
 use crate::time::WallTime;
 
 /// All buckets, and what the catalog remembers about deleted ones.
@@ -139,7 +138,7 @@ impl Buckets {
 
     /// What the bucket says about locks, if it has them.
     pub(super) fn lock_of(&self, bucket: &Bucket) -> Option<BucketLock> {
-        let value = self.settings.get(bucket)?.get(BucketSetting::ObjectLock.name())?;
+        let value = self.settings.get(bucket)?.get(crate::catalog::lock::SETTING)?;
         Some(BucketLock::of_setting(value.as_str()))
     }
 
@@ -153,7 +152,7 @@ impl Buckets {
     /// The buckets that have lifecycle rules.
     pub(super) fn with_lifecycle(&self) -> Vec<Bucket> {
         let has_rules =
-            |settings: &BTreeMap<SettingName, SettingValue>| settings.contains_key(BucketSetting::Lifecycle.name());
+            |settings: &BTreeMap<SettingName, SettingValue>| settings.contains_key(crate::catalog::lifecycle::SETTING);
         self.settings.iter().filter(|(_, settings)| has_rules(settings)).map(|(bucket, _)| bucket.clone()).collect()
     }
 
@@ -187,7 +186,7 @@ impl Catalog {
             State::Tombstone => None,
         });
         let (objects, bytes) = sizes.fold((0, 0), |(objects, bytes), size| (objects + 1, bytes + size));
-        BucketSize::new(objects, bytes)
+        BucketSize::new(objects, bytes + self.open_uploads(bucket).map(|upload| u128::from(upload.bytes)).sum::<u128>())
     }
 
     pub(super) fn set_retention(&mut self, bucket: &Bucket, retention: Retention) -> CatalogAnswer {
@@ -222,6 +221,9 @@ impl Catalog {
         if cleared.len() == KEYS_CLEARED_AT_A_TIME {
             self.buckets.by_name.insert(bucket.clone(), Kept { floor, ..kept });
             return CatalogAnswer::BucketShrunk;
+        }
+        for id in self.open_uploads(bucket).map(|upload| upload.record.id.clone()).collect::<Vec<_>>() {
+            self.end_upload(now, &id);
         }
         self.buckets.by_name.remove(bucket);
         self.clearing.forget_bucket(bucket);

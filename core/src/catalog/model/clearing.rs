@@ -5,11 +5,11 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{Catalog, Versions};
+use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::{MayBeDead, first_recent_note, is_single, note_of};
 use crate::catalog::uploads::waiting::WaitingUpload;
 use crate::catalog::uploads::{NeededUpload, OfUpload, parts_prefix, upload_path};
-use crate::catalog::{BlobId, Bucket, CatalogAnswer, Key, ObjectPath, State, Version, VersionRecord, lock};
-use crate::s3::call::UploadId;
+use crate::catalog::{BlobId, Bucket, CatalogAnswer, Key, ObjectPath, State, Upload, Version, VersionRecord, lock};
 use crate::time::WallTime;
 
 /// What may have to be removed, and what must stay.
@@ -18,7 +18,7 @@ pub(super) struct Clearing {
     /// Which blobs refer to parts of an upload. Each is the manifest of an object.
     references: BTreeSet<(UploadId, BlobId)>,
     /// Uploads that may be dead.
-    uploads: BTreeSet<UploadId>,
+    pub(super) uploads: BTreeSet<UploadId>,
     /// [Single](crate::catalog::uploads::single) uploads that no object has referred to yet.
     unfinished: BTreeSet<UploadId>,
     /// Dead uploads whose parts stay for a while.
@@ -92,7 +92,7 @@ impl Clearing {
         self.buckets.remove(bucket);
     }
 
-    fn is_referred_to(&self, upload: &UploadId) -> bool {
+    pub(super) fn is_referred_to(&self, upload: &UploadId) -> bool {
         self.references
             .range((upload.clone(), BlobId::from_bytes([0; 16]))..)
             .next()
@@ -113,11 +113,11 @@ impl Catalog {
             .all(|needed| needed.is_met(self.is_there(needed.upload()), self.clearing.is_referred_to(needed.upload())))
     }
 
-    /// Whether the object that represents this upload exists, or the upload is noted as unfinished.
+    /// See [`NeededUpload::is_met`].
     fn is_there(&self, upload: &UploadId) -> bool {
         let versions = upload_path(upload).and_then(|path| self.keys.get(&path));
-        versions.and_then(Versions::current).is_some_and(|current| current.state != State::Tombstone)
-            || self.clearing.unfinished.contains(upload)
+        let has_marker = versions.and_then(Versions::current).is_some_and(|current| current.state != State::Tombstone);
+        self.uploads.get(upload).map_or(has_marker, Upload::is_open) || self.clearing.unfinished.contains(upload)
     }
 
     /// Whether this is a part of an upload that the catalog knows to be dead. Its key may have been forgotten.
@@ -139,6 +139,12 @@ impl Catalog {
             }
         }
         let mut left = limit;
+        let forgotten_before = Upload::forgotten_before(now);
+        self.uploads.retain(|_, upload| {
+            let goes = left > 0 && upload.ended.is_some_and(|ended| ended < forgotten_before);
+            left -= usize::from(goes);
+            !goes
+        });
         if !self.clearing.holds_pieces {
             let end_of_due = WaitingUpload::end_of_due(now, parts_after);
             while let Some(next) = self.clearing.waiting.first().filter(|next| next.text() < end_of_due).cloned() {
@@ -188,12 +194,15 @@ impl Catalog {
         if !self.remove_all(now, all, left) {
             return false;
         }
-        // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one has no
-        // object `ID` that shows that it was known.
+        // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one leaves
+        // no other trace.
         if is_single(upload) {
             return true;
         }
         parts.iter().for_each(|path| _ = self.keys.remove(path));
+        if let Some(trace) = upload_path(upload).filter(|trace| self.buckets.get(&trace.bucket).is_some()) {
+            self.keys.entry(trace).or_insert_with(|| Versions { last: Version::FIRST, kept: BTreeMap::new() });
+        }
         true
     }
 

@@ -1,13 +1,14 @@
 mod buckets;
 mod clearing;
+mod share;
 
 use super::*;
 use crate::catalog::{Fate, NotedCopies, Stored};
 use crate::checksum::Checksum;
 use crate::conditions::Conditions;
 use crate::etag::ETag;
+use crate::etag::s3::S3ETag;
 use crate::id::OperationIds;
-use crate::s3::etag::S3ETag;
 use alloc::string::ToString as _;
 use alloc::vec;
 use proptest::collection::vec as vec_of;

@@ -1,7 +1,7 @@
 //! The bucket that a multipart upload is for. The upload ends with it, even if another bucket gets its name.
 //!
-//! The object that represents the upload has the property `s3-upload-bucket`: when the bucket was created, in
-//! milliseconds since 1970, a colon, and its name. Uploads that an earlier release has begun do not have it.
+//! The [marker](super::marker) of an upload has the property `s3-upload-bucket`: when the bucket was created, in
+//! milliseconds since 1970, a colon, and its name. The oldest markers do not have it.
 
 use crate::catalog::{Bucket, BucketRecord, Metadata, Properties, PropertiesError, State, VersionRecord};
 use crate::decimal;

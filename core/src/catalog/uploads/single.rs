@@ -1,13 +1,16 @@
-//! Uploads of one part that an API server makes of one request, so that copies can refer to the body of a large PUT.
+//! Uploads of one part that an API server makes by itself. The part is a blob that was [shared](crate::catalog::share), or
+//! the body of a PUT that cannot be one blob.
 //!
-//! No client knows such an upload, so it has no object `ID`. The catalog notes it with its part, until an object refers
-//! to that. An API server that is killed in between leaves the note. The upload is dead when the note is
+//! No client knows such an upload, so it has no row. The catalog notes it with the part of a PUT, until an object
+//! refers to that. An API server that is killed in between leaves the note. The upload is dead when the note is
 //! [too old](UNFINISHED_FOR).
 
 use alloc::string::String;
 use core::time::Duration;
 
-use crate::s3::call::UploadId;
+use super::parts_prefix;
+use crate::catalog::uploads::id::UploadId;
+use crate::catalog::{Bucket, ObjectPath};
 use crate::time::WallTime;
 
 /// The IDs of these uploads begin with this text. The IDs of clients' uploads are random, and one in 2^48 does.
@@ -23,13 +26,19 @@ pub const UNFINISHED: &str = "g";
 /// A new ID: [`SINGLE`], the time in milliseconds, and 96 random bits, all in hexadecimal digits.
 #[must_use]
 pub fn single_upload(now: WallTime, random: u128) -> Option<UploadId> {
-    UploadId::read(&alloc::format!("{SINGLE}{:012x}{:024x}", now.as_millis() & 0xffff_ffff_ffff, random >> 32)).ok()
+    UploadId::new(&alloc::format!("{SINGLE}{:012x}{:024x}", now.as_millis() & 0xffff_ffff_ffff, random >> 32))
 }
 
 /// Whether an API server has made this upload of one request.
 #[must_use]
 pub fn is_single(upload: &UploadId) -> bool {
     upload.as_str().starts_with(SINGLE)
+}
+
+/// Where a new single upload has its part. Unlike those of other uploads, it needs no random token.
+pub(crate) fn part_path(upload: &UploadId) -> Option<ObjectPath> {
+    let key = alloc::format!("{}00001/0000000000000000", parts_prefix(upload));
+    Some(ObjectPath { bucket: Bucket::uploads(), key: key.parse().ok()? })
 }
 
 /// An upload that catalogs look at, because it may be dead. They list these uploads by their [text](Self::text).
@@ -45,7 +54,7 @@ impl MayBeDead {
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
         let (is_unfinished, id) = text.strip_prefix(UNFINISHED).map_or((false, text), |id| (true, id));
-        Some(Self { is_unfinished, upload: UploadId::read(id).ok()? })
+        Some(Self { is_unfinished, upload: UploadId::new(id)? })
     }
 
     /// The ID, or the note.

@@ -7,7 +7,7 @@ use alloc::string::String;
 use core::time::Duration;
 
 use super::single::MayBeDead;
-use crate::s3::call::UploadId;
+use crate::catalog::uploads::id::UploadId;
 use crate::time::WallTime;
 
 /// Begins the text of such an upload. This sorts behind the texts of all others.
@@ -38,7 +38,7 @@ impl WaitingUpload {
     pub fn read(text: &str) -> Option<Self> {
         let (until, id) = text.strip_prefix(WAITING)?.split_at_checked(12)?;
         let until = u64::from_str_radix(until, 16).ok().map(WallTime::from_millis)?;
-        Some(Self { until, upload: UploadId::read(id).ok()? })
+        Some(Self { until, upload: UploadId::new(id)? })
     }
 
     /// The texts sort by time.

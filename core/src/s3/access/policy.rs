@@ -41,7 +41,7 @@ use self::action::is_on_settings;
 use self::condition::{Condition, Holds};
 pub use self::context::{RequestContext, SignaturePlace, Signer};
 use self::key::ConditionKey;
-pub use self::public::settings_for_public;
+pub use self::public::{is_public, settings_for_public};
 use self::variables::{has_variable, resolve};
 use super::KeyId;
 use crate::catalog::Bucket;

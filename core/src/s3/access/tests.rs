@@ -1,10 +1,12 @@
 use alloc::collections::BTreeSet;
+use alloc::string::String;
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
 
 use proptest::prelude::*;
 
 use super::*;
+use crate::catalog::Key;
 use crate::s3::request::RequestHead;
 use crate::s3::signature::SecretKey;
 

@@ -6,14 +6,13 @@ use alloc::string::String;
 use super::{chosen_checksum, owner};
 use crate::catalog::Bucket;
 use crate::catalog::version_listing::ListedContent;
-use crate::name::escape::escape_except;
+use crate::name::escape::{escape_except, is_unreserved};
 use crate::s3::call::{
     ListBuckets, ListObjects, ListStart, ListUploads, ListVersions, Owner, UploadId, VersionId, continuation_token,
 };
 use crate::s3::checksum::ChecksumAlgorithm;
 use crate::s3::etag::S3ETag;
 use crate::s3::kept::UploadChecksum;
-use crate::s3::request::is_unreserved;
 use crate::s3::time::XmlTime;
 use crate::s3::xml::{Element, NAMESPACE};
 use crate::time::WallTime;

@@ -4,11 +4,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::num::NonZeroU16;
 
-use smol_str::SmolStr;
-
 use super::parameters::Parameters;
 use super::setting::{ObjectSetting, SettingAction};
 use super::{CopySource, not_allowed};
+pub use crate::catalog::uploads::id::UploadId;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 
@@ -67,10 +66,6 @@ pub enum ObjectCall {
 /// The number of a part, from 1 to 10,000.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartNumber(NonZeroU16);
-
-/// The id of a multipart upload, an opaque text.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct UploadId(SmolStr);
 
 /// Headers that the client of a GET wants in the response instead of the stored ones. S3 does not allow them for
 /// anonymous clients.
@@ -187,13 +182,7 @@ impl UploadId {
     /// # Errors
     /// `NoSuchUpload` if no upload can have this id.
     pub fn read(text: &str) -> Result<Self, S3Error> {
-        let is_id = (1..=1024).contains(&text.len());
-        if is_id { Ok(Self(SmolStr::new(text))) } else { Err(ErrorCode::NoSuchUpload.into()) }
-    }
-
-    #[must_use]
-    pub fn as_str(&self) -> &str {
-        &self.0
+        Self::new(text).ok_or_else(|| ErrorCode::NoSuchUpload.into())
     }
 }
 

@@ -4,8 +4,7 @@ use alloc::string::{String, ToString as _};
 
 use super::Form;
 use crate::catalog::ObjectPath;
-use crate::name::escape::escape_except;
-use crate::s3::request::is_unreserved;
+use crate::name::escape::{escape_except, is_unreserved};
 use crate::s3::xml::Element;
 
 /// The response that the form asks for, once the object is stored.

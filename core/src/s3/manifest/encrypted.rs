@@ -17,10 +17,15 @@ impl Manifest {
     /// The same manifest for parts that are encrypted. The lengths are those of the content.
     ///
     /// # Errors
-    /// If a piece does not begin with its stored part: each must be a whole one.
+    /// If a piece does not begin with its stored part: each must be a whole one. Encrypted parts are never copied by reference,
+    /// so each upload must be listed, too.
     pub fn encrypted(self) -> Result<Self, ManifestError> {
         let are_whole = self.parts.iter().flat_map(|part| &part.pieces).all(|piece| piece.first == 0);
-        if are_whole { Ok(Self { is_encrypted: true, ..self }) } else { Err(ManifestError::Text) }
+        if are_whole && self.keepers.through.is_empty() {
+            Ok(Self { is_encrypted: true, ..self })
+        } else {
+            Err(ManifestError::Text)
+        }
     }
 
     /// Whether the parts are encrypted.

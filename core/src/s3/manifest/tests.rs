@@ -1,8 +1,11 @@
+use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use proptest::collection::vec;
 use proptest::prelude::*;
+use proptest::sample::Index;
 
 use super::*;
 use crate::catalog::Properties;
@@ -22,7 +25,12 @@ fn stored(part: u16, length_bytes: u64) -> UploadedPart {
 }
 
 fn copied(part: u16, manifest: Manifest) -> UploadedPart {
-    UploadedPart { number: number(part), checksum: None, content: PartContent::Copied(Arc::new(manifest)) }
+    let name = PartName { number: number(part), token: 0xc0 };
+    UploadedPart {
+        number: number(part),
+        checksum: None,
+        content: PartContent::Referring { name, manifest: Arc::new(manifest) },
+    }
 }
 
 /// An object with parts of 10, 20 and 30 bytes.
@@ -127,15 +135,112 @@ fn a_small_copy_does_not_keep_a_large_object() {
     assert!(parts_to_store(&[part(1, 0, 7), stored(2, 1), part(3, 7, 8)]).is_empty());
 }
 
+/// Copies of so many objects. Each has as many bytes as its number.
+fn copies_of(sources: u16) -> Vec<UploadedPart> {
+    let copy = |at: u16| copied(at, Manifest::of_upload(&id(at.into()), &[stored(1, at.into())]).unwrap());
+    (1..=sources).map(copy).collect()
+}
+
 #[test]
-fn the_most_used_uploads_are_referred_to() {
-    let parts: Vec<_> = (1..=20)
-        .map(|at| {
-            let source = Manifest::of_upload(&id(at.into()), &[stored(1, u64::from(at))]).unwrap();
-            copied(at, source.of_copy(number(at), 0, at.into()).unwrap())
-        })
-        .collect();
+fn any_number_of_uploads_is_referred_to() {
+    for (sources, format, listed, keepers) in [(14, 1, 15, 0), (15, 2, 1, 15), (10_000, 2, 1, 10_000)] {
+        let parts = copies_of(sources);
+        assert!(parts_to_store(&parts).is_empty());
+        let manifest = Manifest::of_upload(&id(99_999), &parts).unwrap();
+        assert!(manifest.to_string().starts_with(&alloc::format!(
+            "lode-pieces {format}
+"
+        )));
+        assert_eq!(manifest.described(0).unwrap().uploads().len(), listed);
+        assert_eq!(manifest.names_of(&id(99_999)).len(), keepers);
+    }
+}
+
+#[test]
+#[allow(deprecated, reason = "it must go on working")]
+fn parts_without_names_refer_to_the_most_used_uploads() {
+    let mut parts = copies_of(20);
+    for part in &mut parts {
+        let PartContent::Referring { manifest, .. } = &part.content else { panic!("it is a copy") };
+        part.content = PartContent::Copied(Arc::clone(manifest));
+    }
     assert_eq!(parts_to_store(&parts), (0..6).collect());
+    assert_eq!(Manifest::of_upload(&id(99), &parts[6..]).unwrap().listed().count(), 15);
+}
+
+#[test]
+fn format_2_is_as_described_and_has_one_text() {
+    let manifest = Manifest::of_upload_listing(&id(9), &copies_of(2), 1).unwrap();
+    let good = alloc::format!(
+        "lode-pieces 2
+upload {:048x} 3
+upload {:048x} 1 0
+upload {:048x} 2 0
+keeper 00001/00000000000000c0
+\
+         keeper 00002/00000000000000c0
+part 1
+piece 1 00001/0000000000000001 0 1
+part 2
+\
+         piece 2 00001/0000000000000001 0 2
+",
+        9,
+        1,
+        2
+    );
+    assert_eq!((manifest.to_string(), good.parse()), (good.clone(), Ok(manifest)));
+    for (part, by) in [
+        ("lode-pieces 2", "lode-pieces 1"),
+        ("lode-pieces 2", "lode-encrypted-pieces 1"),
+        (
+            " 1 0
+", " 1 1
+",
+        ),
+        (
+            " 2 0
+", " 2 1
+",
+        ),
+        (
+            " 2 0
+", " 2 00
+",
+        ),
+        (
+            " 2 0
+", " 2 0 0
+",
+        ),
+        (
+            "02 2 0
+", "01 2 0
+",
+        ),
+        ("keeper 00002", "keeper 00001"),
+        (
+            "part 2
+",
+            "part 2
+keeper 00003/00000000000000c0
+",
+        ),
+    ] {
+        let text = good.replacen(part, by, 1);
+        assert!(text != good && text.parse::<Manifest>().is_err(), "{part:?} → {by:?}");
+    }
+}
+
+#[test]
+fn a_range_of_an_object_with_keepers_lists_only_what_it_needs() {
+    let object = Manifest::of_upload(&id(999), &copies_of(100)).unwrap();
+    let (few, many) = (object.of_copy(number(1), 0, 3).unwrap(), object.of_copy(number(1), 0, 300).unwrap());
+    assert_eq!(few.described(0).unwrap().uploads(), [id(1), id(2)]);
+    assert_eq!(many.described(0).unwrap().uploads(), [id(999)]);
+    assert!(parts_to_store(&[copied(1, few)]).is_empty());
+    assert_eq!(parts_to_store(&[copied(1, many)]), [0].into(), "300 bytes would keep 5050");
+    assert!(parts_to_store(&[copied(1, object.of_copy(number(1), 0, 5050).unwrap())]).is_empty());
 }
 
 /// So an object with the longest headers and tags can still refer to other uploads.
@@ -177,6 +282,56 @@ fn any_parts() -> impl Strategy<Value = Vec<UploadedPart>> {
 }
 
 proptest! {
+    /// Objects are composed of ranges of earlier ones, and each is judged as if all others were deleted.
+    #[test]
+#[allow(clippy::wildcard_enum_match_arm, reason = "other parts are removed")]
+fn an_object_keeps_what_it_reads_and_not_much_more(
+        objects in vec(vec((any::<Index>(), any::<Index>(), 0..200_u64, 0..5_u8), 1..8), 1..25),
+        most_listed in 0..4_usize,
+    ) {
+        // For each upload: the length of its stored parts, and the uploads that its remaining copied parts list.
+        let mut catalog: BTreeMap<UploadId, (u64, Vec<UploadId>)> = BTreeMap::new();
+        let mut made: Vec<Manifest> = Vec::new();
+        for (wanted, upload) in objects.into_iter().zip((1..).map(id)) {
+            let part = |((source, first, length, kind), at): ((Index, Index, u64, u8), u16)| {
+                if made.is_empty() || kind == 0 {
+                    return stored(at, length + 1);
+                }
+                let source = source.get(&made);
+                let first = if kind > 2 { 0 } else { first.index(source.total_bytes().try_into().unwrap()) as u64 };
+                let length = (source.total_bytes() - first).min(if kind == 4 { 2000 } else { length + 1 });
+                copied(at, source.of_copy_listing(number(at), (first, length), most_listed).unwrap())
+            };
+            let mut parts: Vec<_> = wanted.into_iter().zip(1..).map(part).collect();
+            for at in parts_to_store(&parts) {
+                parts[at] = stored(parts[at].number.get(), parts[at].length_bytes());
+            }
+            let manifest = Manifest::of_upload_listing(&upload, &parts, most_listed).unwrap();
+            prop_assert_eq!(manifest.to_string().parse(), Ok(manifest.clone()));
+            let (names, entry) = (manifest.names_of(&upload), catalog.entry(upload).or_default());
+            for part in &parts {
+                match &part.content {
+                    PartContent::Referring { name, manifest } if names.contains(name) => {
+                        entry.1.extend_from_slice(manifest.described(0).unwrap().uploads());
+                    }
+                    PartContent::Stored { name, length_bytes } if names.contains(name) => entry.0 += length_bytes,
+                    _ => {}
+                }
+            }
+            let (mut to_visit, mut kept) = (manifest.described(0).unwrap().uploads().to_vec(), BTreeSet::new());
+            while let Some(upload) = to_visit.pop() {
+                if kept.insert(upload.clone()) {
+                    to_visit.extend_from_slice(&catalog[&upload].1);
+                }
+            }
+            for piece in manifest.parts().iter().flat_map(|part| &part.pieces) {
+                prop_assert!(kept.contains(&manifest.uploads()[piece.upload].id));
+            }
+            prop_assert!(kept.iter().map(|upload| catalog[upload].0).sum::<u64>() <= 4 * manifest.total_bytes());
+            made.push(manifest);
+        }
+    }
+
     #[test]
     fn every_upload_can_be_completed(mut parts in any_parts()) {
         for at in parts_to_store(&parts) {

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
-use super::{MAX_PIECES, Manifest, ManifestError, Part, Piece, ReferredUpload};
+use super::{Keepers, MAX_PIECES, Manifest, ManifestError, Part, Piece, ReferredUpload};
 use crate::catalog::pieces::MAX_PIECE_UPLOADS;
 use crate::decimal;
 use crate::s3::call::{PartNumber, UploadId};
@@ -12,14 +12,33 @@ use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 
 const FIRST_LINE: &str = "lode-pieces 1";
 
+const FIRST_LINE_WITH_KEEPERS: &str = "lode-pieces 2";
+
 /// Earlier releases refuse such a manifest, and so do not take encrypted parts for the content.
 const FIRST_LINE_IF_ENCRYPTED: &str = "lode-encrypted-pieces 1";
 
+impl Manifest {
+    fn first_line(&self) -> &'static str {
+        if self.is_encrypted {
+            FIRST_LINE_IF_ENCRYPTED
+        } else if self.keepers.through.is_empty() {
+            FIRST_LINE
+        } else {
+            FIRST_LINE_WITH_KEEPERS
+        }
+    }
+}
+
 impl fmt::Display for Manifest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}", if self.is_encrypted { FIRST_LINE_IF_ENCRYPTED } else { FIRST_LINE })?;
-        for ReferredUpload { id, stored_bytes } in &self.uploads {
-            writeln!(f, "upload {} {stored_bytes}", id.as_str())?;
+        writeln!(f, "{}", self.first_line())?;
+        for (at, ReferredUpload { id, stored_bytes }) in self.uploads.iter().enumerate() {
+            write!(f, "upload {} {stored_bytes}", id.as_str())?;
+            self.keepers.through.get(&at).map_or(Ok(()), |keeper| write!(f, " {keeper}"))?;
+            writeln!(f)?;
+        }
+        for name in &self.keepers.parts {
+            writeln!(f, "keeper {name}")?;
         }
         for Part { number, checksum, pieces } in &self.parts {
             write!(f, "part {}", number.get())?;
@@ -42,15 +61,23 @@ impl FromStr for Manifest {
         let text = text.strip_suffix('\n').ok_or(ManifestError::Text)?;
         let mut lines = text.split('\n');
         let first_line = lines.next();
-        let is_encrypted = first_line == Some(FIRST_LINE_IF_ENCRYPTED);
-        if !is_encrypted && first_line != Some(FIRST_LINE) {
-            return Err(ManifestError::Text);
-        }
+        let mut keepers = Keepers::default();
         let (mut uploads, mut parts, mut count) = (Vec::new(), Vec::<Part>::new(), 0);
         for line in lines {
             let (kind, rest) = line.split_once(' ').ok_or(ManifestError::Text)?;
             match kind {
-                "upload" if parts.is_empty() && uploads.len() < MAX_PIECE_UPLOADS => uploads.push(upload(rest)?),
+                "upload"
+                    if parts.is_empty()
+                        && keepers.parts.is_empty()
+                        && uploads.len() < MAX_PIECES + MAX_PIECE_UPLOADS =>
+                {
+                    let (upload, keeper) = upload(rest)?;
+                    keepers.through.extend(keeper.map(|keeper| (uploads.len(), keeper)));
+                    uploads.push(upload);
+                }
+                "keeper" if parts.is_empty() && keepers.parts.last() < Some(&rest.parse()?) => {
+                    keepers.parts.insert(rest.parse()?);
+                }
                 "part" => parts.push(part(rest)?),
                 "piece" if count < MAX_PIECES => {
                     parts.last_mut().ok_or(ManifestError::Text)?.pieces.push(piece(rest)?);
@@ -59,15 +86,22 @@ impl FromStr for Manifest {
                 _ => return Err(ManifestError::Text),
             }
         }
-        let manifest = Self::new(uploads, parts)?;
-        if is_encrypted { manifest.encrypted() } else { Ok(manifest) }
+        let manifest = Self::with_keepers(uploads, keepers, parts)?;
+        let manifest = if first_line == Some(FIRST_LINE_IF_ENCRYPTED) { manifest.encrypted()? } else { manifest };
+        if first_line == Some(manifest.first_line()) { Ok(manifest) } else { Err(ManifestError::Text) }
     }
 }
 
-fn upload(text: &str) -> Result<ReferredUpload, ManifestError> {
+/// An upload, and the position of its keeper.
+fn upload(text: &str) -> Result<(ReferredUpload, Option<usize>), ManifestError> {
     let read = || {
-        let (id, stored_bytes) = text.split_once(' ')?;
-        Some(ReferredUpload { id: UploadId::read(id).ok()?, stored_bytes: decimal::read(stored_bytes)? })
+        let mut fields = text.splitn(3, ' ');
+        let (id, stored_bytes) = (UploadId::read(fields.next()?).ok()?, decimal::read(fields.next()?)?);
+        let keeper = match fields.next() {
+            Some(text) => Some(decimal::read(text)?.try_into().ok()?),
+            None => None,
+        };
+        Some((ReferredUpload { id, stored_bytes }, keeper))
     };
     read().ok_or(ManifestError::Text)
 }

@@ -66,7 +66,7 @@ impl Service {
         };
         let value = (new != private).then(|| new.to_string());
         let (path, version, name) = (path.clone(), head.version, kept::ACL);
-        let changed = self.ask_catalog(CatalogRequest::ChangeProperty { path, version, name, value }).await?;
+        let changed = self.change_for_good(CatalogRequest::ChangeProperty { path, version, name, value }).await?;
         if changed == CatalogAnswer::Done {
             Ok(answer::with_version(answer::empty(200), id.as_ref()))
         } else if changed == CatalogAnswer::TooLong {

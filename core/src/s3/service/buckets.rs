@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use super::{Context, Exchange, Reply, Request, Service, answer, is_reserved};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
+use crate::catalog::changes::Watched;
 use crate::catalog::{Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, ObjectPath};
 use crate::s3::access::{Access, BucketGuard};
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User};
@@ -21,8 +22,26 @@ use crate::time::WallTime;
 const REGION_HEADER: &str = "x-amz-bucket-region";
 
 impl Service {
-    /// Sends a request to the catalog.
+    /// Sends a request to the catalog. What it changes goes into the change log, if that can be written.
     pub(super) async fn ask_catalog(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
+        let is_logged = Watched::of(&what).is_some();
+        let answer = self.ask_machine(what).await?;
+        if is_logged {
+            self.try_to_log_changes().await;
+        }
+        Ok(answer)
+    }
+
+    /// Like [`ask_catalog`](Self::ask_catalog), but it fails if the change is not in the log. A recovery without such a change
+    /// could open or delete what the client wants to protect.
+    pub(super) async fn change_for_good(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
+        let answer = self.ask_machine(what).await?;
+        self.log_changes().await?;
+        Ok(answer)
+    }
+
+    /// Sends a request to the catalog, and leaves the change log alone.
+    pub(super) async fn ask_machine(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
         match answer::granted(self.host.ask(VersionOperation::AskCatalog(what)).await)? {
             VersionResponse::Catalog(answer) => Ok(answer),
             VersionResponse::Written { .. }
@@ -118,8 +137,8 @@ impl Service {
             let there = self.current_settings(&bucket).await?;
             match Unfinished::of(&there, &wanted).filter(|_| has_locks) {
                 None => return Err(ErrorCode::BucketAlreadyOwnedByYou.into()),
-                Some(Unfinished::Note) => {
-                    self.note_bucket(&there.record).await?;
+                Some(Unfinished::Log) => {
+                    self.log_changes().await?;
                     return Ok(done());
                 }
                 Some(Unfinished::Settings) => {}
@@ -136,14 +155,10 @@ impl Service {
     }
 
     pub(super) async fn delete_bucket(&self, bucket: Bucket) -> Result<Reply, S3Error> {
-        let had_versioning = self.current_settings(&bucket).await?.record.versioning.is_some();
         let answered = self.ask_catalog(CatalogRequest::DeleteBucket { bucket: bucket.clone() }).await;
         self.forget_settings(&bucket);
         let answered = answered?;
         if answered == CatalogAnswer::BucketDeleted {
-            if had_versioning {
-                self.forget_versioning(&bucket).await;
-            }
             Ok(answer::empty(204))
         } else if answered == CatalogAnswer::NoSuchBucket {
             Err(no_such_bucket(&bucket))
@@ -251,7 +266,7 @@ enum Unfinished {
     /// The bucket is empty, and has no settings but those of the request.
     Settings,
     /// The bucket has all settings. Only the data servers may not know of its locks.
-    Note,
+    Log,
 }
 
 impl Unfinished {
@@ -259,7 +274,7 @@ impl Unfinished {
     fn of(there: &BucketSettings, wanted: &[(BucketSetting, String)]) -> Option<Self> {
         let has = |(setting, value): &(BucketSetting, String)| there.get(setting.name()) == Some(value.as_str());
         if there.record.lock.is_some() {
-            return wanted.iter().all(has).then_some(Self::Note);
+            return wanted.iter().all(has).then_some(Self::Log);
         }
         let is_empty = there.size.is_some_and(|size| size.objects == 0);
         let found = wanted.iter().filter(|wanted| has(wanted)).count();
@@ -292,7 +307,7 @@ mod tests {
         assert_eq!(left(1, &[tags]), None);
         assert_eq!(left(0, &[(BucketSetting::Tagging, "<Other/>")]), None);
         assert_eq!(left(0, &[(BucketSetting::Policy, "{}")]), None);
-        assert_eq!(left(7, &[tags, locks]), Some(Unfinished::Note));
+        assert_eq!(left(7, &[tags, locks]), Some(Unfinished::Log));
         assert_eq!(left(0, &[locks]), None);
     }
 }

@@ -1,10 +1,10 @@
 //! Completes a multipart upload: creates an object from its parts.
 //!
-//! The object refers to the parts, so no data is copied, unless there is one small part, or an API server of an earlier
-//! release has begun the upload ([`Layout`]).
+//! The object refers to the parts, so no data is copied, unless there is one small part, or the upload has the
+//! [shared layout](Layout::Shared).
 //!
-//! The new version becomes current only if the object has not changed since the first attempt to complete the upload.
-//! It contains the ID of the upload. So completing an upload twice, or from several clients at the same time, has the
+//! One request reads the upload with its parts. The commit of the object ends the upload, records the answer and drops the
+//! unused parts, all in one transaction. So completing an upload twice, or from several clients at the same time, has the
 //! same effect as once, and a late retry does not overwrite newer data.
 
 use alloc::borrow::Cow;
@@ -12,25 +12,25 @@ use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use core::mem;
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::try_join_all;
 
 use super::answer::Document;
-use super::copy::head_only;
 use super::parts::{StoredPart, new_part};
-use super::uploads::{AT_A_TIME, Layout, place};
-use super::{Context, Event, ReceivedBody, Service, Source, answer};
+use super::uploads::{AT_A_TIME, Layout};
+use super::{Context, ReceivedBody, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::catalog::pieces::parts_prefix;
-use crate::catalog::{CatalogAnswer, CatalogRequest, ObjectPath, State, Version, VersionRecord, Versioning};
+use crate::catalog::{
+    CatalogAnswer, CatalogRequest, CompletedUpload, ObjectPath, State, Upload, UploadParts, UploadRequest,
+    VersionRecord,
+};
 use crate::conditions::{Access, Conditions, Current, Evaluated};
-use crate::etag::ETag;
 use crate::s3::answer as documents;
 use crate::s3::body::{CompleteUpload, CompletedPart, MAX_XML_BYTES};
-use crate::s3::call::{PartNumber, UploadId};
+use crate::s3::call::{PartNumber, UploadId, VersionId};
 use crate::s3::checksum::{ChecksumAlgorithm, ObjectChecksum, S3Checksum};
-use crate::s3::completion::{Attempts, MAX_ATTEMPTS, Turn, checksum_of_parts, fits_parts, is_made_by, unchanged};
+use crate::s3::completion::{checksum_of_parts, fits_parts, is_made_by};
 use crate::s3::conditions::conditions;
 use crate::s3::encryption::kept::encryption_of_upload;
 use crate::s3::encryption::{CustomerKey, Encryption, check_unencrypted_upload};
@@ -39,6 +39,7 @@ use crate::s3::etag::S3ETag;
 use crate::s3::kept::{self, UploadChecksum};
 use crate::s3::manifest::{Manifest, PartContent, UploadedPart, parts_to_store};
 use crate::s3::request::RequestHead;
+use crate::time::WallTime;
 
 /// How the headers with checksums begin.
 const CHECKSUM: &str = "x-amz-checksum-";
@@ -72,7 +73,7 @@ impl Completion {
 /// The client's list of parts.
 pub(super) struct PartList {
     wanted: CompleteUpload,
-    /// The checksums that it gives for each part, until they are compared.
+    /// The checksums that it gives for each part.
     checksums: Vec<Vec<S3Checksum>>,
 }
 
@@ -97,19 +98,15 @@ pub(super) async fn list_of_parts(cx: &mut Context<'_>) -> Result<PartList, S3Er
 /// A part that the client has listed.
 struct WantedPart {
     stored: StoredPart,
-    /// Known only if it may be needed.
-    checksum: Option<S3Checksum>,
     /// The pieces of other objects that the part refers to, if it does.
     manifest: Option<Arc<Manifest>>,
 }
 
-/// The ETag and checksum of the completed object.
+/// The version that an upload has become.
 struct Finished {
-    /// `None` if the object was replaced at once, or is not stored yet.
-    version: Option<Version>,
-    etag: S3ETag,
-    checksum: Option<ObjectChecksum>,
-    encryption: Option<Encryption>,
+    made: CompletedUpload,
+    /// `None` if only the catalog knows it.
+    written: Option<WallTime>,
 }
 
 impl Service {
@@ -118,55 +115,85 @@ impl Service {
         &self,
         path: ObjectPath,
         upload: UploadId,
-        mut list: PartList,
-        mut completion: Completion,
+        list: PartList,
+        completion: Completion,
     ) -> Result<Document, S3Error> {
-        let mut attempts = Attempts::default();
-        for _ in 0..MAX_ATTEMPTS {
-            let finished = match self.try_to_complete(&path, &upload, &mut list, &mut completion, &mut attempts).await {
-                Ok(finished) => finished,
-                // The parts may be missing because another client has completed the upload in the meantime.
+        let layout = Layout::of(&upload, &path)?;
+        let found = self.read_upload(&upload, &path, "", usize::MAX).await?;
+        let Finished { made, written } = match self.finished_before(&path, &upload, &found).await? {
+            Some(finished) => finished,
+            None => match self.write_object(found, layout, &list, &completion).await {
+                Ok(made) => Finished { made, written: None },
+                // Another request may have completed the upload in the meantime, or this one without learning of it.
                 Err(error) => {
-                    let current = self.current(&path).await?;
-                    Some(current.and_then(|record| made_by(&record, &upload)).ok_or(error)?)
+                    let Ok(found) = self.read_upload(&upload, &path, "", 0).await else { return Err(in_doubt(error)) };
+                    self.finished_before(&path, &upload, &found).await?.ok_or(error)?
                 }
-            };
-            if let Some(Finished { version, etag, checksum, encryption }) = finished {
-                if etag != S3ETag::of_parts(list.wanted.parts.iter().filter_map(|part| md5_of(part.etag.as_ref()?))) {
-                    let message = "The upload has been completed with another list of parts.";
-                    return Err(S3Error::new(ErrorCode::NoSuchUpload).with_message(message));
-                }
-
-                let document = documents::upload_completed(&completion.location, &path, &etag, checksum.as_ref());
-                let encryption = encryption.map(|encryption| encryption.headers(completion.key.as_ref()).collect());
-                let encryption = encryption.unwrap_or_default();
-                let Some(version) = version else { return Ok(Document::from(document).encrypted(encryption)) };
-                let id = self.id_of_written(&path, version).await;
-                let expiration = self.expiration_of_written(&path, version).await;
-                return Ok(Document::new(document, id).expiring(expiration).encrypted(encryption));
-            }
+            },
+        };
+        let etag = S3ETag::of_parts(list.wanted.parts.iter().filter_map(|part| md5_of(part.etag.as_ref()?)));
+        if made.properties.s3_tag() != Some(etag) {
+            let message = "The upload has been completed with another list of parts.";
+            return Err(S3Error::new(ErrorCode::NoSuchUpload).with_message(message));
         }
-        Err(ErrorCode::OperationAborted.into())
+        let checksum = kept::checksum(&made.properties);
+        let document = documents::upload_completed(&completion.location, &path, &etag, checksum.as_ref());
+        let encryption = Encryption::of(&made.properties).ok().flatten();
+        let encryption = encryption.map(|encryption| encryption.headers(completion.key.as_ref()).collect());
+        let expiration = self.expiration_of_completed(&path, &made, written).await;
+        let id = made.has_id.then(|| VersionId::of(made.version, false));
+        Ok(Document::new(document, id).expiring(expiration).encrypted(encryption.unwrap_or_default()))
     }
 
-    /// Returns `None` if another client has changed the object or the upload in the meantime.
-    async fn try_to_complete(
+    /// What has become of the upload, if it was completed.
+    async fn finished_before(
         &self,
         path: &ObjectPath,
         upload: &UploadId,
-        list: &mut PartList,
-        completion: &mut Completion,
-        attempts: &mut Attempts,
+        found: &UploadParts,
     ) -> Result<Option<Finished>, S3Error> {
-        let current = self.current(path).await?;
-        if let Some((record, finished)) = current.as_ref().and_then(|record| Some((record, made_by(record, upload)?))) {
-            // Something is left if the server that has completed the upload was stopped before it could clear away.
-            if self.find_upload(upload, path).await.is_ok() {
-                self.clear_away(path, upload, self.manifest_of_record(path, record).await.as_deref()).await;
-            }
-            return Ok(Some(finished));
+        let created = self.settings(&path.bucket).await?.record.created;
+        if let Some(Upload { record, ended, completed: Some(made), .. }) = &found.upload {
+            return Ok(record.is_of_bucket(created).then(|| Finished { made: made.clone(), written: *ended }));
         }
-        let begun = self.find_upload(upload, path).await?;
+        // The row may be forgotten, or older than the object in a catalog that was restored.
+        let current = found.current.as_ref().filter(|record| is_made_by(record, upload));
+        let Some(VersionRecord { version, state: State::Object(stored), written, .. }) = current else {
+            return Ok(None);
+        };
+        if found.upload.as_ref().is_some_and(Upload::is_open) {
+            self.ask_catalog(UploadRequest::End { id: upload.clone() }.into()).await?;
+        }
+        let (has_id, properties) =
+            (self.id_of_written(path, *version).await.is_some(), stored.metadata.properties().clone());
+        let made = CompletedUpload { version: *version, has_id, size_bytes: stored.size_bytes, properties };
+        Ok(Some(Finished { made, written: Some(*written) }))
+    }
+
+    /// Only if a rule is for the object, this may have to ask the catalog when it was written.
+    async fn expiration_of_completed(
+        &self,
+        path: &ObjectPath,
+        made: &CompletedUpload,
+        written: Option<WallTime>,
+    ) -> Option<String> {
+        let expiration = self.expiration(&self.settings(&path.bucket).await.ok()?, path)?;
+        let header =
+            expiration.header(made.size_bytes, &kept::tags(&made.properties), written.unwrap_or(WallTime::EPOCH))?;
+        if written.is_some() { Some(header) } else { self.expiration_of_written(path, made.version).await }
+    }
+
+    /// Checks the request, and commits the object.
+    async fn write_object(
+        &self,
+        found: UploadParts,
+        layout: Layout,
+        list: &PartList,
+        completion: &Completion,
+    ) -> Result<CompletedUpload, S3Error> {
+        let Upload { record: begun, bytes: counted_bytes, .. } =
+            found.upload.filter(Upload::is_open).ok_or(ErrorCode::NoSuchUpload)?;
+        let (upload, path) = (&begun.id, &begun.path);
         let chosen = kept::upload_checksum(begun.metadata.properties());
         let encryption = encryption_of_upload(begun.metadata.properties())?;
         match &encryption {
@@ -179,65 +206,28 @@ impl Service {
             let message = format!("The upload was begun with the checksum type {}.", chosen.type_name());
             return Err(S3Error::new(ErrorCode::BadDigest).with_message(message));
         }
-        let layout = Layout::of(upload, path)?;
-        let has_checksums = chosen.is_some() || completion.checksum.is_some();
-        let parts = self.wanted_parts((upload, layout), &list.wanted, has_checksums).await?;
+        let parts = self.wanted_parts(&StoredPart::all(found.parts, layout), &list.wanted).await?;
         let total_bytes = parts.iter().map(|part| part.stored.length_bytes).sum::<u64>();
         if completion.size_bytes.is_some_and(|given| given != total_bytes) {
             let message = format!("The parts have {total_bytes} bytes, which is not what {OBJECT_SIZE} says.");
             return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
         }
-        check_conditions(&completion.conditions, current.as_ref())?;
-        // Once is enough: the ETags in the list fix the content of the parts.
-        for (part, listed) in parts.iter().zip(mem::take(&mut list.checksums)) {
-            for given in listed {
+        check_conditions(&completion.conditions, found.current.as_ref())?;
+        for (part, listed) in parts.iter().zip(&list.checksums) {
+            for &given in listed {
                 if self.checksum_of_wanted(part, given.algorithm(), layout).await? != given {
                     return Err(invalid_part(part.stored.number, Some(part.stored.etag)));
                 }
             }
         }
-        if let Some(given) = completion.checksum.take() {
+        if let Some(given) = completion.checksum {
             self.check_checksum(given, &parts, layout).await?;
         }
         let checksum = chosen.and_then(|chosen| checksum_of(chosen, &parts));
         let etag = S3ETag::of_parts(parts.iter().filter_map(|part| md5_of(&part.stored.etag)));
-        let finished = Finished { version: None, etag, checksum, encryption };
-
-        let (turn, base) = attempts.turn(begun.metadata.properties(), begun.version, current.as_ref());
-        match turn {
-            Turn::First => self.check_quota(&path.bucket, Some(total_bytes)).await?,
-            Turn::Again => {}
-            // Another client has written to the object since the first attempt. Nobody can tell any more whether that
-            // attempt has stored the object, so it is not stored again over the newer one. The upload stays. A bucket with
-            // versioning keeps both.
-            Turn::Overtaken { by } => {
-                let settings = self.settings(&path.bucket).await?;
-                if let Some(made) = self.made_since(path, upload, by).await? {
-                    self.clear_away(path, upload, None).await;
-                    return Ok(Some(made));
-                }
-                if settings.record.rules().mode() != Some(Versioning::Enabled) {
-                    let message =
-                        "The object was written since the first attempt to complete this upload. Upload it again.";
-                    return Err(S3Error::new(ErrorCode::ConditionalRequestConflict).with_message(message));
-                }
-            }
-        }
-        let content = path.to_string().into_bytes();
-        let new = NewVersion {
-            path: place(upload, path)?,
-            declared_bytes: Some(content.len() as u64),
-            conditions: only_if(begun.object.etag.map_or(Current::Absent, Current::Tagged))?,
-            content_type: begun.content_type.clone(),
-            metadata: kept::with_upload_base(begun.metadata.clone(), base)?,
-        };
-        match self.store(new, vec![Source::Bytes(content)], Vec::new()).await {
-            Ok((VersionResponse::Written { version, .. }, _)) => attempts.recorded(turn, begun.version, version),
-            Ok(_) => return Err(answer::unexpected()),
-            Err(error) if error.code() == ErrorCode::PreconditionFailed => return Ok(None),
-            Err(error) => return Err(error),
-        }
-
+        // The object takes the place of the parts.
+        let writer = self.freeing(&path.bucket, counted_bytes).await?;
+        writer.check_quota(&path.bucket, Some(total_bytes)).await?;
         // Only a manifest keeps the numbers, the lengths and the checksums of parts, unless they are those of the object.
         let is_one_part = matches!(&parts[..], [only] if only.stored.number.get() == 1)
             && checksum.is_none_or(|sum| sum.parts.is_none());
@@ -251,10 +241,6 @@ impl Service {
         if layout == Layout::Encrypted {
             manifest = manifest.map(Manifest::encrypted).transpose().map_err(|_| answer::unexpected())?;
         }
-        if refers {
-            // Storing copied parts can take minutes. Meanwhile the bucket may have been deleted and created again.
-            self.find_upload(upload, path).await?;
-        }
         let sources = match &manifest {
             Some(manifest) => vec![Source::Bytes(manifest.to_string().into_bytes())],
             None => parts.iter().flat_map(WantedPart::sources).collect(),
@@ -262,23 +248,20 @@ impl Service {
         let blob_bytes = sources.iter().map(Source::length_bytes).sum();
         let pieces = manifest.as_ref().map(|manifest| manifest.described(blob_bytes)).transpose();
         let pieces = pieces.map_err(|_| answer::unexpected())?;
-        let (etag, checksum) = (&finished.etag, checksum.as_ref());
-        let new = NewVersion {
-            path: path.clone(),
-            declared_bytes: Some(blob_bytes),
-            conditions: unchanged(current.as_ref()),
-            content_type: begun.content_type,
-            metadata: kept::of_upload(begun.metadata, upload.as_str(), etag, checksum, pieces.as_ref())?,
-        };
-        match self.store(new, sources, Vec::new()).await {
-            Ok((written, _)) => {
-                self.clear_away(path, upload, manifest.as_ref()).await;
-                let VersionResponse::Written { version, .. } = written else { return Err(answer::unexpected()) };
-                Ok(Some(Finished { version: Some(version), ..finished }))
-            }
-            Err(error) if error.code() == ErrorCode::PreconditionFailed => Ok(None),
-            Err(error) => Err(error),
+        let mut conditions = completion.conditions.clone();
+        if let Some(manifest) = &manifest {
+            let used = manifest.names_of(upload).into_iter().map(|name| Some(name.path(upload)?.key));
+            conditions = conditions.keeping_parts(used.collect::<Option<_>>().ok_or_else(answer::unexpected)?);
         }
+        let metadata = kept::of_upload(begun.metadata, upload.as_str(), &etag, checksum.as_ref(), pieces.as_ref())?;
+        let (properties, content_type) = (metadata.properties().clone(), begun.content_type);
+        let new =
+            NewVersion { path: path.clone(), declared_bytes: Some(blob_bytes), conditions, content_type, metadata };
+        let (VersionResponse::Written { version, .. }, _) = writer.store(new, sources, Vec::new()).await? else {
+            return Err(answer::unexpected());
+        };
+        let has_id = self.id_of_written(path, version).await.is_some();
+        Ok(CompletedUpload { version, has_id, size_bytes: total_bytes, properties })
     }
 
     /// Compares the checksum that the client gives for the object.
@@ -320,22 +303,9 @@ impl Service {
             self.store(new_part(place, length_bytes), wanted.sources(), Vec::new()).await?;
             part.content = PartContent::Stored { name: name.ok_or_else(answer::unexpected)?, length_bytes };
         }
-        Manifest::of_upload(upload, &uploaded).map_err(|error| {
+        Manifest::of_upload_listing(upload, &uploaded, self.most_listed()).map_err(|error| {
             S3Error::new(ErrorCode::InvalidRequest).with_message(format!("The parts cannot be combined: {error}."))
         })
-    }
-
-    /// Looks for the object that this upload has created among the latest versions.
-    async fn made_since(
-        &self,
-        path: &ObjectPath,
-        upload: &UploadId,
-        versions: u64,
-    ) -> Result<Option<Finished>, S3Error> {
-        let limit = usize::try_from(versions).unwrap_or(usize::MAX);
-        let read = CatalogRequest::Versions { path: path.clone(), before: None, limit };
-        let CatalogAnswer::Versions(records) = self.ask_catalog(read).await? else { return Err(answer::unexpected()) };
-        Ok(records.iter().find_map(|record| made_by(record, upload)))
     }
 
     /// The latest version, which may be a tombstone.
@@ -346,22 +316,10 @@ impl Service {
     }
 
     /// Finds the parts that the client lists, by their numbers and ETags.
-    async fn wanted_parts(
-        &self,
-        (upload, layout): (&UploadId, Layout),
-        wanted: &CompleteUpload,
-        has_checksums: bool,
-    ) -> Result<Vec<WantedPart>, S3Error> {
-        let mut stored = self.parts_after(upload, 0, usize::MAX).await?;
-        if layout == Layout::Encrypted {
-            stored = stored.into_iter().map(StoredPart::decrypted).collect();
-        }
+    async fn wanted_parts(&self, stored: &[StoredPart], wanted: &CompleteUpload) -> Result<Vec<WantedPart>, S3Error> {
         let mut parts = Vec::with_capacity(wanted.parts.len());
         for some in wanted.parts.chunks(AT_A_TIME) {
-            let found = join_all(some.iter().map(|wanted| self.find_part(&stored, wanted, has_checksums))).await;
-            for found in found {
-                parts.push(found?);
-            }
+            parts.extend(try_join_all(some.iter().map(|wanted| self.find_part(stored, wanted))).await?);
         }
         match parts.iter().rev().skip(1).rfind(|part| part.stored.length_bytes < self.config.min_part_bytes) {
             Some(small) => Err(too_small(&small.stored, self.config.min_part_bytes)),
@@ -369,65 +327,23 @@ impl Service {
         }
     }
 
-    async fn find_part(
-        &self,
-        stored: &[StoredPart],
-        wanted: &CompletedPart,
-        has_checksums: bool,
-    ) -> Result<WantedPart, S3Error> {
-        let invalid = || invalid_part(wanted.number, wanted.etag);
+    async fn find_part(&self, stored: &[StoredPart], wanted: &CompletedPart) -> Result<WantedPart, S3Error> {
         let first = stored.partition_point(|part| part.number < wanted.number);
-        let with_number = stored.iter().skip(first).take_while(|part| part.number == wanted.number);
-        let stored = with_number.into_iter().find(|part| wanted.etag == Some(part.etag)).ok_or_else(invalid)?;
-        let is_copied = matches!(stored.etag, S3ETag::Parts { .. });
-        if !has_checksums && !is_copied && wanted.checksum.is_none() {
-            return Ok(WantedPart { stored: stored.clone(), checksum: None, manifest: None });
-        }
-        let head = self.look_at(stored.path.clone(), Some(stored.version), head_only()).await;
-        let head = head.map_err(|error| {
-            let is_gone = matches!(error.code(), ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion);
-            if is_gone { invalid() } else { error }
-        })?;
-        let checksum = kept::checksum(head.metadata.properties()).map(|sum| sum.checksum);
-        let manifest = self.manifest(&stored.path, &head).await?;
-        Ok(WantedPart { stored: stored.clone(), checksum, manifest })
-    }
-
-    /// Removes what is left of the upload: the parts that the object with this manifest does not refer to, and the
-    /// upload itself. Without a manifest, the catalog removes the parts. If this fails, the upload is still listed and
-    /// can be aborted, which does not affect the object.
-    async fn clear_away(&self, path: &ObjectPath, upload: &UploadId, manifest: Option<&Manifest>) {
-        let cleared = async {
-            if let Some(manifest) = manifest {
-                let used = manifest.names_of(upload);
-                let mut unused = self.parts_after(upload, 0, usize::MAX).await?;
-                unused.retain(|part| part.name.is_some_and(|name| !used.contains(&name)));
-                for some in unused.chunks(AT_A_TIME) {
-                    try_join_all(some.iter().map(|part| self.remove_for_good(part.path.clone(), part.version))).await?;
-                }
-            }
-            match self.end_upload(path, upload).await {
-                Err(error) if error.code() != ErrorCode::NoSuchUpload => Err(error),
-                Ok(()) | Err(_) => Ok(()),
-            }
+        let mut with_number = stored.iter().skip(first).take_while(|part| part.number == wanted.number);
+        let part = with_number.find(|part| wanted.etag == Some(part.etag));
+        let part = part.ok_or_else(|| invalid_part(wanted.number, wanted.etag))?;
+        let properties = part.stored.metadata.properties();
+        let manifest = match properties.pieces() {
+            Some(_) => Some(self.manifest_of(&part.path, part.version, part.stored.checksum, properties).await?),
+            None => None,
         };
-        if let Err(error) = cleared.await {
-            self.host.report(Event::UploadLeft { error: &error, path, upload });
-        }
-    }
-
-    /// The manifest of this version, if it has one that can be read.
-    async fn manifest_of_record(&self, path: &ObjectPath, record: &VersionRecord) -> Option<Arc<Manifest>> {
-        let State::Object(stored) = &record.state else { return None };
-        let properties = stored.metadata.properties();
-        properties.pieces()?;
-        self.manifest_of(path, record.version, stored.checksum, properties).await.ok()
+        Ok(WantedPart { stored: part.clone(), manifest })
     }
 }
 
 impl WantedPart {
     fn checksum_with(&self, algorithm: ChecksumAlgorithm) -> Option<S3Checksum> {
-        self.checksum.filter(|sum| sum.algorithm() == algorithm)
+        self.stored.checksum.filter(|sum| sum.algorithm() == algorithm)
     }
 
     /// Where to read the data of this part.
@@ -441,11 +357,12 @@ impl WantedPart {
 
     fn uploaded(&self) -> Result<UploadedPart, S3Error> {
         let StoredPart { number, name, length_bytes, .. } = self.stored;
+        let name = name.ok_or_else(answer::unexpected)?;
         let content = match &self.manifest {
-            Some(manifest) => PartContent::Copied(Arc::clone(manifest)),
-            None => PartContent::Stored { name: name.ok_or_else(answer::unexpected)?, length_bytes },
+            Some(manifest) => PartContent::Referring { name, manifest: Arc::clone(manifest) },
+            None => PartContent::Stored { name, length_bytes },
         };
-        Ok(UploadedPart { number, checksum: self.checksum, content })
+        Ok(UploadedPart { number, checksum: self.stored.checksum, content })
     }
 }
 
@@ -462,16 +379,9 @@ fn too_small(part: &StoredPart, min_bytes: u64) -> S3Error {
         .with("ETag", part.etag.bare().to_string())
 }
 
-/// The details of this version, if it was created by this upload.
-fn made_by(record: &VersionRecord, upload: &UploadId) -> Option<Finished> {
-    let State::Object(stored) = &record.state else { return None };
-    let properties = stored.metadata.properties();
-    is_made_by(record, upload).then(|| Finished {
-        version: Some(record.version),
-        etag: kept::etag(properties, stored.checksum),
-        checksum: kept::checksum(properties),
-        encryption: Encryption::of(properties).ok().flatten(),
-    })
+/// The error of a request that cannot find out whether another one has completed the upload. A refusal might be wrong.
+fn in_doubt(error: S3Error) -> S3Error {
+    if error.status() < 500 { ErrorCode::ServiceUnavailable.into() } else { error }
 }
 
 const fn md5_of(etag: &S3ETag) -> Option<[u8; 16]> {
@@ -505,13 +415,4 @@ pub(super) fn check_conditions(conditions: &Conditions, current: Option<&Version
         }
         Evaluated::PreconditionFailed | Evaluated::NotModified => Err(ErrorCode::PreconditionFailed.into()),
     }
-}
-
-/// The condition that the object is in exactly this state.
-fn only_if(current: Current) -> Result<Conditions, S3Error> {
-    let read = match current {
-        Current::Tagged(etag) => Conditions::from_headers([("if-match", ETag::to_string(&etag).as_str())]),
-        Current::Absent | Current::Untagged => Conditions::from_headers([("if-none-match", "*")]),
-    };
-    read.map_err(|_| answer::unexpected())
 }

@@ -1,6 +1,6 @@
-//! Copies objects. The copy of an object that consists of pieces refers to the same pieces, whatever its size. The data
-//! of other objects is read and stored again: of large ones in such a way that the next copy can refer to it. So is the data
-//! of encrypted objects, unless the copy has the same key.
+//! Copies objects. The copy of an object that consists of pieces refers to the same pieces, whatever its size. Other large
+//! objects are [shared](super::sharing) first. The data of small ones is read and stored again. So is the data of encrypted
+//! objects, unless the copy has the same key.
 
 use alloc::borrow::ToOwned as _;
 use alloc::string::ToString as _;
@@ -137,12 +137,14 @@ impl Service {
         let sharing = new_key.zip(of_source).and_then(|(key, other)| shared(key, encryption.client(), &other));
         let can_refer = sharing.is_some() || (new_key.is_none() && of_source.is_none());
         let new = NewVersion { path: path.clone(), declared_bytes: None, conditions, content_type, metadata };
-        let manifest = self.manifest(&source.path, &from).await?;
+
         let kept_sum = kept::checksum(from.metadata.properties());
         let kept_algorithm = kept_sum.map(|sum| sum.checksum.algorithm());
-        let copied = match manifest {
-            // A checksum that the source does not have requires reading the data.
-            Some(manifest) if can_refer && checksum.is_none_or(|wanted| Some(wanted) == kept_algorithm) => {
+        // A checksum that the source does not have requires reading the data.
+        let can_refer = can_refer && checksum.is_none_or(|wanted| Some(wanted) == kept_algorithm);
+        let from = if can_refer { self.share(&source.path, from).await? } else { from };
+        let copied = match self.manifest(&source.path, &from).await? {
+            Some(manifest) if can_refer => {
                 let headers = sharing.map(|encrypting| encrypting.headers).unwrap_or_default();
                 self.refer_to_source(new, &from, &manifest).await?.encrypted(headers)
             }
@@ -155,13 +157,16 @@ impl Service {
                 };
                 let algorithms = [ChecksumAlgorithm::Md5].into_iter().chain(checksum.or(kept_algorithm)).collect();
                 let new = NewVersion { declared_bytes: Some(length_bytes), ..new };
-                match new_key.map(|key| self.lock(key, encryption.client())).transpose()? {
-                    None => self.copy_data(new, sources, algorithms, None).await?,
+                let encrypting = new_key.map(|key| self.lock(key, encryption.client())).transpose()?;
+                let new = match &encrypting {
                     Some(encrypting) => {
-                        let new =
-                            NewVersion { metadata: with_encryption(new.metadata, &encrypting.encryption)?, ..new };
-                        self.copy_data(new, sources, algorithms, Some(&encrypting)).await?.encrypted(encrypting.headers)
+                        NewVersion { metadata: with_encryption(new.metadata, &encrypting.encryption)?, ..new }
                     }
+                    None => new,
+                };
+                match self.copy_data(new, sources, algorithms, encrypting.as_ref()).await {
+                    Ok(copied) => copied.encrypted(encrypting.map(|encrypting| encrypting.headers).unwrap_or_default()),
+                    Err(error) => return Err(self.unless_shared(&source.path, &from, error).await),
                 }
             }
         };
@@ -214,9 +219,7 @@ impl Service {
     ) -> Result<Document, S3Error> {
         let path = new.path.clone();
         let (written, sums) = match new.declared_bytes {
-            Some(length_bytes)
-                if self.is_large(length_bytes) || (encrypting.is_some() && self.needs_part(Some(length_bytes))) =>
-            {
+            Some(length_bytes) if encrypting.is_some() && self.needs_part(Some(length_bytes)) => {
                 let part = self.begin_part(&new).await?;
                 let (version, sealing) = part.version(Some(length_bytes), encrypting);
                 let (stored, sums) = self.store_encrypted(version, sources, algorithms, sealing).await?;

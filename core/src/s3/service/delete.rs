@@ -33,6 +33,8 @@ pub(super) struct Deleted {
     version: Option<VersionId>,
     /// The delete marker that was written or removed.
     marker: Option<VersionId>,
+    /// The tombstone that was written, even if it is no delete marker.
+    tombstone: Option<Version>,
 }
 
 impl Deleted {
@@ -56,9 +58,29 @@ impl Service {
         // Where no versions are kept, the version `null` is the object.
         if *id == VersionId::NULL && self.settings(&path.bucket).await?.record.rules().mode().is_none() {
             let deleted = self.delete_current(path, conditions).await?;
+            if let Some(tombstone) = deleted.tombstone {
+                self.remove_if_only_hidden(path, tombstone, bypasses).await?;
+            }
             return Ok(Deleted { version: Some(VersionId::NULL), ..deleted });
         }
         self.remove(path, id, conditions, bypasses).await
+    }
+
+    /// If versioning was enabled before this tombstone was written, that is a delete marker, and the version `null` is still
+    /// there. Then both are removed.
+    async fn remove_if_only_hidden(
+        &self,
+        path: &ObjectPath,
+        tombstone: Version,
+        bypasses: bool,
+    ) -> Result<(), S3Error> {
+        let null = self.find_version(path, WhichVersion::Null).await?;
+        if null.is_some_and(|null| null.version < tombstone) {
+            for id in [VersionId::NULL, VersionId::of(tombstone, false)] {
+                self.remove(path, &id, Default::default(), bypasses).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Deletes the current version if it meets all conditions. The catalog compares no sizes, so it is told to delete only
@@ -109,7 +131,7 @@ impl Service {
                 found.map(|found| VersionId::of(version, found.is_null))
             }
         };
-        Ok(Deleted { version: None, marker })
+        Ok(Deleted { version: None, marker, tombstone: Some(version) })
     }
 
     /// Removes one version permanently.
@@ -120,7 +142,7 @@ impl Service {
         (conditions, expected): (Conditions, DeleteConditions),
         bypasses: bool,
     ) -> Result<Deleted, S3Error> {
-        let gone = || Deleted { version: Some(id.clone()), marker: None };
+        let gone = || Deleted { version: Some(id.clone()), ..Deleted::default() };
         let version = match self.number_of(path, Some(id)).await {
             Ok(Some(version)) => version,
             Ok(None) => return Err(answer::unexpected()),
@@ -140,7 +162,12 @@ impl Service {
         } else {
             VersionOperation::Remove { path: path.clone(), version }
         };
-        match answer::granted(self.host.ask(operation).await) {
+        let removed = answer::granted(self.host.ask(operation).await);
+        // A version that is gone may have been removed by an earlier attempt of this client.
+        if removed.as_ref().err().is_none_or(|error| error.code() == ErrorCode::NoSuchVersion) {
+            self.try_to_log_changes().await;
+        }
+        match removed {
             Err(error) if error.code() == ErrorCode::NoSuchVersion => {
                 self.require_bucket(&path.bucket).await?;
                 Ok(gone())
@@ -205,7 +232,7 @@ impl Service {
         };
         let deleted = delete.await;
         match deleted {
-            Ok(Deleted { version, marker }) => Deletion::Deleted { version, marker },
+            Ok(Deleted { version, marker, .. }) => Deletion::Deleted { version, marker },
             Err(error) => Deletion::Failed { version: object.version.clone(), error },
         }
     }

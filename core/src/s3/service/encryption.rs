@@ -181,7 +181,7 @@ impl Service {
     /// If the right key is missing.
     pub(super) fn encrypting_part(
         &self,
-        upload: &VersionHead,
+        upload: &crate::catalog::UploadRecord,
         client: Option<&CustomerKey>,
     ) -> Result<Option<Encrypting>, S3Error> {
         let Some(encryption) = kept::encryption_of_upload(upload.metadata.properties())? else {
@@ -252,12 +252,8 @@ impl Service {
         requested: &Requested,
     ) -> Result<Reply, S3Error> {
         let Some(encrypting) = self.encrypting(&new.path.bucket, requested).await? else {
-            let is_in_part = match body.declared_bytes() {
-                Some(length_bytes) => self.is_large(length_bytes),
-                // The object of a part is written at the end, when its length can be compared with the quota.
-                None => Box::pin(self.has_quota(&new.path.bucket)).await,
-            };
-            if is_in_part {
+            // The object of a part is written at the end, when its length can be compared with the quota.
+            if body.declared_bytes().is_none() && Box::pin(self.has_quota(&new.path.bucket)).await {
                 return Box::pin(self.receive_in_part(cx, new, body, None)).await;
             }
             return self.receive(cx, new, body, None).await;

@@ -8,8 +8,7 @@ use super::copy::head_only;
 use super::objects::size_of;
 use super::settings::KnownSettings;
 use super::{Reply, Service};
-use crate::catalog::{Key, ObjectPath, Version};
-use crate::s3::call::UploadId;
+use crate::catalog::{Key, ObjectPath, UploadRecord, Version};
 use crate::s3::kept;
 use crate::s3::lifecycle::{Calendar, Content};
 use crate::s3::tags::Tags;
@@ -44,12 +43,12 @@ impl Service {
     }
 
     /// Adds the headers that say when and by which rule this upload is aborted, if it is.
-    pub(super) async fn with_abort_date(&self, reply: Reply, path: &ObjectPath, upload: &UploadId) -> Reply {
+    pub(super) async fn with_abort_date(&self, reply: Reply, UploadRecord { path, begun, .. }: &UploadRecord) -> Reply {
         let abort = async {
             let settings = self.settings(&path.bucket).await.ok()?;
             let rules = settings.lifecycle()?;
-            let begun = self.find_upload(upload, path).await.ok()?;
-            let expiry = rules.upload_abort(path.key.as_str(), begun.written, self.config.calendar)?;
+
+            let expiry = rules.upload_abort(path.key.as_str(), *begun, self.config.calendar)?;
             Some((HttpDate(expiry.at).to_string(), expiry.escaped_rule()))
         };
         let Some((date, rule)) = abort.await else { return reply };

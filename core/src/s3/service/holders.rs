@@ -23,7 +23,7 @@ const AT_A_TIME: usize = 64;
 /// What a request asks for in place of the content.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Wanted {
-    /// The holders of the object's own blob. That of a large object only lists its parts.
+    /// The holders of the object's own blob. That of an object of pieces only lists them.
     Blob(Collect),
     Parts,
 }

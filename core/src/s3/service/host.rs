@@ -4,6 +4,7 @@
 //! A driver may drop any of these futures. It must then tell the state machine that the request is gone.
 
 use alloc::borrow::Cow;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::pin::pin;
@@ -15,14 +16,13 @@ use futures_util::future::{Either, select};
 use super::{Head, ReceivedBody, Sealing, Source, State};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Key, ObjectPath};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Key};
 use crate::checksum::Checksum;
 use crate::refusal::Refusal;
 use crate::s3::access::AccessKey;
 use crate::s3::answer::Deletion;
 use crate::s3::body::ObjectToDelete;
 use crate::s3::body_check::BodySums;
-use crate::s3::call::UploadId;
 use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 use crate::s3::encryption::Salt;
 use crate::s3::error::S3Error;
@@ -57,6 +57,10 @@ pub trait Host: Send + Sync {
         sources: Vec<Source>,
         algorithm: ChecksumAlgorithm,
     ) -> BoxFuture<'_, Result<S3Checksum, Refusal>>;
+
+    /// Encrypts an access key for the [change log](crate::catalog::changes), as one line of text. `None` if the server has
+    /// nothing to encrypt with.
+    fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>>;
 
     /// The checksum that a blob with this content gets.
     fn blob_checksum(&self, content: &[u8]) -> Checksum;
@@ -165,9 +169,7 @@ pub enum Event<'a> {
     Refused { error: &'a S3Error, resource: &'a str, request_id: &'a str },
     /// An object is encrypted with a key of the operator that this server does not have.
     MissingKey(&'a S3Error),
-    /// An upload is completed but still listed. It can be aborted, which does not affect the object.
-    UploadLeft { error: &'a S3Error, path: &'a ObjectPath, upload: &'a UploadId },
-    /// A listing leaves out this upload, because no data server sends it.
+    /// A listing leaves out this upload of an earlier release, because no data server sends its marker.
     UploadUnreadable(&'a Key),
     /// The data of a refused PUT stays until the catalog removes it.
     DataLeft(&'a S3Error),

@@ -30,7 +30,7 @@ impl Service {
             self.set_versioning(bucket, Versioning::Enabled).await?;
         }
         self.set_setting(bucket, BucketSetting::ObjectLock, Some(&lock.to_xml())).await.map_err(as_state)?;
-        self.note_bucket(&self.current_settings(bucket).await?.record).await
+        self.log_changes().await
     }
 
     /// Checks the lock that a request gives to a new object.
@@ -111,9 +111,8 @@ impl Service {
         for _ in 0..ATTEMPTS {
             let (head, id) = self.look_at_version(path, version).await?;
             let request = LockRequest::Change { path: path.clone(), version: head.version, change, bypasses };
-            let changed = self.ask_catalog(CatalogRequest::Lock(request)).await?;
+            let changed = self.change_for_good(CatalogRequest::Lock(request)).await?;
             if changed == CatalogAnswer::Done {
-                self.note_lock(path, head.version).await?;
                 return Ok(answer::with_version(answer::empty(200), id.as_ref()));
             }
             if changed == CatalogAnswer::TooLong {

@@ -9,6 +9,7 @@ use super::objects::{check_key, etag, size_of};
 use super::sources::gone_or;
 use super::{Permit, Reply, Request, Service, answer};
 use crate::api_server::messages::versions::VersionHead;
+use crate::catalog::uploads::single::is_single;
 use crate::catalog::{ObjectPath, Properties, Version};
 use crate::checksum::Checksum;
 use crate::range::ByteRange;
@@ -119,7 +120,11 @@ impl Service {
     /// The manifest of an object that a client has uploaded in parts; `None` for others, also for a [single
     /// part](super::single_part).
     async fn manifest_of_parts(&self, path: &ObjectPath, head: &VersionHead) -> Result<Option<Arc<Manifest>>, S3Error> {
-        if matches!(etag(head), S3ETag::Parts { .. }) { self.manifest(path, head).await } else { Ok(None) }
+        // Earlier releases have joined the parts in one blob, which may have been shared since.
+        let pieces = head.metadata.properties().pieces();
+        let has_parts = matches!(etag(head), S3ETag::Parts { .. })
+            && !pieces.is_some_and(|pieces| pieces.uploads().first().is_some_and(is_single));
+        if has_parts { self.manifest(path, head).await } else { Ok(None) }
     }
 
     /// The manifest of an object; `None` if the object does not consist of pieces.

@@ -5,17 +5,15 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::cmp::Reverse;
 
-use futures_util::future::try_join_all;
-
 use super::answer::Document;
-use super::copy::head_only;
 use super::encryption::{Encrypting, with_encryption_headers};
-use super::uploads::{AT_A_TIME, Layout};
+use super::uploads::Layout;
 use super::{Context, Permit, Reply, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
-use crate::catalog::listing::{ListQuery, MAX_PAGE, TaggedPage};
 use crate::catalog::pieces::parts_prefix;
-use crate::catalog::{Bucket, Metadata, ObjectPath, Version};
+use crate::catalog::{
+    Bucket, CatalogRequest, Key, Metadata, ObjectPath, State, Stored, Upload, UploadRecord, Version, VersionRecord,
+};
 use crate::conditions::Conditions;
 use crate::s3::answer::{self as documents, ListedPart, ObjectPartsPage};
 use crate::s3::body_check::BodySums;
@@ -34,6 +32,9 @@ use crate::time::WallTime;
 /// How often a copy is tried whose source is being replaced.
 pub(super) const COPY_ATTEMPTS: usize = 3;
 
+/// A listing reads at least so many parts at a time, because they may all have the same number.
+const MIN_READ: usize = 32;
+
 /// A stored part of an upload.
 #[derive(Debug, Clone)]
 pub(super) struct StoredPart {
@@ -45,6 +46,35 @@ pub(super) struct StoredPart {
     pub(super) length_bytes: u64,
     pub(super) written: WallTime,
     pub(super) etag: S3ETag,
+    pub(super) checksum: Option<S3Checksum>,
+    pub(super) stored: Stored,
+}
+
+impl StoredPart {
+    /// The parts in an answer of the catalog, ordered by number. Of several with the same number, the latest comes first.
+    pub(super) fn all(read: Vec<(Key, VersionRecord)>, layout: Layout) -> Vec<Self> {
+        let mut parts: Vec<_> = read.into_iter().filter_map(|(key, record)| Self::of(key, record)).collect();
+        parts.sort_by_key(|part| (part.number, Reverse(part.written)));
+        if layout == Layout::Encrypted { parts.into_iter().map(Self::decrypted).collect() } else { parts }
+    }
+
+    fn of(key: Key, VersionRecord { version, state, written, .. }: VersionRecord) -> Option<Self> {
+        let State::Object(stored) = state else { return None };
+        let (number, name) = (number_of(&key)?, name_in(&key).parse().ok());
+        let checksum = kept::checksum(stored.metadata.properties()).map(|sum| sum.checksum);
+        let (path, length_bytes, etag) =
+            (ObjectPath { bucket: Bucket::uploads(), key }, stored.size_bytes, stored.s3_tag());
+        Some(Self { number, name, path, version, length_bytes, written, etag, checksum, stored })
+    }
+}
+
+/// What follows the ID of the upload in the key of a part.
+fn name_in(key: &Key) -> &str {
+    key.as_str().split_once('/').map_or("", |(_, name)| name)
+}
+
+fn number_of(key: &Key) -> Option<PartNumber> {
+    PartNumber::new(name_in(key).split('/').next()?.parse().ok()?)
 }
 
 /// The headers of a request that copies an object to a part.
@@ -68,6 +98,18 @@ impl PartCopyTerms {
 }
 
 impl Service {
+    /// Finds an open upload, and creates the bucket for parts if this is the first one.
+    async fn upload_for_part(&self, upload: &UploadId, path: &ObjectPath) -> Result<UploadRecord, S3Error> {
+        let begun = self.find_upload(upload, path).await?;
+        match self.settings(&Bucket::uploads()).await {
+            Err(error) if error.code() == ErrorCode::NoSuchBucket => {
+                self.ask_catalog(CatalogRequest::CreateBucket { bucket: Bucket::uploads() }).await?;
+            }
+            found => _ = found?,
+        }
+        Ok(begun)
+    }
+
     /// Stores the request's body as a part. Parts with the same number stay until the upload ends, so that it can be
     /// completed at the same time.
     pub(super) async fn put_part(
@@ -78,12 +120,10 @@ impl Service {
         part: PartNumber,
     ) -> Result<Reply, S3Error> {
         let (mut body, client) = (cx.content()?, CustomerKey::of_upload(&cx.request.head)?);
-        let begun = self.find_upload(&upload, &path).await?;
+        let begun = self.upload_for_part(&upload, &path).await?;
         if let Some(chosen) = kept::upload_checksum(begun.metadata.properties()) {
             body.keep(chosen.algorithm);
         }
-        // Parts count only when their upload is completed, but a client should not send all of them before it hears that
-        // the bucket is full.
         self.check_quota(&path.bucket, body.declared_bytes()).await?;
         let encrypting = self.encrypting_part(&begun, client.as_ref())?;
         let new = new_part(self.new_place(&upload, &path, part)?, 0);
@@ -105,7 +145,7 @@ impl Service {
         terms: PartCopyTerms,
     ) -> Result<Document, S3Error> {
         for _ in 0..COPY_ATTEMPTS {
-            let begun = self.find_upload(&upload, &path).await?;
+            let begun = self.upload_for_part(&upload, &path).await?;
             let encrypting = self.encrypting_part(&begun, terms.key.as_ref())?;
             let to = self.new_place(&upload, &path, part)?;
             let chosen = kept::upload_checksum(begun.metadata.properties()).map(|chosen| chosen.algorithm);
@@ -142,10 +182,12 @@ impl Service {
         let id = self.id_of_source(source, &from).await;
         let copied =
             |etag, sum| Document::from(documents::copied(true, &etag, self.host.time_of_day(), sum)).copied_from(id);
-        let manifest = self.manifest(&source.path, &from).await?;
         let can_refer = length_bytes > self.config.max_copied_bytes && opened.is_none() && encrypting.is_none();
+        let from = if can_refer { self.share(&source.path, from).await? } else { from };
+        let manifest = self.manifest(&source.path, &from).await?;
         if let Some(manifest) = manifest.as_ref().filter(|_| can_refer) {
-            let manifest = manifest.of_copy(part, first, length_bytes).map_err(|_| answer::unexpected())?;
+            let manifest = manifest.of_copy_listing(part, (first, length_bytes), self.most_listed());
+            let manifest = manifest.map_err(|_| answer::unexpected())?;
             let etag = self.refer_from_part(to, &manifest).await?;
             return Ok(copied(etag, None));
         }
@@ -161,7 +203,11 @@ impl Service {
         };
         let sealing = encrypting.map(|encrypting| encrypting.of_part(&to));
         let stored_bytes = sealing.as_ref().map_or(length_bytes, |sealing| sealing.stored_bytes(length_bytes));
-        let (written, sums) = self.store_encrypted(new_part(to, stored_bytes), sources, algorithms, sealing).await?;
+        let (written, sums) = match self.store_encrypted(new_part(to, stored_bytes), sources, algorithms, sealing).await
+        {
+            Ok(stored) => stored,
+            Err(error) => return Err(self.unless_shared(&source.path, &from, error).await),
+        };
         let VersionResponse::Written { checksum, .. } = written else { return Err(answer::unexpected()) };
         let etag = sums.as_ref().and_then(BodySums::etag).unwrap_or(S3ETag::Checksum(checksum));
         let sum = sums.and_then(|sums| sums.object_checksum());
@@ -187,82 +233,39 @@ impl Service {
         max_parts: usize,
         marker: u32,
     ) -> Result<Reply, S3Error> {
-        let begun = self.find_upload(upload, path).await?;
+        let layout = Layout::of(upload, path)?;
+        // A zero comes after a slash, so this is behind all parts with that number.
+        let (mut after, limit) = (format!("{:05}0", marker.min(99_999)), max_parts.max(MIN_READ) + 1);
+        let mut read = Vec::new();
+        let begun = loop {
+            let mut found = self.read_upload(upload, path, &after, limit).await?;
+            let begun = found.upload.filter(Upload::is_open).ok_or(ErrorCode::NoSuchUpload)?.record;
+            let is_all = found.parts.len() < limit;
+            read.append(&mut found.parts);
+            let numbers = read.chunk_by(|(one, _), (next, _)| number_of(one) == number_of(next)).count();
+            match read.last() {
+                Some((last, _)) if !is_all && numbers <= max_parts => after = name_in(last).into(),
+                Some(_) | None => break begun,
+            }
+        };
         let by = kept::acl(begun.metadata.properties()).owner.shown(&self.owner);
-        let mut stored = self.parts_after(upload, marker, max_parts.max(1)).await?;
-        if Layout::of(upload, path)? == Layout::Encrypted {
-            stored = stored.into_iter().map(StoredPart::decrypted).collect();
-        }
-        // Of several parts with the same number, the latest comes first and counts.
+        let mut stored = StoredPart::all(read, layout);
+        // Of several parts with the same number, the latest counts.
         stored.dedup_by_key(|part| part.number);
         let is_truncated = stored.len() > max_parts;
-        stored.truncate(max_parts);
-        let mut parts = Vec::with_capacity(stored.len());
-        for some in stored.chunks(AT_A_TIME) {
-            let checksums = try_join_all(some.iter().map(|part| self.checksum_of_part(part))).await?;
-            parts.extend(some.iter().zip(checksums).map(|(part, checksum)| ListedPart {
-                number: part.number.get(),
-                last_modified: part.written,
-                etag: part.etag,
-                size_bytes: part.length_bytes,
-                checksum,
-            }));
-        }
+        let listed = |part: &StoredPart| ListedPart {
+            number: part.number.get(),
+            last_modified: part.written,
+            etag: part.etag,
+            size_bytes: part.length_bytes,
+            checksum: part.checksum,
+        };
+        let parts: Vec<_> = stored.iter().take(max_parts).map(listed).collect();
         let page = ObjectPartsPage { parts: &parts, marker, max_parts, is_truncated };
         let properties = begun.metadata.properties();
         let (class, chosen) = (kept::storage_class(properties), kept::upload_checksum(properties));
         let reply = answer::xml(documents::parts_with_checksum(path, upload, &by, class, chosen, &page));
-        Ok(self.with_abort_date(reply, path, upload).await)
-    }
-
-    async fn checksum_of_part(&self, part: &StoredPart) -> Result<Option<S3Checksum>, S3Error> {
-        match self.look_at(part.path.clone(), Some(part.version), head_only()).await {
-            Ok(head) => Ok(kept::checksum(head.metadata.properties()).map(|sum| sum.checksum)),
-            // The upload has ended in the meantime.
-            Err(error) if matches!(error.code(), ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion) => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// Lists the parts of an upload whose numbers are greater than `after`, ordered by number. Parts with the same
-    /// number are included, latest first. Stops when there are more than `enough` numbers.
-    pub(super) async fn parts_after(
-        &self,
-        upload: &UploadId,
-        after: u32,
-        enough: usize,
-    ) -> Result<Vec<StoredPart>, S3Error> {
-        let prefix = parts_prefix(upload);
-        // A zero comes after a slash, so this is behind all parts with that number.
-        let mut next = Some(format!("{prefix}{after:05}0"));
-        let mut parts: Vec<StoredPart> = Vec::new();
-        let mut numbers = 0;
-        while let Some(after) = next {
-            let (bucket, after) = (Bucket::uploads(), Some(after));
-            let query = ListQuery { bucket, prefix: prefix.clone(), delimiter: None, after, limit: MAX_PAGE };
-            let TaggedPage { page, s3_tags, .. } = self.list(query).await?.unwrap_or_default();
-            for (listed, etag) in page.objects.into_iter().zip(s3_tags) {
-                let name = listed.key.as_str().strip_prefix(&prefix).unwrap_or_default();
-                let stored = name.parse::<PartName>().ok();
-                let number = stored.map(|name| name.number).or_else(|| PartNumber::new(name.parse().ok()?));
-                let Some(number) = number else { continue };
-                if parts.last().is_none_or(|last| last.number != number) {
-                    numbers += 1;
-                }
-                parts.push(StoredPart {
-                    number,
-                    name: stored,
-                    path: ObjectPath { bucket: Bucket::uploads(), key: listed.key },
-                    version: listed.version,
-                    length_bytes: listed.size_bytes,
-                    written: listed.written,
-                    etag,
-                });
-            }
-            next = page.next.filter(|_| numbers <= enough);
-        }
-        parts.sort_by_key(|part| (part.number, Reverse(part.written)));
-        Ok(parts)
+        Ok(self.with_abort_date(reply, &begun).await)
     }
 }
 

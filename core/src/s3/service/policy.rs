@@ -321,14 +321,13 @@ impl Service {
     async fn look_at_object(&self, need: &Need<'_>) -> Result<Seen, S3Error> {
         let Some((path, version)) = need.object() else { return Ok(Err(ErrorCode::NoSuchKey.into())) };
         let looked = match need.upload() {
-            Some(upload) => self.find_upload(upload, &path).await,
-            None => self.look_at_version(&path, version).await.map(|(head, _)| head),
+            Some(upload) => self.find_upload(upload, &path).await.map(|upload| (Version::FIRST, upload.metadata)),
+            None => self.look_at_version(&path, version).await.map(|(head, _)| (head.version, head.metadata)),
         };
         match looked {
-            Ok(head) => {
-                let properties = head.metadata.properties();
-                let (tags, acl) = (kept::tags(properties), kept::acl(properties));
-                Ok(Ok(SeenVersion { version: head.version, tags, acl }))
+            Ok((version, metadata)) => {
+                let (tags, acl) = (kept::tags(metadata.properties()), kept::acl(metadata.properties()));
+                Ok(Ok(SeenVersion { version, tags, acl }))
             }
             // Also for delete markers, and for ids that no version can have.
             Err(error) if (400..500).contains(&error.status()) => Ok(Err(error)),

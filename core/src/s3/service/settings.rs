@@ -142,6 +142,14 @@ impl Service {
         Self { written: Some(settings), ..self.clone() }
     }
 
+    /// The service for a write to this bucket that frees this many bytes of its quota.
+    pub(super) async fn freeing(&self, bucket: &Bucket, freed_bytes: u64) -> Result<Self, S3Error> {
+        let known = self.settings(bucket).await?;
+        let mut settings = known.settings.clone();
+        settings.size.iter_mut().for_each(|size| size.bytes = size.bytes.saturating_sub(freed_bytes));
+        Ok(self.writing_to(Arc::new(KnownSettings { settings, parsed: Arc::clone(&known.parsed) })))
+    }
+
     /// The settings of a bucket. For the bucket that a request [writes to](Self::for_write), they are those of its start.
     /// Others are at most [`settings_max_age`](super::Settings::settings_max_age) old, and show changes through this server at
     /// once.

@@ -1,5 +1,6 @@
-//! Stores large objects so that copies can refer to their data. The body becomes the part of a single upload
-//! ([`single_upload`]), which no client sees, and the object a manifest of it. To clients it looks like every other object.
+//! Stores objects that cannot be one blob: large encrypted ones, and those of unknown length in a bucket with a quota. The
+//! body becomes the part of a single upload ([`single_upload`]), which no client sees, and the object a manifest of it. To
+//! clients it looks like every other object.
 
 use alloc::string::ToString as _;
 use alloc::vec;
@@ -11,7 +12,7 @@ use super::encryption::Encrypting;
 use super::parts::new_part;
 use super::{Context, Event, Host, ReceivedBody, Reply, Sealing, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
-use crate::catalog::uploads::single::single_upload;
+use crate::catalog::uploads::single::{part_path, single_upload};
 use crate::catalog::{Bucket, CatalogRequest, ObjectPath, Properties, Version};
 use crate::checksum::Checksum;
 use crate::s3::body_check::BodySums;
@@ -33,11 +34,10 @@ pub(super) struct SinglePart {
 }
 
 impl SinglePart {
-    fn new(host: &(dyn Host + 'static), bucket_created: Option<WallTime>) -> Option<Self> {
+    fn new(host: &(dyn Host + 'static)) -> Option<Self> {
         let upload = single_upload(host.time_of_day(), host.random_u128())?;
-        let name = PartName { number: PartNumber::new(1)?, token: host.random() };
-        let path = name.path(&upload)?;
-        Some(Self { upload, name, path, bucket_created })
+        let name = PartName { number: PartNumber::new(1)?, token: 0 };
+        Some(Self { path: part_path(&upload)?, upload, name, bucket_created: None })
     }
 
     /// The version to store the data as, if its content has this length, and how to encrypt it.
@@ -52,18 +52,14 @@ impl SinglePart {
         (new, sealing)
     }
 
-    fn manifest(&self, length_bytes: u64) -> Option<Manifest> {
+    /// The manifest of an object that is this part.
+    pub(super) fn manifest(&self, length_bytes: u64) -> Option<Manifest> {
         let content = PartContent::Stored { name: self.name, length_bytes };
         Manifest::of_upload(&self.upload, &[UploadedPart { number: self.name.number, checksum: None, content }]).ok()
     }
 }
 
 impl Service {
-    /// Whether objects of this size are stored in a part.
-    pub(super) fn is_large(&self, length_bytes: u64) -> bool {
-        length_bytes >= self.config.large_object_bytes
-    }
-
     /// Stores the request's body as this version, in a part.
     pub(super) async fn receive_in_part(
         &self,
@@ -88,13 +84,18 @@ impl Service {
         if new.conditions.restrict_writes() {
             check_conditions(&new.conditions, self.current(&new.path).await?.as_ref())?;
         }
+        Ok(SinglePart { bucket_created, ..self.new_single_part().await? })
+    }
+
+    /// Chooses a name for a part, and makes sure that its bucket exists.
+    pub(super) async fn new_single_part(&self) -> Result<SinglePart, S3Error> {
         match self.settings(&Bucket::uploads()).await {
             Err(error) if error.code() == ErrorCode::NoSuchBucket => {
                 self.ask_catalog(CatalogRequest::CreateBucket { bucket: Bucket::uploads() }).await?;
             }
             found => _ = found?,
         }
-        SinglePart::new(&*self.host, bucket_created).ok_or_else(answer::unexpected)
+        SinglePart::new(&*self.host).ok_or_else(answer::unexpected)
     }
 
     /// Writes the object whose data was stored in this part. Returns its version, and the checksum of the data.

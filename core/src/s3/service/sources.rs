@@ -212,7 +212,9 @@ struct Kept {
 impl Kept {
     fn new(checksum: Checksum, manifest: Arc<Manifest>) -> Self {
         let pieces: usize = manifest.parts().iter().map(|part| size_of_val(&*part.pieces)).sum();
-        Self { checksum, bytes: size_of_val(manifest.parts()) + pieces, manifest }
+        let uploads: usize =
+            manifest.uploads().iter().map(|upload| size_of_val(upload) + upload.id.as_str().len()).sum();
+        Self { checksum, bytes: size_of_val(manifest.parts()) + pieces + uploads, manifest }
     }
 }
 

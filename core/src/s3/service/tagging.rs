@@ -40,9 +40,8 @@ impl Service {
                 name: kept::TAGGING,
                 value: (!tags.is_empty()).then(|| tags.to_text()),
             };
-            let changed = self.ask_catalog(change).await?;
+            let changed = self.change_for_good(change).await?;
             if changed == CatalogAnswer::Done {
-                self.note_tags(path, head.version).await?;
                 return Ok(answer::with_version(reply, id.as_ref()));
             }
             if changed == CatalogAnswer::TooLong {

@@ -7,33 +7,22 @@ use alloc::vec::Vec;
 use super::buckets::no_such_bucket;
 use super::locks::as_state;
 use super::{Reply, Service, answer};
-use crate::api_server::messages::versions::{VersionHead, VersionOperation};
+use crate::api_server::messages::versions::VersionHead;
 use crate::catalog::listing::ListQuery;
 use crate::catalog::version_listing::{ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion};
-use crate::catalog::versioning::note_path;
+
 use crate::catalog::{Bucket, CatalogAnswer, CatalogRequest, Key, ObjectPath, Version, VersionRules, Versioning};
-use crate::conditions::Conditions;
+
 use crate::s3::answer::{self as documents, NextVersions, Page};
 use crate::s3::call::{ListVersions, VersionId};
 use crate::s3::error::{ErrorCode, S3Error};
 
 impl Service {
     pub(super) async fn set_versioning(&self, bucket: &Bucket, versioning: Versioning) -> Result<(), S3Error> {
-        let set = self.ask_catalog(CatalogRequest::SetVersioning { bucket: bucket.clone(), versioning }).await;
+        let set = self.change_for_good(CatalogRequest::SetVersioning { bucket: bucket.clone(), versioning }).await;
         // Also after a failure, since the setting may have changed.
         self.forget_settings(bucket);
-        if set.map_err(as_state)? != CatalogAnswer::Done {
-            return Err(answer::unexpected());
-        }
-        self.note_bucket(&self.current_settings(bucket).await?.record).await
-    }
-
-    /// Removes the note about a bucket that was deleted.
-    pub(super) async fn forget_versioning(&self, bucket: &Bucket) {
-        let Some(path) = note_path(bucket) else { return };
-        let operation = VersionOperation::Delete { path, conditions: Conditions::default() };
-        // If it stays, a rebuilt catalog keeps more versions than necessary in the next bucket of this name.
-        let _is_gone = self.host.ask(operation).await;
+        if set.map_err(as_state)? == CatalogAnswer::Done { Ok(()) } else { Err(answer::unexpected()) }
     }
 
     /// Finds a version as S3 shows it.

@@ -1,6 +1,5 @@
-//! Secret keys, and the signing keys derived from them for one day.
+//! The signing keys that are derived from a secret for one day.
 
-use alloc::string::String;
 use core::fmt;
 
 use base64::Engine as _;
@@ -12,45 +11,18 @@ use sha2::Sha256;
 use smol_str::SmolStr;
 
 use super::StringToSign;
+use crate::access_key::SecretKey;
 
 /// The service name in the scope of every S3 signature.
 pub(super) const SERVICE: &str = "s3";
 
-/// The secret that a client and the server share. `Debug` does not print it.
-#[derive(Clone, PartialEq, Eq)]
-pub struct SecretKey(String);
-
 impl SecretKey {
-    #[must_use]
-    pub const fn new(secret: String) -> Self {
-        Self(secret)
-    }
-
-    /// Whether clients can use this secret, and nobody can guess it easily: 8 to 1024 bytes without control characters.
-    /// It has no space at its start or end, which people add by mistake and clients drop.
-    #[must_use]
-    pub fn is_sound(&self) -> bool {
-        (8..=1024).contains(&self.0.len()) && !self.0.contains(char::is_control) && self.0.trim() == self.0
-    }
-
     /// Whether a client has given this secret. This takes the same time wherever the two texts differ.
     #[must_use]
     pub fn is(&self, given: &str) -> bool {
         let code = keyed::<Hmac<Sha256>, Sha256>(b"comparison");
-        let expected = code.clone().chain_update(self.0.as_bytes()).finalize().into_bytes();
+        let expected = code.clone().chain_update(self.expose().as_bytes()).finalize().into_bytes();
         code.chain_update(given.as_bytes()).verify_slice(&expected).is_ok()
-    }
-
-    /// The secret as text, to store it or show it to its owner.
-    #[must_use]
-    pub fn expose(&self) -> &str {
-        &self.0
-    }
-}
-
-impl fmt::Debug for SecretKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SecretKey(…)")
     }
 }
 

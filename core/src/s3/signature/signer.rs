@@ -9,9 +9,9 @@ use super::payload::PayloadText;
 use super::version4::{ALGORITHM, Place, Version4};
 use super::{Scope, SecretKey, SigningKey, canonical};
 use crate::hex;
-use crate::name::escape::escape_except;
+use crate::name::escape::{escape_except, is_unreserved};
 use crate::s3::error::S3Error;
-use crate::s3::request::{Part, RequestHead, canonical as canonical_spelling, is_unreserved};
+use crate::s3::request::{Part, RequestHead, canonical as canonical_spelling};
 use crate::s3::time::stamp;
 use crate::time::WallTime;
 

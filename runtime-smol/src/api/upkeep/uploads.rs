@@ -1,4 +1,4 @@
-//! Reads which object an unfinished multipart upload is for.
+//! Reads which object the marker of an old multipart upload is for.
 
 use std::sync::Arc;
 
@@ -18,6 +18,5 @@ pub(super) async fn target_of(
 ) -> Option<ObjectPath> {
     let source = Source::version(path, version, size_bytes);
     let content = StoredBody::new(engine, vec![source], Vec::new()).whole().await.ok()?;
-    let (bucket, key) = str::from_utf8(&content).ok()?.split_once('/')?;
-    Some(ObjectPath { bucket: bucket.parse().ok()?, key: key.parse().ok()? })
+    lode_core::catalog::uploads::marker::target_in(&content)
 }

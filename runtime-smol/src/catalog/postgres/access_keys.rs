@@ -12,7 +12,7 @@ use super::trouble::Trouble;
 
 const ADD: &str = "
     INSERT INTO lode.access_keys (id, secret, name, access, is_enabled, created)
-    VALUES ($1, $2, $3, $4, $5, lode.clock_millis()) ON CONFLICT (id) DO NOTHING RETURNING id";
+    VALUES ($1, $2, $3, $4, $5, lode.millis()) ON CONFLICT (id) DO NOTHING RETURNING id";
 
 const ENABLE: &str = "UPDATE lode.access_keys SET is_enabled = $2 WHERE id = $1 RETURNING id";
 

@@ -17,8 +17,9 @@
 
 use std::time::{Duration, Instant};
 
+use lode_core::catalog::changes::ChangeRequest;
 use lode_core::catalog::uploads::query_of_uploads;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, UploadRequest};
 
 use super::limits::{OVERTAKEN_LIMIT, PAUSE, REQUEST_LIMIT, SLOW_WRITE};
 use super::pool::Pool;
@@ -26,8 +27,8 @@ use super::read::Listed;
 use super::session::Session;
 use super::trouble::Trouble;
 use super::{
-    access_keys, bucket, clearing, commit, copies, garbage, identity, lifecycle, locks, read, remove, restore,
-    settings, settle, sick_reports, sizes, tombstones, versioning, versions,
+    access_keys, bucket, change_log, clearing, commit, copies, garbage, identity, lifecycle, locks, read, remove,
+    restore, settings, settle, share, sick_reports, sizes, tombstones, versioning, versions,
 };
 use crate::catalog::Asked;
 
@@ -124,7 +125,7 @@ async fn attempt(
         return Ok(Attempted::Fenced(generation));
     }
     let sent = Instant::now();
-    let mut answer = carry_out(&mut lease.session, request, before.overtaken > 0).await;
+    let mut answer = change_log::carry_out(&mut lease.session, request, before.overtaken > 0).await;
     // If its wait for the standby is cancelled, PostgreSQL reports a commit as done, with a mere warning. And a second
     // attempt may write nothing because it finds the commit of the first, which the standby may lack.
     if writes && answer.is_ok() && (sent.elapsed() > SLOW_WRITE || before.unanswered.is_some()) {
@@ -145,15 +146,21 @@ async fn attempt(
     answer.map(Attempted::Answer)
 }
 
-async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool) -> Result<CatalogAnswer, Trouble> {
+/// Like [`change_log::carry_out`], but marks nothing.
+pub(super) async fn carry_out_unmarked(
+    session: &mut Session,
+    request: &CatalogRequest,
+    locked: bool,
+) -> Result<CatalogAnswer, Trouble> {
     match request {
         CatalogRequest::Commit(commit) => commit::commit(session, commit, false, locked).await,
         CatalogRequest::CommitMarker(commit) => commit::commit(session, commit, true, locked).await,
+        CatalogRequest::ShareBlob { manifest, version } => share::share_blob(session, manifest, *version).await,
         CatalogRequest::RemoveVersion { path, version } => {
             remove::remove_version(session, path, *version, locked).await
         }
-        CatalogRequest::Read { path, version } => read::read(session, path, *version).await,
         CatalogRequest::ReadMany { bucket, keys } => read::many(session, bucket, keys).await,
+        CatalogRequest::Read { path, version } => read::found(session, path, *version).await.map(CatalogAnswer::Found),
         CatalogRequest::Versions { path, before, limit } => read::versions(session, path, *before, *limit).await,
         CatalogRequest::List(query) => read::list(session, query, Listed::Plain).await,
         CatalogRequest::ListTagged(query) => read::list(session, query, Listed::Tagged).await,
@@ -205,11 +212,13 @@ async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool
         CatalogRequest::ReportSick { by, servers, lasting } => {
             sick_reports::report(session, *by, servers, *lasting).await
         }
+        CatalogRequest::Changes(request) => change_log::answer(session, request, locked).await,
         CatalogRequest::AccessKeys(request) => {
             access_keys::answer(session, request).await.map(CatalogAnswer::AccessKeys)
         }
         CatalogRequest::Clear { limit } => clearing::clear(session, *limit, Duration::ZERO).await,
         CatalogRequest::ClearLater { limit, parts_after } => clearing::clear(session, *limit, *parts_after).await,
+        CatalogRequest::Upload(request) => super::upload_table::answer(session, request).await,
         CatalogRequest::BucketSizes => sizes::sizes(session).await,
         CatalogRequest::HoldPieces { hold } => clearing::hold_pieces(session, *hold).await,
         CatalogRequest::Lifecycle(request) => lifecycle::answer(session, request, locked).await,
@@ -218,11 +227,19 @@ async fn carry_out(session: &mut Session, request: &CatalogRequest, locked: bool
     }
 }
 
-const fn effect_of(request: &CatalogRequest) -> Effect {
+fn effect_of(request: &CatalogRequest) -> Effect {
     match request {
+        CatalogRequest::Changes(ChangeRequest::List { .. }) => Effect::Reads,
+        CatalogRequest::Changes(ChangeRequest::Unmarked(request)) => effect_of(request),
+        CatalogRequest::Changes(ChangeRequest::Logged(_) | ChangeRequest::Forget(_) | ChangeRequest::Adopt(_)) => {
+            Effect::Repeatable
+        }
         CatalogRequest::AccessKeys(request) if request.writes() => Effect::WritesOnce,
+        CatalogRequest::Upload(UploadRequest::End { .. }) => Effect::WritesOnce,
+        CatalogRequest::Upload(request) if request.writes() => Effect::Repeatable,
         CatalogRequest::Commit(_)
         | CatalogRequest::CommitMarker(_)
+        | CatalogRequest::ShareBlob { .. }
         | CatalogRequest::RestoreVersioning { .. }
         | CatalogRequest::Settle { held_on: None, .. }
         | CatalogRequest::Register { .. }
@@ -263,6 +280,7 @@ const fn effect_of(request: &CatalogRequest) -> Effect {
         | CatalogRequest::List(_)
         | CatalogRequest::ListTagged(_)
         | CatalogRequest::ListUploads { .. }
+        | CatalogRequest::Upload(_)
         | CatalogRequest::Blobs { .. }
         | CatalogRequest::Garbage { .. }
         | CatalogRequest::Reading

@@ -25,7 +25,7 @@ const CREATE: &str = "
         INSERT INTO lode.buckets (bucket, retention) VALUES ($1, 0) ON CONFLICT (bucket) DO NOTHING RETURNING bucket
     )
     INSERT INTO lode.bucket_creations (bucket, created, floor)
-    SELECT new.bucket, greatest(lode.clock_millis(), s.last_bucket_deletion + 1), s.floor
+    SELECT new.bucket, greatest(lode.millis(), s.last_bucket_deletion + 1), s.floor
     FROM new, lode.catalog_state s
     RETURNING bucket";
 
@@ -94,7 +94,7 @@ const DELETE: &str = "
         DELETE FROM lode.bucket_creations WHERE bucket = $1 RETURNING created, floor
     )
     UPDATE lode.catalog_state
-    SET last_bucket_deletion = greatest(last_bucket_deletion, (SELECT created FROM creation), lode.clock_millis()),
+    SET last_bucket_deletion = greatest(last_bucket_deletion, (SELECT created FROM creation), lode.millis()),
         floor = greatest(floor, (SELECT floor FROM creation))";
 
 /// Creates a bucket, or changes the retention of an existing one.
@@ -165,7 +165,8 @@ pub(super) async fn delete_bucket(session: &mut Session, bucket: &Bucket) -> Res
         return Ok(refused);
     }
     let cleared = Reading(&session.row(sqlx::query(CLEAR).bind(name).bind(most)).await?).count()?;
-    let is_all = cleared < KEYS_CLEARED_AT_A_TIME;
+    let is_all = cleared < KEYS_CLEARED_AT_A_TIME
+        && super::upload_table::end_some(session, bucket, KEYS_CLEARED_AT_A_TIME).await? < KEYS_CLEARED_AT_A_TIME;
     if is_all {
         session.rows(sqlx::query(DELETE).bind(name)).await?;
     }

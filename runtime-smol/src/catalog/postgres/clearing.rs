@@ -59,7 +59,7 @@ const SURPLUS: &str = "
         SELECT o.version FROM (
             SELECT v.version, v.blob FROM lode.versions v WHERE v.key_id = k.id ORDER BY v.version DESC OFFSET $4
         ) o
-        WHERE NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = o.blob AND l.until > lode.clock_millis())
+        WHERE NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = o.blob AND l.until > lode.millis())
         ORDER BY o.version DESC LIMIT $5
     ) s ON TRUE
     ORDER BY k.key, s.version DESC";
@@ -110,12 +110,13 @@ pub(super) async fn clear(
     limit: usize,
     parts_after: Duration,
 ) -> Result<CatalogAnswer, Trouble> {
+    let mut left = limit;
     if begin(session).await? {
+        left -= super::upload_table::forget(session, time_of_day(), limit).await?;
         let today = bind::number(lock::day(time_of_day()));
         session.rows(sqlx::query(LOOK_BEHIND_LOCKS).bind(today)).await?;
         session.commit().await?;
     }
-    let mut left = limit;
     loop {
         match clear_one_waiting(session, &mut left, parts_after).await? {
             Step::Done => {}

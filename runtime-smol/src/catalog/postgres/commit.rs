@@ -14,6 +14,10 @@
 //!
 //! If the write depends on uploads in parts, all of this runs in one transaction: see [`super::uploads`].
 
+use std::borrow::Cow;
+
+use lode_core::catalog::changes::Subject;
+use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
 use lode_core::catalog::{
@@ -27,7 +31,7 @@ use super::bucket::LOCK_KEY;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
-use super::{locks, uploads, versioning};
+use super::{change_log, locks, upload_table, uploads, versioning};
 
 const READ: &str = "
     SELECT b.bucket IS NOT NULL AS has_bucket, b.revision AS bucket_revision, b.retention, g.mode, g.since, s.value AS lock,
@@ -56,7 +60,7 @@ const READ: &str = "
 const WRITE: &str = "
     WITH now AS MATERIALIZED (
         -- Times never decrease from one version to the next, even if the clock was set back.
-        SELECT lode.clock_millis() AS millis, greatest(lode.clock_millis(), $16::bigint) AS written
+        SELECT lode.millis() AS millis, greatest(lode.millis(), $16::bigint) AS written
     ), key AS (
         INSERT INTO lode.keys AS k (bucket, key, last, revision, is_listed, current, size_bytes, checksum, written,
                                     s3_tag, storage_class, tagged)
@@ -79,7 +83,7 @@ const WRITE: &str = "
             ORDER BY old.version DESC OFFSET $7 LIMIT $8
         ) old
         WHERE v.key_id = old.key_id AND v.version = old.version
-            AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = old.blob AND l.until > lode.clock_millis())
+            AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = old.blob AND l.until > lode.millis())
         RETURNING v.blob, v.version
     ), garbage AS (
         UPDATE lode.blobs l SET garbage_since = now.millis, claimed_by = NULL, claimed_until = NULL,
@@ -128,14 +132,14 @@ pub(super) async fn commit(
     locked: bool,
 ) -> Result<CatalogAnswer, Trouble> {
     let needed = NeededUpload::of(&commit.path, &commit.state);
-    uploads::share_needed(session, &needed).await?;
+    uploads::share_needed(session, commit, &needed).await?;
     let has_begun = !needed.is_empty();
     if locked {
         lock(session, commit, has_begun).await?;
     }
     let mut found = read(session, commit).await?;
-    if found.rules().replaces_null() && !locked {
-        // The version that is replaced must stay the same, and go in the same transaction.
+    if (found.rules().replaces_null() || *found.state_of(commit) != commit.state) && !locked {
+        // The version that is replaced must stay the same, and go in the same transaction. So must a mark for the change log.
         lock(session, commit, has_begun).await?;
         found = read(session, commit).await?;
     }
@@ -165,7 +169,13 @@ pub(super) async fn commit(
         if rules.replaces_null() { versioning::remove_null(session, &commit.path, rules).await? } else { Vec::new() };
     let mut written = write(session, commit, &found, version).await?;
     written.garbage.splice(..0, replaced);
+    if *found.state_of(commit) != commit.state {
+        change_log::mark(session, &[Subject::Version { path: commit.path.clone(), version }]).await?;
+    }
     uploads::refer(session, commit, &needed).await?;
+    if let Some((progress, at)) = Progress::of(commit, version, rules).zip(written.written) {
+        upload_table::advance(session, at, commit, &progress).await?;
+    }
     session.commit().await?;
     Ok(CatalogAnswer::Written(written))
 }
@@ -183,6 +193,11 @@ impl Found {
     /// How the bucket treats versions.
     fn rules(&self) -> VersionRules {
         VersionRules { retention: self.retention.unwrap_or_default(), versioning: self.versioning }
+    }
+
+    /// The new version as it is stored.
+    fn state_of<'a>(&self, commit: &'a Commit) -> Cow<'a, State> {
+        lock::with_default(commit.state.marked(self.rules().mark()), self.lock.as_deref().map(BucketLock::of_setting))
     }
 }
 
@@ -210,8 +225,7 @@ async fn read(session: &mut Session, commit: &Commit) -> Result<Found, Trouble> 
 
 async fn write(session: &mut Session, commit: &Commit, found: &Found, version: Version) -> Result<Written, Trouble> {
     let rules = found.rules();
-    let state =
-        lock::with_default(commit.state.marked(rules.mark()), found.lock.as_deref().map(BucketLock::of_setting));
+    let state = found.state_of(commit);
     let (locked_until, locked_for) = locks::until(&commit.path, &state);
     let mut columns = StateColumns::from(&*state);
     if *state == State::Tombstone {

@@ -32,9 +32,9 @@ const RETIRE: &str = "
     RETURNING blob";
 
 const CLAIM: &str = "
-    UPDATE lode.blobs SET claimed_by = $2, claimed_until = lode.clock_millis() + $3
+    UPDATE lode.blobs SET claimed_by = $2, claimed_until = lode.millis() + $3
     WHERE blob = $1 AND garbage_since IS NULL
-      AND (claimed_by IS NULL OR claimed_by = $2 OR claimed_until <= lode.clock_millis())
+      AND (claimed_by IS NULL OR claimed_by = $2 OR claimed_until <= lode.millis())
     RETURNING holders, retired";
 
 const RELEASE: &str = "

@@ -14,7 +14,7 @@ use super::trouble::Trouble;
 macro_rules! make_garbage {
     ($removed:literal) => {
         concat!(
-            " UPDATE lode.blobs l SET garbage_since = lode.clock_millis(), claimed_by = NULL, claimed_until = NULL,
+            " UPDATE lode.blobs l SET garbage_since = lode.millis(), claimed_by = NULL, claimed_until = NULL,
                                       holders = l.holders || l.retired, retired = '{}'
               FROM ",
             $removed,
@@ -44,8 +44,8 @@ const NOTE_REMOVED: &str = "
 const FORGET: &str = "
     WITH forgettable AS MATERIALIZED (
         SELECT blob FROM lode.blobs
-        WHERE garbage_since IS NOT NULL AND holders = '{}' AND garbage_since <= (SELECT lode.clock_millis() - $1)
-          AND (version IS NOT NULL OR garbage_since <= (SELECT lode.clock_millis() - $3))
+        WHERE garbage_since IS NOT NULL AND holders = '{}' AND garbage_since <= (SELECT lode.millis() - $1)
+          AND (version IS NOT NULL OR garbage_since <= (SELECT lode.millis() - $3))
         ORDER BY garbage_since, blob LIMIT $2 FOR UPDATE SKIP LOCKED
     ), forgotten AS (
         DELETE FROM lode.blobs l USING forgettable WHERE l.blob = forgettable.blob RETURNING l.blob, l.version

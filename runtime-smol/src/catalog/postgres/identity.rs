@@ -50,10 +50,10 @@ const COMPARE_VERSIONS: &str = "
 const FORGET_READING: &str = "DELETE FROM lode.read_servers";
 
 const NOTE_READING: &str = "
-    INSERT INTO lode.read_servers (server, at) SELECT DISTINCT server, lode.clock_millis() FROM unnest($1::text[]) server
+    INSERT INTO lode.read_servers (server, at) SELECT DISTINCT server, lode.millis() FROM unnest($1::text[]) server
     ON CONFLICT DO NOTHING";
 
-const READING: &str = "SELECT server, greatest(lode.clock_millis() - at, 0) AS ago FROM lode.read_servers";
+const READING: &str = "SELECT server, greatest(lode.millis() - at, 0) AS ago FROM lode.read_servers";
 
 const FOUND_STALE: &str = "UPDATE lode.catalog_state SET is_stale = true";
 

@@ -16,7 +16,7 @@ const BEGIN: &str = "
 
 const IS_USED: &str = "
     SELECT WHERE EXISTS (SELECT FROM lode.keys) OR EXISTS (SELECT FROM lode.blobs) OR EXISTS (SELECT FROM lode.uploaders)
-        OR EXISTS (SELECT FROM lode.access_keys) OR EXISTS (SELECT FROM lode.bucket_settings)
+        OR EXISTS (SELECT FROM lode.access_keys) OR EXISTS (SELECT FROM lode.bucket_settings) OR EXISTS (SELECT FROM lode.uploads)
         OR EXISTS (SELECT FROM lode.buckets WHERE bucket <> 'objects')";
 
 const EMPTY: &str = "DELETE FROM lode.buckets; DELETE FROM lode.buckets_to_clear; DELETE FROM lode.catalog_state";

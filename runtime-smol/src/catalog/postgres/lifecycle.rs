@@ -12,9 +12,9 @@ use super::{bind, remove};
 /// time, the second waits for the first and then sees its result.
 const TAKE_TURN: &str = "
     WITH taken AS (
-        INSERT INTO lode.lifecycle_turn AS t (id, holder, until) VALUES (1, $1, lode.clock_millis() + $2)
+        INSERT INTO lode.lifecycle_turn AS t (id, holder, until) VALUES (1, $1, lode.millis() + $2)
         ON CONFLICT (id) DO UPDATE SET holder = excluded.holder, until = excluded.until
-        WHERE t.holder = excluded.holder OR t.until <= lode.clock_millis() OR t.until > excluded.until
+        WHERE t.holder = excluded.holder OR t.until <= lode.millis() OR t.until > excluded.until
         RETURNING until - $2 AS now
     )
     SELECT taken.now, s.bucket FROM taken LEFT JOIN lode.bucket_settings s ON s.name = $3 ORDER BY s.bucket";

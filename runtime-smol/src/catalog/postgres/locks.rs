@@ -14,7 +14,7 @@ use super::{bind, remove};
 
 /// Runs after the key is locked.
 const READ: &str = "
-    SELECT v.blob, v.written, p.properties, lode.clock_millis() AS now FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id
+    SELECT v.blob, v.written, p.properties, lode.millis() AS now FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id
     LEFT JOIN lode.properties p ON p.blob = v.blob
     WHERE k.bucket = $1 AND k.key = $2 AND v.version = $3 AND v.size_bytes IS NOT NULL";
 

@@ -93,11 +93,11 @@ const KEPT: &str = "
 const ALLOW_BITMAPS: &str = "SET LOCAL enable_bitmapscan = on";
 
 /// Returns the current version, or the given one.
-pub(super) async fn read(
+pub(super) async fn found(
     session: &mut Session,
     path: &ObjectPath,
     version: Option<Version>,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<Option<Found>, Trouble> {
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     let statement = match version {
         None => sqlx::query(CURRENT).bind(bucket).bind(key),
@@ -105,7 +105,7 @@ pub(super) async fn read(
     };
     let rows = session.rows(statement).await?;
     let found = |row: &Reading<'_>| Ok(Found { record: row.record()?, holders: row.holders()? });
-    Ok(CatalogAnswer::Found(each(&rows, found)?.pop()))
+    Ok(each(&rows, found)?.pop())
 }
 
 /// Returns the current versions of these keys.

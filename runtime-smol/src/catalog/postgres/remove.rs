@@ -10,7 +10,7 @@ use super::trouble::Trouble;
 
 const READ: &str = "
     SELECT k.id, k.revision,
-           EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.clock_millis())
+           EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.millis())
            -- The catalog may lack notes about locks.
            OR (v.size_bytes IS NOT NULL AND (SELECT may_lack_objects FROM lode.catalog_state)
                AND EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock')) AS is_locked
@@ -22,7 +22,7 @@ const READ: &str = "
 const READ_HIDDEN: &str = "
     SELECT k.id, k.revision, FALSE AS is_locked FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id AND v.version = $3
     WHERE k.bucket = $1 AND k.key = $2 AND NOT (SELECT is_stale FROM lode.catalog_state)
-      AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.clock_millis())
+      AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.millis())
       AND NOT (v.size_bytes IS NOT NULL AND (SELECT may_lack_objects FROM lode.catalog_state)
                AND EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock'))
       AND (EXISTS (SELECT FROM lode.versions later WHERE later.key_id = k.id AND later.version > $3)
@@ -33,7 +33,7 @@ const READ_HIDDEN: &str = "
 /// the statement. Either that snapshot shows the expected revision, or the update finds another revision.
 const WRITE: &str = "
     WITH now AS MATERIALIZED (
-        SELECT lode.clock_millis() AS millis
+        SELECT lode.millis() AS millis
     ), left_over AS MATERIALIZED (
         SELECT v.*, substring(p.properties FROM '(?:^| )s3-etag=([^ ]+)') AS s3_tag,
                substring(p.properties FROM '(?:^| )s3-storage-class=([^ ]+)') AS storage_class

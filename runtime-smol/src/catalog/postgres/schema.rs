@@ -9,13 +9,14 @@ use super::trouble::{Trouble, sentence};
 
 /// Each script migrates the schema to the next version, starting from an empty database. Never change a script after
 /// its release: add another file instead.
-const MIGRATIONS: [&str; 6] = [
+const MIGRATIONS: [&str; 7] = [
     include_str!("schema/1.sql"),
     include_str!("schema/2.sql"),
     include_str!("schema/3.sql"),
     include_str!("schema/4.sql"),
     include_str!("schema/5.sql"),
     include_str!("schema/6.sql"),
+    include_str!("schema/7.sql"),
 ];
 
 /// Only one process at a time migrates. The lock is held until the end of the transaction, so the next process finds

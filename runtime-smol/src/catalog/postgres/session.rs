@@ -79,6 +79,8 @@ pub(super) struct Session {
     /// The ID of the process of PostgreSQL that serves this connection.
     process: i32,
     in_transaction: bool,
+    /// See [`keep_open`](Self::keep_open).
+    is_kept_open: bool,
     last_used: Instant,
     survives_power_cuts: bool,
     is_shared: bool,
@@ -118,6 +120,7 @@ impl Session {
             run,
             process,
             in_transaction: false,
+            is_kept_open: false,
             last_used: Instant::now(),
             survives_power_cuts,
             is_shared,
@@ -202,7 +205,13 @@ impl Session {
     }
 
     pub(super) async fn begin(&mut self) -> Result<(), Trouble> {
-        self.begin_with("BEGIN").await
+        if self.is_kept_open && self.in_transaction { Ok(()) } else { self.begin_with("BEGIN").await }
+    }
+
+    /// While this is set, requests run inside the present transaction: they neither begin nor commit one of their own. They can
+    /// still roll back.
+    pub(super) const fn keep_open(&mut self, is_kept_open: bool) {
+        self.is_kept_open = is_kept_open;
     }
 
     /// Begins a read-only transaction that uses one snapshot.
@@ -217,7 +226,7 @@ impl Session {
 
     /// Commits the transaction, if there is one.
     pub(super) async fn commit(&mut self) -> Result<(), Trouble> {
-        if !self.in_transaction {
+        if !self.in_transaction || self.is_kept_open {
             return Ok(());
         }
         match within(ANSWER_LIMIT, self.connection.execute(sqlx::raw_sql("COMMIT"))).await {

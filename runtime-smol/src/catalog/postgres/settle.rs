@@ -20,7 +20,7 @@ const LOOK: &str = "
 /// the order of the IDs, so that two requests that settle the same blobs do not deadlock.
 const CONDEMN: &str = "
     INSERT INTO lode.blobs (blob, garbage_since, holders)
-    SELECT blob, lode.clock_millis(), $2::text[] FROM unnest($1::text[]) blob ORDER BY blob COLLATE \"C\"
+    SELECT blob, lode.millis(), $2::text[] FROM unnest($1::text[]) blob ORDER BY blob COLLATE \"C\"
     ON CONFLICT (blob) DO NOTHING";
 
 /// Locks the blobs until the transaction ends, so that all fates are of the same moment. A transaction that locks them

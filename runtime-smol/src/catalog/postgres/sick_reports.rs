@@ -16,13 +16,13 @@ use super::trouble::Trouble;
 /// API server may be about to replace them, and two such statements could wait for each other.
 const REPORT: &str = "
     WITH old AS (
-        DELETE FROM lode.sick_reports WHERE reporter <> $1 AND until < lode.clock_millis() - 3600000
+        DELETE FROM lode.sick_reports WHERE reporter <> $1 AND until < lode.millis() - 3600000
     ), new AS (
-        INSERT INTO lode.sick_reports (reporter, servers, until) VALUES ($1, $2, lode.clock_millis() + $3)
+        INSERT INTO lode.sick_reports (reporter, servers, until) VALUES ($1, $2, lode.millis() + $3)
         ON CONFLICT (reporter) DO UPDATE SET servers = excluded.servers, until = excluded.until
         RETURNING reporter, servers
     )
-    SELECT reporter, servers FROM lode.sick_reports WHERE reporter <> $1 AND until > lode.clock_millis()
+    SELECT reporter, servers FROM lode.sick_reports WHERE reporter <> $1 AND until > lode.millis()
     UNION ALL
     SELECT reporter, servers FROM new WHERE $3 > 0";
 

@@ -17,7 +17,7 @@ use super::trouble::Trouble;
 
 /// Those of the keys that have a tombstone as their only version.
 const READ: &str = "
-    SELECT k.id, k.revision, v.written, b.retention, g.mode, g.since, lode.clock_millis() AS now
+    SELECT k.id, k.revision, v.written, b.retention, g.mode, g.since, lode.millis() AS now
     FROM unnest($1::text[], $2::text[]) AS given (bucket, key)
     JOIN lode.keys k ON k.bucket = given.bucket AND k.key = given.key
     JOIN LATERAL (SELECT * FROM lode.versions v WHERE v.key_id = k.id ORDER BY v.version DESC LIMIT 1) v

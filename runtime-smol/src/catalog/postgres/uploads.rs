@@ -6,25 +6,29 @@
 
 use lode_core::catalog::stale::HeldVersion;
 use lode_core::catalog::uploads::single::{is_single, note_of};
-use lode_core::catalog::uploads::{NeededUpload, OfUpload, parts_prefix};
+use lode_core::catalog::uploads::table::range_of_parts;
+use lode_core::catalog::uploads::{NeededUpload, OfUpload};
 use lode_core::catalog::{Commit, State};
 use lode_core::s3::call::UploadId;
 
-use super::bind;
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
+use super::{bind, upload_table};
 
 /// The first number is `lode` in ASCII. Two uploads may share a lock; then one waits for the other needlessly.
 const SHARE: &str = "SELECT pg_advisory_xact_lock_shared(1819239525, hashtext($1))";
+
+const WAIT: &str = "SELECT pg_advisory_xact_lock(1819239525, hashtext($1))";
 
 /// Does not wait. Otherwise all later writers would have to wait as well.
 const HOLD: &str = "SELECT pg_try_advisory_xact_lock(1819239525, hashtext($1)) AS is_held";
 
 /// `OFFSET 0` keeps PostgreSQL from reading all uploads into a hash table instead of looking up the given ones.
 const LOOK: &str = "
-    SELECT EXISTS (SELECT FROM lode.keys WHERE bucket = 'lode.uploads' AND key = given.upload AND is_listed OFFSET 0)
+    SELECT coalesce((SELECT ended IS NULL FROM lode.uploads WHERE id = given.upload),
+               EXISTS (SELECT FROM lode.keys WHERE bucket = 'lode.uploads' AND key = given.upload AND is_listed OFFSET 0))
                OR EXISTS (SELECT FROM lode.uploads_to_clear u WHERE u.upload = 'g' || given.upload OFFSET 0) AS is_there,
            EXISTS (SELECT FROM lode.piece_references r WHERE r.upload = given.upload OFFSET 0) AS is_referred_to,
            EXISTS (SELECT FROM lode.keys WHERE bucket = 'lode.uploads' AND key = given.upload OFFSET 0) AS was_there
@@ -60,15 +64,20 @@ const UNLIST: &str = "
     WHERE k.bucket = 'lode.uploads' AND k.key >= $1 AND k.key < $2 AND k.is_listed
         AND NOT EXISTS (SELECT FROM lode.versions v WHERE v.key_id = k.id)";
 
-const FORGET_PARTS: &str = "DELETE FROM lode.keys WHERE bucket = 'lode.uploads' AND key >= $1 AND key < $2";
+/// Leaves the ID as a trace.
+const FORGET_PARTS: &str = "
+    WITH parts AS (DELETE FROM lode.keys WHERE bucket = 'lode.uploads' AND key >= $1 AND key < $2)
+    INSERT INTO lode.keys (bucket, key, last, revision, is_listed)
+    SELECT bucket, rtrim($1, '/'), 1, 1, FALSE FROM lode.buckets WHERE bucket = 'lode.uploads'
+    ON CONFLICT (bucket, key) DO NOTHING";
 
 /// What the catalog knows about an upload.
 pub(super) struct Standing {
-    /// Whether the object that represents it exists, or it is noted as unfinished.
+    /// See [`NeededUpload::is_met`].
     pub(super) is_there: bool,
     /// Whether an object refers to its parts.
     pub(super) is_referred_to: bool,
-    /// Whether the object that represents it exists or has existed.
+    /// Whether it has a marker, or has left a trace.
     was_there: bool,
 }
 
@@ -81,7 +90,11 @@ impl Standing {
 
 /// Locks the uploads that the write depends on until the end of the transaction, which this begins. Does nothing if
 /// there are none.
-pub(super) async fn share_needed(session: &mut Session, needed: &[NeededUpload]) -> Result<(), Trouble> {
+pub(super) async fn share_needed(
+    session: &mut Session,
+    commit: &Commit,
+    needed: &[NeededUpload],
+) -> Result<(), Trouble> {
     let mut ids: Vec<&str> = needed.iter().map(|needed| needed.upload().as_str()).collect();
     ids.sort_unstable();
     if !ids.is_empty() {
@@ -90,7 +103,16 @@ pub(super) async fn share_needed(session: &mut Session, needed: &[NeededUpload])
     for id in ids {
         session.rows(sqlx::query(SHARE).bind(id)).await?;
     }
+    for needed in needed.iter().filter(|needed| matches!(needed, NeededUpload::Open(id) if !is_single(id))) {
+        upload_table::lock(session, &commit.path.bucket, needed.upload()).await?;
+    }
     Ok(())
+}
+
+/// Begins a transaction during which no write that depends on this upload runs, and its parts stay.
+pub(super) async fn begin_alone(session: &mut Session, upload: &UploadId) -> Result<(), Trouble> {
+    session.begin().await?;
+    session.rows(sqlx::query(WAIT).bind(upload.as_str())).await.map(drop)
 }
 
 /// Whether all of these uploads are in the necessary state.
@@ -144,14 +166,13 @@ pub(super) async fn hold(session: &mut Session, upload: &UploadId) -> Result<Opt
 /// Removes up to `left` versions of the parts of a dead upload. Returns whether all are gone.
 pub(super) async fn remove_parts(session: &mut Session, upload: &UploadId, left: &mut usize) -> Result<bool, Trouble> {
     super::bucket::share(session, &lode_core::catalog::Bucket::uploads()).await?;
-    // The second text begins with the character after the slash.
-    let (first, end) = (parts_prefix(upload), format!("{}0", upload.as_str()));
+    let (first, end) = range_of_parts(upload, "");
     let remove = sqlx::query(REMOVE_PARTS).bind(&first).bind(&end).bind(bind::limit(*left));
     let removed = Reading(&session.row(remove).await?).count()?;
     let is_all = removed < *left;
     *left = left.saturating_sub(removed);
-    // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one has no
-    // object `ID` that shows that it was known.
+    // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one leaves
+    // no other trace.
     let rest = if is_all && !is_single(upload) { FORGET_PARTS } else { UNLIST };
     session.rows(sqlx::query(rest).bind(&first).bind(&end)).await?;
     Ok(is_all)

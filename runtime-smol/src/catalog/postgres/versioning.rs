@@ -15,7 +15,7 @@ use super::versions::VERSIONS_OF_KEY;
 use super::{bind, locks};
 
 const READ: &str = "
-    SELECT b.retention, g.mode, g.since, lode.clock_millis() AS now
+    SELECT b.retention, g.mode, g.since, lode.millis() AS now
     FROM lode.buckets b LEFT JOIN lode.bucket_versioning g USING (bucket) WHERE b.bucket = $1";
 
 const SET: &str = "
@@ -30,7 +30,7 @@ const REMOVE: &str = concat!(
     WITH removed AS (
         DELETE FROM lode.versions v USING lode.keys k
         WHERE k.bucket = $1 AND k.key = $2 AND v.key_id = k.id AND v.version = ANY($3)
-            AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.clock_millis())
+            AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.millis())
         RETURNING v.blob
     )",
     make_garbage!("removed"),

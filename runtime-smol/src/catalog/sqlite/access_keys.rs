@@ -64,7 +64,7 @@ fn key(row: &Row<'_>) -> Result<AccessKey> {
     Ok(key)
 }
 
-fn parsed<T: FromStr<Err: Error + Send + Sync + 'static>>(row: &Row<'_>, column: usize) -> Result<T> {
+pub(super) fn parsed<T: FromStr<Err: Error + Send + Sync + 'static>>(row: &Row<'_>, column: usize) -> Result<T> {
     row.get_ref(column)?.as_str()?.parse().map_err(|error| conversion(column, error))
 }
 

@@ -117,6 +117,7 @@ pub(super) fn delete_bucket(connection: &Connection, now: WallTime, name: &Bucke
         note(connection, BucketRow { floor, ..bucket })?;
         return Ok(CatalogAnswer::BucketShrunk);
     }
+    super::uploads::end_all(connection, now, name)?;
     connection.prepare_cached("DELETE FROM bucket_creations WHERE bucket = ?1")?.execute([bucket.id])?;
 
     connection.prepare_cached("DELETE FROM buckets_to_clear WHERE bucket = ?1")?.execute([bucket.id])?;

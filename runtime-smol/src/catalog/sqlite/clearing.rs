@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use lode_core::catalog::uploads::single::{MayBeDead, first_recent_note, is_single, note_of};
+use lode_core::catalog::uploads::table::range_of_parts;
 use lode_core::catalog::uploads::waiting::WaitingUpload;
-use lode_core::catalog::uploads::{NeededUpload, OfUpload, parts_prefix, upload_path};
+use lode_core::catalog::uploads::{NeededUpload, OfUpload, upload_path};
 use lode_core::catalog::{Bucket, CatalogAnswer, Key, ObjectPath, State, Version, VersionRecord, lock};
 use lode_core::s3::call::UploadId;
 use lode_core::time::WallTime;
@@ -13,7 +14,7 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::read::{self, BucketRow};
 use super::row::{self, value};
-use super::{commit, identity};
+use super::{commit, identity, uploads};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
@@ -68,17 +69,20 @@ pub(super) fn are_met(connection: &Connection, needed: &[NeededUpload]) -> Resul
     Ok(true)
 }
 
-/// Whether the object that represents this upload exists, or the upload is noted as unfinished.
+/// See [`NeededUpload::is_met`].
 fn is_there(connection: &Connection, upload: &str) -> Result<bool> {
     let mut select = connection.prepare_cached(
-        "SELECT 1 FROM listed WHERE bucket = (SELECT id FROM buckets WHERE name = 'lode.uploads') AND key = ?1
+        "SELECT 1 WHERE coalesce(
+             (SELECT ended IS NULL FROM uploads WHERE id = ?1),
+             (SELECT 1 FROM listed WHERE bucket = (SELECT id FROM buckets WHERE name = 'lode.uploads') AND key = ?1)
+         )
          UNION ALL
          SELECT 1 FROM uploads_to_clear WHERE upload = 'g' || ?1",
     )?;
     select.exists([upload])
 }
 
-fn is_referred_to(connection: &Connection, upload: &str) -> Result<bool> {
+pub(super) fn is_referred_to(connection: &Connection, upload: &str) -> Result<bool> {
     connection.prepare_cached("SELECT 1 FROM piece_references WHERE upload = ?1")?.exists([upload])
 }
 
@@ -105,7 +109,7 @@ pub(super) fn clear(
         return Ok(CatalogAnswer::Cleared(false));
     }
     look_behind_locks(connection, now)?;
-    let mut left = limit;
+    let mut left = limit - uploads::forget(connection, now, limit)?;
     while let Some(next) = next_waiting(connection, now, parts_after)? {
         if left == 0 {
             return Ok(CatalogAnswer::Cleared(true));
@@ -187,9 +191,7 @@ fn next_upload(connection: &Connection, now: WallTime) -> Result<Option<MayBeDea
 /// Removes parts of a dead upload. Returns whether all are gone.
 fn clear_parts(connection: &Connection, now: WallTime, upload: &UploadId, left: &mut usize) -> Result<bool> {
     let Some(UploadRow { bucket, path }) = bucket_of_uploads(connection, upload)? else { return Ok(true) };
-    let first = parts_prefix(upload);
-    // The character after the slash.
-    let end = format!("{}0", upload.as_str());
+    let (first, end) = range_of_parts(upload, "");
     let mut select = connection.prepare_cached(
         "SELECT key, version FROM versions WHERE bucket = ?1 AND key >= ?2 AND key < ?3 ORDER BY key, version LIMIT ?4",
     )?;
@@ -203,11 +205,14 @@ fn clear_parts(connection: &Connection, now: WallTime, upload: &UploadId, left: 
         commit::remove_version(connection, now, &ObjectPath { key, ..path.clone() }, version)?;
     }
     if is_all && !is_single(upload) {
-        // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one has no
-        // object `ID` that shows that it was known.
+        // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one leaves
+        // no other trace.
         let mut forget =
             connection.prepare_cached("DELETE FROM removed WHERE bucket = ?1 AND key >= ?2 AND key < ?3")?;
         forget.execute(params![bucket.id, first, end])?;
+        let mut trace =
+            connection.prepare_cached("INSERT OR IGNORE INTO removed (bucket, key, version) VALUES (?1, ?2, 1)")?;
+        trace.execute(params![bucket.id, upload.as_str()])?;
     }
     Ok(is_all)
 }

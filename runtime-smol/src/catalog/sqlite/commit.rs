@@ -1,6 +1,8 @@
 //! Commits and removes versions. Each function runs inside a transaction.
 
 use lode_core::address::ServerAddress;
+use lode_core::catalog::changes::Subject;
+use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
 use lode_core::catalog::{
@@ -13,7 +15,7 @@ use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::read::{self, BucketRow};
 use super::row::{self, Holders, value};
-use super::{clearing, copies, garbage, locks, versioning};
+use super::{change_log, clearing, copies, garbage, locks, uploads, versioning};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
@@ -48,11 +50,17 @@ pub(super) fn commit(connection: &Connection, now: WallTime, commit: &Commit, ma
     let not_before = current.map(|current| current.written).max(bucket.created).max(rules.not_before());
     let written = not_before.map_or(now, |not_before| now.max(not_before));
     let state = lock::with_default(commit.state.marked(rules.mark()), bucket.lock).into_owned();
+    if state != commit.state {
+        change_log::mark(connection, now, &Subject::Version { path: commit.path.clone(), version })?;
+    }
     let record = VersionRecord { version, blob: commit.blob, state, written };
     insert(connection, bucket, &commit.path, &record, &commit.holders)?;
     list(connection, bucket, &commit.path, Some(&record))?;
     let mut garbage = versioning::replace_null(connection, now, bucket, &commit.path, &record)?;
     garbage.extend(fall_to(connection, now, bucket, &commit.path)?);
+    if let Some(progress) = Progress::of(commit, version, rules) {
+        uploads::advance(connection, written, commit, &progress)?;
+    }
     Ok(CatalogAnswer::Written(Written { version, written: Some(written), garbage }))
 }
 

@@ -5,8 +5,8 @@ use std::path::Path;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
+use super::change_log::carry_out;
 use super::failure::{reason, unavailable};
-use super::request::carry_out;
 use super::{OpenError, open, place};
 use crate::clock::time_of_day;
 
@@ -37,7 +37,7 @@ macro_rules! servers {
 
 /// Each table of PostgreSQL, with the members of a JSON object for its rows and where they come from. Sizes are left to the
 /// triggers there. Claims, turns and reports of running servers are left out.
-const TABLES: [(&str, &str, &str); 20] = [
+const TABLES: &[(&str, &str, &str)] = &[
     (
         "catalog_state",
         "'only_one', 1, 'id', id, 'is_stale', is_stale, 'may_lack_objects', may_lack_objects,
@@ -108,6 +108,14 @@ const TABLES: [(&str, &str, &str); 20] = [
         "versions WHERE properties IS NOT NULL",
     ),
     ("locks", concat!("'blob', ", id!("blob"), ", 'until', until"), "locks"),
+    // Before the uploads, whose trigger would add their subjects.
+    ("changes", "'subject', subject, 'revision', revision, 'is_marked', is_marked", "changes"),
+    (
+        "uploads",
+        "'id', id, 'bucket', bucket, 'key', key, 'record', record, 'bytes', bytes, 'ended', ended, 'version', version,
+         'has_id', has_id, 'size_bytes', size, 'properties', properties",
+        "uploads",
+    ),
     ("piece_references", concat!("'upload', upload, 'blob', ", id!("blob")), "piece_references"),
     ("uploads_to_clear", "'upload', upload, 'noted', 1", "uploads_to_clear"),
     (
@@ -164,7 +172,7 @@ impl Export {
     ) -> Result<(), CatalogFailure> {
         let failed = |error| unavailable(&error);
         self.connection.execute_batch(NUMBER_KEYS).map_err(failed)?;
-        for (table, members, from) in TABLES {
+        for &(table, members, from) in TABLES {
             let mut select =
                 self.connection.prepare(&format!("SELECT json_object({members}) FROM {from}")).map_err(failed)?;
             let mut rows = select.query_map((), |row| row.get::<_, String>(0)).map_err(failed)?.peekable();

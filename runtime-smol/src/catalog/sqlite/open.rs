@@ -24,13 +24,14 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 const APPLICATION: u32 = u32::from_be_bytes(*b"LODE");
 
 /// Each script migrates the previous schema to the next. The first one creates schema 1.
-const MIGRATIONS: [&str; 6] = [
+const MIGRATIONS: [&str; 7] = [
     include_str!("schema_1.sql"),
     include_str!("schema_2.sql"),
     include_str!("schema_3.sql"),
     include_str!("schema_4.sql"),
     include_str!("schema_5.sql"),
     include_str!("schema_6.sql"),
+    include_str!("schema_7.sql"),
 ];
 
 /// Text columns that releases with schema 5 added when they opened a catalog, each with its table.

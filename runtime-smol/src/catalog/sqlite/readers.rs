@@ -9,10 +9,11 @@ use rusqlite::{Connection, ErrorCode};
 use smol::lock::Semaphore;
 
 use super::OpenError;
+use super::change_log::carry_out;
 use super::failure::unavailable;
 use super::open::{self, PATIENCE};
 use super::remembered::Remembered;
-use super::request::{Way, carry_out, way_of};
+use super::request::{Way, way_of};
 use crate::clock::time_of_day;
 
 /// A small pool of connections to one file. Each serves one request at a time.

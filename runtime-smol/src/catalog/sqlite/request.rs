@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use lode_core::catalog::changes::ChangeRequest;
 use lode_core::catalog::version_listing::WhichVersion;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, State};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, State, UploadRequest};
 use lode_core::time::WallTime;
 use rusqlite::Connection;
 
 use super::{
-    access_keys, bucket, clearing, commit, copies, garbage, identity, lifecycle, locks, read, restore, settings,
-    sick_reports, sizes, tombstones, uploads, versioning,
+    access_keys, bucket, change_log, clearing, commit, copies, garbage, identity, lifecycle, locks, read, restore,
+    settings, share, sick_reports, sizes, tombstones, uploads, versioning,
 };
 
 /// Where a request is run.
@@ -30,6 +31,10 @@ pub(super) const fn way_of(request: &CatalogRequest) -> Way {
     match request {
         CatalogRequest::Read { .. } => Way::AtOnce,
         CatalogRequest::ReadMany { keys, .. } => page_of(keys.len()),
+        CatalogRequest::Changes(ChangeRequest::List { .. }) => Way::Apart,
+        CatalogRequest::Changes(
+            ChangeRequest::Logged(_) | ChangeRequest::Forget(_) | ChangeRequest::Adopt(_) | ChangeRequest::Unmarked(_),
+        ) => Way::InTurn,
         CatalogRequest::Versions { limit, .. }
         | CatalogRequest::Blobs { on: None, limit, .. }
         | CatalogRequest::ListUploads { limit, .. }
@@ -39,6 +44,9 @@ pub(super) const fn way_of(request: &CatalogRequest) -> Way {
         // With a delimiter, the listing skips from one common prefix to the next with a query for each.
         CatalogRequest::List(query) | CatalogRequest::ListTagged(query) if query.delimiter.is_some() => Way::Apart,
         CatalogRequest::List(query) | CatalogRequest::ListTagged(query) => page_of(query.limit),
+        CatalogRequest::Upload(request) if request.writes() => Way::InTurn,
+        CatalogRequest::Upload(UploadRequest::Read { .. }) => Way::AtOnce,
+        CatalogRequest::Upload(_) => Way::Apart,
         CatalogRequest::AccessKeys(request) if request.writes() => Way::InTurn,
         CatalogRequest::DescribeBuckets { bucket: Some(_) }
         | CatalogRequest::BucketSettings { .. }
@@ -53,6 +61,7 @@ pub(super) const fn way_of(request: &CatalogRequest) -> Way {
         }
         CatalogRequest::Commit(_)
         | CatalogRequest::CommitMarker(_)
+        | CatalogRequest::ShareBlob { .. }
         | CatalogRequest::ChangeProperty { .. }
         | CatalogRequest::SetVersioning { .. }
         | CatalogRequest::RestoreVersioning { .. }
@@ -95,6 +104,11 @@ pub(super) fn rows_of(write: &CatalogRequest) -> usize {
     match write {
         CatalogRequest::Settle { blobs, .. } | CatalogRequest::NoteRemoved { blobs, .. } => blobs.len().max(1),
         CatalogRequest::Restore { versions } => versions.len().max(1),
+        CatalogRequest::Changes(ChangeRequest::Unmarked(write)) => rows_of(write),
+        CatalogRequest::Changes(ChangeRequest::List { .. }) => 1,
+        CatalogRequest::Changes(
+            ChangeRequest::Logged(changes) | ChangeRequest::Forget(changes) | ChangeRequest::Adopt(changes),
+        ) => changes.len().max(1),
         CatalogRequest::ForgetGarbage { limit, .. }
         | CatalogRequest::Clear { limit }
         | CatalogRequest::ClearLater { limit, .. } => (*limit).max(1),
@@ -103,6 +117,7 @@ pub(super) fn rows_of(write: &CatalogRequest) -> usize {
         CatalogRequest::DeleteBucket { .. } => KEYS_CLEARED_AT_A_TIME,
         CatalogRequest::Commit(_)
         | CatalogRequest::CommitMarker(_)
+        | CatalogRequest::ShareBlob { .. }
         | CatalogRequest::ChangeProperty { .. }
         | CatalogRequest::SetVersioning { .. }
         | CatalogRequest::RestoreVersioning { .. }
@@ -139,6 +154,7 @@ pub(super) fn rows_of(write: &CatalogRequest) -> usize {
         | CatalogRequest::List(_)
         | CatalogRequest::ListTagged(_)
         | CatalogRequest::ListUploads { .. }
+        | CatalogRequest::Upload(_)
         | CatalogRequest::Blobs { .. }
         | CatalogRequest::Garbage { .. }
         | CatalogRequest::Buckets
@@ -152,15 +168,20 @@ pub(super) const fn stores_an_object(write: &CatalogRequest) -> bool {
     if let CatalogRequest::Commit(commit) = write {
         return matches!(commit.state, State::Object(_));
     }
-    matches!(write, CatalogRequest::Restore { .. })
+    matches!(
+        write,
+        CatalogRequest::Restore { .. }
+            | CatalogRequest::ShareBlob { .. }
+            | CatalogRequest::Upload(UploadRequest::Begin(_))
+    )
 }
 
 const fn page_of(limit: usize) -> Way {
     if limit <= SHORT_PAGE { Way::AtOnce } else { Way::Apart }
 }
 
-/// Runs the request with `now` as the catalog's time. A write must be inside a transaction.
-pub(super) fn carry_out(
+/// Like [`change_log::carry_out`], but marks nothing.
+pub(super) fn carry_out_unmarked(
     connection: &Connection,
     now: WallTime,
     request: &CatalogRequest,
@@ -168,6 +189,7 @@ pub(super) fn carry_out(
     match request {
         CatalogRequest::Commit(commit) => commit::commit(connection, now, commit, false),
         CatalogRequest::CommitMarker(commit) => commit::commit(connection, now, commit, true),
+        CatalogRequest::ShareBlob { manifest, version } => share::share_blob(connection, manifest, *version),
         CatalogRequest::RemoveVersion { path, version } => locks::remove(connection, now, path, *version, false),
         CatalogRequest::Lock(request) => locks::answer(connection, now, request),
         CatalogRequest::Read { path, version } => read::found(connection, path, *version).map(CatalogAnswer::Found),
@@ -175,7 +197,8 @@ pub(super) fn carry_out(
         CatalogRequest::Versions { path, before, limit } => read::versions(connection, path, *before, *limit),
         CatalogRequest::List(query) => read::page(connection, query).map(CatalogAnswer::Listed),
         CatalogRequest::ListTagged(query) => read::tagged_page(connection, query).map(CatalogAnswer::ListedTagged),
-        CatalogRequest::ListUploads { after, limit } => uploads::list(connection, after.as_deref(), *limit),
+        CatalogRequest::ListUploads { after, limit } => uploads::markers(connection, after.as_deref(), *limit),
+        CatalogRequest::Upload(request) => uploads::answer(connection, now, request),
         CatalogRequest::Settle { blobs, held_on } => garbage::settle(connection, now, blobs, held_on.as_ref()),
         CatalogRequest::Register { uploader } => identity::register(connection, *uploader),
         CatalogRequest::NoteHolders { blob, held, gone } => copies::note_holders(connection, *blob, held, gone),
@@ -221,6 +244,7 @@ pub(super) fn carry_out(
         CatalogRequest::ReportSick { by, servers, lasting } => {
             sick_reports::report(connection, now, *by, servers, *lasting)
         }
+        CatalogRequest::Changes(request) => change_log::answer(connection, now, request),
         CatalogRequest::AccessKeys(request) => {
             access_keys::answer(connection, now, request).map(CatalogAnswer::AccessKeys)
         }

@@ -195,6 +195,12 @@ impl FromSql for Column<Properties> {
     }
 }
 
+impl FromSql for Column<lode_core::catalog::UploadRecord> {
+    fn column_result(value: ValueRef<'_>) -> FromSqlResult<Self> {
+        parsed(value.as_str()?).map(Self)
+    }
+}
+
 impl FromSql for Column<S3ETag> {
     fn column_result(value: ValueRef<'_>) -> FromSqlResult<Self> {
         parsed(value.as_str()?).map(Self)

@@ -7,12 +7,13 @@ use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use rusqlite::{Connection, TransactionBehavior};
 use smol::channel::Receiver;
 
+use super::change_log::carry_out;
 use super::checkpoint::Checkpoints;
 use super::failure::{is_full, reason};
 use super::journal::has_surely_forgotten;
 use super::open::check_schema;
 use super::place::FileId;
-use super::request::{carry_out, rows_of, stores_an_object};
+use super::request::{rows_of, stores_an_object};
 use super::room::Reserve;
 use crate::clock::time_of_day;
 

@@ -29,9 +29,9 @@ pub(in crate::cli) enum BucketAction {
     Delete(OneBucketArgs),
     /// Show all buckets, how much they hold and may hold, how many old versions they keep, and whether they are public
     ///
-    /// Lode uses two more buckets itself, once S3 clients need them. `lode.uploads` contains the parts of uploads, also
-    /// those of finished objects, which count in their own bucket too. `lode.buckets` records the versioning of
-    /// buckets.
+    /// Lode uses two more buckets itself, once it needs them. `lode.uploads` contains the parts of uploads, also
+    /// those of finished objects, which count in their own bucket too. `lode.buckets` has the change log, for the
+    /// recovery of the catalog.
     List {
         #[command(flatten)]
         cluster: ClusterArgs,

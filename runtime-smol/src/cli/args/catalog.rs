@@ -9,12 +9,12 @@ use lode_smol::catalog::CatalogUrl;
 
 use super::client::OutputArgs;
 use super::cluster_key::KeyFileArgs;
-use super::rebuild::SettingsArgs;
+use super::rebuild::{EarlierBuckets, SettingsArgs};
 use super::tls::CommandTlsArgs;
 use super::values::{CatalogParser, address_or_disk, server_address};
 use crate::cli::exit::EXIT_STATUS_HELP;
 
-/// Back up the catalog, bring a restored one up to date, or move it to PostgreSQL
+/// Back up the catalog, recover it, or move it to PostgreSQL
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(in crate::cli) struct CatalogArgs {
@@ -28,18 +28,23 @@ pub(in crate::cli) enum CatalogAction {
     ///
     /// The backup is one complete file. For a catalog in PostgreSQL, use its own tools, such as pg_dump.
     Backup(SaveArgs),
-    /// Add to a restored catalog what was written since its backup
+    /// Mend a catalog that is lost, restored from a backup, or behind
     ///
-    /// Objects that were written since the backup come back, and versions that were overwritten since then go. The
-    /// command learns this from the data servers and changes nothing on them. API servers can keep running; they refuse
-    /// writes until the command has finished. If access keys or settings of buckets were changed since the backup, the
-    /// command needs the root key to bring them up to date, too.
+    /// The command reads all data servers and the change log on them, and changes nothing there. What clients were told is
+    /// done holds again: objects, deletions, tags, locks, ACLs, buckets and access keys. If the catalog does not exist, it is
+    /// created. If the API servers have a root key, give the command the same one.
+    ///
+    /// API servers can keep running; they refuse writes until the command has finished. If it is interrupted, run it again. It
+    /// sorts in a temporary file of about 3 KB for each object: in TMPDIR, or else beside an SQLite catalog or in /var/tmp.
+    Recover(RecoverArgs),
+
+    /// Like `recover`, for a catalog that exists, with all data servers named
     Reconcile(ReconcileArgs),
     /// Use a restored catalog as it is, and give up what was written since its backup
     ///
     /// Writes are possible again within seconds. Later, data that the catalog does not know is deleted from the data
     /// servers. Objects that were overwritten or deleted since the backup have no copies left: they are listed, but
-    /// cannot be read. The command says how many these are. `lode catalog reconcile` is safer: it loses nothing.
+    /// cannot be read. The command says how many these are. `lode catalog recover` is safer: it loses nothing.
     ///
     /// Nothing is changed if locked versions or their locks would be given up, or if a data server cannot be read.
     Accept(AcceptArgs),
@@ -49,7 +54,7 @@ pub(in crate::cli) enum CatalogAction {
     /// one up, or if two clusters share their data servers. Nothing is deleted, and API servers can keep running.
     ///
     /// The empty catalog has no keys and settings: its plain interface is open until you run `lode key require on`. To get the
-    /// objects of a lost catalog back, restore its backup or use `lode rebuild-catalog`.
+    /// objects of a lost catalog back, use `lode catalog recover`.
     StartAfresh(StartAfreshArgs),
     /// Move an SQLite catalog to PostgreSQL, so that more machines can join
     ///
@@ -131,13 +136,44 @@ pub(in crate::cli) struct EncryptionKeysArgs {
 }
 
 #[derive(Debug, Args)]
-pub(in crate::cli) struct ReconcileArgs {
-    #[command(flatten)]
-    pub(in crate::cli) place: CatalogPlace,
+pub(in crate::cli) struct RecoverArgs {
+    /// Addresses of data servers, or the --cluster-address of machines
+    ///
+    /// One data server is enough, because each knows the others. None is needed if the catalog knows one. Machines of `lode
+    /// server` must all be named, unless you use --bus.
+    #[arg(long = "data", value_name = "HOST:PORT", value_parser = server_address, num_args = 1..)]
+    pub(in crate::cli) data_servers: Vec<ServerAddress>,
 
+    /// Without --data: find the data servers by their heartbeats on this broker
+    #[arg(long, value_name = "URL", env = "RABBITMQ_SERVER", hide_env_values = true)]
+    pub(in crate::cli) bus: Option<String>,
+
+    /// What to do with objects of a bucket that was created again under its name, if its deletion is not in the change log
+    ///
+    /// `drop`: clients had deleted the earlier bucket. `keep`: the catalog was lost, an empty one was used for a while, and
+    /// clients created the bucket again there. Without this option, the command stops if there are such objects.
+    #[arg(long, value_name = "WHAT", value_enum)]
+    pub(in crate::cli) earlier_buckets: Option<EarlierBuckets>,
+
+    #[command(flatten)]
+    pub(in crate::cli) recovery: RecoveryArgs,
+}
+
+#[derive(Debug, Args)]
+pub(in crate::cli) struct ReconcileArgs {
     /// Addresses of all data servers of the cluster; the --cluster-address of a machine stands for all of its disks
     #[arg(long = "data", value_name = "HOST:PORT", value_parser = server_address, required = true, num_args = 1..)]
     pub(in crate::cli) data_servers: Vec<ServerAddress>,
+
+    #[command(flatten)]
+    pub(in crate::cli) recovery: RecoveryArgs,
+}
+
+// What `recover` and `reconcile` have in common.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct RecoveryArgs {
+    #[command(flatten)]
+    pub(in crate::cli) place: CatalogPlace,
 
     /// Addresses of data servers, or ids of disks, to leave out because they are down or lost
     ///
@@ -154,6 +190,10 @@ pub(in crate::cli) struct ReconcileArgs {
     /// noticing. Look at it with --dry-run first. API servers refuse writes until the command has finished.
     #[arg(long)]
     pub(in crate::cli) set_aside: bool,
+
+    /// Go on if all copies of a part of the change log are damaged. Removals, ACLs, keys and settings may then be out of date
+    #[arg(long)]
+    pub(in crate::cli) skip_damaged_log: bool,
 
     #[command(flatten)]
     pub(in crate::cli) settings: SettingsArgs,
@@ -226,7 +266,8 @@ impl CatalogArgs {
     pub(in crate::cli) const fn output(&self) -> OutputArgs {
         match &self.action {
             CatalogAction::Backup(args) => args.output,
-            CatalogAction::Reconcile(args) => args.output,
+            CatalogAction::Recover(args) => args.recovery.output,
+            CatalogAction::Reconcile(args) => args.recovery.output,
             CatalogAction::Accept(args) => args.output,
             CatalogAction::StartAfresh(args) => args.output,
             CatalogAction::Move(args) => args.output,
@@ -240,8 +281,7 @@ impl CatalogArgs {
 const EXAMPLES: &str = "\
 Examples:
   lode catalog backup /backup/catalog.db --catalog sqlite:/var/lib/lode/catalog.db --replace
-  lode catalog reconcile --catalog sqlite:/var/lib/lode/catalog.db \\
-      --data 10.0.0.11:7501 10.0.0.12:7501 10.0.0.13:7501
+  lode catalog recover --catalog sqlite:/var/lib/lode/catalog.db --data 10.0.0.11:7501
   lode catalog move --catalog sqlite:/var/lib/lode/catalog.db --to postgres://lode@db/lode
   lode catalog export-settings /backup/settings.json --catalog postgres://lode@db/lode --replace
 ";

@@ -16,17 +16,10 @@ use super::tls::CommandTlsArgs;
 use super::values::{CatalogParser, address_or_disk, server_address};
 use crate::cli::exit::EXIT_STATUS_HELP;
 
-/// Rebuild a lost catalog from the data servers
+/// Like `lode catalog recover`, into a new catalog, with all data servers named
 ///
-/// Each copy on a data server contains the name and version of its object. This command reads them all and writes a new
-/// catalog. Stop all API servers first, and start them with the new catalog afterwards.
-///
-/// If the API servers have a root key, the data servers also have an encrypted copy of the access keys and the settings of
-/// buckets. Give this command the same root key, and they come back, too.
-///
-/// The new catalog can differ from the lost one in two ways. Versions that were deleted shortly before the loss can
-/// come back, if a data server still holds them. And if all versions of an object had been deleted for good, its
-/// version numbers start at 1 again.
+/// Stop all API servers first, and start them with the new catalog afterwards. If they have a root key, give this command the
+/// same one: the access keys are encrypted with it.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES, after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"))]
 pub(in crate::cli) struct RebuildArgs {
@@ -113,6 +106,12 @@ pub(in crate::cli) struct SettingsArgs {
     /// that are not used are given up for good.
     #[arg(long = "settings", value_name = "ID")]
     pub(in crate::cli) which: Option<WhichSettings>,
+}
+
+impl SettingsArgs {
+    pub(in crate::cli) fn is_given_up(&self) -> bool {
+        self.which == Some(WhichSettings::None)
+    }
 }
 
 /// Which copy of the settings to use.

@@ -3,7 +3,7 @@
 use lode_smol::catalog::{CatalogUrl, MoveProgress, PostgresCatalog, move_to_postgres};
 use serde_json::json;
 
-use super::versions;
+use super::report::versions;
 use crate::cli::args::MoveArgs;
 use crate::cli::failure::Failure;
 use crate::cli::output::Output;

@@ -17,7 +17,7 @@ pub(super) async fn run(args: &StartAfreshArgs, output: Output) -> Result<(), Fa
     let told = if was_unused {
         format!(
             "{url} is used from now on; API servers accept requests within seconds\n\
-             The objects of other catalogs stay on the data servers, and `lode rebuild-catalog` still finds them\n\
+             The objects of other catalogs stay on the data servers, and `lode catalog recover` still finds them\n\
              The new catalog has none of their keys and settings: `lode key require on` closes the plain interface\n"
         )
     } else {

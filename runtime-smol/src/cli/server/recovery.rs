@@ -1,40 +1,35 @@
 //! Makes the catalog of one machine fit its disks, before any client is served.
 //!
 //! [`recover`] does that. All blobs on the disks belong to this store, and no API server runs yet. So it needs none of
-//! the choices and waits of `lode rebuild-catalog` and `lode catalog reconcile`. It can be interrupted at any time.
+//! the choices and waits of `lode catalog recover`. It can be interrupted at any time.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use lode_core::address::DiskId;
-use lode_core::catalog::rebuild::{Rebuild, Rebuilt};
-use lode_core::catalog::settings_copy::{FoundSettings, Series};
+use lode_core::address::{DiskId, ServerAddress};
+use lode_core::catalog::Bucket;
+use lode_core::catalog::settings_copy::FoundSettings;
 use lode_core::catalog::stale::{CatalogId, CatalogStanding};
-use lode_core::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Retention, State, Version,
-};
 use lode_core::copies::Copies;
 use lode_core::disk_set::{CatalogFile, CatalogStep, OwnCatalog};
+use lode_core::recovery::{Choices, Event, Options, Recovery, SettingsSource};
 use lode_smol::catalog::Catalog;
 use lode_smol::catalog::sqlite::{OpenError, SqliteCatalog};
 use lode_smol::http::client::HttpClient;
-use lode_smol::rebuild::{self, ReconcileError, Scope};
-use lode_smol::settings::{self, Settings, Surplus};
+use lode_smol::rebuild::{self, AskError};
+use lode_smol::recovery::{Recoverer, new_id};
 
 use super::folder::Dir;
 use super::store::{Disk, Store};
 use super::survey::cannot_write;
 use super::systemd;
-use crate::cli::catalog::BELIEVED_FOR;
+use crate::cli::catalog::report::{Report, Reporter, listed, versions};
 use crate::cli::failure::Failure;
+use crate::cli::settings_copy::source_of;
 
 /// How often long work is reported.
 const REPORT_EVERY: Duration = Duration::from_secs(5);
-
-const NO_SETTINGS: &str =
-    "but without access keys and settings: buckets keep all old versions until you run `lode bucket set`";
 
 /// Returns a catalog that knows all that the working disks hold, and says in the log what that took.
 ///
@@ -68,13 +63,9 @@ pub(super) async fn recover(
                 tracing::warn!("the catalog is lost, because {reason}: rebuilding it from {disks} disks")
             }
         }
-        let Some(blobs) = find(store, client).await? else { continue };
-        return match opened {
-            Ok((catalog, standing)) => {
-                reconcile(store, client, blobs, &catalog, standing).await.map(|()| Arc::new(catalog))
-            }
-            Err(_) => rebuild(store, client, blobs).await.map(Arc::new),
-        };
+        if let Some(catalog) = mend(store, client, opened.ok().map(|(catalog, _)| catalog)).await? {
+            return Ok(Arc::new(catalog));
+        }
     }
 }
 
@@ -152,109 +143,83 @@ async fn create(store: &mut Store) -> Result<SqliteCatalog, Failure> {
     finish(store, &catalog, disk, &dir).await.map(|()| catalog)
 }
 
-/// Makes the next generation of the catalog.
-async fn rebuild(store: &mut Store, client: &HttpClient, mut blobs: Rebuild) -> Result<SqliteCatalog, Failure> {
-    let copy = read_settings(store, client, &blobs.settings()).await;
-    blobs.keep_settings(copy.as_ref().map(|(series, _)| *series));
-    let settings = copy.map(|(_, settings)| settings);
-    // Without the settings, nobody knows which old versions are wanted.
-    let least = if settings.is_some() { Retention::Old(0) } else { Retention::Unlimited };
-    let retention = |bucket: &_| retention_in(settings.as_ref(), bucket).unwrap_or(least);
-    let Rebuilt { mut versions, assumed, .. } = blobs.finish_each(retention, BELIEVED_FOR);
-    drop_deleted_buckets(&mut versions, |bucket| settings.as_ref().is_none_or(|it| it.retention_of(bucket).is_some()));
-
-    let ((catalog, disk, dir), mut progress) = (begin(store)?, Progress::new());
-    rebuild::note_reading(&catalog, &store.servers()).await?;
-    let scope = if store.missing().is_empty() { Scope::Whole } else { Scope::Part };
-    let told =
-        |done| progress.report(|| format!("rebuilding the catalog: {done} of {} versions written", versions.len()));
-    rebuild::put_back(&catalog, least, &versions, scope, told).await?;
-    if let Some(settings) = &settings {
-        settings::import(&catalog, settings, Surplus::Stays).await?;
-    }
-    finish(store, &catalog, disk, &dir).await?;
-
-    let objects = versions.iter().filter(|held| !held.path.bucket.is_hidden() && held.record.state != State::Tombstone);
-    let generation = store.set.catalog.own().map_or(0, |own| own.generation);
-    tracing::warn!(
-        "the catalog was rebuilt in {dir} (generation {generation}), with {} versions of objects, {}; ACLs of objects \
-         have to be set again",
-        objects.count(),
-        settings.as_ref().map_or_else(|| NO_SETTINGS.to_owned(), describe),
-    );
-    if assumed > 0 {
-        tracing::warn!(
-            "{assumed} versions were written in the last seconds before a failure, and may have other ids now"
-        );
-    }
-    Ok(catalog)
-}
-
-/// Adds what the disks hold and the catalog lacks.
-async fn reconcile(
+/// Brings the catalog up to date, or makes the next generation of a lost one. `None` if some disks cannot be read: these then
+/// count as missing.
+async fn mend(
     store: &mut Store,
     client: &HttpClient,
-    mut blobs: Rebuild,
-    catalog: &SqliteCatalog,
-    standing: CatalogStanding,
-) -> Result<(), Failure> {
-    let servers = store.servers();
-    let copy = read_settings(store, client, &rebuild::later_settings(catalog, &mut blobs).await?).await;
-    let (settings, kept) = (copy.map(|(_, settings)| settings), rebuild::retentions(catalog).await?);
-    let retention = |bucket: &Bucket| {
-        let most = retention_in(settings.as_ref(), bucket).max(kept.get(bucket).copied());
-        most.unwrap_or(Retention::Unlimited)
+    opened: Option<SqliteCatalog>,
+) -> Result<Option<SqliteCatalog>, Failure> {
+    let (catalog, new) = match opened {
+        Some(catalog) => (catalog, None),
+        None => begin(store).map(|(catalog, disk, dir)| (catalog, Some((disk, dir))))?,
     };
-    let mut found = blobs.finish_each(retention, BELIEVED_FOR);
-    let exists = |bucket: &Bucket| kept.contains_key(bucket) || retention_in(settings.as_ref(), bucket).is_some();
-    drop_deleted_buckets(&mut found.versions, exists);
-    // One commit of each run makes the blobs of that run count as ours.
-    let runs: BTreeMap<_, BlobId> =
-        found.versions.iter().map(|held| (held.record.blob.uploader(), held.record.blob)).collect();
-    let commits: Vec<BlobId> = runs.into_values().collect();
-    let mut difference = rebuild::compare(catalog, &found, &commits, &servers.iter().cloned().collect()).await?;
-    difference.overtaken = without_found(catalog, difference.overtaken, &found.versions).await?;
+    let progress = Mutex::new(Progress::new());
+    let tell = |what: &'static str, done: u64| {
+        progress
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .report(|| format!("recovering the catalog, {what}: {done}"));
+    };
+    let reporter = Reporter::new(false, &tell);
+    let note = |event: Event<'_>| reporter.note(event);
+    let folder = roomy_disk(store).or(store.disks.first()).map(|disk| disk.dir.path().to_owned()).unwrap_or_default();
+    let driver = Recoverer::new(&catalog, client, &folder, &note)?.with_settings_key(store.settings_key.clone());
 
-    rebuild::declare_stale(catalog, standing.id).await?;
-    if let Some(settings) = &settings {
-        settings::replace(catalog, settings).await?;
+    let mut options = Options::new(store.servers().into_iter().collect());
+    (options.lacks_servers, options.is_of_one_server) = (!store.missing().is_empty(), true);
+    // Nothing brings back a batch that is damaged on all disks, and the objects should be served.
+    options.skips_damaged_log = true;
+    let mut recovery = Recovery::begin(&driver, options).await?;
+    let failed =
+        driver.read_servers(&mut recovery, &store.servers(), |copies| tell("reading the disks", copies)).await?;
+    if !failed.is_empty() {
+        return leave_out(store, &failed).map(|()| None);
     }
-    rebuild::hold_pieces(catalog, !store.missing().is_empty()).await?;
-    rebuild::reconcile(catalog, &difference, &commits, &servers).await?;
-    store.set.reconciled(rebuild::standing(catalog, None, &[]).await?.id, &store.working());
-    store.save()?;
-    tracing::warn!(
-        "the catalog is up to date: {} versions were added, {} overwritten ones removed, and {} have no copy{}",
-        difference.missing.iter().filter(|held| !held.path.bucket.is_hidden()).count(),
-        difference.overtaken.iter().filter(|(path, _)| !path.bucket.is_hidden()).count(),
-        difference.without_copy.iter().filter(|(path, _)| !path.bucket.is_hidden()).count(),
-        settings.as_ref().map(|settings| format!("; it now has {}", describe(settings))).unwrap_or_default(),
-    );
-    Ok(())
+    let source = read_settings(store, client, &recovery.later_settings()).await;
+    let mut choices = Choices::default();
+    // Nobody is there to ask, so in doubt an object comes back.
+    choices.keeps_earlier_buckets = true;
+    let id = new_id();
+    recovery.survey(source).await?.mend(choices, id).await?;
+
+    let report = reporter.take();
+    if let Some((disk, dir)) = new {
+        finish(store, &catalog, disk, &dir).await?;
+        let generation = store.set.catalog.own().map_or(0, |own| own.generation);
+        tracing::warn!(
+            "the catalog was rebuilt in {dir} (generation {generation}), with {} versions of objects, {}",
+            report.of_clients,
+            describe(&report),
+        );
+    } else {
+        store.set.reconciled(id, &store.working());
+        store.save()?;
+        tracing::warn!(
+            "the catalog is up to date: {} versions were added, {} overwritten ones removed, and {} have no copy; it got {}",
+            report.of_clients,
+            report.removed.count,
+            report.without_copy.count,
+            describe(&report),
+        );
+    }
+    report.damage().into_iter().for_each(|damage| tracing::warn!("{damage}"));
+    if report.guessed > 0 {
+        let versions = versions(report.guessed);
+        tracing::warn!("{versions} were written in the last seconds before a failure, and may have other ids now");
+    }
+    if !report.unknown_buckets.is_empty() {
+        let buckets = listed(&report.unknown_buckets);
+        tracing::warn!(
+            "no settings were found for {buckets}: those with old versions keep all until you run `lode bucket set`"
+        );
+    }
+    drop(driver);
+    Ok(Some(catalog))
 }
 
-/// Those of these versions that were not found. The others are of a bucket that a disk has created again while it ran apart.
-async fn without_found(
-    catalog: &SqliteCatalog,
-    versions: Vec<(ObjectPath, Version)>,
-    found: &[HeldBlob],
-) -> Result<Vec<(ObjectPath, Version)>, ReconcileError> {
-    let (found, mut gone): (BTreeSet<BlobId>, _) = (found.iter().map(|held| held.record.blob).collect(), Vec::new());
-    for (path, version) in versions {
-        let read = catalog.ask(CatalogRequest::Read { path: path.clone(), version: Some(version) }).await?;
-        if !matches!(read, CatalogAnswer::Found(Some(read)) if found.contains(&read.record.blob)) {
-            gone.push((path, version));
-        }
-    }
-    Ok(gone)
-}
-
-/// Reads what the disks hold. `None` if some cannot be read: these then count as missing.
-async fn find(store: &mut Store, client: &HttpClient) -> Result<Option<Rebuild>, Failure> {
-    let mut progress = Progress::new();
-    let told = |found: &rebuild::Found| progress.report(|| format!("reading the disks: {} copies found", found.copies));
-    let rebuild::Found { rebuild, failed, .. } = rebuild::find(client, &store.servers(), told).await;
-    for (server, error) in &failed {
+fn leave_out(store: &mut Store, failed: &[(ServerAddress, AskError)]) -> Result<(), Failure> {
+    for (server, error) in failed {
         let trouble = format!("{} cannot be read ({error})", store.names(server.disk()));
         store.disks.retain(|disk| Some(disk.id) != server.disk());
         if store.disks.is_empty() {
@@ -262,37 +227,23 @@ async fn find(store: &mut Store, client: &HttpClient) -> Result<Option<Rebuild>,
         }
         tracing::warn!("a folder is left out: {trouble}");
     }
-    // Nobody is there to ask, so in doubt an object comes back.
-    Ok(failed.is_empty().then(|| rebuild.keeping_earlier_buckets().of_one_server()))
+    Ok(())
 }
 
 /// The latest of these copies of the settings that can be read.
-async fn read_settings(store: &Store, client: &HttpClient, found: &[FoundSettings]) -> Option<(Series, Settings)> {
+async fn read_settings(store: &Store, client: &HttpClient, found: &[FoundSettings]) -> SettingsSource {
     for copy in found.iter().rev() {
         match rebuild::read_settings_with(client, copy, &store.settings_key).await {
-            Ok(settings) => return Some((copy.series, settings)),
+            Ok(settings) => return source_of(copy.series, &settings),
             Err(error) => tracing::error!("a copy of the access keys and the settings is left out, because {error}"),
         }
     }
-    None
+    SettingsSource::Log
 }
 
-/// A deleted bucket leaves tombstones for a while, which would bring it back. One with an object always comes back: it may
-/// be newer than the settings.
-fn drop_deleted_buckets(versions: &mut Vec<HeldBlob>, exists: impl Fn(&Bucket) -> bool) {
-    let objects = versions.iter().filter(|held| held.record.state != State::Tombstone);
-    let used: BTreeSet<Bucket> = objects.map(|held| held.path.bucket.clone()).collect();
-    versions
-        .retain(|HeldBlob { path, .. }| path.bucket.is_hidden() || used.contains(&path.bucket) || exists(&path.bucket));
-}
-
-fn retention_in(settings: Option<&Settings>, bucket: &Bucket) -> Option<Retention> {
-    settings?.retention_of(bucket)
-}
-
-fn describe(settings: &Settings) -> String {
-    let buckets = settings.buckets.iter().filter(|bucket| bucket.record.bucket != Bucket::objects());
-    format!("{} access keys and the settings of {} buckets", settings.keys.len(), buckets.count())
+fn describe(report: &Report) -> String {
+    let buckets = report.buckets.iter().filter(|bucket| **bucket != Bucket::objects());
+    format!("{} access keys and the settings of {} buckets", report.access_keys.len(), buckets.count())
 }
 
 /// The disk for a new catalog: the first one that has at least half as much free space as any other. So an operator can put

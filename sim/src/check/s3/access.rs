@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use super::facts::{Facts, SETTINGS_AGE, possible};
 use super::settings::changes_of_key;
-use super::{Judgement, PARTS_COUNT_AGAINST_QUOTAS, SETTINGS_HOLD_AT_ONCE, ensure, uploads};
+use super::{Judgement, ensure, uploads};
 use crate::plan::S3Policy;
 use crate::s3_log::{Asked, Call, Facet, Signer, Told, Value};
 
-/// How long a revoked key works, and a new quota does not, on a server that reaches the catalog.
+/// How long a revoked key works on a server that reaches the catalog.
 const NOTICED_AFTER: Duration = Duration::from_secs(7);
 
 /// How long a revoked key works on a server that does not.
@@ -39,7 +39,7 @@ pub(super) fn policies_work(facts: &Facts<'_>, call: &Call) -> Judgement {
             Some(ensure(is_public, || "the object is not public".to_owned()))
         }
         (Signer::User, Told::Done { .. }) => {
-            let policies = facts.setting_for(call, Facet::Policy, SETTINGS_AGE);
+            let policies = facts.setting_for(call, Facet::Policy);
             let is_denied = policies.iter().all(|policy| *policy == Value::Policy(S3Policy::DenyPuts));
             Some(ensure(!is_denied, || "the policy denies this".to_owned()))
         }
@@ -48,7 +48,7 @@ pub(super) fn policies_work(facts: &Facts<'_>, call: &Call) -> Judgement {
 }
 
 pub(super) fn quotas_work(facts: &Facts<'_>, call: &Call) -> Judgement {
-    let quotas = || facts.setting_for(call, Facet::Quota, NOTICED_AFTER);
+    let quotas = || facts.setting_for(call, Facet::Quota);
     if call.is_refused_with("QuotaExceeded") {
         return Some(ensure(quotas().iter().any(|quota| *quota != Value::Unset), || "there is no quota".to_owned()));
     }
@@ -57,19 +57,10 @@ pub(super) fn quotas_work(facts: &Facts<'_>, call: &Call) -> Judgement {
     };
     let bytes = quotas().into_iter().map(|quota| if let Value::Number(bytes) = quota { Some(bytes) } else { None });
     let quota_bytes = bytes.collect::<Option<Vec<_>>>()?.into_iter().max()?;
-    if !SETTINGS_HOLD_AT_ONCE && (!facts.reaches_catalog(call, NOTICED_AFTER) || has_company(facts, call)) {
-        return None;
-    }
     let used_bytes: usize =
         facts.neighbours(call.key).filter(|key| *key != call.key).map(|key| used(facts, key, call)).sum();
     let fits = (used_bytes + body.0.len()) as u64 <= quota_bytes;
     Some(ensure(fits, || format!("the bucket has at least {used_bytes} bytes, and a quota of {quota_bytes}")))
-}
-
-/// While one write asks the catalog for the quota, the others go on.
-fn has_company(facts: &Facts<'_>, call: &Call) -> bool {
-    let mut others = facts.log.calls.iter().filter(|other| other.server == call.server && other.began != call.began);
-    others.any(|other| other.began < call.ended && other.over() > call.began)
 }
 
 /// How many bytes an object and its uploads had at least, during the whole call.
@@ -90,7 +81,7 @@ fn used(facts: &Facts<'_>, key: u16, call: &Call) -> usize {
     };
     let parts = before().filter_map(|part| {
         let Asked::Part { upload, number, body } = &part.asked else { return None };
-        let counts = PARTS_COUNT_AGAINST_QUOTAS && !is_replaced(part) && uploads::is_open(facts, key, upload, call);
+        let counts = !is_replaced(part) && uploads::is_open(facts, key, upload, call);
         counts.then_some(((upload, number), body.0.len()))
     });
     object + parts.collect::<std::collections::BTreeMap<_, _>>().values().sum::<usize>()

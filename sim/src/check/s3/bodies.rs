@@ -2,7 +2,7 @@
 //! read, unless the faults have destroyed a blob.
 
 use super::facts::Facts;
-use super::{Judgement, SMALL_OBJECTS_KEEP_PARTS, ensure};
+use super::{Judgement, ensure};
 use crate::s3_log::{Asked, Bytes, Call, Moment, Object, Portion, Told};
 
 pub(super) fn was_written(facts: &Facts<'_>, call: &Call) -> Judgement {
@@ -24,7 +24,7 @@ pub(super) fn was_written(facts: &Facts<'_>, call: &Call) -> Judgement {
         (Portion::Range(first, last), _) => got == (first..whole.end.min(last + 1)),
         (Portion::Part(number), Asked::Complete { parts, .. }) => {
             let end_of = |count: u16| parts.iter().take(count.into()).map(|(_, part)| part.0.len()).sum();
-            got == (end_of(number - 1)..end_of(number)) || (!SMALL_OBJECTS_KEEP_PARTS && number == 1 && got == whole)
+            got == (end_of(number - 1)..end_of(number))
         }
         // A copy may have the parts of its source.
         (Portion::Part(_), Asked::Copy { .. }) => true,

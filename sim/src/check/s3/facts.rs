@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use lode_core::time::Instant;
 
-use super::SETTINGS_HOLD_AT_ONCE;
 use crate::plan::LifecycleRule;
 use crate::s3_log::{Asked, Call, DAY, Facet, Log, Moment, NULL, Told, Value, bucket_of, name_of};
 
-/// How long a server may go by the old settings of a bucket.
+/// How long a read may go by the old settings of a bucket.
 pub(super) const SETTINGS_AGE: Duration = Duration::from_secs(3);
 
 pub(super) struct Facts<'a> {
@@ -119,11 +118,9 @@ impl<'a> Facts<'a> {
         moment.earlier_by(self.log.slowness.map_or(Duration::MAX, |slowness| age * slowness))
     }
 
-    /// The values of a setting that a write may go by, on a server that remembers it for so long.
-    pub(super) fn setting_for(&self, write: &Call, facet: Facet, age: Duration) -> Vec<Value> {
-        let start = self.start_of(write);
-        let from = if SETTINGS_HOLD_AT_ONCE { start } else { self.known_since(start, age) };
-        self.setting(write.key, facet, from, write.over())
+    /// The values of a setting that a write may go by. A setting holds for writes once it is acknowledged, on every server.
+    pub(super) fn setting_for(&self, write: &Call, facet: Facet) -> Vec<Value> {
+        self.setting(write.key, facet, self.start_of(write), write.over())
     }
 
     /// Whether the server of a call got all answers from the catalog, during the call and so long before.
@@ -139,7 +136,7 @@ impl<'a> Facts<'a> {
     }
 
     pub(super) fn is_versioned(&self, write: &Call) -> bool {
-        self.setting_for(write, Facet::Versioning, SETTINGS_AGE).iter().all(|mode| *mode == Value::On)
+        self.setting_for(write, Facet::Versioning).iter().all(|mode| *mode == Value::On)
     }
 
     /// The id of the version that a write has made, if that is certain.

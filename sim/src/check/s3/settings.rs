@@ -1,8 +1,8 @@
 //! Checker `s3_settings`: tags, ACLs, locks, access keys, buckets and their settings read back as they were last
 //! acknowledged. A bucket that is created again has no settings.
 
-use super::facts::{Change, Facts, SETTINGS_AGE, possible};
-use super::{Judgement, SETTINGS_HOLD_AT_ONCE, ensure};
+use super::facts::{Change, Facts, possible};
+use super::{Judgement, ensure};
 use crate::plan::SECOND_BUCKET_FROM;
 use crate::s3_log::{Asked, Call, Facet, Listing, NULL, Told, Value, bucket_of};
 
@@ -47,7 +47,7 @@ fn changes_of_version(facts: &Facts<'_>, key: u16, wanted: Facet, id: &str) -> V
         let given = given.into_iter().find(|(facet, _)| *facet == wanted).map(|(_, value)| value.clone());
         let mut values = vec![given.unwrap_or_default()];
         if wanted == Facet::Retention && marks.retention == Value::Unset {
-            values = facts.setting_for(call, Facet::Locks, SETTINGS_AGE);
+            values = facts.setting_for(call, Facet::Locks);
             values.iter_mut().filter(|locks| **locks == Value::On).for_each(|locks| *locks = Value::Unset);
         }
         let change = |value| Change { began: facts.start_of(call), ..Change::by(call, value, own == Some(id)) };
@@ -94,6 +94,5 @@ pub(super) fn buckets_exist(facts: &Facts<'_>, call: &Call) -> Judgement {
 /// In a bucket that keeps versions, the answer to a write has the id of the new one.
 pub(super) fn version_is_named(facts: &Facts<'_>, call: &Call) -> Judgement {
     let (Some(_), Told::Done { version, is_late: false, .. }) = (call.written(), &call.told) else { return None };
-    let is_demanded = SETTINGS_HOLD_AT_ONCE || facts.reaches_catalog(call, std::time::Duration::ZERO);
-    (is_demanded && facts.is_versioned(call)).then(|| ensure(version.is_some(), || "it has no version id".to_owned()))
+    facts.is_versioned(call).then(|| ensure(version.is_some(), || "it has no version id".to_owned()))
 }

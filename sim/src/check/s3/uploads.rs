@@ -3,7 +3,7 @@
 
 use super::bodies::origins;
 use super::facts::Facts;
-use super::{COMPLETE_IS_REPEATABLE, Judgement, ensure};
+use super::{Judgement, ensure};
 use crate::s3_log::{Asked, Call, Entry, Listing, Moment, NULL, Told};
 
 fn of_upload<'a>(facts: &Facts<'a>, key: u16, upload: &str) -> impl Iterator<Item = &'a Call> {
@@ -25,10 +25,6 @@ pub(super) fn is_open(facts: &Facts<'_>, key: u16, upload: &str, call: &Call) ->
 
 pub(super) fn stay(facts: &Facts<'_>, call: &Call) -> Judgement {
     if let Some(entries) = call.listed(&Listing::Uploads) {
-        // A listing leaves out what no data server sends.
-        if !call.is_last || facts.log.has_lost_blobs {
-            return None;
-        }
         let begun = facts.neighbours(call.key).flat_map(|key| facts.of_key(key));
         let mut begun = begun.filter(|begin| matches!(begin.asked, Asked::Begin { .. }));
         let missing = begun.find(|begin| {
@@ -55,8 +51,9 @@ pub(super) fn stay(facts: &Facts<'_>, call: &Call) -> Judgement {
 pub(super) fn end(facts: &Facts<'_>, call: &Call) -> Judgement {
     let ending = |key, upload: &str, before: Moment| {
         of_upload(facts, key, upload).find(|other| {
-            let completes = COMPLETE_IS_REPEATABLE && matches!(other.asked, Asked::Complete { .. });
-            (completes || matches!(other.asked, Asked::Abort { .. })) && other.is_acknowledged() && other.ended < before
+            matches!(other.asked, Asked::Complete { .. } | Asked::Abort { .. })
+                && other.is_acknowledged()
+                && other.ended < before
         })
     };
     let blame = |ending: Option<&Call>| ending.map_or(Ok(()), |ending| Err(format!("the upload had ended: {ending}")));
@@ -82,42 +79,28 @@ pub(super) fn end(facts: &Facts<'_>, call: &Call) -> Judgement {
 
 pub(super) fn complete_once(facts: &Facts<'_>, call: &Call) -> Judgement {
     if let (Asked::Get { version: Some(id), .. }, Told::Object(object)) = (&call.asked, &call.told) {
-        // If a client removes the version while another one completes the upload, that may create it again.
-        let is_upload = origins(facts, call, object).any(|write| write.upload().is_some());
-        let may_return = is_upload && !COMPLETE_IS_REPEATABLE && may_be_removed(facts, call);
         let twin = facts.of_key(call.key).find(|read| match (&read.asked, &read.told) {
             (Asked::Get { version: Some(other), .. }, Told::Object(found)) => {
                 found.stamp == object.stamp && !facts.may_be_same(call.key, id, other) && other != NULL && id != NULL
             }
             _ => false,
         });
-        return Some(twin.filter(|_| !may_return).map_or(Ok(()), |read| Err(format!("it is two versions: {read}"))));
+        return Some(twin.map_or(Ok(()), |read| Err(format!("it is two versions: {read}"))));
     }
-    let Asked::Complete { marks, .. } = &call.asked else { return None };
-    if COMPLETE_IS_REPEATABLE && call.is_refused_with("ConditionalRequestConflict") {
+    let Asked::Complete { .. } = &call.asked else { return None };
+    if call.is_refused_with("ConditionalRequestConflict") {
         return Some(Err("it has no conditions".to_owned()));
     }
     let is_earlier = |other: &&Call| other.asked == call.asked && other.is_acknowledged() && other.ended < call.began;
     let first = facts.writes(call.key).find(is_earlier)?;
     let since = facts.start_of(first);
-    let is_disturbed = if COMPLETE_IS_REPEATABLE {
-        facts.may_lose_bucket(call.key, since, call.ended)
-    } else {
-        let mut others = facts.writes(call.key).filter(|other| other.written() != Some(marks));
-        others.any(|other| other.may_act_between(since, call.ended)) || may_be_removed(facts, call)
-    };
+    let is_disturbed = facts.may_lose_bucket(call.key, since, call.ended);
     let is_same = match (&first.told, &call.told) {
         (Told::Done { name: one, .. }, Told::Done { name: other, .. }) => {
             one == other && facts.id_of(first).zip(facts.id_of(call)).is_none_or(|(one, other)| one == other)
         }
-        _ => call.may_act(),
+        // These refusals come before the upload is looked at.
+        _ => call.may_act() || call.is_refused_with("AccessDenied") || call.is_refused_with("IncompleteBody"),
     };
     (!is_disturbed).then(|| ensure(is_same, || format!("another answer came before: {first}")))
-}
-
-/// Whether anything of the object may have been deleted before the end of the call.
-fn may_be_removed(facts: &Facts<'_>, call: &Call) -> bool {
-    let days = |rule: &crate::plan::LifecycleRule| rule.current_days.into_iter().chain(rule.noncurrent_days).min();
-    facts.may_be_deleted(call.key, Moment::START, call.ended)
-        || facts.may_expire(call.key, days, Moment::START.at, call.ended)
 }

@@ -58,7 +58,12 @@ impl World<'_> {
             VersionEffect::AskCatalog { ask, what } => self.ask_catalog(asker, Waiter::Machine(ask), what),
             VersionEffect::UploadCopies { request, copies, blob, description, quorum: _, terms } => {
                 let name = self.blob_id(blob);
-                self.describe(name, description);
+                // Data servers get these properties behind the body.
+                let mut properties = description.properties().clone();
+                if let Some(later) = self.task(asker.node, request).and_then(|task| task.described.as_ref()) {
+                    let _is_refused_if_too_long = properties.extend(later);
+                }
+                self.describe(name, description.with_properties(properties));
                 self.begin_copies(asker, request, copies, blob, terms);
             }
             VersionEffect::StoreMarker { copies, blob, description, patience } => {

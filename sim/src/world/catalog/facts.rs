@@ -4,6 +4,7 @@ use lode_core::address::ServerAddress;
 use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Garbage, Key, State, Written};
 
 use super::Claim;
+use crate::coverage::Point;
 use crate::history::{Committed, Gone, KnownStale, NameId, Retired};
 use crate::node::Node;
 use crate::trace::MarkKind;
@@ -17,6 +18,7 @@ impl World<'_> {
     }
 
     pub(super) fn note_transaction(&mut self, what: &CatalogRequest, answer: &CatalogAnswer) {
+        self.take_snapshot_if_due(what);
         match (what, answer) {
             (
                 CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit),
@@ -24,6 +26,11 @@ impl World<'_> {
             ) => {
                 self.note_commit(commit, written);
             }
+            (CatalogRequest::ShareBlob { manifest, .. }, CatalogAnswer::Written(written)) => {
+                self.hit(Point::S3Shared);
+                self.note_commit(manifest, written);
+            }
+            (CatalogRequest::ShareBlob { .. }, CatalogAnswer::PreconditionFailed) => self.hit(Point::S3NotShared),
             (CatalogRequest::RemoveVersion { .. } | CatalogRequest::Lock(_), CatalogAnswer::Removed(Some(garbage))) => {
                 self.note_gone(garbage);
             }
@@ -59,6 +66,7 @@ impl World<'_> {
                 | CatalogRequest::List(_)
                 | CatalogRequest::ListTagged(_)
                 | CatalogRequest::ListUploads { .. }
+                | CatalogRequest::Upload(_)
                 | CatalogRequest::Settle { .. }
                 | CatalogRequest::Register { .. }
                 | CatalogRequest::Retire { .. }
@@ -71,6 +79,7 @@ impl World<'_> {
                 | CatalogRequest::ClaimRepair { .. }
                 | CatalogRequest::SetBucket { .. }
                 | CatalogRequest::Buckets
+                | CatalogRequest::Changes(_)
                 | CatalogRequest::AccessKeys(_)
                 | CatalogRequest::CreateBucket { .. }
                 | CatalogRequest::DeleteBucket { .. }
@@ -80,6 +89,7 @@ impl World<'_> {
                 | CatalogRequest::BucketSettings { .. }
                 | CatalogRequest::BucketConfiguration { .. }
                 | CatalogRequest::CommitMarker(_)
+                | CatalogRequest::ShareBlob { .. }
                 | CatalogRequest::SetVersioning { .. }
                 | CatalogRequest::RestoreVersioning { .. }
                 | CatalogRequest::ListVersions(_)

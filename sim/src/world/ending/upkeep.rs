@@ -115,7 +115,7 @@ impl World<'_> {
         self.check_repair_time(self.kept_up_since.unwrap_or(self.now));
         let complaints = self.complaints();
         if complaints.is_empty() && self.history.outside.is_empty() {
-            self.check_rebuild();
+            self.check_recovery();
         }
         for (checker, node, text) in complaints {
             self.violated(checker, node, text);

@@ -38,6 +38,7 @@ pub(crate) fn catalog_request(request: &CatalogRequest) -> String {
             format!("commit {key} as {}, {blob} on {holders}", state(&commit.state))
         }
         CatalogRequest::RemoveVersion { path, version } => format!("remove version {version} of {}", path.key),
+        CatalogRequest::ShareBlob { manifest, version } => format!("share version {version} of {}", manifest.path.key),
         CatalogRequest::ReadMany { keys, .. } => format!("read {} keys", keys.len()),
         CatalogRequest::Read { path, version: None } => format!("read {}", path.key),
         CatalogRequest::Read { path, version: Some(version) } => format!("read version {version} of {}", path.key),
@@ -61,6 +62,7 @@ pub(crate) fn catalog_request(request: &CatalogRequest) -> String {
         CatalogRequest::ReleaseRepair { blob, .. } => format!("release {blob}"),
         CatalogRequest::SetBucket { .. } => "set the bucket".to_owned(),
         CatalogRequest::Buckets => "buckets".to_owned(),
+        CatalogRequest::Changes(_) => "change log".to_owned(),
         CatalogRequest::AccessKeys(_) => "access keys".to_owned(),
         CatalogRequest::CreateBucket { bucket } => format!("create bucket {bucket}"),
         CatalogRequest::DeleteBucket { bucket } => format!("delete bucket {bucket}"),
@@ -93,7 +95,10 @@ pub(crate) fn catalog_request(request: &CatalogRequest) -> String {
             format!("clear up to {limit} versions, and parts after {parts_after:?}")
         }
         CatalogRequest::ExpireTombstones { paths, .. } => format!("let up to {} tombstones expire", paths.len()),
-        CatalogRequest::ListUploads { .. } => "list uploads".to_owned(),
+        CatalogRequest::ListUploads { .. } => "list markers of uploads".to_owned(),
+        CatalogRequest::Upload(request) => {
+            (if request.writes() { "change an upload" } else { "read uploads" }).to_owned()
+        }
         CatalogRequest::HoldPieces { hold } => format!("hold pieces: {hold}"),
         CatalogRequest::Lock(LockRequest::Change { path, version, .. }) => {
             format!("change the lock of version {version} of {}", path.key)
@@ -136,6 +141,9 @@ pub(super) fn catalog_answer(answer: &CatalogAnswer) -> String {
         CatalogAnswer::Condemned => "condemned".to_owned(),
         CatalogAnswer::NoSuchBucket => "no such bucket".to_owned(),
         CatalogAnswer::NoSuchUpload => "no such upload".to_owned(),
+        CatalogAnswer::Upload(row) => format!("the upload is open: {}", row.as_ref().is_some_and(|row| row.is_open())),
+        CatalogAnswer::UploadParts(found) => format!("{} parts", found.parts.len()),
+        CatalogAnswer::Uploads(uploads) => format!("{} uploads", uploads.len()),
         CatalogAnswer::BucketSizes(sizes) => format!("sizes of buckets: {}", sizes.is_some()),
         CatalogAnswer::Cleared(has_more) => format!("cleared; there may be more: {has_more}"),
         CatalogAnswer::Removed(Some(_)) => "removed".to_owned(),
@@ -178,6 +186,7 @@ pub(super) fn catalog_answer(answer: &CatalogAnswer) -> String {
         CatalogAnswer::BucketNotEmpty => "the bucket is not empty".to_owned(),
         CatalogAnswer::BucketShrunk => "a part of the bucket is cleared".to_owned(),
         CatalogAnswer::BucketRecords(buckets) => format!("{} buckets", buckets.len()),
+        CatalogAnswer::Changes(page) => format!("{} changes", page.changes.len()),
         CatalogAnswer::AccessKeys(_) => "about access keys".to_owned(),
         CatalogAnswer::BucketSettings(settings) => format!("settings: {}", settings.is_some()),
         CatalogAnswer::ListedVersions(page) => {

@@ -13,6 +13,7 @@ use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath, Version};
 use lode_core::checksum::Checksum;
 use lode_core::refusal::Refusal;
+use lode_core::s3::access::AccessKey;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
 use lode_core::s3::encryption::Salt;
@@ -46,8 +47,10 @@ pub(super) fn settings(seed: u64) -> Settings {
     settings.root = Some(Arc::new(access_key(ROOT)));
     settings.calendar = Calendar::new(DAY);
     settings.min_part_bytes = chance.u64(1..=32);
+    (settings.spare_batches, settings.replaced_batches_stay) = (seed % 6, Duration::from_secs(1));
     settings.max_copied_bytes = COPIED_BYTES >> chance.u32(0..4);
     settings.large_object_bytes = chance.u64(100..=COPIED_BYTES);
+    settings.max_listed_uploads = chance.usize(0..=2);
     settings
 }
 
@@ -171,6 +174,11 @@ impl Host for Server {
         algorithm: ChecksumAlgorithm,
     ) -> BoxFuture<'_, Result<S3Checksum, Refusal>> {
         Box::pin(async move { Ok(sum_of(&self.read_all(SourceQueue::new(sources)).await?, algorithm)) })
+    }
+
+    /// All keys have the same secret and the same rights, so the id is enough.
+    fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>> {
+        Box::pin(std::future::ready(Some(key.id.to_string())))
     }
 
     fn blob_checksum(&self, content: &[u8]) -> Checksum {

@@ -114,7 +114,7 @@ pub(super) fn user_of(number: u16) -> String {
     format!("user-{number}")
 }
 
-pub(super) fn access_key(id: &str) -> AccessKey {
+pub(crate) fn access_key(id: &str) -> AccessKey {
     let key = AccessKey::new(parsed(id), SecretKey::new(SECRET.to_owned()), String::new(), Access::FULL);
     key.unwrap_or_else(|error| unreachable!("this is a key: {error}"))
 }

@@ -7,9 +7,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use crate::world::checksum_of;
 use lode_core::api_server::messages::versions::{VersionHead, VersionOperation};
 use lode_core::api_server::messages::{ApiInput, ApiResponse};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::checksum::Checksum;
 use lode_core::time::{Instant, WallTime};
 
 use super::http::{Received, Sent};
@@ -83,7 +85,7 @@ struct Papers {
     numbers: BTreeMap<Bytes, ContentId>,
 }
 
-pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(in crate::world) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -130,6 +132,11 @@ impl Desk {
             contents.push(bytes.clone());
             ContentId(FIRST_CONTENT + u32::try_from(contents.len() - 1).unwrap_or(0))
         })
+    }
+
+    pub(super) fn bytes_with(&self, checksum: Checksum) -> Option<Bytes> {
+        let papers = locked(&self.0);
+        papers.numbers.iter().find(|(_, number)| checksum_of(**number) == checksum).map(|(bytes, _)| bytes.clone())
     }
 
     pub(super) fn bytes_of(&self, content: ContentId) -> Option<Bytes> {

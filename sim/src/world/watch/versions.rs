@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::RelayFailure;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput};
-use lode_core::catalog::{CatalogRequest, Commit};
+use lode_core::catalog::{CatalogRequest, Commit, changes};
 use lode_core::id::{OperationId, RequestId};
 
 use super::{ApiWatch, Noticed};
@@ -60,7 +60,10 @@ impl World<'_> {
     pub(super) fn watch_version_effect(&mut self, node: Node, watch: &mut ApiWatch, effect: &VersionEffect) {
         match effect {
             VersionEffect::AskCatalog {
-                what: CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit),
+                what:
+                    CatalogRequest::Commit(commit)
+                    | CatalogRequest::CommitMarker(commit)
+                    | CatalogRequest::ShareBlob { manifest: commit, .. },
                 ..
             } => {
                 self.watch_commit(node, watch, commit);
@@ -71,9 +74,9 @@ impl World<'_> {
                 let blob = self.blob_id(*blob);
                 watch.markers.entry(blob).or_insert(copies.len());
             }
-            VersionEffect::UploadCopies { request, copies, blob, .. } => {
+            VersionEffect::UploadCopies { request, copies, blob, description, .. } => {
                 for (_, server) in copies {
-                    self.watch_upload(node, watch, *request, server);
+                    self.watch_upload(node, watch, *request, server, description.path == changes::path());
                 }
                 let blob = self.blob_id(*blob);
                 if let Some(open) = watch.open.get_mut(request) {

@@ -62,6 +62,16 @@ fn a_key_is_written_while_it_is_forgotten() {
 }
 
 #[test]
+fn an_upload_ends_once() {
+    uploads::an_upload_ends_once(&two_handles(), some_or_all(20, 200));
+}
+
+#[test]
+fn a_version_is_shared_once() {
+    super::sharing::a_version_is_shared_once(&two_handles(), some_or_all(20, 200));
+}
+
+#[test]
 fn an_object_that_is_copied_has_its_parts() {
     uploads::a_copy_has_its_parts(&two_handles(), some_or_all(30, 300));
 }

@@ -3,17 +3,20 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use lode_core::catalog::changes::{ChangeRequest, Subject};
 use lode_core::catalog::model::Catalog as Model;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::uploads::query_of_uploads;
-use lode_core::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogRequest, KeyAnswer, ObjectPath, Version};
+use lode_core::catalog::{
+    Bucket, BucketRecord, CatalogAnswer, CatalogRequest, KeyAnswer, ObjectPath, Upload, UploadRequest, Version,
+};
 use lode_core::time::WallTime;
 use lode_smol::catalog::Catalog;
 use proptest::strategy::Strategy as _;
 use proptest::test_runner::{Config, TestCaseError, TestRunner};
 
 use super::requests::{all_that_is_there, sequence};
-use super::{tombstones, traps, uploads};
+use super::{sharing, tombstones, traps, uploads};
 
 /// Every version that is committed here is written later than this time.
 const OUR_DAYS_MILLIS: u64 = 1_600_000_000_000;
@@ -31,11 +34,23 @@ pub(crate) fn agree_with_the_model(cases: u32, new_and_empty: impl Fn() -> Box<d
         let catalog = new_and_empty();
         let compared = Compared::with(&*catalog);
         let all = all_that_is_there().into_iter().chain(uploads::all_that_is_there());
-        requests.into_iter().chain(all).try_for_each(|request| compared.ask(&request))
+        let changes = [true, false].map(|only_marked| ChangeRequest::List { only_marked, after: None, limit: 1000 });
+        requests
+            .into_iter()
+            .chain(all)
+            .chain(changes.map(CatalogRequest::Changes))
+            .try_for_each(|request| compared.ask(&request))
     };
-    traps::all().into_iter().chain(uploads::traps()).try_for_each(agree).unwrap_or_else(|error| panic!("{error}"));
+    traps::all()
+        .into_iter()
+        .chain(uploads::traps())
+        .chain([sharing::trap()])
+        .try_for_each(agree)
+        .unwrap_or_else(|error| panic!("{error}"));
     let config = Config { cases, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };
-    for sequences in [sequence().boxed(), uploads::sequence().boxed(), tombstones::sequence().boxed()] {
+    for sequences in
+        [sequence().boxed(), uploads::sequence().boxed(), sharing::sequence().boxed(), tombstones::sequence().boxed()]
+    {
         TestRunner::new(config.clone()).run(&sequences, agree).unwrap_or_else(|error| panic!("{error}"));
     }
 }
@@ -99,8 +114,12 @@ type OnTime<'a> = &'a mut dyn FnMut(&ObjectPath, Version, &mut WallTime) -> Resu
 
 /// Calls `on` with the time of each version in the answer.
 fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_>) -> Result<(), TestCaseError> {
-    if let (CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit), CatalogAnswer::Written(written)) =
-        (request, &mut *answer)
+    if let (
+        CatalogRequest::Commit(commit)
+        | CatalogRequest::CommitMarker(commit)
+        | CatalogRequest::ShareBlob { manifest: commit, .. },
+        CatalogAnswer::Written(written),
+    ) = (request, &mut *answer)
     {
         let version = written.version;
         written.written.as_mut().map_or(Ok(()), |at| on(&commit.path, version, at))?;
@@ -129,6 +148,14 @@ fn each_time(request: &CatalogRequest, answer: &mut CatalogAnswer, on: OnTime<'_
         for listed in &mut page.versions {
             let path = ObjectPath { bucket: query.bucket.clone(), key: listed.key.clone() };
             on(&path, listed.version, &mut listed.written)?;
+        }
+    }
+    if let (CatalogRequest::Upload(UploadRequest::Parts { path, .. }), CatalogAnswer::UploadParts(found)) =
+        (request, &mut *answer)
+    {
+        found.current.iter_mut().try_for_each(|record| on(path, record.version, &mut record.written))?;
+        for (key, record) in &mut found.parts {
+            on(&ObjectPath { bucket: Bucket::uploads(), key: key.clone() }, record.version, &mut record.written)?;
         }
     }
     let uploads = query_of_uploads(None, 1);
@@ -160,7 +187,20 @@ fn forget_creations(answer: &mut CatalogAnswer) {
             versioning.since = WallTime::from_millis(1);
         }
     };
-    if let CatalogAnswer::BucketRecords(buckets) = answer {
+    let forget_recent = |at: &mut WallTime| {
+        if at.as_millis() >= OUR_DAYS_MILLIS {
+            *at = WallTime::EPOCH;
+        }
+    };
+    let forget_times =
+        |upload: &mut Upload| upload.ended.iter_mut().chain([&mut upload.record.begun]).for_each(forget_recent);
+    if let CatalogAnswer::Upload(Some(upload)) = answer {
+        forget_times(upload);
+    } else if let CatalogAnswer::UploadParts(found) = answer {
+        found.upload.iter_mut().for_each(forget_times);
+    } else if let CatalogAnswer::Uploads(records) = answer {
+        records.iter_mut().for_each(|record| forget_recent(&mut record.begun));
+    } else if let CatalogAnswer::BucketRecords(buckets) = answer {
         buckets.iter_mut().for_each(forget);
     } else if let CatalogAnswer::BucketSettings(Some(settings)) = answer {
         forget(&mut settings.record);
@@ -168,6 +208,17 @@ fn forget_creations(answer: &mut CatalogAnswer) {
         keys.iter_mut().for_each(|key| key.created = WallTime::EPOCH);
     } else if let CatalogAnswer::LifecycleTurn(Some(turn)) = answer {
         turn.now = WallTime::EPOCH;
+    } else if let CatalogAnswer::Changes(page) = answer {
+        page.is_partial &= !page.changes.is_empty();
+        for change in &mut page.changes {
+            change.revision = 0;
+            if let Subject::Deletion { created: Some(created), .. } = &mut change.subject {
+                *created = WallTime::EPOCH;
+            }
+        }
+        // The model's clock stands still, so buckets of one name may have been created at the same time.
+        page.changes.sort_by(|one, other| one.subject.cmp(&other.subject));
+        page.changes.dedup();
     } else if let CatalogAnswer::Compared(standing) = answer {
         standing.id = CatalogId::new(0);
     }

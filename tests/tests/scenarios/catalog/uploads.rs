@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use lode_core::catalog::pieces::{Pieces, parts_prefix, upload_path};
+use lode_core::catalog::stale::HeldVersion;
 use lode_core::catalog::uploads::single::single_upload;
 use lode_core::catalog::{
     Bucket, CatalogAnswer, CatalogRequest, Commit, HeldBlob, Metadata, ObjectPath, Properties, Retention, State,
-    Stored, Version, VersionRecord,
+    Stored, UploadQuery, UploadRecord, UploadRequest, Version, VersionRecord,
 };
 use lode_core::checksum::Checksum;
 use lode_core::conditions::Conditions;
@@ -21,14 +22,18 @@ use super::{ask, blob, path};
 
 /// Requests about two uploads, two single ones, their parts, and three objects that may consist of them.
 pub(crate) fn sequence() -> impl Strategy<Value = Vec<CatalogRequest>> {
-    vec(request(), 1..60).prop_map(|requests| {
+    (vec(row_request(), 0..4), vec(request(), 1..60)).prop_map(|(rows, requests)| {
         let create = CatalogRequest::CreateBucket { bucket: Bucket::uploads() };
-        [create].into_iter().chain(requests).collect()
+        [create, CatalogRequest::CreateBucket { bucket: other_bucket() }]
+            .into_iter()
+            .chain(rows)
+            .chain(requests)
+            .collect()
     })
 }
 
 /// Sequences that random generation rarely produces.
-pub(crate) fn traps() -> [Vec<CatalogRequest>; 2] {
+pub(crate) fn traps() -> [Vec<CatalogRequest>; 3] {
     let restore = |path: ObjectPath, number, state| {
         let written = WallTime::from_millis(1_000_000_000_001);
         let record = VersionRecord { version: Version::FIRST, blob: blob(1, number), state, written };
@@ -39,6 +44,30 @@ pub(crate) fn traps() -> [Vec<CatalogRequest>; 2] {
     let retention = |retention| CatalogRequest::SetRetention { bucket: Bucket::objects(), retention };
     let write = |name: &str, number| commit(path(name), number, State::Tombstone);
     [
+        // The commit ends the upload and drops its unused part. The keys of its parts leave a trace when they go.
+        vec![
+            CatalogRequest::CreateBucket { bucket: Bucket::uploads() },
+            CatalogRequest::Register { uploader: blob(9, 1).uploader() },
+            UploadRequest::Begin(record(1, path("a"))).into(),
+            commit(part_path(1, 1), 1, object_with(Properties::default())),
+            commit(part_path(1, 2), 2, object_with(Properties::default())),
+            CatalogRequest::BucketSizes,
+            CatalogRequest::Commit(Commit {
+                path: path("a"),
+                blob: blob(9, 3),
+                state: object_with(pieces_of(&[1], 1)),
+                holders: Vec::new(),
+                conditions: Conditions::default().keeping_parts([part_path(1, 1).key].into()),
+            }),
+            CatalogRequest::BucketSizes,
+            UploadRequest::Parts { id: upload(1), path: path("a"), after: String::new(), limit: 9 }.into(),
+            write("a", 4),
+            UploadRequest::Restore(record(1, path("a"))).into(),
+            clear(9),
+            CatalogRequest::CompareVersions {
+                versions: vec![HeldVersion { path: part_path(1, 1), version: Version::FIRST, blob: blob(9, 1) }],
+            },
+        ],
         // Removing a part of one upload removes the last reference to another, which was already looked at.
         vec![
             CatalogRequest::CreateBucket { bucket: Bucket::uploads() },
@@ -69,16 +98,52 @@ fn request() -> impl Strategy<Value = CatalogRequest> {
     let retention = select(vec![Retention::Old(0), Retention::Old(2), Retention::Unlimited]);
     let bucket = select(vec![Bucket::objects(), Bucket::uploads()]);
     prop_oneof![
-        8 => write(),
-        4 => (any_path(), 1_u64..4).prop_map(|(path, version)| {
-            CatalogRequest::RemoveVersion { path, version: version_of(version) }
-        }),
-        3 => limit.clone().prop_map(|limit| CatalogRequest::Clear { limit }),
-        2 => limit.prop_map(|limit| CatalogRequest::ClearLater { limit, parts_after: Duration::MAX }),
-        1 => any::<bool>().prop_map(|hold| CatalogRequest::HoldPieces { hold }),
-        1 => (bucket, retention).prop_map(|(bucket, retention)| CatalogRequest::SetRetention { bucket, retention }),
-        1 => vec(held(), 0..4).prop_map(|versions| CatalogRequest::Restore { versions }),
-    ]
+            10 => write(),
+    4 => row_request(),
+    1 => Just(CatalogRequest::BucketSizes),
+    1 => select(vec![CatalogRequest::DeleteBucket { bucket: other_bucket() }, CatalogRequest::CreateBucket { bucket: other_bucket() }]),
+            4 => (any_path(), 1_u64..4).prop_map(|(path, version)| {
+                CatalogRequest::RemoveVersion { path, version: version_of(version) }
+            }),
+            3 => limit.clone().prop_map(|limit| CatalogRequest::Clear { limit }),
+            2 => limit.prop_map(|limit| CatalogRequest::ClearLater { limit, parts_after: Duration::MAX }),
+            1 => any::<bool>().prop_map(|hold| CatalogRequest::HoldPieces { hold }),
+            1 => (bucket, retention).prop_map(|(bucket, retention)| CatalogRequest::SetRetention { bucket, retention }),
+            1 => vec(held(), 0..4).prop_map(|versions| CatalogRequest::Restore { versions }),
+        ]
+}
+
+fn other_bucket() -> Bucket {
+    "other".parse().expect("a name")
+}
+
+fn record(number: u64, path: ObjectPath) -> Box<UploadRecord> {
+    let (begun, content_type) = (WallTime::from_millis(1_000_000_000_000 + number), "a/b c".parse().ok());
+    let metadata = Metadata::default().with_properties("s3-tagging=a=b".parse().expect("properties"));
+    Box::new(UploadRecord { id: upload(number), path, begun, bucket_created: None, content_type, metadata })
+}
+
+fn row_request() -> impl Strategy<Value = CatalogRequest> {
+    let targets = vec![path("a"), path("a/é"), path("b"), ObjectPath { bucket: other_bucket(), ..path("a") }];
+    let created = select(vec![None, None, Some(WallTime::from_millis(7))]);
+    let record = (1_u64..3, select(targets), created)
+        .prop_map(|(number, path, bucket_created)| Box::new(UploadRecord { bucket_created, ..*record(number, path) }));
+    let (id, text, limit) =
+        ((1_u64..3).prop_map(upload), select(vec!["", "a", "a/", "a\0", "b"]), select(vec![0, 1, 1000]));
+    let behind = select(vec![None, Some(upload(1)), UploadId::read("0\0").ok()]);
+    let request = prop_oneof![
+    3 => record.clone().prop_map(UploadRequest::Begin),
+    3 => record.prop_map(UploadRequest::Restore),
+    1 => id.clone().prop_map(|id| UploadRequest::End { id }),
+    1 => id.clone().prop_map(|id| UploadRequest::Read { id }),
+    1 => (id, select(vec!["", "00001"]), limit.clone()).prop_map(|(id, after, limit)| {
+    UploadRequest::Parts { id, path: path("a"), after: after.into(), limit }
+    }),
+    2 => (text.clone(), text, behind, limit).prop_map(|(prefix, key, id, limit)| {
+    UploadRequest::List(UploadQuery::new(Bucket::objects(), prefix, limit).behind(key, id.as_ref()))
+    }),
+    ];
+    request.prop_map(Into::into)
 }
 
 /// Reads everything about these uploads and objects.
@@ -97,13 +162,33 @@ pub(crate) fn all_that_is_there() -> Vec<CatalogRequest> {
         // Some keys are in the other bucket, and each is there twice.
         CatalogRequest::ReadMany { bucket, keys: paths().into_iter().chain(paths()).map(|path| path.key).collect() }
     });
-    paths().into_iter().map(versions).chain(list).chain(many).chain(uploads).collect()
+    let rows = [1, 2].map(|number| {
+        UploadRequest::Parts { id: upload(number), path: path("a"), after: String::new(), limit: usize::MAX }.into()
+    });
+    let open = [Bucket::objects(), other_bucket()]
+        .map(|bucket| UploadRequest::List(UploadQuery::new(bucket, "", 1000)).into());
+    let sizes = [CatalogRequest::BucketSizes];
+    paths()
+        .into_iter()
+        .map(versions)
+        .chain(list)
+        .chain(many)
+        .chain(uploads)
+        .chain(rows)
+        .chain(open)
+        .chain(sizes)
+        .collect()
 }
 
 fn write() -> impl Strategy<Value = CatalogRequest> {
-    (any_path(), 0_u64..40, state()).prop_map(|(path, number, state)| {
+    let keeping = |parts: &[u64]| {
+        let keys = parts.iter().flat_map(|part| [1, 2].map(|of| part_path(of, *part).key));
+        Conditions::default().keeping_parts(keys.collect())
+    };
+    let conditions = select(vec![Conditions::default(), keeping(&[]), keeping(&[1])]);
+    (any_path(), 0_u64..80, state(), conditions).prop_map(|(path, number, state, conditions)| {
         let holders = vec!["10.0.0.1:1".parse().expect("an address")];
-        let (blob, conditions) = (blob(1, number), Conditions::default());
+        let blob = blob(1, number);
         CatalogRequest::Commit(Commit { path, blob, state, holders, conditions })
     })
 }
@@ -182,17 +267,17 @@ pub(crate) fn a_copy_has_its_parts(handles: Handles<'_>, rounds: u64) {
     let (mut copied, mut refused) = (0, 0);
     for round in 0..rounds {
         let id = round + 100;
-        let (open, part, first) = (upload_path(&upload(id)).expect("a path"), part_path(id, 1), path("first"));
+        let (part, first) = (part_path(id, 1), path("first"));
         let number = |step: u64| round * 100 + step;
         let plain = || object_with(Properties::default());
+        ask(any, UploadRequest::Begin(record(id, first.clone())).into());
         for request in [
-            commit(open.clone(), number(0), plain()),
             commit(part.clone(), number(1), plain()),
             commit(first.clone(), number(2), object_with(pieces_of(&[id], id))),
         ] {
             assert!(matches!(ask(any, request), CatalogAnswer::Written(_)), "round {round}");
         }
-        ask(any, CatalogRequest::RemoveVersion { path: open, version: Version::FIRST });
+
         let copy = path("copy");
         let answers = race(handles, |racer| match racer {
             0 => commit(first.clone(), number(3), State::Tombstone),
@@ -212,4 +297,35 @@ pub(crate) fn a_copy_has_its_parts(handles: Handles<'_>, rounds: u64) {
         }
     }
     println!("{copied} objects were copied in time, and {refused} were not");
+}
+
+/// Clients complete, abort and add to one upload at once. It ends once, and its bytes leave the size of the bucket.
+pub(crate) fn an_upload_ends_once(handles: Handles<'_>, rounds: u64) {
+    let any = &*handles[0];
+    ask(any, CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+    let size = || {
+        let found = ask(any, CatalogRequest::BucketSettings { bucket: Bucket::objects() });
+        let CatalogAnswer::BucketSettings(Some(settings)) = found else { panic!("{found:?}") };
+        settings.size.expect("a size").bytes
+    };
+    for round in 0..rounds {
+        let (id, target, before) = (round + 10_000, path(&format!("raced{round}")), size());
+        let number = |step: usize| id * 100 + step as u64;
+        ask(any, UploadRequest::Begin(record(id, target.clone())).into());
+        let ends = |racer: usize| racer.is_multiple_of(2);
+        let answers = race(handles, |racer| match racer {
+            racer if !ends(racer) => {
+                commit(part_path(id, racer as u64), number(racer), object_with(Properties::default()))
+            }
+            2 if round % 2 == 0 => UploadRequest::End { id: upload(id) }.into(),
+            racer => commit(target.clone(), number(racer), object_with(pieces_of(&[id], id))),
+        });
+        let ended: Vec<_> = answers
+            .iter()
+            .enumerate()
+            .filter(|(racer, answer)| ends(*racer) && **answer != CatalogAnswer::NoSuchUpload)
+            .collect();
+        let [(_, ending)] = ended[..] else { panic!("round {round}: {answers:?}") };
+        assert_eq!(size() - before, if *ending == CatalogAnswer::Done { 0 } else { 100 }, "round {round}: {answers:?}");
+    }
 }

@@ -86,10 +86,11 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
 }
 
 const UNDO_6: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/6_undo.sql");
+const UNDO_7: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/7_undo.sql");
 
 /// The way back writes the special rows of version 5, and the migration reads them again.
 #[test]
-fn version_6_is_undone_and_done_again_and_nothing_is_lost() {
+fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
     ask(commit(&path("a"), blob(1, 1), &[]));
@@ -100,6 +101,8 @@ fn version_6_is_undone_and_done_again_and_nothing_is_lost() {
     let state = || postgres.sql(&database, "SELECT * FROM lode.catalog_state");
     let (before, sizes) = (state(), ask(CatalogRequest::BucketSizes));
 
+    postgres.sql(&database, UNDO_7);
+    assert_eq!(postgres.sql(&database, "SELECT lode.clock_millis() > 0"), "t");
     postgres.sql(&database, UNDO_6);
     let of_version_5 = "
         SELECT is_stale, created, floor, lode.now_millis() > 0, (SELECT max(version) FROM lode.schema_version)
@@ -111,11 +114,12 @@ fn version_6_is_undone_and_done_again_and_nothing_is_lost() {
 }
 
 #[test]
-fn a_running_server_of_version_5_fails_and_learns_why() {
+fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
     for statement in [
         "PERFORM lode.now_millis()",
+        "PERFORM lode.clock_millis()",
         "PERFORM is_stale FROM lode.identity",
         "UPDATE lode.buckets SET retention = 3",
         "INSERT INTO lode.bucket_settings VALUES ('objects', 'object-lock', '')",

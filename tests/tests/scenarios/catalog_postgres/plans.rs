@@ -7,9 +7,11 @@ use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::stale::{CatalogId, HeldVersion};
 use lode_core::catalog::version_listing::{VersionQuery, WhichVersion};
 use lode_core::catalog::{
-    Bucket, CatalogRequest, Commit, KeyRequest, LifecycleRequest, LockChange, LockRequest, ObjectPath, State, Version,
+    Bucket, CatalogRequest, Commit, KeyRequest, LifecycleRequest, LockChange, LockRequest, ObjectPath, State,
+    UploadQuery, UploadRequest, Version,
 };
 use lode_core::id::Incarnation;
+use lode_core::s3::call::UploadId;
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
 use lode_tests::postgres::Postgres;
 use serde_json::Value;
@@ -25,7 +27,8 @@ const PAGE: usize = 10;
 const MOST_ROWS: f64 = 250.0;
 
 /// The key `hot` in the bucket `history` gets 20,000 versions, and `$KEYS` keys in `objects` get one each. Every version
-/// has properties and a row for a lock that has ended. There are also 2,000 blobs of garbage, and parts of uploads.
+/// has properties and a row for a lock that has ended. There are also 2,000 blobs of garbage, open and ended uploads, and
+/// parts.
 const FILL: &str = "
     INSERT INTO lode.keys (bucket, key, last, revision, is_listed, current, size_bytes, checksum, written)
     SELECT bucket, key, last, 1, TRUE, last, 7, sha256(''), 1 FROM (
@@ -41,8 +44,11 @@ const FILL: &str = "
     INSERT INTO lode.blobs (blob, key_id, version, holders) SELECT blob, id, version, '{10.0.0.1:1}' FROM new;
     INSERT INTO lode.properties SELECT blob, '' FROM new;
     INSERT INTO lode.locks SELECT blob, 0 FROM new;
+    INSERT INTO lode.uploads (id, bucket, key, record, bytes, ended)
+    SELECT id, 'objects', 'u' || n, id || ' 1 - object objects u' || n || ' |', 0, CASE n % 2 WHEN 0 THEN lode.millis() END
+    FROM generate_series(1, $KEYS) n, lpad(to_hex(n), 48, '0') id;
     INSERT INTO lode.blobs (blob, garbage_since, holders)
-    SELECT '0000000000000008-' || lpad(to_hex(n), 16, '0'), lode.clock_millis(),
+    SELECT '0000000000000008-' || lpad(to_hex(n), 16, '0'), lode.millis(),
            CASE n % 2 WHEN 0 THEN '{10.0.0.1:1}' ELSE '{}' END::text[]
     FROM generate_series(1, 2000) n";
 
@@ -99,6 +105,21 @@ fn requests(round: u64) -> Vec<CatalogRequest> {
             CatalogRequest::BucketSettings { bucket },
         ]);
     }
+    let id = UploadId::read(&format!("{:048x}", 2 * round + 1)).expect("an ID");
+    let after = String::new();
+    requests.extend([
+        UploadRequest::Read { id: id.clone() }.into(),
+        UploadRequest::Parts {
+            id: UploadId::read(&"a".repeat(48)).expect("an ID"),
+            path: hot.clone(),
+            after,
+            limit: PAGE,
+        }
+        .into(),
+        UploadRequest::List(UploadQuery::new(Bucket::objects(), "u5", PAGE)).into(),
+        UploadRequest::List(UploadQuery::new(history(), "", PAGE)).into(),
+        UploadRequest::End { id }.into(),
+    ]);
     let held = |path| HeldVersion { path, version: version(30_000), blob: blob(77, 1) };
     requests.extend([
         CatalogRequest::ListUploads { after: None, limit: PAGE },

@@ -76,7 +76,7 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_serves_nothing_until_it_is_starte
     for (method, target) in requests {
         let told = stage.send(0, method, target, &[], b"").expect(503).text();
         assert!(
-            told.contains("`lode rebuild-catalog`") && told.contains("`lode catalog start-afresh`"),
+            told.contains("`lode catalog recover`") && told.contains("`lode catalog start-afresh`"),
             "{target}: {told}"
         );
     }
@@ -91,7 +91,7 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_serves_nothing_until_it_is_starte
     stage.cluster.wait_until_ready();
     let warning =
         |stage: &Stage| stage.cluster.apis[0].get("/cluster").expect(200).json()["catalog"]["warning"].clone();
-    let is_noticed = || warning(&stage).as_str().is_some_and(|told| told.contains("`lode rebuild-catalog`"));
+    let is_noticed = || warning(&stage).as_str().is_some_and(|told| told.contains("`lode catalog recover`"));
     wait::until_true(Duration::from_secs(60), "data of another catalog is noticed", is_noticed);
     let status = String::from_utf8_lossy(&lode::run(&["status", "--server", &server]).stdout).into_owned();
     assert!(status.contains("warning      the data servers hold data of another catalog (at least "), "{status}");

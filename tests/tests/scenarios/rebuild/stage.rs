@@ -159,13 +159,13 @@ impl Stage {
         reply.unwrap_or_else(|failure| panic!("{method} {target}: {failure}"))
     }
 
-    /// What the data servers say about each blob, with one entry for each copy.
+    /// What the data servers say about each blob of a client, with one entry for each copy.
     pub(crate) fn described(&self) -> BTreeMap<String, Vec<String>> {
         let mut described: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for data in self.cluster.datas.iter().filter(|data| data.is_alive()) {
             let told = data.get("/blobs/?full=1").expect(200).text();
             assert!(told.ends_with("end\n"), "there are more blobs than one page tells of: look at all pages");
-            for line in told.lines().filter(|line| *line != "end") {
+            for line in told.lines().filter(|line| *line != "end" && !line.contains("lode.buckets")) {
                 let (blob, rest) = line.split_once(' ').expect("a blob and what it says");
                 described.entry(blob.to_owned()).or_default().push(rest.to_owned());
             }

@@ -116,6 +116,30 @@ fn keys_and_settings_come_back_also_after_the_root_password_was_changed() {
 }
 
 #[test]
+fn a_key_that_is_revoked_on_a_full_disk_stays_revoked() {
+    let disk = lode_tests::folder::SmallDisk::mount(32 << 20);
+    let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos", "--reserve", "8MiB"]);
+    store.folders.push(disk.path().join("lode"));
+    store.start();
+    let created = printed(&store.lode(&["key", "create", "--json"]));
+    let created: serde_json::Value = serde_json::from_str(&created).expect("it is JSON");
+    let id = created["id"].as_str().expect("it is a text");
+    let body = "a".repeat(100_000);
+    let mut statuses = (0..400).map(|number| store.send("PUT", &format!("/photos/{number}"), &body).status);
+    assert_eq!(statuses.find(|status| *status != 200), Some(507));
+    fs::write(disk.path().join("filling"), vec![1; 1 << 20]).expect("the reserve has room");
+    wait::until_true(LIMIT, "the disk is full", || store.send("PUT", "/photos/small", "a").status == 507);
+    printed(&store.lode(&["key", "delete", id]));
+    store.process().kill();
+    for suffix in ["", "-wal", "-shm"] {
+        let _is_missing = fs::remove_file(store.folders[0].join(format!("{CATALOG}{suffix}")));
+    }
+    store.start();
+    assert_says(&store.log(), &["the catalog was rebuilt"]);
+    assert!(!printed(&store.lode(&["key", "list"])).contains(id));
+}
+
+#[test]
 fn a_disk_that_returns_has_its_older_catalog_set_aside_and_its_objects_added() {
     let mut store = filled(2);
     store.stop();

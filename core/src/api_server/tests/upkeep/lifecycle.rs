@@ -11,11 +11,13 @@ use crate::api_server::upkeep::report::{LifecyclePass, UpkeepCounters};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::catalog::version_listing::VersionQuery;
 use crate::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored, Version, Versioning,
+    Bucket, CatalogAnswer, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored, UploadQuery, UploadRecord,
+    UploadRequest, Version, Versioning,
 };
 use crate::checksum::Checksum;
 use crate::conditions::Conditions;
 use crate::config::UpkeepConfig;
+use crate::s3::call::UploadId;
 use crate::s3::kept;
 
 const DAY: Duration = Duration::from_secs(600);
@@ -34,7 +36,7 @@ fn cluster(apis: u64, rules: &[&str]) -> Cluster {
 
 fn tell(cluster: &mut Cluster, what: &CatalogRequest) {
     let answer = cluster.catalog.answer(cluster.wall(), what);
-    assert_eq!(answer, CatalogAnswer::Done, "{what:?}");
+    assert!(matches!(answer, CatalogAnswer::Done | CatalogAnswer::Upload(Some(_))), "{what:?}: {answer:?}");
 }
 
 fn keeps_versions(cluster: &mut Cluster) {
@@ -149,7 +151,7 @@ fn only_objects_with_the_tag_go() {
     assert_eq!(versions(&mut cluster), ["other1"]);
 }
 
-fn begin_upload(cluster: &mut Cluster, number: usize, metadata: Metadata) -> ObjectPath {
+fn write_marker(cluster: &mut Cluster, number: usize, metadata: Metadata) -> ObjectPath {
     let path = ObjectPath { bucket: Bucket::uploads(), key: format!("{number:048x}").parse().unwrap() };
     let blob = cluster.upload(&[1, 2]);
     let state = State::Object(Stored { size_bytes: 9, checksum: Checksum::new([1; 32]), content_type: None, metadata });
@@ -168,45 +170,59 @@ fn uploads_are_aborted_by_the_rules_of_the_bucket_that_they_are_for() {
     cluster.catalog.answer(cluster.wall(), &CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
     cluster.pass(DAY / 10);
     for (number, key) in ["a", "b"].into_iter().enumerate() {
-        let upload = begin_upload(&mut cluster, number, Metadata::default());
-        cluster.targets.insert(upload, path(key));
+        let marker = write_marker(&mut cluster, number, Metadata::default());
+        cluster.targets.insert(marker, path(key));
     }
-    let left = |cluster: &mut Cluster| {
-        let kept = cluster.kept().into_iter().map(|held| held.path);
-        let targets = kept.map(|upload| cluster.targets[&upload].key.as_str().into());
-        targets.collect::<Vec<String>>()
+    let (id, metadata) = (UploadId::read(&"c".repeat(48)).unwrap(), Metadata::default());
+    let record = UploadRecord {
+        id,
+        path: path("a2"),
+        begun: cluster.wall(),
+        bucket_created: None,
+        content_type: None,
+        metadata,
     };
+    tell(&mut cluster, &UploadRequest::Begin(record.into()).into());
     cluster.pass(DAY * 18 / 10);
-    assert_eq!(left(&mut cluster), ["a", "b"]);
+    assert_eq!(open_uploads(&mut cluster, Bucket::objects()), ["a", "a2", "b"]);
+    assert_eq!(cluster.kept(), [], "the markers have become rows");
     cluster.pass(DAY * 4 / 10);
-    assert_eq!(left(&mut cluster), ["b"]);
-    assert_eq!((counters(&cluster).uploads_expired, last_pass(&cluster).failed), (1, 0));
+    assert_eq!(open_uploads(&mut cluster, Bucket::objects()), ["b"]);
+    assert_eq!((counters(&cluster).uploads_expired, last_pass(&cluster).failed), (2, 0));
+}
+
+fn open_uploads(cluster: &mut Cluster, bucket: Bucket) -> Vec<String> {
+    let listed = cluster.catalog.answer(cluster.wall(), &UploadRequest::List(UploadQuery::new(bucket, "", 10)).into());
+    let CatalogAnswer::Uploads(uploads) = listed else { panic!("{listed:?}") };
+    uploads.iter().map(|upload| upload.path.key.as_str().into()).collect()
 }
 
 #[test]
-fn an_upload_ends_with_its_bucket() {
+fn a_marker_ends_with_its_bucket_even_if_it_cannot_be_read() {
     let mut cluster = cluster(1, &[]);
     let photos = "photos".parse::<Bucket>().unwrap();
     let ask = |cluster: &mut Cluster, what| cluster.catalog.answer(cluster.wall(), &what);
     ask(&mut cluster, CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
-    let begin = |cluster: &mut Cluster, number| {
+    // Returns the marker that cannot be read.
+    let begin = |cluster: &mut Cluster, number, key: &str| {
         assert_eq!(ask(cluster, CatalogRequest::CreateBucket { bucket: photos.clone() }), CatalogAnswer::BucketCreated);
         let described = ask(cluster, CatalogRequest::DescribeBuckets { bucket: Some(photos.clone()) });
         let CatalogAnswer::BucketRecords(records) = described else { panic!("{described:?}") };
         let metadata = BucketOfUpload::of(&records[0]).unwrap().add_to(Metadata::default()).unwrap();
-        begin_upload(cluster, number, metadata)
+        let readable = write_marker(cluster, number, metadata.clone());
+        cluster.targets.insert(readable, ObjectPath { bucket: photos.clone(), key: key.parse().unwrap() });
+        write_marker(cluster, number + 1, metadata)
     };
-    begin(&mut cluster, 1);
-    let unknown = begin_upload(&mut cluster, 3, Metadata::default());
-    cluster.pass(DAY / 2);
-    assert_eq!((cluster.kept().len(), last_pass(&cluster).failed), (2, 0));
+    begin(&mut cluster, 1, "first");
+    let unknown = write_marker(&mut cluster, 5, Metadata::default());
     let deleted = ask(&mut cluster, CatalogRequest::DeleteBucket { bucket: photos.clone() });
     assert_eq!(deleted, CatalogAnswer::BucketDeleted);
-    let second = begin(&mut cluster, 2);
+    let second = begin(&mut cluster, 3, "second");
     cluster.pass(DAY / 2);
     let left: BTreeSet<_> = cluster.kept().into_iter().map(|held| held.path).collect();
     assert_eq!(left, [second, unknown].into());
-    assert_eq!((counters(&cluster).uploads_expired, last_pass(&cluster).failed), (1, 0));
+    assert_eq!(open_uploads(&mut cluster, photos), ["second"]);
+    assert_eq!(last_pass(&cluster).failed, 0);
 }
 
 #[test]

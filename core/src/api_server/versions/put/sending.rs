@@ -169,8 +169,8 @@ impl PutVersion {
     }
 
     pub(super) fn targets(&self) -> Targets<'_> {
-        let (blob, what, declared_bytes) = (self.blob, &self.description.what, self.declared_bytes);
-        Targets { blob, what, declared_bytes, write: &self.write }
+        let (blob, description, declared_bytes) = (self.blob, &self.description, self.declared_bytes);
+        Targets { blob, description, declared_bytes, write: &self.write }
     }
 
     fn may_send_again(&self, context: &Context<'_>) -> bool {

@@ -2,12 +2,12 @@
 
 use super::*;
 use crate::catalog::pieces::{Pieces, parts_prefix, upload_path};
+use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::{UNFINISHED_FOR, single_upload};
-use crate::s3::call::UploadId;
 use alloc::string::String;
 
 fn upload(number: u8) -> UploadId {
-    UploadId::read(&alloc::format!("{number:048x}")).unwrap()
+    UploadId::new(&alloc::format!("{number:048x}")).unwrap()
 }
 
 /// The object with this key and these properties, in the bucket of the uploads or in `objects`.

@@ -11,6 +11,14 @@ use crate::s3::access::BucketGuard;
 use crate::s3::call::BucketSetting;
 use crate::s3::error::{ErrorCode, S3Error};
 
+/// Whether the policy or the access control list of a bucket may let clients without a key in.
+#[must_use]
+pub fn is_public(settings: &BucketSettings) -> bool {
+    let policy = settings.get(BucketSetting::Policy.name());
+    policy.is_some_and(|text| BucketPolicy::may_be_public(text, &settings.record.bucket))
+        || BucketGuard::of(settings).has_public_acl()
+}
+
 /// The settings to store so that clients without a key can read the objects of a bucket, or can do nothing. `None` removes
 /// a setting.
 ///

@@ -168,6 +168,6 @@ fn a_catalog_is_migrated_only_after_its_backup() {
     std::fs::remove_dir(&backup).unwrap();
 
     std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
-    assert_eq!((schema_of(&file), schema_of(&backup)), (6, 5));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (7, 5));
     assert!(is_there(&open(&backup), "a"));
 }

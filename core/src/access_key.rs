@@ -1,4 +1,6 @@
-//! Access keys, as the catalog stores them.
+//! Access keys, as the catalog stores them. Both interfaces use them; [`crate::s3::access`] decides with them.
+
+mod access;
 
 use alloc::string::String;
 use core::fmt;
@@ -6,8 +8,7 @@ use core::str::FromStr;
 
 use smol_str::SmolStr;
 
-use super::Access;
-use crate::s3::signature::SecretKey;
+pub use self::access::{Access, AccessError, Right, Rights};
 use crate::time::WallTime;
 
 /// The longest name of a key, in characters.
@@ -55,6 +56,36 @@ impl AccessKey {
     pub fn is_same(&self, other: &Self) -> bool {
         let Self { id, secret, name, access, is_enabled: _, created: _ } = self;
         *id == other.id && *secret == other.secret && *name == other.name && *access == other.access
+    }
+}
+
+/// The secret that a client and the server share. `Debug` does not print it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct SecretKey(String);
+
+impl SecretKey {
+    #[must_use]
+    pub const fn new(secret: String) -> Self {
+        Self(secret)
+    }
+
+    /// Whether clients can use this secret, and nobody can guess it easily: 8 to 1024 bytes without control characters.
+    /// It has no space at its start or end, which people add by mistake and clients drop.
+    #[must_use]
+    pub fn is_sound(&self) -> bool {
+        (8..=1024).contains(&self.0.len()) && !self.0.contains(char::is_control) && self.0.trim() == self.0
+    }
+
+    /// The secret as text, to store it or show it to its owner.
+    #[must_use]
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Debug for SecretKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SecretKey(…)")
     }
 }
 

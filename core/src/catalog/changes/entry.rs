@@ -1,0 +1,131 @@
+//! The entries of the change log, and how they are read from a catalog.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use futures_util::future::{BoxFuture, try_join_all};
+
+use super::{Change, ChangePage, KEPT_FOR, Subject};
+use crate::access_key::AccessKey;
+use crate::catalog::settings_copy::Series;
+use crate::catalog::{
+    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, KeyRequest, UploadRecord, UploadRequest,
+    Version, VersionRecord, share,
+};
+use crate::time::WallTime;
+
+/// How many subjects are read concurrently.
+const AT_A_TIME: usize = 8;
+
+/// The entries that one blob holds.
+///
+/// *Text format*: the line `lode-changes 1`, with a space and the series if there is one. Then one JSON object for each entry.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Batch {
+    /// That of the catalog's [copy of the settings](crate::catalog::settings_copy). It tells the buckets and keys of a lost
+    /// catalog from those of an empty one that was used in its place.
+    pub series: Option<Series>,
+    pub entries: Vec<Entry>,
+}
+
+/// A subject as it was at this revision, or a moment later.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Entry {
+    pub change: Change,
+    pub fact: Fact,
+}
+
+/// What an entry says about its subject.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Fact {
+    /// It does not exist any more. For a deletion or a removal, the subject says it all.
+    Gone,
+    /// Like `Gone`, for a removal. The versions of its key between this number and the removed one were gone, too. Writes
+    /// displace versions without an entry; a removal would uncover these again.
+    GoneAfter(Option<Version>),
+    Bucket(BucketSettings),
+    Key(LoggedKey),
+    /// For a sharing, this is the part.
+    Version(VersionRecord),
+    /// The upload is open.
+    Upload(Box<UploadRecord>),
+}
+
+/// An access key in the log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LoggedKey {
+    pub is_enabled: bool,
+    /// The whole key, as the driver has encrypted it. `None` if it has nothing to encrypt with.
+    pub sealed: Option<String>,
+}
+
+impl Entry {
+    /// Whether the log needs this entry no longer.
+    pub(crate) fn has_expired(&self, now: WallTime) -> bool {
+        match (&self.fact, &self.change.subject) {
+            // Whatever has displaced the version tells that it is gone.
+            (Fact::Gone, Subject::Version { .. } | Subject::Sharing { .. }) => true,
+            // No backup may bring back a key that was revoked.
+            (Fact::Gone, Subject::Key(_)) => false,
+            (Fact::Gone | Fact::GoneAfter(_), _) => WallTime::from_millis(self.change.revision) + KEPT_FOR <= now,
+            (Fact::Bucket(_) | Fact::Key(_) | Fact::Version(_) | Fact::Upload(_), _) => false,
+        }
+    }
+}
+
+/// The catalog that entries are read from.
+pub(crate) trait Source: Sync {
+    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>>;
+
+    /// Encrypts an access key, if that is possible.
+    fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>>;
+}
+
+/// Reads the subjects of a page as they are now.
+///
+/// # Errors
+/// If the catalog fails.
+pub(crate) async fn entries_of(page: &ChangePage, source: &impl Source) -> Result<Vec<Entry>, CatalogFailure> {
+    let mut entries = Vec::with_capacity(page.changes.len());
+    for some in page.changes.chunks(AT_A_TIME) {
+        let facts = try_join_all(some.iter().map(|change| fact_of(&change.subject, page.is_partial, source))).await?;
+        entries.extend(some.iter().zip(facts).map(|(change, fact)| Entry { change: change.clone(), fact }));
+    }
+    Ok(entries)
+}
+
+async fn fact_of(subject: &Subject, is_partial: bool, source: &impl Source) -> Result<Fact, CatalogFailure> {
+    let request = match subject.clone() {
+        Subject::All | Subject::Deletion { .. } => return Ok(Fact::Gone),
+        Subject::Removal { .. } if is_partial => return Ok(Fact::Gone),
+        Subject::Removal { path, version, .. } => CatalogRequest::Versions { path, before: Some(version), limit: 1 },
+        Subject::Bucket(bucket) => CatalogRequest::BucketConfiguration { bucket },
+        Subject::Key(id) => CatalogRequest::AccessKeys(KeyRequest::Read { only: Some(id) }),
+        Subject::Version { path, version } => CatalogRequest::Read { path, version: Some(version) },
+        Subject::Upload(id) => UploadRequest::Read { id }.into(),
+        Subject::Sharing { pieces, .. } => match share::part_in(&pieces) {
+            Some(path) => CatalogRequest::Read { path, version: None },
+            None => return Ok(Fact::Gone),
+        },
+    };
+    let answer = source.ask(request).await?;
+    if let CatalogAnswer::Versions(earlier) = answer {
+        Ok(Fact::GoneAfter(earlier.first().map(|record| record.version)))
+    } else if let CatalogAnswer::BucketSettings(settings) = answer {
+        Ok(settings.map_or(Fact::Gone, |settings| Fact::Bucket(settings.with_size(None))))
+    } else if let CatalogAnswer::AccessKeys(KeyAnswer::Keys(mut keys)) = answer {
+        let Some(key) = keys.pop() else { return Ok(Fact::Gone) };
+        Ok(Fact::Key(LoggedKey { is_enabled: key.is_enabled, sealed: source.seal(key).await }))
+    } else if let CatalogAnswer::Upload(upload) = answer {
+        Ok(upload.filter(|upload| upload.is_open()).map_or(Fact::Gone, |upload| Fact::Upload(upload.record.into())))
+    } else if let CatalogAnswer::Found(found) = answer {
+        Ok(found.map_or(Fact::Gone, |found| Fact::Version(found.record)))
+    } else {
+        Err(CatalogFailure::of_nonsense(&answer))
+    }
+}

@@ -1,0 +1,51 @@
+use alloc::string::{String, ToString as _};
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::catalog::model::Catalog;
+
+const BATCH: &str = include_str!("../../../../fuzz/corpus/blob_texts/changes");
+
+fn listed(catalog: &mut Catalog, only_marked: bool) -> Vec<Change> {
+    let list = CatalogRequest::Changes(ChangeRequest::List { only_marked, after: None, limit: 10 });
+    let CatalogAnswer::Changes(page) = catalog.answer(WallTime::EPOCH, &list) else { panic!("it lists changes") };
+    page.changes
+}
+
+#[test]
+fn a_batch_of_the_first_format_is_read_and_written_to_the_byte() {
+    let batch: Batch = BATCH.parse().unwrap();
+    assert_eq!(batch.entries.len(), 7);
+    assert_eq!(batch.to_string(), BATCH);
+    assert!(BATCH.trim_end().parse::<Batch>().is_err(), "it was cut short");
+    assert!(BATCH.replace("lode-changes 1", "lode-changes 12").parse::<Batch>().is_err());
+}
+
+#[test]
+fn a_subject_that_changes_while_its_entry_is_stored_stays_marked() {
+    let (mut catalog, now) = (Catalog::new(), WallTime::from_millis(5000));
+    let bucket: Bucket = "photos".parse().unwrap();
+    catalog.answer(now, &CatalogRequest::CreateBucket { bucket: bucket.clone() });
+    let first = listed(&mut catalog, true);
+    let retention = crate::catalog::Retention::Old(3);
+    catalog.answer(WallTime::from_millis(1000), &CatalogRequest::SetRetention { bucket: bucket.clone(), retention });
+    catalog.answer(now, &CatalogRequest::Changes(ChangeRequest::Logged(first)));
+    let second = listed(&mut catalog, true);
+    assert_eq!(second, [Change { subject: Subject::Bucket(bucket), revision: 5001 }], "the clock was set back");
+    catalog.answer(now, &CatalogRequest::Changes(ChangeRequest::Logged(second.clone())));
+    assert_eq!((listed(&mut catalog, true), listed(&mut catalog, false)), (Vec::new(), second));
+}
+
+proptest! {
+    #[test]
+    fn any_key_stays_text_in_a_batch(key in "[ a|\"\\\\\n\r\u{1e}é/]{1,12}", number in 1..u64::from(u32::MAX)) {
+        let key: String = key;
+        let Ok(key) = key.parse() else { return Ok(()) };
+        let (path, version) = (ObjectPath { bucket: Bucket::objects(), key }, Version::new(number).unwrap());
+        let subject = Subject::Removal { path, version, blob: BlobId::from_bytes([7; 16]) };
+        let entry = Entry { change: Change { subject, revision: number }, fact: Fact::GoneAfter(Version::new(number - 1)) };
+        let batch = Batch { series: None, entries: alloc::vec![entry] };
+        prop_assert_eq!(batch.to_string().parse::<Batch>(), Ok(batch));
+    }
+}

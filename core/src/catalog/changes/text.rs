@@ -1,0 +1,166 @@
+//! The text format of the change log.
+
+use alloc::string::{String, ToString};
+use core::fmt;
+use core::str::FromStr;
+
+use serde_json::{Map, Value, json};
+
+use super::{Batch, Change, Entry, Fact, LoggedKey, ParseChangeError, Subject};
+use crate::catalog::{BucketRecord, BucketSettings, Metadata, State, Stored, UploadRecord, Version, VersionRecord};
+use crate::time::WallTime;
+
+const FIRST_LINE: &str = "lode-changes 1";
+
+impl fmt::Display for Batch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.series {
+            Some(series) => writeln!(f, "{FIRST_LINE} {series}")?,
+            None => writeln!(f, "{FIRST_LINE}")?,
+        }
+        self.entries.iter().try_for_each(|entry| writeln!(f, "{entry}"))
+    }
+}
+
+impl FromStr for Batch {
+    type Err = ParseChangeError;
+
+    fn from_str(text: &str) -> Result<Self, ParseChangeError> {
+        let mut lines = text.strip_suffix('\n').ok_or(ParseChangeError)?.split('\n');
+        let series = match lines.next().and_then(|line| line.strip_prefix(FIRST_LINE)).ok_or(ParseChangeError)? {
+            "" => None,
+            rest => Some(rest.strip_prefix(' ').and_then(|series| series.parse().ok()).ok_or(ParseChangeError)?),
+        };
+        Ok(Self { series, entries: lines.map(str::parse).collect::<Result<_, _>>()? })
+    }
+}
+
+/// One line of JSON, with the subject, the revision, and at most one member for the fact.
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let fact = match &self.fact {
+            Fact::Gone => None,
+            Fact::GoneAfter(version) => Some(("after", json!(version.map_or(0, Version::number)))),
+            Fact::Bucket(settings) => Some(("bucket", bucket_to_json(settings))),
+            Fact::Key(key) => Some(("key", json!({ "enabled": key.is_enabled, "sealed": key.sealed }))),
+            Fact::Version(record) => Some(("version", record_to_json(record))),
+            Fact::Upload(record) => Some(("upload", json!(record.to_string()))),
+        };
+        let change = [("subject", json!(self.change.subject.to_string())), ("revision", json!(self.change.revision))];
+        let members = change.into_iter().chain(fact).map(|(name, value)| (String::from(name), value));
+        write!(f, "{}", Value::Object(members.collect()))
+    }
+}
+
+impl FromStr for Entry {
+    type Err = ParseChangeError;
+
+    fn from_str(text: &str) -> Result<Self, ParseChangeError> {
+        serde_json::from_str(text).ok().and_then(|entry| entry_of(&entry)).ok_or(ParseChangeError)
+    }
+}
+
+fn entry_of(entry: &Value) -> Option<Entry> {
+    let subject: Subject = parsed(entry.get("subject")?)?;
+    // Revisions are times, and must leave room for later ones.
+    let revision = entry.get("revision")?.as_u64().filter(|revision| *revision < 1 << 62)?;
+    let fact = match &subject {
+        Subject::Bucket(_)
+        | Subject::Deletion { .. }
+        | Subject::Key(_)
+        | Subject::Version { .. }
+        | Subject::Removal { .. }
+        | Subject::Upload(_)
+        | Subject::Sharing { .. }
+            if entry.as_object()?.len() == 2 =>
+        {
+            Fact::Gone
+        }
+        Subject::All | Subject::Deletion { .. } => return None,
+        Subject::Removal { .. } => Fact::GoneAfter(Version::new(entry.get("after")?.as_u64()?)),
+        Subject::Bucket(bucket) => {
+            let value = entry.get("bucket")?;
+            let created = optional(value, "created", time)?;
+            let record = BucketRecord::new(bucket.clone(), parsed(value.get("old_versions")?)?, created);
+            let values = value.get("settings")?.as_object()?.iter();
+            let values = values.map(|(name, value)| name.parse().ok().zip(parsed(value))).collect::<Option<_>>()?;
+            Fact::Bucket(BucketSettings::new(record.with_versioning(optional(value, "versioning", parsed)?), values))
+        }
+        Subject::Key(_) => {
+            let value = entry.get("key")?;
+            let sealed = optional(value, "sealed", parsed)?;
+            Fact::Key(LoggedKey { is_enabled: value.get("enabled")?.as_bool()?, sealed })
+        }
+        Subject::Upload(id) => {
+            Fact::Upload(parsed::<UploadRecord>(entry.get("upload")?).filter(|record| record.id == *id)?.into())
+        }
+        Subject::Version { version, .. } | Subject::Sharing { version, .. } => {
+            Fact::Version(record_of(entry.get("version")?).filter(|record| record.version == *version)?)
+        }
+    };
+    Some(Entry { change: Change { subject, revision }, fact })
+}
+
+fn bucket_to_json(BucketSettings { record, values, .. }: &BucketSettings) -> Value {
+    let values = values.iter().map(|(name, value)| (String::from(name.as_str()), json!(value.as_str())));
+    json!({
+        "created": record.created.map(WallTime::as_millis),
+        "old_versions": record.retention.to_string(),
+        "versioning": record.versioning.map(|versioning| versioning.to_string()),
+        "settings": values.collect::<Map<_, _>>(),
+    })
+}
+
+pub(crate) fn record_to_json(VersionRecord { version, blob, state, written }: &VersionRecord) -> Value {
+    let object = match state {
+        State::Tombstone => None,
+        State::Object(Stored { size_bytes, checksum, content_type, metadata }) => Some(json!({
+            "size": size_bytes,
+            "checksum": checksum.to_string(),
+            "type": content_type.as_ref().map(ToString::to_string),
+            "metadata": metadata.iter().map(|(name, value)| (String::from(name), json!(value))).collect::<Map<_, _>>(),
+            "properties": metadata.properties().to_string(),
+        })),
+    };
+    json!({ "number": version.number(), "blob": blob.to_string(), "written": written.as_millis(), "object": object })
+}
+
+pub(crate) fn record_of(record: &Value) -> Option<VersionRecord> {
+    let stored = |object: &Value| {
+        let mut metadata = Metadata::default();
+        for (name, value) in object.get("metadata")?.as_object()? {
+            metadata.insert(name, value.as_str()?).ok()?;
+        }
+        Some(Stored {
+            size_bytes: object.get("size")?.as_i64()?.try_into().ok()?,
+            checksum: parsed(object.get("checksum")?)?,
+            content_type: optional(object, "type", parsed)?,
+            metadata: metadata.with_properties(parsed(object.get("properties")?)?),
+        })
+    };
+    Some(VersionRecord {
+        version: Version::new(record.get("number")?.as_u64()?)?,
+        blob: parsed(record.get("blob")?)?,
+        state: optional(record, "object", stored)?.map_or(State::Tombstone, State::Object),
+        written: time(record.get("written")?)?,
+    })
+}
+
+fn parsed<T: FromStr>(value: &Value) -> Option<T> {
+    value.as_str()?.parse().ok()
+}
+
+fn time(value: &Value) -> Option<WallTime> {
+    value.as_u64().map(WallTime::from_millis)
+}
+
+/// A member that may be null. `None` if it is invalid.
+#[allow(clippy::option_option, reason = "null is valid")]
+fn optional<T>(object: &Value, name: &str, read: impl Fn(&Value) -> Option<T>) -> Option<Option<T>> {
+    match object.get(name)? {
+        Value::Null => Some(None),
+        value @ (Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_) | Value::Object(_)) => {
+            read(value).map(Some)
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! The subjects of the [change log](crate::catalog::changes) in the in-memory catalog.
+
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString as _};
+use core::ops::Bound;
+
+use super::Catalog;
+use crate::catalog::changes::{Change, ChangePage, ChangeRequest, OPEN, Subject, Watched};
+use crate::catalog::uploads::id::UploadId;
+use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::time::WallTime;
+
+/// The subjects by their texts, and whether each is marked.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Changes(BTreeMap<String, (Change, bool)>);
+
+impl Changes {
+    pub(super) fn changed(&mut self, now: WallTime, subject: Subject) {
+        let (change, is_marked) = self.0.entry(subject.to_string()).or_insert((Change { subject, revision: 0 }, true));
+        (change.revision, *is_marked) = (now.as_millis().max(change.revision + 1), true);
+    }
+
+    pub(super) fn upload_added(&mut self, id: &UploadId) {
+        let subject = Subject::Upload(id.clone());
+        self.0.entry(subject.to_string()).or_insert((Change { subject, revision: OPEN }, true));
+    }
+}
+
+impl Catalog {
+    /// Carries out a request. `now` is the time of the catalog's clock.
+    pub fn answer(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
+        let Some(watched) = Watched::of(request) else { return self.carry_out(now, request) };
+        let before = watched.bucket_to_read().and_then(|bucket| self.buckets.settings(bucket));
+        let answer = self.carry_out(now, request);
+        for subject in watched.subjects(before.as_ref().map(|before| &before.record), &answer) {
+            self.changes.changed(now, subject);
+        }
+        answer
+    }
+
+    pub(super) fn about_changes(&mut self, now: WallTime, request: &ChangeRequest) -> CatalogAnswer {
+        match request {
+            ChangeRequest::Unmarked(request) => return self.carry_out(now, request),
+            ChangeRequest::List { only_marked, after, limit } => {
+                let from = after.as_ref().map_or(Bound::Unbounded, |after| Bound::Excluded(after.to_string()));
+                let rows = self.changes.0.range((from, Bound::Unbounded)).map(|(_, row)| row);
+                let wanted = rows.filter(|(_, is_marked)| *is_marked || !only_marked);
+                let changes = wanted.take(*limit).map(|(change, _)| change.clone()).collect();
+                let is_partial = self.standing.is_stale || self.clearing.holds_pieces;
+                return CatalogAnswer::Changes(ChangePage { changes, is_partial });
+            }
+            ChangeRequest::Logged(changes) => {
+                for logged in changes {
+                    if let Some((change, is_marked)) = self.changes.0.get_mut(&logged.subject.to_string()) {
+                        *is_marked &= change != logged;
+                    }
+                }
+            }
+            ChangeRequest::Forget(changes) => {
+                for expired in changes {
+                    let text = expired.subject.to_string();
+                    if self.changes.0.get(&text).is_some_and(|(change, _)| change == expired) {
+                        self.changes.0.remove(&text);
+                    }
+                }
+            }
+            ChangeRequest::Adopt(changes) => {
+                for Change { subject, revision } in changes {
+                    let new = (Change { subject: subject.clone(), revision: 0 }, false);
+                    let (change, is_marked) = self.changes.0.entry(subject.to_string()).or_insert(new);
+                    (change.revision, *is_marked) =
+                        (change.revision.max(*revision), *is_marked || subject.is_setting());
+                }
+            }
+        }
+        CatalogAnswer::Done
+    }
+}

@@ -1,0 +1,96 @@
+//! The table of multipart uploads of the in-memory catalog.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+use super::Catalog;
+use crate::catalog::changes::Subject;
+use crate::catalog::uploads::id::UploadId;
+use crate::catalog::uploads::table::{Progress, range_of_parts};
+use crate::catalog::{
+    Bucket, CatalogAnswer, Commit, Key, ObjectPath, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest,
+    VersionRecord,
+};
+use crate::time::WallTime;
+
+impl Catalog {
+    pub(super) fn upload(&mut self, now: WallTime, request: &UploadRequest) -> CatalogAnswer {
+        match request {
+            UploadRequest::Begin(record) => self.restore_upload(UploadRecord { begun: now, ..(**record).clone() }),
+            UploadRequest::Restore(record) => self.restore_upload((**record).clone()),
+            UploadRequest::Read { id } => self.uploads.get(id).cloned().into(),
+            UploadRequest::Parts { id, path, after, limit } => CatalogAnswer::UploadParts(Box::new(UploadParts {
+                upload: self.uploads.get(id).cloned(),
+                parts: self.parts(id, after, *limit),
+                current: self.read(path, None).map(|found| found.record),
+            })),
+            UploadRequest::List(query) => CatalogAnswer::Uploads(self.list_uploads(query)),
+            UploadRequest::End { id } if self.end_upload(now, id).is_some() => CatalogAnswer::Done,
+            UploadRequest::End { .. } => CatalogAnswer::NoSuchUpload,
+        }
+    }
+
+    fn restore_upload(&mut self, record: UploadRecord) -> CatalogAnswer {
+        let id = record.id.clone();
+        let is_possible =
+            self.buckets.get(&record.path.bucket).is_some_and(|bucket| record.is_of_bucket(bucket.created))
+                && !self.clearing.is_referred_to(&id);
+        let restored = Upload::restored(record, self.uploads.get(&id), is_possible, &self.parts(&id, "", usize::MAX));
+        if restored.is_some_and(|upload| self.uploads.insert(id.clone(), upload).is_none()) {
+            self.changes.upload_added(&id);
+        }
+        self.uploads.get(&id).cloned().into()
+    }
+
+    fn parts(&self, id: &UploadId, after: &str, limit: usize) -> Vec<(Key, VersionRecord)> {
+        let (after, end) = range_of_parts(id, after);
+        let is_part = |path: &ObjectPath| {
+            path.bucket == Bucket::uploads() && *after < *path.key.as_str() && *path.key.as_str() < *end
+        };
+        let parts = self.keys.iter().filter(|(path, _)| is_part(path));
+        parts.filter_map(|(path, versions)| Some((path.key.clone(), versions.current()?.clone()))).take(limit).collect()
+    }
+
+    pub(super) fn open_uploads(&self, bucket: &Bucket) -> impl Iterator<Item = &Upload> {
+        self.uploads.values().filter(move |upload| upload.is_open() && upload.record.path.bucket == *bucket)
+    }
+
+    fn list_uploads(&self, UploadQuery { bucket, after, until, limit }: &UploadQuery) -> Vec<UploadRecord> {
+        let mut records: Vec<_> = self.open_uploads(bucket).map(|upload| &upload.record).collect();
+        records.retain(|UploadRecord { path, id, .. }| {
+            (path.key.as_str(), id.as_str()) > (&after.0, &after.1) && *path.key.as_str() < **until
+        });
+        records.sort_by_key(|record| (record.path.key.as_str(), &record.id));
+        records.into_iter().take(*limit).cloned().collect()
+    }
+
+    /// Returns the row, if the upload was open.
+    pub(super) fn end_upload(&mut self, now: WallTime, id: &UploadId) -> Option<&mut Upload> {
+        let upload = self.uploads.get_mut(id).filter(|upload| upload.is_open())?;
+        (upload.ended, upload.bytes) = (Some(now), 0);
+        self.clearing.uploads.insert(id.clone());
+        self.changes.changed(now, Subject::Upload(id.clone()));
+        Some(upload)
+    }
+
+    /// The commit was written at this time.
+    pub(super) fn advance_upload(&mut self, written: WallTime, commit: &Commit, progress: Progress) {
+        let Progress { upload: id, bytes, completed } = progress;
+        if completed.is_none() {
+            if let Some(upload) = self.uploads.get_mut(&id).filter(|upload| upload.is_open()) {
+                upload.bytes = Upload::sum(upload.bytes, bytes);
+            }
+            return;
+        }
+        if let Some(upload) = self.end_upload(written, &id) {
+            upload.completed = completed;
+        }
+        let Some(kept) = commit.conditions.kept_parts() else { return };
+        for (key, _) in self.parts(&id, "", usize::MAX).into_iter().filter(|(key, _)| !kept.contains(key)) {
+            let path = ObjectPath { bucket: Bucket::uploads(), key };
+            while let Some((_, record)) = self.keys.get_mut(&path).and_then(|versions| versions.kept.pop_first()) {
+                let _collected_later = self.becomes_garbage(written, &record);
+            }
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! Decides which buckets and access keys a recovered catalog has.
+//!
+//! The log tells. Where it is silent, the store is from an earlier release or data servers are missing. Then the copy of the
+//! settings counts, or else the catalog, together with what the objects and the notes of those releases show.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use super::finding::Finding;
+use super::survey::{Log, Origin};
+use super::{Choices, Event, SettingsSource, Survey};
+use crate::catalog::changes::{Entry, Fact};
+use crate::catalog::lock::{self, BucketLock};
+use crate::catalog::uploads::of_bucket::BucketOfUpload;
+use crate::catalog::versioning::NOTES;
+use crate::catalog::{
+    Bucket, BucketRecord, BucketSettings, BucketVersioning, ObjectPath, Properties, Retention, SettingName, Versioning,
+};
+use crate::s3::access::{AccessKey, KeyId, is_public, settings_for_public};
+use crate::s3::call::BucketSetting;
+use crate::time::WallTime;
+
+/// What the blobs of one name of a bucket show.
+#[derive(Debug, Default)]
+pub(super) struct Evidence {
+    has_blobs: bool,
+    /// For each creation time that objects name: how many the catalog lacks, and when the first was written.
+    objects: BTreeMap<Option<WallTime>, (usize, WallTime)>,
+    /// The time of the latest version with a mark, and the versioning that the marks show.
+    marks: Option<(WallTime, BucketVersioning)>,
+    has_locks: bool,
+    /// The latest note about the bucket: its time, and its properties if the catalog lacks it.
+    note: Option<(WallTime, Option<Properties>)>,
+}
+
+impl Evidence {
+    pub(super) fn add(all: &mut BTreeMap<Bucket, Self>, path: &ObjectPath, finding: &Finding) {
+        let (time, properties) = (finding.time(), finding.properties());
+        if path.bucket.as_str() == NOTES
+            && let Ok(about) = path.key.as_str().parse()
+        {
+            let note = &mut all.entry(about).or_default().note;
+            if note.as_ref().is_none_or(|(latest, _)| *latest < time) {
+                *note = Some((time, properties.clone().filter(|_| finding.held.is_none())));
+            }
+        }
+        // A bucket may have no object yet, and its uploads would end without it.
+        if let Some(upload) = properties.as_ref().and_then(BucketOfUpload::read).filter(|_| finding.held.is_none()) {
+            all.entry(upload.name().clone()).or_default().objects.entry(Some(upload.created())).or_insert((0, time));
+        }
+        // What only the catalog has may be long gone.
+        if finding.copies.is_empty() {
+            return;
+        }
+        let own = all.entry(path.bucket.clone()).or_default();
+        own.has_blobs = true;
+        let Some(properties) = properties.filter(|_| !path.bucket.is_hidden()) else { return };
+        let (count, first) = own.objects.entry(properties.bucket_created()).or_insert((0, time));
+        (*count, *first) = (*count + usize::from(finding.held.is_none()), time.min(*first));
+        own.has_locks |= lock::is_in(&properties);
+        if let Some(mode) = properties.versioning() {
+            let since = WallTime::from_millis(time.as_millis().saturating_sub(1));
+            let (latest, versioning) = own.marks.get_or_insert((time, BucketVersioning { mode, since }));
+            versioning.since = versioning.since.min(since);
+            if *latest <= time {
+                (*latest, versioning.mode) = (time, mode);
+            }
+        }
+    }
+
+    /// When the newest bucket was created, as far as objects tell.
+    pub(super) fn created(&self) -> Option<WallTime> {
+        self.objects.keys().max().copied().flatten()
+    }
+
+    pub(super) fn earlier_objects(&self) -> usize {
+        let Some(created) = self.created() else { return 0 };
+        let earlier = self.objects.iter().filter(|(meant, (_, first))| meant.unwrap_or(*first) < created);
+        earlier.map(|(_, (count, _))| count).sum()
+    }
+}
+
+impl Log {
+    /// Whether the log says that the bucket was deleted to which this blob was written.
+    pub(super) fn is_of_deleted_bucket(&self, bucket: &Bucket, finding: &Finding) -> bool {
+        let Some(deletions) = self.deletions.get(bucket) else { return false };
+        let (meant, time) = (finding.properties().and_then(|all| all.bucket_created()), finding.time());
+        deletions.iter().any(|(created, deleted)| match meant {
+            Some(_) => meant == *created,
+            None => *created <= Some(time) && time <= *deleted,
+        })
+    }
+}
+
+/// A bucket as the catalog has it, and as it must be.
+#[derive(Debug, Clone, Default)]
+pub(super) struct BucketPlan {
+    pub(super) present: Option<BucketSettings>,
+    pub(super) wanted: Option<BucketSettings>,
+    pub(super) certainty: Certainty,
+    /// Since when new versions get the default retention of the bucket, at the latest.
+    pub(super) locks_since: Option<WallTime>,
+}
+
+/// How well the settings of a bucket are known.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Certainty {
+    Unknown,
+    /// They may be out of date.
+    #[default]
+    Earlier,
+    Logged,
+}
+
+impl BucketPlan {
+    /// Whether the catalog has a bucket that was deleted since. Another one may have its name.
+    pub(super) fn is_deleted(&self) -> bool {
+        let created = |settings: &BucketSettings| settings.record.created;
+        self.present.as_ref().is_some_and(|present| {
+            !present.record.bucket.is_hidden() && self.wanted.as_ref().is_none_or(|new| created(new) > created(present))
+        })
+    }
+}
+
+impl Survey<'_> {
+    /// `present` are the buckets of the catalog.
+    pub(super) fn plan_buckets(&self, present: Vec<BucketSettings>, choices: Choices) -> BTreeMap<Bucket, BucketPlan> {
+        let by_name = |settings: BucketSettings| (settings.record.bucket.clone(), settings);
+        let mut present: BTreeMap<_, _> = present.into_iter().map(by_name).collect();
+        let copied: BTreeMap<_, _> = match &self.source {
+            SettingsSource::Copy { buckets, .. } => buckets.iter().cloned().map(by_name).collect(),
+            SettingsSource::Log | SettingsSource::None => BTreeMap::new(),
+        };
+        let names = present.keys().chain(copied.keys()).chain(self.log.buckets.keys()).chain(self.evidence.keys());
+        let mut plans: BTreeMap<_, _> = names.map(|name| (name.clone(), BucketPlan::default())).collect();
+        for (name, plan) in &mut plans {
+            plan.present = present.remove(name);
+            self.plan_bucket(name, plan, copied.get(name));
+            let Some(BucketSettings { record, .. }) = plan.wanted.as_mut().filter(|_| !name.is_hidden()) else {
+                continue;
+            };
+            record.retention = match (choices.least_retention, plan.certainty) {
+                (None, Certainty::Unknown) => Retention::Unlimited,
+                (None, Certainty::Earlier | Certainty::Logged) => record.retention,
+                (Some(least), _) => record.retention.max(least),
+            };
+        }
+        plans
+    }
+
+    fn plan_bucket(&self, name: &Bucket, plan: &mut BucketPlan, copied: Option<&BucketSettings>) {
+        let nothing = Evidence::default();
+        let evidence = self.evidence.get(name).unwrap_or(&nothing);
+        let new = || BucketSettings::new(BucketRecord::new(name.clone(), Retention::Old(0), None), BTreeMap::new());
+        if name.is_hidden() {
+            plan.wanted = plan.present.clone().or_else(|| evidence.has_blobs.then(new));
+            return;
+        }
+        let entry = self.log.buckets.get(name).map(|(entry, _)| entry).filter(|entry| !self.is_foreign(entry, copied));
+        if let Some(Entry { change, fact: Fact::Bucket(logged) }) = entry {
+            let mut wanted = logged.clone();
+            wanted.record.created = wanted.record.created.max(evidence.created());
+            if matches!(self.source, SettingsSource::None) {
+                wanted.values.retain(|name, _| BucketLock::is_setting(name));
+                let others = plan.present.iter().flat_map(|present| present.values.clone());
+                wanted.values.extend(others.filter(|(name, _)| !BucketLock::is_setting(name)));
+            }
+            (plan.wanted, plan.certainty) = (Some(wanted), Certainty::Logged);
+            plan.locks_since = Some(WallTime::from_millis(change.revision));
+            return;
+        }
+        let has_copy = matches!(self.source, SettingsSource::Copy { .. });
+        // The catalog of a lost store has `objects`, but knows nothing of it.
+        let present = plan.present.as_ref().filter(|_| !self.is_lost);
+        let known = copied.or(present).filter(|_| entry.is_none());
+        // A deleted bucket leaves tombstones for a while.
+        let is_shown = !evidence.objects.is_empty() || (evidence.has_blobs && entry.is_none() && !has_copy);
+        let is_plain = *name == Bucket::objects();
+        if known.is_none() && !is_shown && !is_plain {
+            return;
+        }
+        // With a log, `objects` has an entry unless it is as it was in the beginning.
+        if known.is_none() && !(is_plain && self.log.has_batches) {
+            plan.certainty = Certainty::Unknown;
+        }
+        let mut wanted = known.cloned().unwrap_or_else(new);
+        wanted.record.created = wanted.record.created.max(evidence.created());
+        if let Some(present) = present.filter(|present| present.record.created == wanted.record.created) {
+            wanted.record.retention = wanted.record.retention.max(present.record.retention);
+            wanted.record.versioning = wanted.record.versioning.or(present.record.versioning);
+            wanted.record.lock = wanted.record.lock.or(present.record.lock);
+        }
+        plan.locks_since = evidence.note.as_ref().map(|(time, _)| *time);
+        plan.wanted = Some(with_evidence(wanted, evidence));
+    }
+
+    /// Whether this entry is about another bucket than the chosen copy of the settings, which was never deleted. Then it is from
+    /// an empty catalog that was used in place of the lost one.
+    fn is_foreign(&self, entry: &Entry, copied: Option<&BucketSettings>) -> bool {
+        let (Fact::Bucket(logged), Some(BucketSettings { record, .. })) = (&entry.fact, copied) else { return false };
+        let mut deletions = self.log.deletions.get(&record.bucket).into_iter().flatten();
+        logged.record.created != record.created && !deletions.any(|(created, _)| *created == record.created)
+    }
+
+    /// The access keys that the catalog must have, if it has these.
+    pub(super) fn plan_keys(&self, present: &BTreeMap<KeyId, AccessKey>) -> BTreeMap<KeyId, AccessKey> {
+        let mut wanted = match &self.source {
+            SettingsSource::None => return present.clone(),
+            SettingsSource::Log => present.clone(),
+            SettingsSource::Copy { keys, .. } => keys.iter().map(|key| (key.id.clone(), key.clone())).collect(),
+        };
+        for (id, (entry, origin)) in &self.log.keys {
+            let earlier = wanted.remove(id);
+            let Fact::Key(logged) = &entry.fact else { continue };
+            let key = match origin {
+                Origin::Catalog | Origin::Unlogged => present.get(id).cloned(),
+                Origin::DataServers => {
+                    logged.sealed.as_ref().and_then(|sealed| self.outside.0.open(sealed)).or(earlier)
+                }
+            };
+            match key.filter(|key| key.id == *id) {
+                Some(key) => _ = wanted.insert(id.clone(), AccessKey { is_enabled: logged.is_enabled, ..key }),
+                None => self.outside.0.report(Event::KeyUnreadable(id)),
+            }
+        }
+        wanted
+    }
+}
+
+/// The settings of a bucket that was changed in a catalog which could not write the log. That catalog may lack changes that were
+/// acknowledged, so the log counts. But a stale catalog lets an operator close a bucket, and keep more of its old versions.
+pub(super) fn merged(logged: &BucketSettings, unlogged: &BucketSettings) -> BucketSettings {
+    let (mut record, mut values) = (logged.record.clone(), logged.values.clone());
+    record.retention = record.retention.max(unlogged.record.retention);
+    if is_public(logged) && !is_public(unlogged) {
+        for (setting, text) in
+            settings_for_public(logged, false).unwrap_or_else(|_| alloc::vec![(BucketSetting::Policy, None)])
+        {
+            values.retain(|name, _| name.as_str() != setting.name());
+            values.extend(setting.name().parse().ok().zip(text.and_then(|text| text.parse().ok())));
+        }
+    }
+    BucketSettings::new(record, values)
+}
+
+/// Adds the versioning and the locks that notes and objects show. What only objects show replaces nothing.
+fn with_evidence(BucketSettings { mut record, mut values, .. }: BucketSettings, evidence: &Evidence) -> BucketSettings {
+    let note = evidence.note.as_ref().and_then(|(_, note)| note.as_ref());
+    let noted = note.and_then(|note| note.get(Properties::BUCKET_VERSIONING)?.parse::<BucketVersioning>().ok());
+    let noted_lock = note.and_then(|note| note.get(Properties::BUCKET_LOCK)).map(BucketLock::of_setting);
+    let lock = noted_lock.or(record.lock).or_else(|| evidence.has_locks.then(BucketLock::default));
+    let mut rules = record.rules();
+    if let Some(found) =
+        noted.or(evidence.marks.map(|(_, versioning)| versioning)).filter(|_| rules.versioning.is_none())
+    {
+        rules = rules.restored(found);
+    }
+    let mode = if lock.is_some() { Some(Versioning::Enabled) } else { noted.map(|noted| noted.mode) };
+    if let Some(mode) = mode.filter(|mode| Some(*mode) != rules.mode()) {
+        // The versions that are there are told apart by their numbers.
+        rules = rules.with_mode(mode, WallTime::EPOCH);
+    }
+    (record.retention, record.versioning) = (rules.retention, rules.versioning);
+    if let Some(lock) = lock.filter(|lock| !values.iter().any(|(name, text)| is_same(name, text.as_str(), *lock))) {
+        values.extend(lock::SETTING.parse().ok().zip(lock.to_xml().parse().ok()));
+    }
+    BucketSettings::new(record, values)
+}
+
+fn is_same(name: &SettingName, text: &str, lock: BucketLock) -> bool {
+    BucketLock::is_setting(name) && BucketLock::of_setting(text) == lock
+}

@@ -1,0 +1,234 @@
+//! What the data servers, the catalog and the log say about one blob, and the lines in which it waits to be sorted.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use serde_json::{Value, json};
+
+use crate::address::ServerAddress;
+use crate::catalog::changes::{Entry, Fact, Subject, record_of, record_to_json};
+use crate::catalog::rebuild::FoundCopy;
+use crate::catalog::share::SHARES;
+use crate::catalog::{
+    BlobId, Described, HeldBlob, ObjectPath, Properties, State, VersionLabel, VersionRecord, lock, tagging,
+};
+use crate::inventory::{FullEntry, FullPage};
+use crate::s3::kept::{ACL, ACL_IS_LOGGED, TAGGING};
+use crate::time::WallTime;
+
+/// Separates the lines about one blob. No line contains it.
+pub(super) const SEPARATOR: &str = "\u{1e}";
+
+/// One statement about a blob.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Clue {
+    Copy(FoundCopy),
+    /// The catalog has it as this version.
+    Held(HeldBlob),
+    /// It was shared, and is this part.
+    Part(HeldBlob),
+    /// It is the manifest that took the place of a shared blob in this version.
+    Manifest(VersionLabel),
+    /// An entry about its version, or about the removal of that.
+    Logged(Entry),
+    /// An entry about its version that only the catalog has.
+    Unlogged(Entry),
+    /// Its version was removed.
+    Gone,
+    /// Releases before the log stored a changed lock, or changed tags, as an empty object with these properties.
+    Note(Properties),
+}
+
+impl Clue {
+    /// The blob that this copy is a note about, and the note.
+    pub(super) fn of_note(copy: &FoundCopy) -> Option<(BlobId, Self)> {
+        let path = &copy.description.path;
+        let about = lock::version_of_note(path).or_else(|| tagging::version_of_note(path))?;
+        Some((about, Self::Note(copy.description.properties().clone())))
+    }
+
+    pub(super) fn to_line(&self) -> String {
+        match self {
+            Self::Copy(FoundCopy { on, blob, size_bytes, checksum, description, label, stored }) => {
+                let (blob, size_bytes, checksum, label, stored) = (*blob, *size_bytes, *checksum, *label, *stored);
+                let entry = FullEntry { blob, size_bytes, checksum, stored, label, description: description.clone() };
+                format!("copy {on} {}", FullPage { blobs: alloc::vec![entry], next: None }.to_text_with_properties())
+            }
+            Self::Held(HeldBlob { path, record, holders, retired })
+            | Self::Part(HeldBlob { path, record, holders, retired }) => {
+                let kind = if matches!(self, Self::Held(_)) { "held" } else { "part" };
+                let holders: Vec<&str> = holders.iter().chain(retired).map(ServerAddress::as_str).collect();
+                format!("{kind} {}", json!([path.to_string(), record_to_json(record), holders]))
+            }
+            Self::Logged(entry) => format!("logged {entry}"),
+            Self::Unlogged(entry) => format!("unlogged {entry}"),
+            Self::Manifest(VersionLabel { version, written }) => format!("manifest {version} {}", written.as_millis()),
+            Self::Gone => "gone ".into(),
+            Self::Note(properties) => format!("note {properties}"),
+        }
+    }
+
+    pub(super) fn of_line(line: &str) -> Option<Self> {
+        let (kind, rest) = line.split_once(' ')?;
+        Some(match kind {
+            "copy" => {
+                let (on, page) = rest.split_once(' ')?;
+                let FullEntry { blob, size_bytes, checksum, stored, label, description } =
+                    FullPage::from_text(page.as_bytes()).ok()?.blobs.pop()?;
+                Self::Copy(FoundCopy { on: on.parse().ok()?, blob, size_bytes, checksum, description, label, stored })
+            }
+            "held" | "part" => {
+                let (path, record, holders): (String, Value, Vec<String>) = serde_json::from_str(rest).ok()?;
+                let holders = holders.iter().map(|holder| holder.parse().ok()).collect::<Option<_>>()?;
+                let held =
+                    HeldBlob { path: path_of(&path)?, record: record_of(&record)?, holders, retired: Vec::new() };
+                if kind == "held" { Self::Held(held) } else { Self::Part(held) }
+            }
+            "logged" => Self::Logged(rest.parse().ok()?),
+            "unlogged" => Self::Unlogged(rest.parse().ok()?),
+            "manifest" => {
+                let (version, written) = rest.split_once(' ')?;
+                Self::Manifest(VersionLabel {
+                    version: version.parse().ok()?,
+                    written: WallTime::from_millis(written.parse().ok()?),
+                })
+            }
+            "gone" => Self::Gone,
+            "note" => Self::Note(rest.parse().ok()?),
+            _ => return None,
+        })
+    }
+}
+
+/// Reads `BUCKET/KEY`.
+pub(super) fn path_of(text: &str) -> Option<ObjectPath> {
+    let (bucket, key) = text.split_once('/')?;
+    Some(ObjectPath { bucket: bucket.parse().ok()?, key: key.parse().ok()? })
+}
+
+/// All statements about one blob.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Finding {
+    pub(super) copies: Vec<FoundCopy>,
+    pub(super) held: Option<HeldBlob>,
+    /// The latest entry about its version: the revision, and the version.
+    pub(super) logged: Option<(u64, ObjectPath, VersionRecord)>,
+    pub(super) is_gone: bool,
+    part: Option<HeldBlob>,
+    manifest_of: Option<VersionLabel>,
+    /// Oldest first.
+    notes: Vec<Properties>,
+}
+
+impl Finding {
+    /// `None` if a line is no clue.
+    pub(super) fn of_lines<'a>(lines: impl IntoIterator<Item = &'a str>) -> Option<Self> {
+        let mut finding = Self::default();
+        for line in lines {
+            match Clue::of_line(line)? {
+                Clue::Copy(copy) => finding.copies.push(copy),
+                Clue::Held(held) => finding.held = Some(held),
+                Clue::Part(part) => finding.part = Some(part),
+                Clue::Manifest(label) => finding.manifest_of = Some(label),
+                Clue::Gone => finding.is_gone = true,
+                Clue::Note(note) => finding.notes.push(note),
+                Clue::Logged(entry) => finding.add_entry(entry, false)?,
+                Clue::Unlogged(entry) => finding.add_entry(entry, true)?,
+            }
+        }
+        // These entries are about the version that the blob has left.
+        finding.logged.take_if(|_| finding.part.is_some());
+        Some(finding)
+    }
+
+    /// Entries come in the order of their revisions. `None` if this one is not about a version.
+    fn add_entry(&mut self, Entry { change, fact }: Entry, is_unlogged: bool) -> Option<()> {
+        let (Subject::Version { path, .. }, Fact::Version(mut record)) = (change.subject, fact) else { return None };
+        // A stale catalog takes only changes of the ACL, and may lack the latest tags and locks.
+        if let Some((_, _, VersionRecord { state: State::Object(logged), .. })) =
+            self.logged.as_ref().filter(|_| is_unlogged)
+            && let State::Object(stored) = &mut record.state
+        {
+            let mut properties = logged.metadata.properties().clone();
+            if properties.change(ACL, stored.metadata.properties().get(ACL)).is_ok() {
+                stored.metadata = logged.metadata.clone().with_properties(properties);
+            }
+        }
+        self.logged = Some((change.revision, path, record));
+        Some(())
+    }
+
+    /// Whether this is a manifest that was to share a blob, and is not known to have done so.
+    pub(super) fn is_unused_manifest(&self) -> bool {
+        let shares = |copy: &FoundCopy| copy.description.properties().get(SHARES).is_some();
+        self.held.is_none() && self.manifest_of.is_none() && self.copies.iter().any(shares)
+    }
+
+    /// `None` if neither the catalog nor a data server has it.
+    pub(super) fn blob(&self) -> Option<BlobId> {
+        self.held.as_ref().map(|held| held.record.blob).or_else(|| self.copies.first().map(|copy| copy.blob))
+    }
+
+    /// The version as the log or the catalog has it. That counts more than what data servers were told.
+    fn known(&self) -> Option<(&ObjectPath, &VersionRecord)> {
+        let logged = self.logged.as_ref().map(|(_, path, record)| (path, record));
+        logged.or_else(|| self.part.as_ref().or(self.held.as_ref()).map(|held| (&held.path, &held.record)))
+    }
+
+    pub(super) fn path(&self) -> Option<&ObjectPath> {
+        self.known().map(|(path, _)| path).or_else(|| self.copies.first().map(|copy| &copy.description.path))
+    }
+
+    pub(super) fn label(&self) -> Option<VersionLabel> {
+        let of = |record: &VersionRecord| VersionLabel { version: record.version, written: record.written };
+        // A recovery may have given it another number since its entry was written.
+        let held = self.held.as_ref().filter(|held| Some(&held.path) == self.path());
+        let known = held.map(|held| &held.record).or_else(|| self.known().map(|(_, record)| record));
+        known.map(of).or_else(|| self.copies.iter().find_map(|copy| copy.label)).or(self.manifest_of)
+    }
+
+    /// When its version was written; when it was stored, if that is not known.
+    pub(super) fn time(&self) -> WallTime {
+        let stored = || self.copies.iter().map(|copy| copy.stored).min();
+        self.label().map(|label| label.written).or_else(stored).unwrap_or(WallTime::EPOCH)
+    }
+
+    /// The latest state of its version, if more than its description is known.
+    pub(super) fn state(&self) -> Option<State> {
+        let mut state = self.known()?.1.state.clone();
+        if let (State::Object(stored), Some(properties)) = (&mut state, self.properties()) {
+            stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
+        }
+        Some(state)
+    }
+
+    /// The latest properties of its object. `None` for a tombstone.
+    pub(super) fn properties(&self) -> Option<Properties> {
+        let mut properties = match self.known() {
+            Some((_, VersionRecord { state: State::Tombstone, .. })) => return None,
+            Some((_, VersionRecord { state: State::Object(stored), .. })) => stored.metadata.properties().clone(),
+            None => self.described()?,
+        };
+        for note in self.notes.iter().filter(|_| self.logged.is_none()) {
+            let _has_room = if tagging::is_marked(note) {
+                tagging::change(&mut properties, TAGGING, note.get(TAGGING))
+            } else {
+                properties.extend(&lock::note_of(note))
+            };
+        }
+        Some(properties)
+    }
+
+    fn described(&self) -> Option<Properties> {
+        let descriptions = self.copies.iter().map(|copy| &copy.description);
+        let objects = descriptions.filter(|description| description.what != Described::Tombstone);
+        // Data servers of older releases drop properties.
+        let mut properties = objects.map(|object| object.properties()).max_by_key(|all| all.iter().count())?.clone();
+        let _is_smaller = properties.change(SHARES, None);
+        if properties.get(ACL_IS_LOGGED).is_none() {
+            let _is_smaller = properties.change(ACL, None);
+        }
+        Some(properties)
+    }
+}

@@ -1,0 +1,278 @@
+//! Decides which versions one key has after a recovery.
+//!
+//! | a blob that                                                            | in the catalog | only on data servers |
+//! |------------------------------------------------------------------------|----------------|----------------------|
+//! | was removed, by the log or by the catalog; or whose bucket was deleted | is removed     | is left out          |
+//! | has no copy, and was displaced by a later version                      | is removed     | -                    |
+//! | has no copy otherwise                                                  | stays          | -                    |
+//! | has no version number, and is too old                                  | -              | is left out          |
+//! | is beyond what the bucket keeps                                        | is removed     | is left out          |
+//! | is none of these                                                       | is updated     | is restored          |
+
+use alloc::borrow::Cow;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::buckets::{BucketPlan, Certainty};
+use super::finding::{Finding, SEPARATOR};
+use super::{Choices, Survey};
+use crate::catalog::changes::{Change, Entry, Fact, Subject};
+use crate::catalog::rebuild::{LATE, Rebuild};
+use crate::catalog::settings_copy::Series;
+use crate::catalog::{
+    BlobId, Described, HeldBlob, Lock, ObjectPath, Retention, State, Version, VersionRecord, lock, settings_copy,
+    tombstones, uploads,
+};
+use crate::time::WallTime;
+
+/// Longer than any store is old.
+const ANY_AGE: Duration = Duration::from_secs(1 << 33);
+
+/// What is known of one key.
+pub(super) struct Findings {
+    path: ObjectPath,
+    blobs: Vec<Finding>,
+    removals: Vec<Entry>,
+    /// The gaps below removed versions, in the order of these.
+    gaps: Vec<Gap>,
+}
+
+/// The versions of a key that were gone when one was removed.
+struct Gap {
+    after: Option<Version>,
+    removed: Version,
+    revision: u64,
+    /// The lowest `after` of this gap and the following ones.
+    reach: Option<Version>,
+}
+
+/// What a recovery does to one key, in this order.
+#[derive(Debug)]
+pub(super) struct KeyPlan {
+    pub(super) path: ObjectPath,
+    /// With whether the log says so. Then a client has removed it, whatever lock the catalog has.
+    pub(super) removed: Vec<(Version, bool)>,
+    /// From and to. The highest number comes first, so that each new one is free.
+    pub(super) renumbered: Vec<(Version, Version)>,
+    /// With whether the number is a guess.
+    pub(super) restored: Vec<(HeldBlob, bool)>,
+    /// From and to.
+    pub(super) changed: Vec<(VersionRecord, VersionRecord)>,
+    /// A removed version whose number is higher than all others, and must not be used again.
+    pub(super) last: Option<(Version, BlobId)>,
+    /// The entries of the log that still matter.
+    pub(super) logged: Vec<Change>,
+    pub(super) without_copy: Vec<Version>,
+    pub(super) left_out: Vec<BlobId>,
+    /// How many versions the key has in the end.
+    pub(super) versions: usize,
+}
+
+impl Findings {
+    /// `None` if these are not the lines of a key.
+    pub(super) fn of_lines(path: ObjectPath, lines: &[String]) -> Option<Self> {
+        let mut findings = Self { path, blobs: Vec::new(), removals: Vec::new(), gaps: Vec::new() };
+        for line in lines {
+            if line.starts_with('{') {
+                findings.removals.push(line.parse().ok()?);
+            } else {
+                findings.blobs.push(Finding::of_lines(line.split(SEPARATOR))?);
+            }
+        }
+        for Entry { change, fact } in &findings.removals {
+            if let (&Subject::Removal { version: removed, .. }, &Fact::GoneAfter(after)) = (&change.subject, fact) {
+                findings.gaps.push(Gap { after, removed, revision: change.revision, reach: after });
+            }
+        }
+        findings.gaps.sort_by_key(|gap| gap.removed);
+        for at in (1..findings.gaps.len()).rev() {
+            findings.gaps[at - 1].reach = findings.gaps[at - 1].reach.min(findings.gaps[at].reach);
+        }
+        Some(findings)
+    }
+
+    pub(super) const fn count(&self) -> usize {
+        self.blobs.len()
+    }
+
+    /// Whether a write had displaced this version when a later one was removed.
+    fn was_displaced(&self, finding: &Finding) -> bool {
+        let Some(label) = finding.label() else { return false };
+        let later = &self.gaps[self.gaps.partition_point(|gap| gap.removed < label.version)..];
+        let mut reaching = later.iter().take_while(|gap| gap.reach < Some(label.version));
+        reaching.any(|gap| gap.after < Some(label.version) && label.written.as_millis() <= gap.revision)
+    }
+}
+
+impl Survey<'_> {
+    pub(super) fn plan_key(&self, findings: &Findings, bucket: &BucketPlan, choices: Choices) -> KeyPlan {
+        let path = &findings.path;
+        let mut plan = KeyPlan {
+            path: path.clone(),
+            removed: Vec::new(),
+            renumbered: Vec::new(),
+            restored: Vec::new(),
+            changed: Vec::new(),
+            last: None,
+            logged: findings.removals.iter().map(|removal| removal.change.clone()).collect(),
+            without_copy: Vec::new(),
+            left_out: Vec::new(),
+            versions: 0,
+        };
+        plan.logged.dedup_by(|one, other| one.subject == other.subject);
+        let mut living = BTreeMap::new();
+        for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
+            let is_gone = finding.is_gone
+                || findings.was_displaced(finding)
+                || self.log.is_of_deleted_bucket(&path.bucket, finding);
+            match (&finding.held, is_gone || !self.may_be_version(path, finding, bucket, choices)) {
+                (Some(held), true) => plan.removed.push((held.record.version, is_gone)),
+                (None, true) => plan.left_out.push(blob),
+                (_, false) => _ = living.insert(blob, finding),
+            }
+        }
+        let Some(wanted) = &bucket.wanted else { return plan };
+        let retention = uploads::retention_of(path, wanted.record.retention);
+        let found = self.versions_of(path, &living, retention);
+        let is_surplus = |blob: &BlobId| found.binary_search_by_key(blob, |held| held.record.blob).is_err();
+        plan.left_out
+            .extend(living.iter().filter(|(blob, of)| of.held.is_none() && is_surplus(blob)).map(|(blob, _)| blob));
+
+        let kept = living.values().filter_map(|finding| finding.held.clone());
+        let missing = found.iter().filter(|held| living.get(&held.record.blob).is_some_and(|of| of.held.is_none()));
+        let versions = in_order(kept.collect(), missing.cloned().collect());
+        let last_restored = versions.iter().rposition(|(held, _)| living[&held.record.blob].held.is_none());
+        let mut highest = plan.removed.iter().map(|(version, _)| *version).max();
+        for (at, (mut held, number)) in versions.iter().cloned().enumerate() {
+            let (finding, from) = (living[&held.record.blob], held.record.clone());
+            if finding.held.is_some() {
+                let is_displaced = Some(at) < last_restored || !retention.keeps(versions.len() - 1 - at);
+                let is_lost = finding.copies.is_empty() && held.holders.iter().all(|on| self.options.read.contains(on));
+                let is_left =
+                    !finding.copies.is_empty() && is_surplus(&from.blob) && bucket.certainty != Certainty::Unknown;
+                // Without a log, the bucket may keep more old versions by now than the catalog knows.
+                if is_displaced && (is_lost || (is_left && self.log.has_batches && Some(at) < last_restored)) {
+                    plan.removed.push((from.version, false));
+                    continue;
+                }
+                if is_lost && !tombstones::may_expire(&held) {
+                    plan.without_copy.push(number);
+                }
+                plan.renumbered.extend((from.version != number).then_some((from.version, number)));
+            }
+            held.record =
+                VersionRecord { version: number, state: latest_state(finding, &held.record, bucket), ..held.record };
+            if let Some((revision, ..)) = finding.logged {
+                plan.logged
+                    .push(Change { subject: Subject::Version { path: path.clone(), version: number }, revision });
+            }
+            (plan.versions, highest) = (plan.versions + 1, highest.max(Some(number)));
+            if finding.held.is_none() {
+                plan.restored.push((held, finding.label().is_none_or(|label| label.version != number)));
+            } else if held.record.state != from.state {
+                plan.changed.push((VersionRecord { version: number, ..from }, held.record));
+            }
+        }
+        plan.renumbered.reverse();
+        let of_this_bucket = findings.removals.iter().filter_map(|Entry { change, .. }| {
+            let Subject::Removal { version, blob, .. } = change.subject else { return None };
+            (wanted.record.created <= Some(WallTime::from_millis(change.revision))).then_some((version, blob))
+        });
+        plan.last = of_this_bucket.max().filter(|(version, _)| Some(*version) > highest);
+        plan
+    }
+
+    /// Whether a blob that nothing says to be gone may be a version of the bucket that the catalog gets.
+    fn may_be_version(&self, path: &ObjectPath, finding: &Finding, bucket: &BucketPlan, choices: Choices) -> bool {
+        let Some(wanted) = bucket.wanted.as_ref().filter(|_| !finding.is_unused_manifest()) else { return false };
+        let (time, properties) = (finding.time(), finding.properties());
+        let meant = properties.as_ref().and_then(|all| all.bucket_created());
+        let newest = self.ends.values().max().copied().unwrap_or(time);
+        // No client can have deleted a bucket with a version that is still locked.
+        let is_locked =
+            properties.as_ref().and_then(|all| Lock::of(all).until(time)).is_some_and(|until| until > newest);
+        let is_kept_anyway = !finding.copies.is_empty() && (choices.keeps_earlier_buckets || is_locked);
+        if finding.held.is_some() {
+            // What was written to the earlier bucket after a restore was never deleted.
+            let is_earlier = Some(time) < wanted.record.created && meant != wanted.record.created;
+            return is_kept_anyway || !(bucket.is_deleted() && is_earlier);
+        }
+        let created = self.evidence.get(&path.bucket).and_then(|evidence| evidence.created());
+        let latest = if finding.label().is_some() { time } else { time + LATE };
+        let is_of_newest = created.is_none_or(|created| meant.map_or(latest >= created, |meant| meant == created));
+        // A server that was killed has left its last blobs without numbers, however long ago that was.
+        let run = finding.blob().map(BlobId::uploader).filter(|_| self.options.is_of_one_server);
+        let end = run.and_then(|run| self.ends.get(&run).copied()).unwrap_or(newest);
+        let is_believed = finding.label().is_some() || time + self.options.believed_for >= end;
+        (is_of_newest || is_kept_anyway) && is_believed && !self.is_of_other_series(path, finding)
+    }
+
+    fn is_of_other_series(&self, path: &ObjectPath, finding: &Finding) -> bool {
+        let series = finding.copies.first().and_then(|copy| match &copy.description.what {
+            Described::Object { metadata, .. } => Series::of(metadata),
+            Described::Tombstone => None,
+        });
+        path.bucket.is_hidden() && *path == settings_copy::path() && series.is_some() && series != self.series
+    }
+
+    /// The versions that the copies of these blobs make, ordered by blob.
+    fn versions_of(
+        &self,
+        path: &ObjectPath,
+        blobs: &BTreeMap<BlobId, &Finding>,
+        retention: Retention,
+    ) -> Vec<HeldBlob> {
+        let mut rebuild = Rebuild::default().keeping_earlier_buckets();
+        if self.options.is_of_one_server {
+            rebuild = rebuild.of_one_server();
+        }
+        for finding in blobs.values() {
+            let (label, properties) = (finding.label(), finding.properties().unwrap_or_default());
+            for mut copy in finding.copies.iter().cloned() {
+                copy.description = copy.description.with_properties(properties.clone());
+                (copy.description.path, copy.label) = (path.clone(), label);
+                rebuild.add(copy);
+            }
+        }
+        let mut versions = rebuild.finish(retention, ANY_AGE).versions;
+        versions.sort_by_key(|held| held.record.blob);
+        versions
+    }
+}
+
+/// The state of a version with all later changes.
+fn latest_state(finding: &Finding, record: &VersionRecord, bucket: &BucketPlan) -> State {
+    if let Some(state) = finding.state() {
+        return state;
+    }
+    let mut state = record.state.clone();
+    if let (State::Object(stored), Some(properties)) = (&mut state, finding.properties()) {
+        stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
+    }
+    // If the default retention was set while the object arrived, only the catalog has added it.
+    let lock = bucket.wanted.as_ref().and_then(|wanted| wanted.record.lock);
+    let is_of_bucket =
+        bucket.locks_since.is_some_and(|since| since < record.written && record.bucket_created() <= Some(since));
+    lock::with_default(Cow::Owned(state), lock.filter(|_| is_of_bucket)).into_owned()
+}
+
+/// Puts the versions in the order in which they were written, each with its new number. A catalog that took writes after it was
+/// set back has used numbers again. These writes get higher ones, so that the last write remains the current version.
+fn in_order(mut kept: Vec<HeldBlob>, mut missing: Vec<HeldBlob>) -> Vec<(HeldBlob, Version)> {
+    let time = |held: &HeldBlob| (held.record.written, held.record.version);
+    kept.sort_by_key(|held| held.record.version);
+    missing.sort_by_key(time);
+    let (mut missing, mut all) = (missing.into_iter().peekable(), Vec::new());
+    for kept in kept {
+        all.extend(core::iter::from_fn(|| missing.next_if(|held| time(held) <= time(&kept))));
+        all.push(kept);
+    }
+    let numbered = all.into_iter().chain(missing).scan(None, |last, held| {
+        let number = held.record.version.max(Version::after(*last));
+        *last = Some(number);
+        Some((held, number))
+    });
+    numbered.collect()
+}

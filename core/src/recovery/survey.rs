@@ -1,0 +1,260 @@
+//! Reads the change log, and sorts all findings by their keys.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use futures_util::future::join_all;
+
+use super::buckets::{Evidence, merged};
+use super::finding::{Clue, Finding, SEPARATOR};
+use super::{Event, Groups, Options, Outside, PAGE, Pass, Recovery, RecoveryError, SettingsSource, garbled, nonsense};
+use crate::catalog::changes::{Batch, Change, ChangeRequest, Entry, Fact, MIGRATED, Subject, entries_of, is_log};
+use crate::catalog::settings_copy::Series;
+use crate::catalog::{BlobId, Bucket, CatalogAnswer, CatalogRequest};
+use crate::id::Incarnation;
+use crate::s3::access::KeyId;
+use crate::time::WallTime;
+
+/// How many batches are read concurrently.
+const AT_A_TIME: usize = 8;
+
+/// Where an entry comes from. If two have the same revision, the catalog counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Origin {
+    DataServers,
+    Catalog,
+    /// The catalog has it marked.
+    Unlogged,
+}
+
+/// The latest entries about buckets and keys. The driver keeps the others.
+#[derive(Default)]
+pub(super) struct Log {
+    pub(super) buckets: BTreeMap<Bucket, (Entry, Origin)>,
+    pub(super) keys: BTreeMap<KeyId, (Entry, Origin)>,
+    /// When the deleted buckets of each name were created, and when they were deleted.
+    pub(super) deletions: BTreeMap<Bucket, BTreeSet<(Option<WallTime>, WallTime)>>,
+    pub(super) has_batches: bool,
+    /// The latest entries about buckets on the data servers.
+    stored_buckets: BTreeMap<Bucket, (Entry, Origin)>,
+}
+
+impl Log {
+    /// The catalog may be later than the log: it takes changes of keys, settings and ACLs while it is stale.
+    pub(super) async fn read_catalog(&mut self, outside: Outside<'_>) -> Result<(), RecoveryError> {
+        self.read_subjects(outside, Origin::Catalog, |_| true).await?;
+        self.read_subjects(outside, Origin::Unlogged, |_| true).await
+    }
+
+    /// Reads again which keys were changed in the catalog.
+    pub(super) async fn read_keys(&mut self, outside: Outside<'_>) -> Result<(), RecoveryError> {
+        self.read_subjects(outside, Origin::Unlogged, |subject| matches!(subject, Subject::Key(_))).await
+    }
+
+    async fn read_subjects(
+        &mut self,
+        outside: Outside<'_>,
+        origin: Origin,
+        is_wanted: fn(&Subject) -> bool,
+    ) -> Result<(), RecoveryError> {
+        let mut after = None;
+        loop {
+            let list = ChangeRequest::List { only_marked: origin == Origin::Unlogged, after, limit: PAGE };
+            let answer = outside.0.ask(CatalogRequest::Changes(list)).await?;
+            let CatalogAnswer::Changes(mut page) = answer else { return Err(nonsense(&answer)) };
+            let Some(last) = page.changes.last() else { return Ok(()) };
+            after = Some(last.subject.clone());
+            // The migration of an old backup may be younger than all of the log, but what it marks is not.
+            page.changes.retain(|change| change.revision > MIGRATED && is_wanted(&change.subject));
+            page.is_partial = true;
+            entries_of(&page, &outside).await?.into_iter().try_for_each(|entry| self.add(outside, entry, origin))?;
+        }
+    }
+
+    /// Decides between entries about the same bucket that contradict each other.
+    fn settle_buckets(&mut self) {
+        for (name, (entry, origin)) in &mut self.buckets {
+            let Fact::Bucket(latest) = &mut entry.fact else { continue };
+            // An operator has accepted a catalog from before this deletion.
+            if let Some(deletions) = self.deletions.get_mut(name) {
+                deletions.retain(|(created, deleted)| {
+                    *created != latest.record.created || entry.change.revision <= deleted.as_millis()
+                });
+            }
+            if *origin == Origin::Unlogged
+                && let Some((Entry { change, fact: Fact::Bucket(stored) }, _)) = self.stored_buckets.get(name)
+                && change.revision < entry.change.revision
+                && stored.record.created == latest.record.created
+            {
+                *latest = merged(stored, latest);
+            }
+        }
+    }
+
+    fn add(&mut self, outside: Outside<'_>, entry: Entry, origin: Origin) -> Result<(), RecoveryError> {
+        fn keep_later<N: Ord>(latest: &mut BTreeMap<N, (Entry, Origin)>, name: N, entry: Entry, origin: Origin) {
+            if latest
+                .get(&name)
+                .is_none_or(|(known, of)| (known.change.revision, *of) < (entry.change.revision, origin))
+            {
+                latest.insert(name, (entry, origin));
+            }
+        }
+        let revision = entry.change.revision;
+        match entry.change.subject.clone() {
+            Subject::All => {}
+            Subject::Bucket(bucket) => {
+                if origin == Origin::DataServers {
+                    keep_later(&mut self.stored_buckets, bucket.clone(), entry.clone(), origin);
+                }
+                keep_later(&mut self.buckets, bucket, entry, origin);
+            }
+            Subject::Key(id) => keep_later(&mut self.keys, id, entry, origin),
+            Subject::Deletion { bucket, created } => {
+                self.deletions.entry(bucket).or_default().insert((created, WallTime::from_millis(revision)));
+            }
+            Subject::Upload(_) => outside.keep_state("upload", &entry, origin)?,
+            Subject::Sharing { .. } => outside.keep_state("sharing", &entry, origin)?,
+            Subject::Version { .. } => {
+                let Fact::Version(record) = &entry.fact else { return Ok(()) };
+                // The catalog tells of a marked subject twice, and the second line replaces the first.
+                let name = format!("logged {revision:020} {}", origin.min(Origin::Catalog) as u8);
+                let clue = if origin == Origin::Unlogged { Clue::Unlogged } else { Clue::Logged };
+                outside.file(record.blob, &name, &clue(entry))?;
+            }
+            Subject::Removal { path, blob, .. } => {
+                outside.file(blob, "gone", &Clue::Gone)?;
+                // One that tells more does not replace one that tells less, nor the other way round.
+                let line = entry.to_string();
+                outside.keep(&format!("key {path}\0removal {blob} {}", line.len()), &line)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Outside<'_> {
+    /// Keeps an entry under this word, with the others about its subject. The one that counts comes last.
+    fn keep_state(self, word: &str, entry: &Entry, origin: Origin) -> Result<(), RecoveryError> {
+        let (Change { subject, revision }, is_gone) = (&entry.change, u8::from(entry.fact == Fact::Gone));
+        self.keep(&format!("{word} {subject}\0{revision:020} {} {is_gone}", origin as u8), &entry.to_string())
+    }
+}
+
+impl Groups<'_> {
+    /// The entries that count about the next subjects, up to a page. None at the end.
+    pub(super) fn next_states(&mut self) -> Result<Vec<Entry>, RecoveryError> {
+        let mut entries = Vec::new();
+        while entries.len() < PAGE
+            && let Some((_, lines)) = self.next()?
+        {
+            entries.push(lines.last().and_then(|line| line.parse().ok()).ok_or_else(garbled)?);
+        }
+        Ok(entries)
+    }
+}
+
+/// A recovery that has read everything.
+pub struct Survey<'a> {
+    pub(super) outside: Outside<'a>,
+    pub(super) options: Options,
+    pub(super) is_lost: bool,
+    pub(super) log: Log,
+    pub(super) source: SettingsSource,
+    /// That of the copies of the settings which the catalog goes on with.
+    pub(super) series: Option<Series>,
+    pub(super) evidence: BTreeMap<Bucket, Evidence>,
+    /// When each run has last stored something.
+    pub(super) ends: BTreeMap<Incarnation, WallTime>,
+    /// How many different blobs the data servers hold.
+    blobs: usize,
+}
+
+impl<'a> Recovery<'a> {
+    /// Reads the log from the data servers, after all copies were [added](Self::add).
+    ///
+    /// # Errors
+    /// If a batch cannot be read, or if the driver fails.
+    pub async fn survey(self, source: SettingsSource) -> Result<Survey<'a>, RecoveryError> {
+        let Self { outside, options, is_lost, log, settings: (_, known), ends } = self;
+        let series = match &source {
+            SettingsSource::Copy { series, .. } => Some(*series),
+            SettingsSource::Log | SettingsSource::None => known.as_ref().and_then(Series::of_version),
+        };
+        let evidence = BTreeMap::new();
+        let mut survey = Survey { outside, options, is_lost, log, source, series, evidence, ends, blobs: 0 };
+        survey.read_log().await?;
+        survey.log.settle_buckets();
+        survey.follow_sharings().await?;
+        survey.sort_by_key()?;
+        Ok(survey)
+    }
+}
+
+impl Survey<'_> {
+    /// How many different blobs the data servers hold.
+    #[must_use]
+    pub const fn blobs(&self) -> usize {
+        self.blobs
+    }
+
+    /// The buckets that were created again under their names, with the number of objects of earlier ones whose deletion is not
+    /// in the log. Either an earlier release has deleted these, or they belong to a lost catalog, and an empty one was used for
+    /// a while.
+    #[must_use]
+    pub fn earlier_buckets(&self) -> BTreeMap<Bucket, usize> {
+        let earlier = self.evidence.iter().map(|(bucket, evidence)| (bucket.clone(), evidence.earlier_objects()));
+        earlier.filter(|(_, objects)| *objects > 0).collect()
+    }
+
+    async fn read_log(&mut self) -> Result<(), RecoveryError> {
+        let (outside, mut batches) = (self.outside, self.outside.groups("log"));
+        loop {
+            let mut reads = Vec::new();
+            while reads.len() < AT_A_TIME
+                && let Some((blob, holders)) = batches.next()?
+            {
+                let blob: BlobId = blob.parse().map_err(|_| garbled())?;
+                let holders = holders.iter().filter_map(|holder| holder.parse().ok()).collect();
+                reads.push(async move { (blob, outside.0.read(blob, holders).await) });
+            }
+            if reads.is_empty() {
+                return Ok(());
+            }
+            outside.0.report(Event::Progress { pass: Pass::ReadingLog, blobs: reads.len() });
+            for (blob, content) in join_all(reads).await {
+                let parse = |content: Vec<u8>| String::from_utf8_lossy(&content).parse::<Batch>();
+                let batch = content.and_then(|content| parse(content).map_err(|error| error.to_string()));
+                match batch {
+                    Ok(batch) => self.add_batch(batch)?,
+                    Err(_) if self.options.skips_damaged_log => outside.0.report(Event::BatchUnreadable(blob)),
+                    Err(reason) => return Err(RecoveryError::Log { blob, reason }),
+                }
+            }
+        }
+    }
+
+    fn add_batch(&mut self, Batch { series, entries }: Batch) -> Result<(), RecoveryError> {
+        self.log.has_batches = true;
+        let is_foreign = series.zip(self.series).is_some_and(|(of_batch, ours)| of_batch != ours);
+        let counts = |entry: &Entry| !is_foreign || !entry.change.subject.is_setting();
+        entries.into_iter().filter(counts).try_for_each(|entry| self.log.add(self.outside, entry, Origin::DataServers))
+    }
+
+    fn sort_by_key(&mut self) -> Result<(), RecoveryError> {
+        let mut blobs = self.outside.groups("blob");
+        while let Some((blob, lines)) = blobs.next()? {
+            let finding = Finding::of_lines(lines.iter().map(String::as_str)).ok_or_else(garbled)?;
+            let Some(path) = finding.path().filter(|_| finding.blob().is_some()) else { continue };
+            self.blobs += usize::from(!finding.copies.is_empty() && !is_log(path));
+            self.outside.0.report(Event::Progress { pass: Pass::Sorting, blobs: 1 });
+            if !finding.is_gone && !self.log.is_of_deleted_bucket(&path.bucket, &finding) {
+                Evidence::add(&mut self.evidence, path, &finding);
+            }
+            self.outside.keep(&format!("key {path}\0blob {blob}"), &lines.join(SEPARATOR))?;
+        }
+        Ok(())
+    }
+}

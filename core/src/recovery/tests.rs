@@ -1,0 +1,223 @@
+//! What operators do around a recovery. The simulator checks recoveries of whole runs.
+
+use alloc::string::ToString as _;
+use alloc::vec;
+use core::ops::Bound;
+use core::task::{Context, Poll, Waker};
+use std::sync::Mutex;
+
+use super::*;
+use crate::catalog::changes::Batch;
+use crate::catalog::model::Catalog;
+use crate::catalog::{
+    Commit, Described, Description, KeyAnswer, KeyRequest, Metadata, State, Stored, VersionLabel, Versioning,
+};
+use crate::checksum::Checksum;
+use crate::conditions::Conditions;
+use crate::id::OperationIds;
+use crate::s3::access::{Access, BucketPolicy, is_public};
+use crate::s3::call::BucketSetting;
+use crate::s3::kept::{ACL, TAGGING};
+use crate::s3::signature::SecretKey;
+
+/// A catalog with one data server. Its clock goes on by a second with each request.
+#[derive(Default)]
+struct Store {
+    catalog: Mutex<(Catalog, u64)>,
+    blobs: Mutex<BTreeMap<BlobId, (FoundCopy, String)>>,
+    lines: Mutex<BTreeMap<String, String>>,
+}
+
+fn server() -> ServerAddress {
+    "10.0.0.1:22345".parse().unwrap()
+}
+
+fn bucket() -> Bucket {
+    "photos".parse().unwrap()
+}
+
+fn path() -> ObjectPath {
+    ObjectPath { bucket: bucket(), key: "a".parse().unwrap() }
+}
+
+fn at_once<T>(future: impl Future<Output = T>) -> T {
+    let Poll::Ready(output) = core::pin::pin!(future).poll(&mut Context::from_waker(Waker::noop())) else { panic!() };
+    output
+}
+
+impl Store {
+    fn with_bucket() -> Self {
+        let store = Self::default();
+        store.answer(CatalogRequest::CreateBucket { bucket: changes::path().bucket });
+        store.logged(CatalogRequest::CreateBucket { bucket: bucket() });
+        store
+    }
+
+    fn answer(&self, request: CatalogRequest) -> CatalogAnswer {
+        let (catalog, millis) = &mut *self.catalog.lock().unwrap();
+        *millis += 1000;
+        catalog.answer(WallTime::from_millis(*millis), &request)
+    }
+
+    fn put(&self, path: ObjectPath, content: String) -> Version {
+        let (mut blobs, mut ids) = (self.blobs.lock().unwrap(), OperationIds::new(Incarnation::new(7)));
+        let blob = core::iter::repeat_with(|| BlobId::of_upload(ids.fresh())).nth(blobs.len()).unwrap();
+        let properties = self
+            .settings(path.bucket.clone())
+            .record
+            .created
+            .map(|created| alloc::format!("bucket-created={}", created.as_millis()).parse().unwrap());
+        let metadata = Metadata::default().with_properties(properties.unwrap());
+        let (size_bytes, checksum) = (content.len() as u64, Checksum::new([1; 32]));
+        let state = State::Object(Stored { size_bytes, checksum, content_type: None, metadata: metadata.clone() });
+        let commit =
+            Commit { path: path.clone(), blob, state, holders: vec![server()], conditions: Conditions::default() };
+        let CatalogAnswer::Written(written) = self.answer(CatalogRequest::Commit(commit)) else { panic!() };
+        let (version, stored) = (written.version, written.written.unwrap());
+        let description = Description { path, what: Described::Object { content_type: None, metadata } };
+        let label = Some(VersionLabel { version, written: stored });
+        blobs.insert(
+            blob,
+            (FoundCopy { on: server(), blob, size_bytes, checksum, description, label, stored }, content),
+        );
+        version
+    }
+
+    /// Carries out the request, and stores what is marked as a batch.
+    fn logged(&self, request: CatalogRequest) {
+        self.answer(request);
+        let marked = ChangeRequest::List { only_marked: true, after: None, limit: PAGE };
+        let CatalogAnswer::Changes(page) = self.answer(CatalogRequest::Changes(marked)) else { panic!() };
+        let entries = at_once(changes::entries_of(&page, &Outside(self))).unwrap();
+        self.put(changes::path(), Batch { series: None, entries }.to_string());
+        self.answer(CatalogRequest::Changes(ChangeRequest::Logged(page.changes)));
+    }
+
+    /// Takes a backup, calls `later`, and restores the backup.
+    fn set_back(&self, later: impl FnOnce()) {
+        let backup = self.catalog.lock().unwrap().0.clone();
+        later();
+        self.catalog.lock().unwrap().0 = backup;
+    }
+
+    fn survey(&self, skips_damaged_log: bool) -> Result<Survey<'_>, RecoveryError> {
+        self.lines.lock().unwrap().clear();
+        let mut recovery =
+            at_once(Recovery::begin(self, Options { skips_damaged_log, ..Options::new([server()].into()) }))?;
+        self.blobs.lock().unwrap().values().try_for_each(|(copy, _)| recovery.add(copy.clone()))?;
+        at_once(recovery.survey(SettingsSource::Log))
+    }
+
+    fn recover(&self) {
+        mend(self.survey(false).unwrap());
+    }
+
+    fn settings(&self, bucket: Bucket) -> BucketSettings {
+        let answer = self.answer(CatalogRequest::BucketConfiguration { bucket });
+        let CatalogAnswer::BucketSettings(Some(settings)) = answer else { panic!("{answer:?}") };
+        settings
+    }
+
+    fn object(&self) -> Stored {
+        let answer = self.answer(CatalogRequest::Read { path: path(), version: None });
+        let CatalogAnswer::Found(Some(found)) = answer else { panic!("{answer:?}") };
+        let State::Object(stored) = found.record.state else { panic!() };
+        stored
+    }
+}
+
+fn mend(survey: Survey<'_>) {
+    at_once(survey.mend(Choices::default(), CatalogId::new(99))).unwrap();
+}
+
+impl Driver for Store {
+    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
+        Box::pin(core::future::ready(Ok(self.answer(request))))
+    }
+
+    fn read(&self, blob: BlobId, _: Vec<ServerAddress>) -> BoxFuture<'_, Result<Vec<u8>, String>> {
+        Box::pin(core::future::ready(Ok(self.blobs.lock().unwrap()[&blob].1.clone().into_bytes())))
+    }
+
+    fn open(&self, _: &str) -> Option<AccessKey> {
+        None
+    }
+
+    fn keep(&self, name: &str, line: &str) -> Result<(), String> {
+        self.lines.lock().unwrap().insert(name.into(), line.into());
+        Ok(())
+    }
+
+    fn kept(&self, after: &str, limit: usize) -> Result<Vec<(String, String)>, String> {
+        let lines = self.lines.lock().unwrap();
+        let later = lines.range::<str, _>((Bound::Excluded(after), Bound::Unbounded)).take(limit);
+        Ok(later.map(|(name, line)| (name.clone(), line.clone())).collect())
+    }
+
+    fn report(&self, _: Event<'_>) {}
+}
+
+#[test]
+fn a_bucket_whose_deletion_was_given_up_keeps_its_objects() {
+    let store = Store::with_bucket();
+    store.set_back(|| store.logged(CatalogRequest::DeleteBucket { bucket: bucket() }));
+    at_once(store.survey(false).unwrap().accept(CatalogId::new(98))).unwrap();
+    store.put(path(), "later".into());
+    store.recover();
+    assert_eq!(store.object().size_bytes, 5);
+}
+
+#[test]
+fn closing_a_bucket_in_a_stale_catalog_holds_and_undoes_nothing() {
+    let store = Store::with_bucket();
+    let name = || BucketSetting::Policy.name().parse().unwrap();
+    let value = BucketPolicy::public_read(&bucket()).parse().ok();
+    store.logged(CatalogRequest::SetBucketSetting { bucket: bucket(), name: name(), value });
+    assert!(is_public(&store.settings(bucket())));
+    store
+        .set_back(|| store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled }));
+    store.answer(CatalogRequest::SetBucketSetting { bucket: bucket(), name: name(), value: None });
+    store.recover();
+    let settings = store.settings(bucket());
+    assert_eq!((is_public(&settings), settings.record.rules().mark()), (false, Some(Versioning::Enabled)));
+}
+
+#[test]
+fn an_acl_that_is_changed_in_a_stale_catalog_holds_and_undoes_no_tags() {
+    let store = Store::with_bucket();
+    let version = store.put(path(), "body".into());
+    let change =
+        |name, value: &str| CatalogRequest::ChangeProperty { path: path(), version, name, value: Some(value.into()) };
+    store.set_back(|| store.logged(change(TAGGING, "keep=yes")));
+    store.answer(change(ACL, "private"));
+    store.recover();
+    let properties = store.object().metadata.properties().clone();
+    assert_eq!((properties.get(ACL), properties.get(TAGGING)), (Some("private"), Some("keep=yes")));
+}
+
+#[test]
+fn a_key_that_is_revoked_during_a_recovery_stays_revoked() {
+    let store = Store::with_bucket();
+    let key = AccessKey::new("lode".parse().unwrap(), SecretKey::new("a-secret".into()), String::new(), Access::FULL)
+        .unwrap();
+    let id = key.id.clone();
+    store.set_back(|| store.logged(CatalogRequest::AccessKeys(KeyRequest::Add(key.clone()))));
+    store.answer(CatalogRequest::AccessKeys(KeyRequest::Add(key)));
+    let survey = store.survey(false).unwrap();
+    store.answer(CatalogRequest::AccessKeys(KeyRequest::Enable { id, is_enabled: false }));
+    mend(survey);
+    let keys = store.answer(CatalogRequest::AccessKeys(KeyRequest::Read { only: None }));
+    assert!(matches!(&keys, CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) if !keys[0].is_enabled), "{keys:?}");
+}
+
+#[test]
+fn a_damaged_batch_stops_a_recovery_until_the_operator_gives_it_up() {
+    let store = Store::with_bucket();
+    store.set_back(|| {
+        store.put(changes::path(), "damaged".into());
+        store.put(path(), "body".into());
+    });
+    assert!(matches!(store.survey(false), Err(RecoveryError::Log { .. })));
+    mend(store.survey(true).unwrap());
+    assert_eq!(store.object().size_bytes, 4);
+}

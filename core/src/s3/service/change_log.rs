@@ -1,0 +1,256 @@
+//! Writes the [change log](crate::catalog::changes) to the data servers, and its checkpoints.
+//!
+//! One request at a time writes for all that wait, so a busy server stores few batches.
+
+use alloc::boxed::Box;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::task::{Poll, Waker};
+use core::time::Duration;
+
+use super::{BoxFuture, Service, Source, answer};
+use crate::api_server::messages::versions::NewVersion;
+use crate::catalog::changes::{self, Batch, Change, ChangePage, ChangeRequest, Entry, Subject, entries_of};
+use crate::catalog::settings_copy::{self, Series};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Metadata, State, Version, VersionRecord};
+use crate::conditions::Conditions;
+use crate::s3::access::AccessKey;
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::time::Instant;
+
+/// How many subjects or batches are listed at a time.
+const PAGE: usize = 500;
+
+/// A batch ends when it has this many bytes. The settings of a bucket can be long.
+const MAX_BATCH_BYTES: usize = 1 << 20;
+
+/// How long a client waits for the log, if its change must also be possible without data servers.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// If so many entries cannot be stored, not each deletion reads them again. That would slow the deletions that free full disks.
+const BACKLOG: usize = 64;
+
+/// The log needs one batch for so many bytes. A checkpoint is due if it has [many more](super::Settings::spare_batches).
+const FULL_BATCH_BYTES: u64 = 4 << 10;
+
+/// It is also due if a batch has this age, so that expired entries go.
+const MAX_BATCH_AGE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// Who writes the log on one server. Its *rounds* are counted from 1.
+#[derive(Default)]
+pub(super) struct Writers {
+    begun: u64,
+    /// The last round that has stored all marks.
+    stored: u64,
+    is_writing: bool,
+    /// When the last round has failed with a [`BACKLOG`].
+    stuck: Option<Instant>,
+    waiting: Vec<Waker>,
+}
+
+/// The right to write this round. It ends when this is dropped.
+struct Turn<'a> {
+    service: &'a Service,
+    round: u64,
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        let waiting = self.service.host.state(|state| {
+            state.writers.is_writing = false;
+            core::mem::take(&mut state.writers.waiting)
+        });
+        waiting.into_iter().for_each(Waker::wake);
+    }
+}
+
+impl Service {
+    /// Stores on the data servers all changes that the catalog has made so far. A driver calls this every few seconds, for
+    /// the changes that no client waits for, and those that another server has left.
+    ///
+    /// # Errors
+    /// If the catalog fails, or if no object can be stored. The changes then stay marked.
+    pub fn log_changes(&self) -> BoxFuture<'_, Result<(), S3Error>> {
+        Box::pin(self.log_marked())
+    }
+
+    async fn log_marked(&self) -> Result<(), S3Error> {
+        let Some(turn) = self.turn().await else { return Ok(()) };
+        let mut after = None;
+        loop {
+            let page = self.changes_after(true, after).await?;
+            let stored = self.store_entries(self.entries(&page).await?).await;
+            let is_stuck = stored.is_err() && page.changes.len() >= BACKLOG;
+            let now = self.host.now();
+            self.host.state(|state| state.writers.stuck = is_stuck.then_some(now));
+            stored?;
+            after = page.changes.get(PAGE - 1).map(|last| last.subject.clone());
+            self.change_marks(ChangeRequest::Logged, page.changes).await?;
+            if after.is_none() {
+                self.host.state(|state| state.writers.stored = turn.round);
+                return Ok(());
+            }
+        }
+    }
+
+    /// Like [`log_changes`](Self::log_changes), but it gives up after a few seconds. Call it before a client hears of a change.
+    /// Deleting must work on full disks, and revoking a key while data servers are down; their entries follow later.
+    pub async fn try_to_log_changes(&self) {
+        let stuck = self.host.state(|state| state.writers.stuck);
+        if stuck.is_none_or(|since| since + PATIENCE <= self.host.now()) {
+            let _stay_marked = self.host.within(PATIENCE, self.log_changes()).await;
+        }
+    }
+
+    /// Replaces the batches of the log by a checkpoint, if one is due. A driver calls this about once a minute. Several servers
+    /// may do so at the same time, and it can be dropped at any time.
+    ///
+    /// # Errors
+    /// If the catalog fails, or if no object can be stored.
+    pub async fn compact_changes(&self) -> Result<(), S3Error> {
+        let (mut count, mut bytes, mut last, mut before) = (0, 0, None, None);
+        let mut has_old = false;
+        while let batches @ [.., oldest] = &*self.batches_before(before).await? {
+            for record in batches {
+                let State::Object(stored) = &record.state else { continue };
+                (count, bytes, last) = (count + 1, bytes + stored.size_bytes, last.max(Some(record.version)));
+            }
+            has_old = oldest.written + MAX_BATCH_AGE <= self.host.time_of_day();
+            before = Some(oldest.version);
+        }
+        let first = CatalogRequest::Changes(ChangeRequest::List { only_marked: false, after: None, limit: 1 });
+        let CatalogAnswer::Changes(first) = self.ask_directly(first).await? else { return Err(answer::unexpected()) };
+        let is_wanted = first.changes.iter().any(|change| change.subject == Subject::All);
+        let is_due = is_wanted || has_old || count > self.config.spare_batches + bytes / FULL_BATCH_BYTES;
+        if is_due { self.checkpoint(last).await } else { Ok(()) }
+    }
+
+    /// Stores all entries again, and removes the batches up to this one.
+    async fn checkpoint(&self, last: Option<Version>) -> Result<(), S3Error> {
+        let (mut after, mut wish) = (None, Vec::new());
+        loop {
+            let mut page = self.changes_after(false, after).await?;
+            // Only a catalog that has everything can tell what the log no longer needs.
+            if page.is_partial {
+                return Ok(());
+            }
+            after = page.changes.get(PAGE - 1).map(|last| last.subject.clone());
+            wish.extend(page.changes.extract_if(.., |change| change.subject == Subject::All));
+            let now = self.host.time_of_day();
+            let (expired, needed): (Vec<_>, _) =
+                self.entries(&page).await?.into_iter().partition(|entry| entry.has_expired(now));
+            self.store_entries(needed).await?;
+            self.change_marks(ChangeRequest::Forget, expired.into_iter().map(|entry| entry.change).collect()).await?;
+            if after.is_none() {
+                break;
+            }
+        }
+        self.change_marks(ChangeRequest::Forget, wish).await?;
+        self.host.sleep(self.config.replaced_batches_stay).await;
+        while let batches @ [_, ..] = &*self.batches_before(Some(Version::after(last))).await? {
+            for record in batches {
+                self.remove_for_good(changes::path(), record.version).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until this task may write. `None` if a round that began in the meantime has stored all marks.
+    async fn turn(&self) -> Option<Turn<'_>> {
+        let needed = self.host.state(|state| state.writers.begun + 1);
+        let round = core::future::poll_fn(|context| {
+            self.host.state(|state| {
+                let writers = &mut state.writers;
+                if writers.stored >= needed {
+                    return Poll::Ready(None);
+                }
+                if writers.is_writing {
+                    writers.waiting.push(context.waker().clone());
+                    return Poll::Pending;
+                }
+                (writers.is_writing, writers.begun) = (true, writers.begun + 1);
+                Poll::Ready(Some(writers.begun))
+            })
+        });
+        round.await.map(|round| Turn { service: self, round })
+    }
+
+    async fn changes_after(&self, only_marked: bool, after: Option<Subject>) -> Result<ChangePage, S3Error> {
+        let list = CatalogRequest::Changes(ChangeRequest::List { only_marked, after, limit: PAGE });
+        let CatalogAnswer::Changes(page) = self.ask_directly(list).await? else { return Err(answer::unexpected()) };
+        Ok(page)
+    }
+
+    async fn entries(&self, page: &ChangePage) -> Result<Vec<Entry>, S3Error> {
+        entries_of(page, self).await.map_err(unavailable)
+    }
+
+    async fn change_marks(&self, how: fn(Vec<Change>) -> ChangeRequest, changes: Vec<Change>) -> Result<(), S3Error> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        // The machine sends this only to the catalog that has taken the batch, and not to a standby that lacks it.
+        self.ask_machine(CatalogRequest::Changes(how(changes))).await.map(drop)
+    }
+
+    /// Some batches, latest first.
+    async fn batches_before(&self, before: Option<Version>) -> Result<Vec<VersionRecord>, S3Error> {
+        let list = CatalogRequest::Versions { path: changes::path(), before, limit: PAGE };
+        let CatalogAnswer::Versions(batches) = self.ask_directly(list).await? else { return Err(answer::unexpected()) };
+        Ok(batches)
+    }
+
+    async fn store_entries(&self, entries: Vec<Entry>) -> Result<(), S3Error> {
+        let series =
+            if entries.iter().any(|entry| entry.change.subject.is_setting()) { self.series().await? } else { None };
+        let lines: Vec<String> = entries.iter().map(|entry| entry.to_string() + "\n").collect();
+        let mut lines = lines.into_iter().peekable();
+        while lines.peek().is_some() {
+            let mut text = Batch { series, entries: Vec::new() }.to_string();
+            while let Some(line) = lines.next_if(|_| text.len() < MAX_BATCH_BYTES) {
+                text += &line;
+            }
+            self.store_batch(text).await?;
+        }
+        Ok(())
+    }
+
+    async fn series(&self) -> Result<Option<Series>, S3Error> {
+        let read = CatalogRequest::Read { path: settings_copy::path(), version: None };
+        let CatalogAnswer::Found(copy) = self.ask_directly(read).await? else { return Err(answer::unexpected()) };
+        Ok(copy.and_then(|copy| Series::of_version(&copy.record)))
+    }
+
+    async fn store_batch(&self, text: String) -> Result<(), S3Error> {
+        let (path, declared_bytes) = (changes::path(), Some(text.len() as u64));
+        let (conditions, content_type, metadata) = (Conditions::default(), None, Metadata::default());
+        let new = NewVersion { path, declared_bytes, conditions, content_type, metadata };
+        let content = alloc::vec![Source::Bytes(text.into_bytes())];
+        match self.store(new.clone(), content.clone(), Vec::new()).await {
+            Err(error) if error.code() == ErrorCode::NoSuchBucket => {
+                self.ask_machine(CatalogRequest::CreateBucket { bucket: new.path.bucket.clone() }).await?;
+                self.store(new, content, Vec::new()).await.map(drop)
+            }
+            stored => stored.map(drop),
+        }
+    }
+
+    async fn ask_directly(&self, request: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
+        self.host.ask_catalog(request).await.map_err(unavailable)
+    }
+}
+
+impl changes::Source for Service {
+    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
+        self.host.ask_catalog(request)
+    }
+
+    fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>> {
+        self.host.seal(key)
+    }
+}
+
+fn unavailable(failure: CatalogFailure) -> S3Error {
+    let message = alloc::format!("The change is not on the data servers yet: {}.", failure.into_reason());
+    S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
+}

@@ -1,0 +1,141 @@
+//! The subjects of the [change log](lode_core::catalog::changes).
+//!
+//! The row of a subject is locked after the row that it is about. Whoever clears marks waits for no lock: a locked subject is
+//! about to change, or to be cleared by another server. So these locks cause no deadlock.
+
+use lode_core::catalog::changes::{Change, ChangePage, ChangeRequest, Subject, Watched};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+
+use super::ask::carry_out_unmarked;
+use super::row::each;
+use super::session::Session;
+use super::trouble::Trouble;
+use super::{bind, bucket};
+
+const MARK: &str = "
+    INSERT INTO lode.changes AS c (subject, revision, is_marked)
+    SELECT subject, lode.millis(), TRUE FROM unnest($1::text[]) subject ORDER BY subject COLLATE \"C\"
+    ON CONFLICT (subject) DO UPDATE SET revision = greatest(c.revision + 1, excluded.revision), is_marked = TRUE";
+
+const ADOPT: &str = "
+    INSERT INTO lode.changes AS c (subject, revision, is_marked)
+    SELECT * FROM unnest($1::text[], $2::bigint[], $3::boolean[]) AS given (subject, revision, is_marked)
+    ORDER BY subject COLLATE \"C\"
+    ON CONFLICT (subject) DO UPDATE
+    SET revision = greatest(c.revision, excluded.revision), is_marked = c.is_marked OR excluded.is_marked";
+
+macro_rules! with_unchanged {
+    ($statement:literal) => {
+        concat!(
+            "
+    WITH unchanged AS MATERIALIZED (
+        SELECT c.subject FROM unnest($1::text[], $2::bigint[]) AS given (subject, revision)
+        JOIN lode.changes c ON c.subject = given.subject AND c.revision = given.revision FOR UPDATE OF c SKIP LOCKED
+    ) ",
+            $statement
+        )
+    };
+}
+
+const LOGGED: &str =
+    with_unchanged!("UPDATE lode.changes c SET is_marked = FALSE FROM unchanged WHERE c.subject = unchanged.subject");
+
+const FORGET: &str = with_unchanged!("DELETE FROM lode.changes c USING unchanged WHERE c.subject = unchanged.subject");
+
+const LIST: &str = "SELECT subject, revision FROM lode.changes WHERE subject > $1 ORDER BY subject LIMIT $2";
+
+const LIST_MARKED: &str =
+    "SELECT subject, revision FROM lode.changes WHERE is_marked AND subject > $1 ORDER BY subject LIMIT $2";
+
+const IS_PARTIAL: &str = "SELECT FROM lode.catalog_state WHERE is_stale OR may_lack_objects";
+
+/// Carries out the request, and marks what it has changed in the same transaction. With `locked`, it locks what it reads.
+pub(super) async fn carry_out(
+    session: &mut Session,
+    request: &CatalogRequest,
+    locked: bool,
+) -> Result<CatalogAnswer, Trouble> {
+    let Some(watched) = Watched::of(request) else { return carry_out_unmarked(session, request, locked).await };
+    session.begin().await?;
+    session.keep_open(true);
+    let marked = Box::pin(carry_out_and_mark(session, request, watched, locked)).await;
+    session.keep_open(false);
+    let answer = marked?;
+    session.commit().await?;
+    Ok(answer)
+}
+
+async fn carry_out_and_mark(
+    session: &mut Session,
+    request: &CatalogRequest,
+    watched: Watched<'_>,
+    locked: bool,
+) -> Result<CatalogAnswer, Trouble> {
+    let mut before = None;
+    if let Some(name) = watched.bucket_to_read() {
+        bucket::hold(session, [name]).await?;
+        if let CatalogAnswer::BucketRecords(mut records) = bucket::describe(session, Some(name)).await? {
+            before = records.pop();
+        }
+    }
+    let answer = carry_out_unmarked(session, request, locked).await?;
+    mark(session, &watched.subjects(before.as_ref(), &answer)).await?;
+    Ok(answer)
+}
+
+pub(super) async fn mark(session: &mut Session, subjects: &[Subject]) -> Result<(), Trouble> {
+    if !subjects.is_empty() {
+        let subjects: Vec<String> = subjects.iter().map(ToString::to_string).collect();
+        session.rows(sqlx::query(MARK).bind(subjects)).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn answer(
+    session: &mut Session,
+    request: &ChangeRequest,
+    locked: bool,
+) -> Result<CatalogAnswer, Trouble> {
+    let (statement, changes) = match request {
+        ChangeRequest::Unmarked(request) => return unmarked(session, request, locked).await,
+        ChangeRequest::List { only_marked, after, limit } => {
+            let after = after.as_ref().map(ToString::to_string).unwrap_or_default();
+            return list(session, if *only_marked { LIST_MARKED } else { LIST }, after, *limit).await;
+        }
+        ChangeRequest::Logged(changes) => (LOGGED, changes),
+        ChangeRequest::Forget(changes) => (FORGET, changes),
+        ChangeRequest::Adopt(changes) => (ADOPT, changes),
+    };
+    let (subjects, revisions): (Vec<_>, Vec<_>) =
+        changes.iter().map(|change| (change.subject.to_string(), bind::number(change.revision))).unzip();
+    let mut statement = sqlx::query(statement).bind(subjects).bind(revisions);
+    if matches!(request, ChangeRequest::Adopt(_)) {
+        statement = statement.bind(changes.iter().map(|change| change.subject.is_setting()).collect::<Vec<_>>());
+    }
+    session.write(statement).await?;
+    Ok(CatalogAnswer::Done)
+}
+
+/// This names the type of its future, because it is part of a recursion.
+fn unmarked<'a>(
+    session: &'a mut Session,
+    request: &'a CatalogRequest,
+    locked: bool,
+) -> futures::future::BoxFuture<'a, Result<CatalogAnswer, Trouble>> {
+    Box::pin(carry_out_unmarked(session, request, locked))
+}
+
+async fn list(
+    session: &mut Session,
+    select: &'static str,
+    after: String,
+    limit: usize,
+) -> Result<CatalogAnswer, Trouble> {
+    let rows = session.rows(sqlx::query(select).bind(after).bind(bind::limit(limit))).await?;
+    let changes = each(&rows, |row| {
+        Ok(Change { subject: row.text("subject")?, revision: row.get::<i64>("revision")?.unsigned_abs() })
+    })?;
+    // Every API server looks for marks all the time, and mostly finds none.
+    let is_partial = !changes.is_empty() && !session.rows(sqlx::query(IS_PARTIAL)).await?.is_empty();
+    Ok(CatalogAnswer::Changes(ChangePage { changes, is_partial }))
+}

@@ -1,0 +1,109 @@
+-- Version 7: the table of multipart uploads, and the change log. 7_undo.sql is the way back.
+
+DO $$ BEGIN
+    IF to_regclass('lode.changes') IS NOT NULL THEN
+        RAISE EXCEPTION 'an older backup was restored over a newer catalog, and the two are mixed'
+            USING HINT = 'run DROP SCHEMA lode CASCADE, and restore the backup again';
+    END IF;
+END $$;
+
+-- Running API servers of version 6 write no change log, so they must stop. They read the clock for every commit and removal.
+ALTER FUNCTION lode.clock_millis RENAME TO millis;
+DO $$ DECLARE
+    definition TEXT;
+BEGIN
+    FOR definition IN SELECT pg_get_functiondef(oid) FROM pg_proc
+        WHERE pronamespace = 'lode'::regnamespace AND prosrc LIKE '%lode.clock_millis%'
+    LOOP
+        EXECUTE replace(definition, 'lode.clock_millis', 'lode.millis');
+    END LOOP;
+END $$;
+CREATE FUNCTION lode.clock_millis() RETURNS BIGINT LANGUAGE sql VOLATILE AS $$ SELECT lode.now_millis() $$;
+
+-- Uploads. Their parts count in the size of their bucket.
+
+CREATE OR REPLACE FUNCTION lode.add_size(of_bucket TEXT, more_objects BIGINT, more_bytes NUMERIC) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    own_slot INTEGER := pg_backend_pid() % 64;
+    this_second BIGINT := lode.millis() / 1000;
+    place TID;
+BEGIN
+    SELECT ctid INTO place FROM lode.bucket_sizes WHERE bucket = of_bucket COLLATE "C" AND slot = own_slot
+    ORDER BY changed DESC LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED;
+    IF FOUND THEN
+        UPDATE lode.bucket_sizes
+        SET changed = greatest(changed, this_second), objects = objects + more_objects, bytes = bytes + more_bytes
+        WHERE ctid = place;
+    ELSE
+        INSERT INTO lode.bucket_sizes VALUES (of_bucket, own_slot, this_second, more_objects, more_bytes);
+    END IF;
+END $$;
+CREATE OR REPLACE FUNCTION lode.size_changed() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    factor INTEGER := CASE TG_OP WHEN 'INSERT' THEN 1 ELSE -1 END;
+BEGIN
+    PERFORM lode.add_size(k.bucket, factor * count(*), factor * sum(v.size_bytes))
+    FROM changed_versions v JOIN lode.keys k ON k.id = v.key_id WHERE v.size_bytes IS NOT NULL GROUP BY k.bucket;
+    RETURN NULL;
+END $$;
+
+CREATE TABLE lode.uploads (
+    id TEXT COLLATE "C" PRIMARY KEY,
+    bucket TEXT COLLATE "C" NOT NULL,
+    key TEXT COLLATE "C" NOT NULL,
+    -- The core's UploadRecord.
+    record TEXT NOT NULL,
+    -- Of its parts, while it is open.
+    bytes BIGINT NOT NULL,
+    ended BIGINT,
+    -- These four if it was completed.
+    version BIGINT,
+    has_id BOOLEAN,
+    size_bytes BIGINT,
+    properties TEXT
+);
+CREATE INDEX open_uploads ON lode.uploads (bucket, key, id) WHERE ended IS NULL;
+CREATE INDEX ended_uploads ON lode.uploads (ended) WHERE ended IS NOT NULL;
+CREATE FUNCTION lode.upload_changed() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    more_bytes BIGINT := NEW.bytes - coalesce(OLD.bytes, 0);
+BEGIN
+    IF more_bytes <> 0 THEN
+        PERFORM lode.add_size(NEW.bucket, 0, more_bytes);
+    END IF;
+    IF TG_OP = 'UPDATE' AND NEW.ended IS NOT NULL THEN
+        INSERT INTO lode.uploads_to_clear AS u VALUES (NEW.id, 1) ON CONFLICT (upload) DO UPDATE SET noted = u.noted + 1;
+        INSERT INTO lode.changes AS c VALUES ('upload ' || NEW.id, NEW.ended, TRUE)
+        ON CONFLICT (subject) DO UPDATE SET revision = greatest(c.revision + 1, excluded.revision), is_marked = TRUE;
+    ELSIF TG_OP = 'INSERT' AND NEW.ended IS NULL THEN
+        -- The revision of an open upload is 2.
+        INSERT INTO lode.changes VALUES ('upload ' || NEW.id, 2, TRUE) ON CONFLICT DO NOTHING;
+    END IF;
+    RETURN NULL;
+END $$;
+CREATE TRIGGER upload_changed AFTER INSERT OR UPDATE ON lode.uploads FOR EACH ROW EXECUTE FUNCTION lode.upload_changed();
+
+-- The change log.
+
+CREATE TABLE lode.changes (
+    -- The text of the core's Subject.
+    subject TEXT COLLATE "C" PRIMARY KEY,
+    revision BIGINT NOT NULL,
+    -- The data servers may lack this revision.
+    is_marked BOOLEAN NOT NULL
+);
+CREATE INDEX marked_changes ON lode.changes (subject) WHERE is_marked;
+
+-- What earlier releases did not log. Their notes tell of changed tags and locks.
+INSERT INTO lode.changes (subject, revision, is_marked)
+SELECT 'bucket ' || bucket, 1, TRUE FROM lode.buckets b WHERE bucket NOT IN ('lode.buckets', 'lode.uploads')
+    AND (bucket <> 'objects' OR retention IS DISTINCT FROM 0 OR EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = b.bucket))
+UNION ALL
+SELECT 'key ' || id, 1, TRUE FROM lode.access_keys
+UNION ALL
+SELECT 'version ' || k.bucket || ' ' || l.version || ' ' || k.key, 1, FALSE
+FROM lode.properties p JOIN lode.blobs l USING (blob) JOIN lode.keys k ON k.id = l.key_id
+WHERE strpos(' ' || p.properties, ' s3-acl=') > 0 AND l.garbage_since IS NULL AND k.bucket <> 'lode.uploads';
+
+-- Asks for a checkpoint, unless the catalog is new. It also replaces the log from before a way back.
+INSERT INTO lode.changes SELECT 'all subjects', 1, FALSE WHERE EXISTS (SELECT 1 FROM lode.versions);

@@ -1,0 +1,77 @@
+//! The subjects of the [change log](lode_core::catalog::changes). Writes run inside a transaction.
+
+use lode_core::catalog::changes::{Change, ChangePage, ChangeRequest, Subject, Watched};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::time::WallTime;
+use rusqlite::{Connection, params};
+
+use super::access_keys::parsed;
+use super::request::carry_out_unmarked;
+use super::{bucket, row};
+
+type Result<T> = std::result::Result<T, rusqlite::Error>;
+
+const MARK: &str = "
+    INSERT INTO changes (subject, revision, is_marked) VALUES (?1, ?2, 1)
+    ON CONFLICT DO UPDATE SET revision = max(revision + 1, excluded.revision), is_marked = 1";
+
+const ADOPT: &str = "
+    INSERT INTO changes (subject, revision, is_marked) VALUES (?1, ?2, ?3)
+    ON CONFLICT DO UPDATE SET revision = max(revision, excluded.revision), is_marked = is_marked OR ?3";
+
+const LIST: &str = "SELECT subject, revision FROM changes WHERE subject > ?1 ORDER BY subject LIMIT ?2";
+
+const LIST_MARKED: &str = "
+    SELECT subject, revision FROM changes INDEXED BY marked_changes WHERE is_marked AND subject > ?1
+    ORDER BY subject LIMIT ?2";
+
+/// Runs the request with `now` as the catalog's time, and marks what it has changed. A write must be inside a transaction.
+pub(super) fn carry_out(connection: &Connection, now: WallTime, request: &CatalogRequest) -> Result<CatalogAnswer> {
+    let Some(watched) = Watched::of(request) else { return carry_out_unmarked(connection, now, request) };
+    let before = watched.bucket_to_read().map(|name| bucket::record(connection, name)).transpose()?.flatten();
+    let answer = carry_out_unmarked(connection, now, request)?;
+    for subject in watched.subjects(before.as_ref(), &answer) {
+        mark(connection, now, &subject)?;
+    }
+    Ok(answer)
+}
+
+pub(super) fn mark(connection: &Connection, now: WallTime, subject: &Subject) -> Result<()> {
+    connection.prepare_cached(MARK)?.execute(params![subject.to_string(), row::time(now)?]).map(drop)
+}
+
+pub(super) fn answer(connection: &Connection, now: WallTime, request: &ChangeRequest) -> Result<CatalogAnswer> {
+    let (statement, changes) = match request {
+        ChangeRequest::Unmarked(request) => return carry_out_unmarked(connection, now, request),
+        ChangeRequest::List { only_marked, after, limit } => {
+            let after = after.as_ref().map(ToString::to_string).unwrap_or_default();
+            return list(connection, if *only_marked { LIST_MARKED } else { LIST }, &after, *limit);
+        }
+        ChangeRequest::Logged(changes) => {
+            ("UPDATE changes SET is_marked = 0 WHERE subject = ?1 AND revision = ?2 AND is_marked", changes)
+        }
+        ChangeRequest::Forget(changes) => ("DELETE FROM changes WHERE subject = ?1 AND revision = ?2", changes),
+        ChangeRequest::Adopt(changes) => {
+            let mut adopt = connection.prepare_cached(ADOPT)?;
+            for Change { subject, revision } in changes {
+                adopt.execute(params![subject.to_string(), row::number(*revision)?, subject.is_setting()])?;
+            }
+            return Ok(CatalogAnswer::Done);
+        }
+    };
+    let mut statement = connection.prepare_cached(statement)?;
+    for Change { subject, revision } in changes {
+        statement.execute(params![subject.to_string(), row::number(*revision)?])?;
+    }
+    Ok(CatalogAnswer::Done)
+}
+
+fn list(connection: &Connection, select: &str, after: &str, limit: usize) -> Result<CatalogAnswer> {
+    let mut select = connection.prepare_cached(select)?;
+    let rows = select.query_map(params![after, row::limit(limit)], |found| {
+        Ok(Change { subject: parsed(found, 0)?, revision: row::value(found, 1)? })
+    })?;
+    let changes = rows.collect::<Result<_>>()?;
+    let mut partial = connection.prepare_cached("SELECT 1 FROM catalog_state WHERE is_stale OR may_lack_objects")?;
+    Ok(CatalogAnswer::Changes(ChangePage { changes, is_partial: partial.exists(())? }))
+}

@@ -1,0 +1,48 @@
+//! Shares the blob of a version: see [`lode_core::catalog::share`]. Runs inside a transaction.
+
+use lode_core::catalog::share::{self, Before, Shared};
+use lode_core::catalog::write::NotWritten;
+use lode_core::catalog::{CatalogAnswer, Commit, State, Version, Written};
+use rusqlite::{Connection, params};
+
+use super::row::{self, Holders};
+use super::{clearing, commit, copies, read};
+
+/// The size of the version and its row in listings stay as they are.
+pub(super) fn share_blob(
+    connection: &Connection,
+    manifest: &Commit,
+    version: Version,
+) -> Result<CatalogAnswer, rusqlite::Error> {
+    let (Some(path), State::Object(stored)) = (share::part_of(manifest), &manifest.state) else {
+        return Ok(CatalogAnswer::PreconditionFailed);
+    };
+    let bucket = read::bucket(connection, &path.bucket)?;
+    let before = Before {
+        manifest: read::fate_of_upload(connection, manifest.blob)?,
+        source: read::found(connection, &manifest.path, Some(version))?.map(|found| found.record),
+        has_bucket: bucket.is_some(),
+        has_part: read::found(connection, &path, None)?.is_some(),
+    };
+    let (Shared { source, part, .. }, bucket) = match (share::decide(manifest, before), bucket) {
+        (Ok(shared), Some(bucket)) => (shared, bucket),
+        (decided, _) => return Ok(decided.err().unwrap_or(NotWritten::NoSuchBucket).into()),
+    };
+    let (old, new) = (part.blob.to_bytes(), source.blob.to_bytes());
+    let moved = copies::of_kept(connection, part.blob)?.ok_or(rusqlite::Error::QueryReturnedNoRows)?;
+
+    let holders: Holders = manifest.holders.iter().cloned().collect();
+    connection.execute(
+        "UPDATE versions SET blob = ?2, properties = ?3, holders = ?4, retired = '' WHERE blob = ?1",
+        params![old, new, row::properties(stored.metadata.properties()), row::holders(&holders)],
+    )?;
+    connection.execute("UPDATE locks SET blob = ?2 WHERE blob = ?1", [old, new])?;
+    clearing::added(connection, &source)?;
+    copies::hold(connection, source.blob, &holders)?;
+
+    commit::insert(connection, bucket, &path, &part, &Vec::from_iter(moved.holders))?;
+    connection
+        .execute("UPDATE versions SET retired = ?2 WHERE blob = ?1", params![old, row::holders(&moved.retired)])?;
+    commit::list(connection, bucket, &path, Some(&part))?;
+    Ok(CatalogAnswer::Written(Written { version, written: Some(source.written), garbage: Vec::new() }))
+}

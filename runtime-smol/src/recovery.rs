@@ -1,0 +1,138 @@
+//! Carries out what the core's [recovery](lode_core::recovery) needs: reads the data servers, and sorts in a
+//! temporary file.
+
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use futures::future::BoxFuture;
+use lode_core::address::ServerAddress;
+use lode_core::catalog::stale::CatalogId;
+use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, changes};
+use lode_core::recovery::{Driver, Event, Recovery, RecoveryError};
+use lode_core::s3::access::AccessKey;
+use rusqlite::{Connection, params};
+
+use crate::catalog::Catalog;
+use crate::http::client::HttpClient;
+use crate::rebuild::{AskError, read_blob, read_copies};
+use crate::s3::RootKey;
+use crate::settings::{KeyOpener, Secret, SettingsKey};
+use crate::start::fresh_incarnation;
+
+/// Nothing in the file outlives the process, so it needs no journal. One open transaction keeps up to 16 MiB in memory.
+const SET_UP: &str = "
+    PRAGMA journal_mode = off; PRAGMA synchronous = off; PRAGMA locking_mode = exclusive;
+    PRAGMA page_size = 16384; PRAGMA cache_size = -16384;
+    BEGIN;
+    CREATE TABLE lines (name BLOB PRIMARY KEY, line TEXT NOT NULL) WITHOUT ROWID";
+
+/// The driver of one recovery.
+pub struct Recoverer<'a> {
+    catalog: &'a dyn Catalog,
+    client: &'a HttpClient,
+    lines: Mutex<Connection>,
+    opener: Option<Mutex<KeyOpener>>,
+    report: &'a (dyn Fn(Event<'_>) + Sync),
+}
+
+impl<'a> Recoverer<'a> {
+    /// The temporary file is in `folder`, and takes about 3 KB for each blob. It has no name there, so it also goes if the
+    /// process is killed.
+    ///
+    /// # Errors
+    /// If the file cannot be made.
+    pub fn new(
+        catalog: &'a dyn Catalog,
+        client: &'a HttpClient,
+        folder: &Path,
+        report: &'a (dyn Fn(Event<'_>) + Sync),
+    ) -> Result<Self, RecoveryError> {
+        let open = || {
+            let file = tempfile::Builder::new().prefix(".recovery-").tempfile_in(folder)?;
+            let connection = Connection::open(file.path())?;
+            connection.execute_batch(SET_UP)?;
+            Ok::<_, Box<dyn std::error::Error>>(connection)
+        };
+        let lines = open().map_err(|error| RecoveryError::Sorting(format!("{}: {error}", folder.display())))?;
+        Ok(Self { catalog, client, lines: Mutex::new(lines), opener: None, report })
+    }
+
+    /// Decrypts access keys with the root key of the API servers.
+    #[must_use]
+    pub fn with_root_key(self, key: RootKey) -> Self {
+        Self { opener: Some(Mutex::new(KeyOpener::new(Secret::Root(key)))), ..self }
+    }
+
+    /// Decrypts access keys with the [settings key](crate::api::ApiServerBuilder::settings_key) of the API servers.
+    #[must_use]
+    pub fn with_settings_key(self, key: SettingsKey) -> Self {
+        Self { opener: Some(Mutex::new(KeyOpener::new(Secret::Random(key)))), ..self }
+    }
+
+    /// Adds all that these data servers hold. Calls `told` with the number of copies so far. Returns the servers that have not
+    /// sent everything, with the reasons: the recovery must then be begun again without them.
+    ///
+    /// # Errors
+    /// If the temporary file fails.
+    pub async fn read_servers(
+        &self,
+        recovery: &mut Recovery<'_>,
+        servers: &[ServerAddress],
+        mut told: impl FnMut(u64),
+    ) -> Result<Vec<(ServerAddress, AskError)>, RecoveryError> {
+        let (log, mut count) = (changes::path(), 0);
+        read_copies(self.client, servers, |copies| {
+            count += copies.iter().filter(|copy| copy.description.path != log).count() as u64;
+            told(count);
+            copies.into_iter().try_for_each(|copy| recovery.add(copy))
+        })
+        .await
+    }
+}
+
+/// An id for a catalog that was recovered or accepted.
+#[must_use]
+pub fn new_id() -> CatalogId {
+    CatalogId::new(fresh_incarnation().number())
+}
+
+impl Driver for Recoverer<'_> {
+    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
+        self.catalog.ask(request)
+    }
+
+    fn read(&self, blob: BlobId, holders: Vec<ServerAddress>) -> BoxFuture<'_, Result<Vec<u8>, String>> {
+        Box::pin(async move { read_blob(self.client, blob, &holders).await.map_err(|failures| failures.join("; ")) })
+    }
+
+    fn open(&self, sealed: &str) -> Option<AccessKey> {
+        locked(self.opener.as_ref()?).open(sealed)
+    }
+
+    fn keep(&self, name: &str, line: &str) -> Result<(), String> {
+        let lines = locked(&self.lines);
+        let insert = lines.prepare_cached("INSERT OR REPLACE INTO lines (name, line) VALUES (?1, ?2)");
+        let inserted = insert.and_then(|mut insert| insert.execute(params![name.as_bytes(), line]));
+        inserted.map(drop).map_err(|error| error.to_string())
+    }
+
+    fn kept(&self, after: &str, limit: usize) -> Result<Vec<(String, String)>, String> {
+        let lines = locked(&self.lines);
+        let read = || {
+            let mut select = lines.prepare_cached("SELECT name, line FROM lines WHERE name > ?1 ORDER BY name")?;
+            let rows = select.query_map([after.as_bytes()], |row| {
+                Ok((String::from_utf8_lossy(row.get_ref(0)?.as_bytes()?).into_owned(), row.get(1)?))
+            })?;
+            rows.take(limit).collect::<Result<_, rusqlite::Error>>()
+        };
+        read().map_err(|error| error.to_string())
+    }
+
+    fn report(&self, event: Event<'_>) {
+        (self.report)(event);
+    }
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
