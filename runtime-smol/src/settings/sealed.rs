@@ -10,9 +10,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU32;
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, Shared};
 use lode_core::catalog::settings_copy::Series;
 use lode_core::s3::access::AccessKey;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -86,22 +89,21 @@ impl SealingKey {
 
 /// Encrypts access keys for the change log: a series, a space, and in base64 a copy that has only this key.
 pub(crate) struct KeySealer {
-    secret: Secret,
-    /// Derived when it is first needed. Each process draws a series of its own.
-    key: smol::lock::OnceCell<(Series, SealingKey)>,
+    /// Derived when it is first needed. Each process draws a series of its own. The work goes on if its caller gives up:
+    /// on a slow processor it takes longer than a request waits, so it must not start again each time.
+    key: Shared<BoxFuture<'static, (Series, Arc<SealingKey>)>>,
 }
 
 impl KeySealer {
-    pub(crate) const fn new(secret: Secret) -> Self {
-        Self { secret, key: smol::lock::OnceCell::new() }
+    pub(crate) fn new(secret: Secret) -> Self {
+        let series = Series::new(fastrand::u64(..));
+        let derive =
+            async move { (series, smol::unblock(move || Arc::new(SealingKey::derive(&secret, series))).await) };
+        Self { key: derive.boxed().shared() }
     }
 
     pub(crate) async fn seal(&self, key: AccessKey) -> String {
-        let derive = || {
-            let (secret, series) = (self.secret.clone(), Series::new(fastrand::u64(..)));
-            smol::unblock(move || (series, SealingKey::derive(&secret, series)))
-        };
-        let (series, sealing) = self.key.get_or_init(derive).await;
+        let (series, sealing) = self.key.clone().await;
         let text = Settings { keys: vec![key], buckets: Vec::new() }.to_text();
         format!("{series} {}", STANDARD.encode(sealing.seal(text)))
     }
@@ -129,6 +131,8 @@ impl KeyOpener {
 
 #[cfg(test)]
 mod tests {
+    use lode_core::s3::access::Access;
+
     use super::*;
 
     #[test]
@@ -136,6 +140,20 @@ mod tests {
         let root = |secret: &str| Secret::Root(RootKey::new("root".into(), secret.into()).unwrap());
         assert_only_the_first_opens(&root("the-secret"), &root("another-secret"));
         assert_only_the_first_opens(&Secret::Random(SettingsKey([1; 32])), &Secret::Random(SettingsKey([2; 32])));
+    }
+
+    /// A request waits only so long for the change log.
+    #[test]
+    fn callers_that_give_up_at_once_still_get_the_key_derived() {
+        let secret = Secret::Root(RootKey::new("root".into(), "the-secret".into()).unwrap());
+        let secret_key = lode_core::s3::signature::SecretKey::new("a-secret-of-a-key".into());
+        let key = AccessKey::new("key".parse().unwrap(), secret_key, String::new(), Access::FULL).unwrap();
+        let sealer = KeySealer::new(secret.clone());
+        let sealed = (0..120).find_map(|_| {
+            std::thread::sleep(std::time::Duration::from_millis(500));
+            sealer.seal(key.clone()).now_or_never()
+        });
+        assert_eq!(KeyOpener::new(secret).open(&sealed.expect("the work goes on")), Some(key));
     }
 
     fn assert_only_the_first_opens(right: &Secret, wrong: &Secret) {

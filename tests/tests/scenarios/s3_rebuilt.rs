@@ -294,6 +294,8 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
     let created = run(&store, &["key", "create", "revoked"]);
     let revoked = created.lines().find_map(|line| line.strip_prefix("AWS_ACCESS_KEY_ID=")).expect("an id");
     run(&store, &["bucket", "set", "photos", "--public", "read"]);
+    // A backup without any version would count as a lost catalog.
+    store.run(installed("s5cmd").args(["--endpoint-url", &store.endpoint(0), "cp", "Cargo.toml", "s3://photos/a"]));
     run(&store, &["catalog", "backup", "--catalog", &catalog, &backup.display().to_string()]);
     run(&store, &["bucket", "set", "photos", "--public", "none", "--old-versions", "5"]);
     run(&store, &["key", "delete", revoked]);
