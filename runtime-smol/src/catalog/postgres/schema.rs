@@ -19,6 +19,8 @@ const MIGRATIONS: [&str; 7] = [
     include_str!("schema/7.sql"),
 ];
 
+const BACK_UP: &str = include_str!("schema/back_up.sql");
+
 /// Only one process at a time migrates. The lock is held until the end of the transaction, so the next process finds
 /// the finished work of the first. There is no statement timeout while waiting for it. The number is `lode` in ASCII.
 const TAKE_TURNS: &str = "
@@ -60,7 +62,7 @@ impl From<Trouble> for SchemaTrouble {
     }
 }
 
-/// Migrates the schema to the latest version, in one transaction.
+/// Backs the catalog up and migrates it to the latest version, in one transaction.
 pub(super) async fn migrate(session: &mut Session) -> Result<(), SchemaTrouble> {
     session.begin().await?;
     session.script(TAKE_TURNS, MIGRATION_LIMIT).await?;
@@ -69,6 +71,12 @@ pub(super) async fn migrate(session: &mut Session) -> Result<(), SchemaTrouble> 
     let known = i64::try_from(MIGRATIONS.len()).unwrap_or(i64::MAX);
     if found > known {
         return Err(SchemaTrouble::Newer { found, known });
+    }
+    if (1..known).contains(&found) {
+        tracing::info!(
+            "copying the catalog to the tables lode.backup_* before it is migrated; SELECT lode.drop_backup() removes them"
+        );
+        session.script(BACK_UP, MIGRATION_LIMIT).await?;
     }
     for (version, script) in (1..).zip(MIGRATIONS).filter(|(version, _)| *version > found) {
         if version == 1 {

@@ -113,6 +113,33 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
     assert_eq!(state(), before);
 }
 
+const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");
+
+#[test]
+fn the_backup_of_a_migration_has_the_rows_from_before_it() {
+    for undo in [UNDO_7.to_owned(), format!("{UNDO_7}{UNDO_6}")] {
+        let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+        let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
+        let blobs = CatalogRequest::Blobs { on: None, after: None, limit: 10 };
+        let state = || (ask(blobs.clone()), ask(CatalogRequest::BucketSizes));
+        let has_backup = || postgres.sql(&database, "SELECT to_regclass('lode.backup_keys') IS NOT NULL") == "t";
+        ask(commit(&path("a"), blob(1, 1), &[]));
+        let before = state();
+        assert!(!has_backup(), "a new catalog needs none");
+
+        postgres.sql(&database, &undo);
+        ask(commit(&path("a"), blob(1, 2), &[]));
+        ask(commit(&path("b"), blob(1, 3), &[]));
+        assert_ne!(state(), before);
+        postgres.sql(&database, &format!("{undo}{RESTORE_BACKUP}"));
+        assert_eq!(state(), before);
+
+        postgres.sql(&database, "SELECT lode.drop_backup()");
+        assert!(!has_backup());
+        assert_eq!(state(), before);
+    }
+}
+
 #[test]
 fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
