@@ -2,7 +2,8 @@
 //!
 //! An API server sends a [`CatalogRequest`] and receives a [`CatalogAnswer`], or a [`CatalogFailure`] if the catalog
 //! failed. Two kinds of catalog implement this interface. The runtime uses a real database (SQLite or PostgreSQL). The
-//! simulator uses [`model::Catalog`], which keeps everything in memory; the databases are tested against it.
+//! simulator uses [`model::Catalog`], which keeps everything in memory; the databases are tested against it. A [`query`] pairs
+//! a request with the type of its answer.
 //!
 //! *Every implementation keeps this contract:*
 //!
@@ -49,10 +50,10 @@ mod metadata;
 pub mod model;
 pub mod pieces;
 mod properties;
+pub mod query;
 mod quota;
 pub mod rebuild;
 mod record;
-
 mod request;
 pub(crate) mod s3_properties;
 mod settings;

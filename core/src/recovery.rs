@@ -39,6 +39,7 @@ use self::finding::Clue;
 pub use self::survey::Survey;
 use crate::address::ServerAddress;
 use crate::catalog::changes::{self, ChangeRequest};
+use crate::catalog::query::{self, Query};
 use crate::catalog::rebuild::{FoundCopy, Rebuild};
 use crate::catalog::settings_copy::{self, FoundSettings, Series};
 use crate::catalog::stale::CatalogId;
@@ -221,8 +222,9 @@ impl<'a> Recovery<'a> {
     /// If the catalog fails.
     pub async fn is_lost(driver: &dyn Driver) -> Result<bool, RecoveryError> {
         let outside = Outside(driver);
-        Ok(outside.id().await? == UNFINISHED
-            || (outside.uploaders().await?.is_empty() && outside.versions_after(None, 1).await?.is_empty()))
+        Ok(outside.fetch(query::standing()).await?.id == UNFINISHED
+            || (outside.fetch(query::uploaders()).await?.is_empty()
+                && outside.fetch(query::blobs(None, None, 1)).await?.is_empty()))
     }
 
     /// Reads the catalog. No client may write to it until the recovery ends.
@@ -233,7 +235,7 @@ impl<'a> Recovery<'a> {
         let (outside, is_lost) = (Outside(driver), Self::is_lost(driver).await?);
         let (log, settings, ends) = (survey::Log::default(), (Rebuild::default(), None), BTreeMap::new());
         let mut recovery = Self { outside, options, is_lost, log, settings, ends };
-        recovery.options.runs.extend(outside.uploaders().await?);
+        recovery.options.runs.extend(outside.fetch(query::uploaders()).await?);
         recovery.read_versions().await?;
         recovery.read_garbage().await?;
         recovery.log.read_catalog(outside).await?;
@@ -242,7 +244,7 @@ impl<'a> Recovery<'a> {
 
     async fn read_versions(&mut self) -> Result<(), RecoveryError> {
         let mut after = None;
-        while let page @ [.., last] = &*self.outside.versions_after(after, PAGE).await? {
+        while let page @ [.., last] = &*self.outside.fetch(query::blobs(None, after, PAGE)).await? {
             after = Some(last.record.blob);
             for held in page {
                 self.options.runs.insert(held.record.blob.uploader());
@@ -259,9 +261,11 @@ impl<'a> Recovery<'a> {
     /// Notes the blobs of versions that the catalog has removed. Other garbage may be of a commit that it lacks.
     async fn read_garbage(&self) -> Result<(), RecoveryError> {
         let mut after = None;
-        while let page @ [.., last] = &*self.outside.garbage_after(after, PAGE).await? {
+        while let page @ [.., last] = &*self.outside.fetch(query::garbage(after, PAGE)).await? {
             after = Some(last.blob);
-            for (blob, fate) in self.outside.settle(page.iter().map(|garbage| garbage.blob).collect()).await? {
+            for (blob, fate) in
+                self.outside.fetch(query::settle(page.iter().map(|garbage| garbage.blob).collect())).await?
+            {
                 if matches!(fate, Fate::Gone(_)) {
                     self.outside.file(blob, "gone", &Clue::Gone)?;
                 }
@@ -309,7 +313,7 @@ impl<'a> Recovery<'a> {
     }
 }
 
-/// The driver, with requests whose answers have a type.
+/// The driver, with what all steps need from it.
 #[derive(Clone, Copy)]
 struct Outside<'a>(&'a dyn Driver);
 
@@ -334,33 +338,8 @@ impl<'a> Outside<'a> {
         Ok(self.0.ask(CatalogRequest::Changes(ChangeRequest::Unmarked(request.into()))).await?)
     }
 
-    async fn id(self) -> Result<CatalogId, RecoveryError> {
-        let answer = self.0.ask(CatalogRequest::Compare { catalog: None, commits: Vec::new() }).await?;
-        if let CatalogAnswer::Compared(standing) = answer { Ok(standing.id) } else { Err(nonsense(&answer)) }
-    }
-
-    async fn uploaders(self) -> Result<Vec<Incarnation>, RecoveryError> {
-        let answer = self.0.ask(CatalogRequest::Uploaders).await?;
-        if let CatalogAnswer::Uploaders(runs) = answer { Ok(runs) } else { Err(nonsense(&answer)) }
-    }
-
-    async fn versions_after(self, after: Option<BlobId>, limit: usize) -> Result<Vec<HeldBlob>, RecoveryError> {
-        let answer = self.0.ask(CatalogRequest::Blobs { on: None, after, limit }).await?;
-        if let CatalogAnswer::Blobs(page) = answer { Ok(page) } else { Err(nonsense(&answer)) }
-    }
-
-    async fn garbage_after(
-        self,
-        after: Option<BlobId>,
-        limit: usize,
-    ) -> Result<Vec<crate::catalog::Garbage>, RecoveryError> {
-        let answer = self.0.ask(CatalogRequest::Garbage { after, limit }).await?;
-        if let CatalogAnswer::Garbage(page) = answer { Ok(page) } else { Err(nonsense(&answer)) }
-    }
-
-    async fn settle(self, blobs: Vec<BlobId>) -> Result<Vec<(BlobId, Fate)>, RecoveryError> {
-        let answer = self.0.ask(CatalogRequest::Settle { blobs, held_on: None }).await?;
-        if let CatalogAnswer::Settled(fates) = answer { Ok(fates) } else { Err(nonsense(&answer)) }
+    async fn fetch<T>(self, query: Query<T>) -> Result<T, RecoveryError> {
+        Ok(changes::fetch(&self, query).await?)
     }
 }
 
@@ -402,10 +381,6 @@ impl Groups<'_> {
             lines.extend(self.page.pop().map(|(_, line)| line));
         }
     }
-}
-
-fn nonsense(answer: &CatalogAnswer) -> RecoveryError {
-    CatalogFailure::of_nonsense(answer).into()
 }
 
 fn garbled() -> RecoveryError {

@@ -11,6 +11,7 @@ pub mod sqlite;
 mod url;
 
 use futures::future::BoxFuture;
+use lode_core::catalog::query::Query;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
 pub use self::memory::MemoryCatalog;
@@ -66,4 +67,15 @@ pub trait Catalog: Send + Sync + 'static {
 
     /// The kind of catalog and its location, for messages. Formatted like [`CatalogUrl`], without the password.
     fn place(&self) -> String;
+}
+
+impl dyn Catalog {
+    /// Like [`ask`](Catalog::ask), for a request that fetches something.
+    ///
+    /// # Errors
+    /// If the catalog fails.
+    pub async fn query<T>(&self, query: Query<T>) -> Result<T, CatalogFailure> {
+        let (request, answer) = query.split();
+        answer.of(self.ask(request).await?)
+    }
 }

@@ -6,8 +6,7 @@ mod sealed;
 mod text;
 
 use lode_core::catalog::{
-    Bucket, BucketRecord, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, KeyRequest,
-    Retention, VersionRecord, settings_copy,
+    Bucket, BucketRecord, BucketSettings, CatalogFailure, Retention, VersionRecord, query, settings_copy,
 };
 use lode_core::s3::access::AccessKey;
 
@@ -39,16 +38,15 @@ impl Settings {
     /// # Errors
     /// If the catalog fails.
     pub async fn read(catalog: &dyn Catalog) -> Result<Self, SettingsError> {
-        let described = catalog.ask(CatalogRequest::DescribeBuckets { bucket: None }).await?;
-        let CatalogAnswer::BucketRecords(records) = described else { return Err(SettingsError::Changed) };
+        let records = catalog.query(query::bucket_records(None)).await?;
         let mut buckets = Vec::with_capacity(records.len());
         // Hidden buckets have no settings, and are created when they are needed.
         for BucketRecord { bucket, .. } in records.iter().filter(|record| !record.bucket.is_hidden()) {
-            buckets.extend(settings_of(catalog, bucket).await?);
+            buckets.extend(catalog.query(query::bucket_settings(bucket.clone())).await?);
             // A catalog may answer without ever waiting, and must not keep the tasks of a server from running.
             smol::future::yield_now().await;
         }
-        Ok(Self { keys: keys(catalog, KeyRequest::Read { only: None }).await?, buckets })
+        Ok(Self { keys: catalog.query(query::access_keys(None)).await?, buckets })
     }
 
     /// How many old versions this bucket keeps, if there is such a bucket.
@@ -67,20 +65,5 @@ impl Settings {
 
 /// The [copy on the data servers](settings_copy) that this catalog knows.
 pub(crate) async fn known_copy(catalog: &dyn Catalog) -> Result<Option<VersionRecord>, SettingsError> {
-    let found = catalog.ask(CatalogRequest::Read { path: settings_copy::path(), version: None }).await?;
-    if let CatalogAnswer::Found(found) = found {
-        Ok(found.map(|found| found.record))
-    } else {
-        Err(SettingsError::Changed)
-    }
-}
-
-async fn keys(catalog: &dyn Catalog, request: KeyRequest) -> Result<Vec<AccessKey>, SettingsError> {
-    let answer = catalog.ask(CatalogRequest::AccessKeys(request)).await?;
-    if let CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) = answer { Ok(keys) } else { Err(SettingsError::Changed) }
-}
-
-async fn settings_of(catalog: &dyn Catalog, bucket: &Bucket) -> Result<Option<BucketSettings>, SettingsError> {
-    let answer = catalog.ask(CatalogRequest::BucketSettings { bucket: bucket.clone() }).await?;
-    if let CatalogAnswer::BucketSettings(settings) = answer { Ok(settings) } else { Err(SettingsError::Changed) }
+    Ok(catalog.query(query::version(settings_copy::path(), None)).await?.map(|found| found.record))
 }

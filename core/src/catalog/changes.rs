@@ -32,7 +32,7 @@ use core::str::FromStr;
 use core::time::Duration;
 
 pub use self::entry::{Batch, Entry, Fact, LoggedKey};
-pub(crate) use self::entry::{Source, entries_of};
+pub(crate) use self::entry::{Source, entries_of, fetch};
 pub(crate) use self::text::{record_of, record_to_json};
 use super::pieces::Pieces;
 use super::versioning::NOTES;

@@ -13,12 +13,12 @@ use futures_util::future::try_join_all;
 use super::buckets::{BucketPlan, Certainty};
 use super::finding::path_of;
 use super::key::{Findings, KeyPlan};
-use super::{Choices, Event, Groups, Outside, PAGE, Pass, RecoveryError, Survey, UNFINISHED, garbled, nonsense};
+use super::{Choices, Event, Groups, Outside, PAGE, Pass, RecoveryError, Survey, UNFINISHED, garbled};
 use crate::catalog::changes::{self, Change, ChangeRequest, Entry, Fact, Subject};
 use crate::catalog::stale::CatalogId;
 use crate::catalog::{
-    BlobId, Bucket, BucketSettings, CatalogAnswer, CatalogRequest, Fate, HeldBlob, KeyAnswer, KeyRequest, Lock,
-    LockChange, LockRequest, ObjectPath, Properties, Retention, State, UploadRequest, Version, VersionRecord, tagging,
+    BlobId, Bucket, BucketSettings, CatalogAnswer, CatalogRequest, Fate, HeldBlob, KeyRequest, Lock, LockChange,
+    LockRequest, ObjectPath, Properties, Retention, State, UploadRequest, Version, VersionRecord, query, tagging,
 };
 use crate::s3::access::{AccessKey, KeyId};
 use crate::s3::kept::{ACL, TAGGING};
@@ -57,7 +57,9 @@ impl Survey<'_> {
         }
         // A catalog is stale if it lacks a commit, and no run has uploaded this blob.
         let commits = alloc::vec![id.as_entry()];
-        outside.write(CatalogRequest::Compare { catalog: Some(outside.id().await?), commits }).await?;
+        outside
+            .write(CatalogRequest::Compare { catalog: Some(outside.fetch(query::standing()).await?.id), commits })
+            .await?;
         // Otherwise it would remove nothing from buckets with locks.
         outside.write(CatalogRequest::HoldPieces { hold: false }).await?;
         outside.share_again().await?;
@@ -128,11 +130,10 @@ impl Survey<'_> {
     }
 
     async fn buckets(&self, choices: Choices) -> Result<Buckets, RecoveryError> {
-        let answer = self.outside.0.ask(CatalogRequest::DescribeBuckets { bucket: None }).await?;
-        let CatalogAnswer::BucketRecords(records) = answer else { return Err(nonsense(&answer)) };
+        let records = self.outside.fetch(query::bucket_records(None)).await?;
         let mut present = Vec::with_capacity(records.len());
         for record in records {
-            present.extend(self.outside.settings_of(&record.bucket).await?);
+            present.extend(self.outside.fetch(query::bucket_configuration(record.bucket)).await?);
         }
         Ok(self.plan_buckets(present, choices))
     }
@@ -253,16 +254,8 @@ async fn each<'p, F: Future<Output = Result<(), RecoveryError>>>(
 }
 
 impl Outside<'_> {
-    async fn settings_of(self, bucket: &Bucket) -> Result<Option<BucketSettings>, RecoveryError> {
-        let answer = self.0.ask(CatalogRequest::BucketConfiguration { bucket: bucket.clone() }).await?;
-        let CatalogAnswer::BucketSettings(settings) = answer else { return Err(nonsense(&answer)) };
-        Ok(settings.map(|settings| settings.with_size(None)))
-    }
-
     async fn keys(self) -> Result<BTreeMap<KeyId, AccessKey>, RecoveryError> {
-        let answer = self.0.ask(CatalogRequest::AccessKeys(KeyRequest::Read { only: None })).await?;
-        let CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) = answer else { return Err(nonsense(&answer)) };
-        Ok(keys.into_iter().map(|key| (key.id.clone(), key)).collect())
+        Ok(self.fetch(query::access_keys(None)).await?.into_iter().map(|key| (key.id.clone(), key)).collect())
     }
 
     /// Gives the catalog these subjects, with revisions that are higher by `later`.
@@ -324,7 +317,8 @@ impl Outside<'_> {
             self.write(CatalogRequest::SetVersioning { bucket: bucket(), versioning: versioning.mode }).await?;
         }
         self.write(CatalogRequest::SetRetention { bucket: bucket(), retention: record.retention }).await?;
-        let present = self.settings_of(name).await?.map(|present| present.values).unwrap_or_default();
+        let present =
+            self.fetch(query::bucket_configuration(bucket())).await?.map(|present| present.values).unwrap_or_default();
         for setting in present.keys().chain(values.keys()).collect::<BTreeSet<_>>() {
             let value = values.get(setting).cloned();
             if present.get(setting) != value.as_ref() {
@@ -366,7 +360,7 @@ impl Outside<'_> {
     pub(super) async fn forget_garbage(self, blobs: impl IntoIterator<Item = BlobId>) -> Result<(), RecoveryError> {
         for blob in blobs {
             let garbage =
-                self.garbage_after(blob.before(), 1).await?.into_iter().filter(|garbage| garbage.blob == blob);
+                self.fetch(query::garbage(blob.before(), 1)).await?.into_iter().filter(|garbage| garbage.blob == blob);
             for server in garbage.flat_map(|garbage| garbage.holders) {
                 self.write(CatalogRequest::NoteRemoved { server, blobs: alloc::vec![blob] }).await?;
             }
@@ -379,7 +373,7 @@ impl Outside<'_> {
     /// Returns the versions that the catalog neither has now, nor knows to be removed.
     async fn try_to_restore(self, versions: &[HeldBlob]) -> Result<Vec<HeldBlob>, RecoveryError> {
         self.write(CatalogRequest::Restore { versions: versions.to_vec() }).await?;
-        let fates = self.settle(versions.iter().map(|held| held.record.blob).collect()).await?;
+        let fates = self.fetch(query::settle(versions.iter().map(|held| held.record.blob).collect())).await?;
         let refused =
             versions.iter().zip(fates).filter(|(_, (_, fate))| matches!(fate, Fate::Condemned | Fate::Forgotten));
         Ok(refused.map(|(held, _)| held.clone()).collect())

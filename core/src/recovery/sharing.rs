@@ -14,7 +14,8 @@ use super::{Outside, PAGE, RecoveryError, Survey, garbled};
 use crate::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, HeldBlob, State, Stored, VersionLabel, VersionRecord, share,
+    BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, HeldBlob, State, Stored, VersionLabel, VersionRecord, query,
+    share,
 };
 use crate::conditions::Conditions;
 
@@ -42,7 +43,7 @@ impl Outside<'_> {
         let label = VersionLabel { version: record.version, written: record.written };
         self.file(*manifest, "manifest", &Clue::Manifest(label))?;
 
-        let held = self.versions_after(record.blob.before(), 1).await?.pop();
+        let held = self.fetch(query::blobs(None, record.blob.before(), 1)).await?.pop();
         let Some(held) = held.filter(|held| held.record.blob == record.blob && held.path == *path) else {
             return Ok(());
         };

@@ -9,10 +9,10 @@ use futures_util::future::join_all;
 
 use super::buckets::{Evidence, merged};
 use super::finding::{Clue, Finding, SEPARATOR};
-use super::{Event, Groups, Options, Outside, PAGE, Pass, Recovery, RecoveryError, SettingsSource, garbled, nonsense};
-use crate::catalog::changes::{Batch, Change, ChangeRequest, Entry, Fact, MIGRATED, Subject, entries_of, is_log};
+use super::{Event, Groups, Options, Outside, PAGE, Pass, Recovery, RecoveryError, SettingsSource, garbled};
+use crate::catalog::changes::{Batch, Change, Entry, Fact, MIGRATED, Subject, entries_of, is_log};
 use crate::catalog::settings_copy::Series;
-use crate::catalog::{BlobId, Bucket, CatalogAnswer, CatalogRequest};
+use crate::catalog::{BlobId, Bucket, query};
 use crate::id::Incarnation;
 use crate::s3::access::KeyId;
 use crate::time::WallTime;
@@ -61,9 +61,7 @@ impl Log {
     ) -> Result<(), RecoveryError> {
         let mut after = None;
         loop {
-            let list = ChangeRequest::List { only_marked: origin == Origin::Unlogged, after, limit: PAGE };
-            let answer = outside.0.ask(CatalogRequest::Changes(list)).await?;
-            let CatalogAnswer::Changes(mut page) = answer else { return Err(nonsense(&answer)) };
+            let mut page = outside.fetch(query::changes(origin == Origin::Unlogged, after, PAGE)).await?;
             let Some(last) = page.changes.last() else { return Ok(()) };
             after = Some(last.subject.clone());
             // The migration of an old backup may be younger than all of the log, but what it marks is not.

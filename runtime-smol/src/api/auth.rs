@@ -17,7 +17,7 @@ use async_io::Timer;
 use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest};
+use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, query};
 use lode_core::digest::{Digest, DigestError, RequestedDigests};
 use lode_core::refusal::Refusal;
 use lode_core::resource::access::{AccessResource, KEY_REQUIRED, Need, is_of_another_page, refuses_other_pages};
@@ -322,8 +322,7 @@ impl Auth {
     /// Whether a key is required; `None` if the catalog does not answer.
     async fn ask_catalog(&self) -> Option<bool> {
         let asked = self.engine.driver.now();
-        let question = self.engine.own.ask_catalog(CatalogRequest::BucketSettings { bucket: Bucket::objects() });
-        let Some(Ok(CatalogAnswer::BucketSettings(settings))) = within(TIMEOUT, question).await else { return None };
+        let settings = within(TIMEOUT, self.engine.own.query(query::bucket_settings(Bucket::objects()))).await?.ok()?;
         // An empty catalog in the place of a lost one must not open the interface, not even for a moment after it is replaced.
         if is_catalog_lost(&self.engine) {
             self.rule.forget_open();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::query;
 use smol::lock::Mutex;
 
 use super::node::Node;
@@ -32,8 +32,7 @@ pub(super) async fn of(engine: &Engine<Node>) -> Option<Arc<BucketMetrics>> {
         return Some(Arc::clone(metrics));
     }
     *known = None;
-    let answered = within(PATIENCE, engine.own.ask_catalog(CatalogRequest::BucketSizes)).await;
-    let Some(Ok(CatalogAnswer::BucketSizes(Some(sizes)))) = answered else { return None };
+    let sizes = within(PATIENCE, engine.own.query(query::bucket_sizes())).await?.ok()??;
     let metrics = Arc::new(bucket_metrics(sizes).ok()?);
     *known = Some((Instant::now(), Arc::clone(&metrics)));
     Some(metrics)

@@ -11,7 +11,7 @@ use async_io::Timer;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiInput;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::query;
 use lode_core::id::Incarnation;
 use lode_core::membership::Trust;
 use lode_core::time::Instant;
@@ -116,9 +116,7 @@ impl Told {
 
 /// Whether the catalog answers, and lists no copy on this server.
 async fn has_no_copies(engine: &Engine<Node>, server: &ServerAddress) -> bool {
-    let answer =
-        engine.own.ask_catalog(CatalogRequest::Blobs { on: Some(server.clone()), after: None, limit: 1 }).await;
-    matches!(answer, Ok(CatalogAnswer::Blobs(blobs)) if blobs.is_empty())
+    engine.own.query(query::blobs(Some(server.clone()), None, 1)).await.is_ok_and(|blobs| blobs.is_empty())
 }
 
 /// The missing servers that were forgotten through another API server, or before this one started.

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use http_types::StatusCode;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiInput;
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest, HeldBlob};
+use lode_core::catalog::{BlobId, CatalogFailure, HeldBlob, query};
 use lode_core::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use lode_core::refusal::Refusal;
 use lode_core::transfer::TransferFailure;
@@ -112,9 +112,7 @@ async fn listed(
     if engine.driver.look(|machine, _| machine.catalog_standing().is_some_and(|standing| standing.is_stale)) {
         return Err(Refusal::StaleCatalog);
     }
-    let page = CatalogRequest::Blobs { on: Some(server.clone()), after, limit: MAX_BLOBS_AT_A_TIME };
-    let CatalogAnswer::Blobs(page) = ask_catalog(engine, page).await? else { return Err(nonsense()) };
-    Ok(page)
+    engine.own.query(query::blobs(Some(server.clone()), after, MAX_BLOBS_AT_A_TIME)).await.map_err(unavailable)
 }
 
 /// Whether any server has heard of this address. If none has, it is mistyped.
@@ -136,9 +134,7 @@ async fn may_hold_unlisted(engine: &Engine<Node>, server: &ServerAddress) -> Res
     if is_empty || engine.own.catalog.is_none() {
         return Ok(!is_empty);
     }
-    let CatalogAnswer::Reading(reading) = ask_catalog(engine, CatalogRequest::Reading).await? else {
-        return Err(nonsense());
-    };
+    let reading = engine.own.query(query::reading()).await.map_err(unavailable)?;
     Ok(reading.is_some_and(|reading| !reading.servers.contains(server)))
 }
 
@@ -159,10 +155,7 @@ async fn held_elsewhere(engine: &Engine<Node>, page: &[HeldBlob]) -> BTreeSet<Bl
     join_all(answers).await.into_iter().flatten().flatten().collect()
 }
 
-async fn ask_catalog(engine: &Engine<Node>, what: CatalogRequest) -> Result<CatalogAnswer, Refusal> {
-    engine.own.ask_catalog(what).await.map_err(|failure| Refusal::CatalogUnavailable { reason: failure.to_string() })
-}
-
-fn nonsense() -> Refusal {
-    Refusal::CatalogUnavailable { reason: "its answer does not fit the question".to_owned() }
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn unavailable(failure: CatalogFailure) -> Refusal {
+    Refusal::CatalogUnavailable { reason: failure.to_string() }
 }

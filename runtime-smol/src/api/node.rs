@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use lode_core::catalog::query::Query;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::proxy::TrustedProxies;
 use lode_core::s3::encryption::OperatorKeys;
@@ -59,6 +60,12 @@ impl Node {
             Some(catalog) => catalog.ask(what).await,
             None => Err(CatalogFailure::Unavailable { reason: "this server has no catalog".to_owned() }),
         }
+    }
+
+    /// Like [`ask_catalog`](Self::ask_catalog), for a request that fetches something.
+    pub(super) async fn query<T>(&self, query: Query<T>) -> Result<T, CatalogFailure> {
+        let (request, answer) = query.split();
+        answer.of(self.ask_catalog(request).await?)
     }
 
     /// Counts a request to the catalog for the metrics.

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use async_io::Timer;
 use futures::StreamExt as _;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
+use lode_core::catalog::query;
 use lode_core::fair_share::{Client, RequestShares, Ticket};
 use lode_core::refusal::Refusal;
 use lode_core::s3::access::{AccessKey, KeyId, KnownKeys};
@@ -217,10 +217,7 @@ pub(super) async fn watch_keys(node: &Node) {
 
 /// What the catalog has under this id. `None` if it does not answer: requests then go on.
 async fn read_key(node: &Node, id: KeyId) -> Option<(KeyId, Option<AccessKey>)> {
-    let question = node.ask_catalog(CatalogRequest::AccessKeys(KeyRequest::Read { only: Some(id.clone()) }));
-    let Some(Ok(CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)))) = within(KnownKeys::PATIENCE, question).await else {
-        return None;
-    };
+    let keys = within(KnownKeys::PATIENCE, node.query(query::access_keys(Some(id.clone())))).await?.ok()?;
     Some((id, keys.into_iter().next()))
 }
 

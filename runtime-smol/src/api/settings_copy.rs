@@ -12,7 +12,7 @@ use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::NewVersion;
 use lode_core::catalog::settings_copy::{self, Series};
 use lode_core::catalog::stale::{CatalogStanding, Reading};
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, VersionRecord};
+use lode_core::catalog::{CatalogRequest, VersionRecord, query};
 use lode_core::checksum::Checksum;
 use lode_core::refusal::Refusal;
 use lode_core::s3::completion::unchanged;
@@ -168,8 +168,7 @@ impl<'a> Copier<'a> {
     }
 
     async fn reading(&self) -> Result<Option<Reading>, SettingsError> {
-        let answer = self.catalog.ask(CatalogRequest::Reading).await?;
-        if let CatalogAnswer::Reading(reading) = answer { Ok(reading) } else { Err(SettingsError::Changed) }
+        Ok(self.catalog.query(query::reading()).await?)
     }
 
     const fn has_own_key(&self) -> bool {

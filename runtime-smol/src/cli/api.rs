@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
+use lode_core::catalog::query;
 use lode_core::config::{ApiConfig, Timing, UpkeepConfig};
 use lode_core::resource::console::S3Url;
 use lode_smol::api::{ApiServer, ConsoleEndpoint};
@@ -126,8 +126,7 @@ pub(super) fn run(args: &ApiArgs) -> Result<(), Failure> {
 /// Warns if a server that requires a key has a catalog without keys. One that cannot be reached yet may have some.
 fn warn_if_nobody_has_a_key(catalog: Option<&dyn Catalog>) {
     let Some(catalog) = catalog else { return };
-    let keys = smol::block_on(catalog.ask(CatalogRequest::AccessKeys(KeyRequest::Read { only: None })));
-    if keys.is_ok_and(|keys| keys == CatalogAnswer::AccessKeys(KeyAnswer::Keys(Vec::new()))) {
+    if smol::block_on(catalog.query(query::access_keys(None))).is_ok_and(|keys| keys.is_empty()) {
         tracing::warn!(
             "--require-key is set, but the catalog has no access keys, and nobody can create the first one: restart this server \
              with LODE_ROOT_KEY and LODE_ROOT_SECRET, or import the keys with `lode catalog import-settings`"

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Properties, State, UploadQuery, UploadRequest, Version,
-};
+use lode_core::catalog::query::{self, Query};
+use lode_core::catalog::{Bucket, HeldBlob, ObjectPath, Properties, State, UploadQuery, Version};
 use lode_core::s3::encryption::kept::encryption_of_upload;
 use lode_core::s3::encryption::{Encryption, Keeper, OperatorKeys};
 use lode_smol::catalog::Catalog;
@@ -51,26 +50,23 @@ async fn read(catalog: &dyn Catalog, keys: &OperatorKeys) -> Result<Uses, Failur
     note_uploads(catalog, keys, &mut uses).await?;
     let mut after = None;
     loop {
-        let page = ask(catalog, CatalogRequest::Blobs { on: None, after, limit: PAGE }).await?;
-        let CatalogAnswer::Blobs(blobs) = page else { return Err(Failure::Nonsense(format!("{page:?}"))) };
+        let blobs = ask(catalog, query::blobs(None, after, PAGE)).await?;
         let Some(last) = blobs.last() else { return Ok(uses) };
         after = Some(last.record.blob);
         blobs.iter().for_each(|held| note(held, keys, &mut uses));
     }
 }
 
-async fn ask(catalog: &dyn Catalog, request: CatalogRequest) -> Result<CatalogAnswer, Failure> {
-    catalog.ask(request).await.map_err(|error| Failure::Start(format!("{error}; run the command again")))
+async fn ask<T>(catalog: &dyn Catalog, query: Query<T>) -> Result<T, Failure> {
+    catalog.query(query).await.map_err(|error| Failure::Start(format!("{error}; run the command again")))
 }
 
 /// Adds the open uploads to what their keys are needed for.
 async fn note_uploads(catalog: &dyn Catalog, keys: &OperatorKeys, uses: &mut Uses) -> Result<(), Failure> {
-    let all = ask(catalog, CatalogRequest::Buckets).await?;
-    let CatalogAnswer::Buckets(buckets) = all else { return Err(Failure::Nonsense(format!("{all:?}"))) };
+    let buckets = ask(catalog, query::buckets()).await?;
     let mut queries: Vec<_> = buckets.into_iter().map(|(bucket, _)| UploadQuery::new(bucket, "", PAGE)).collect();
     while let Some(query) = queries.pop() {
-        let page = ask(catalog, UploadRequest::List(query.clone()).into()).await?;
-        let CatalogAnswer::Uploads(uploads) = page else { return Err(Failure::Nonsense(format!("{page:?}"))) };
+        let uploads = ask(catalog, query::uploads(query.clone())).await?;
         for number in uploads.iter().filter_map(|upload| key_of(upload.metadata.properties(), true, keys)) {
             uses.entry(number).or_default().unfinished_uploads += 1;
         }

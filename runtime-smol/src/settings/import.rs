@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::catalog::{BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
+use lode_core::catalog::{BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, query};
 
-use super::{Settings, SettingsError, keys, settings_of};
+use super::{Settings, SettingsError};
 use crate::catalog::Catalog;
 
 /// What an import has changed.
@@ -38,7 +38,7 @@ pub enum Surplus {
 pub async fn import(catalog: &dyn Catalog, settings: &Settings, surplus: Surplus) -> Result<Imported, SettingsError> {
     let mut imported = Imported::default();
     for key in &settings.keys {
-        match keys(catalog, KeyRequest::Read { only: Some(key.id.clone()) }).await?.first() {
+        match catalog.query(query::access_keys(Some(key.id.clone()))).await?.first() {
             Some(there) if there.is_same(key) => {}
             Some(_) => imported.other_keys.push(key.id.to_string()),
             None => {
@@ -49,13 +49,13 @@ pub async fn import(catalog: &dyn Catalog, settings: &Settings, surplus: Surplus
     }
     for wanted in &settings.buckets {
         let BucketRecord { bucket, retention, .. } = &wanted.record;
-        let before = settings_of(catalog, bucket).await?;
+        let before = catalog.query(query::bucket_settings(bucket.clone())).await?;
         // A client of S3 may have enabled versioning after the export. Its versions are not surplus.
         let is_newer =
             |before: &BucketSettings| before.record.versioning.is_some() && wanted.record.versioning.is_none();
         let keeps_surplus = before.as_ref().is_some_and(|before| surplus == Surplus::Stays || is_newer(before));
         add_to_bucket(catalog, wanted, keeps_surplus).await?;
-        let after = settings_of(catalog, bucket).await?;
+        let after = catalog.query(query::bucket_settings(bucket.clone())).await?;
         if before
             .as_ref()
             .zip(after.as_ref())
@@ -81,7 +81,7 @@ pub async fn import(catalog: &dyn Catalog, settings: &Settings, surplus: Surplus
 /// If the catalog fails.
 pub async fn replace(catalog: &dyn Catalog, settings: &Settings) -> Result<(), SettingsError> {
     let wanted: BTreeMap<_, _> = settings.keys.iter().map(|key| (&key.id, key)).collect();
-    for key in keys(catalog, KeyRequest::Read { only: None }).await? {
+    for key in catalog.query(query::access_keys(None)).await? {
         let request = match wanted.get(&key.id).filter(|wanted| wanted.is_same(&key)) {
             Some(wanted) if wanted.is_enabled == key.is_enabled => continue,
             Some(wanted) => KeyRequest::Enable { id: key.id, is_enabled: wanted.is_enabled },
@@ -90,7 +90,7 @@ pub async fn replace(catalog: &dyn Catalog, settings: &Settings) -> Result<(), S
         change(catalog, CatalogRequest::AccessKeys(request)).await?;
     }
     for BucketSettings { record, values, .. } in &settings.buckets {
-        let Some(there) = settings_of(catalog, &record.bucket).await? else { continue };
+        let Some(there) = catalog.query(query::bucket_settings(record.bucket.clone())).await? else { continue };
         let mode = |record: &BucketRecord| record.versioning.map(|versioning| versioning.mode);
         if let Some((_, versioning)) = mode(&there.record).zip(mode(record)).filter(|(there, wanted)| there != wanted) {
             change_bucket(catalog, CatalogRequest::SetVersioning { bucket: record.bucket.clone(), versioning }).await?;
@@ -115,7 +115,7 @@ async fn add_to_bucket(
     if let Some(versioning) = versioning {
         change(catalog, CatalogRequest::RestoreVersioning { bucket: bucket.clone(), versioning }).await?;
     }
-    let now = settings_of(catalog, &bucket).await?.ok_or(SettingsError::Changed)?;
+    let now = catalog.query(query::bucket_settings(bucket.clone())).await?.ok_or(SettingsError::Changed)?;
     let retention = if keeps_surplus { retention.max(now.record.retention) } else { retention };
     if retention != now.record.retention {
         change_bucket(catalog, CatalogRequest::SetRetention { bucket: bucket.clone(), retention }).await?;
@@ -241,7 +241,7 @@ mod tests {
         ];
         set(&other, requests);
         let add = |surplus| smol::block_on(import(&other, &Settings::of_text(&text).unwrap(), surplus)).unwrap();
-        let now = || smol::block_on(settings_of(&other, &photos())).unwrap().unwrap();
+        let now = || smol::block_on(<dyn Catalog>::query(&other, query::bucket_settings(photos()))).unwrap().unwrap();
         let (other_keys, keep_more) = (vec!["LODE1".to_owned()], vec!["photos".to_owned()]);
         let imported =
             Imported { keys: 0, other_keys: other_keys.clone(), buckets: 1, keep_more, ..Imported::default() };

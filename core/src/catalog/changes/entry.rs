@@ -8,10 +8,11 @@ use futures_util::future::{BoxFuture, try_join_all};
 
 use super::{Change, ChangePage, KEPT_FOR, Subject};
 use crate::access_key::AccessKey;
+use crate::catalog::query::{self, Query};
 use crate::catalog::settings_copy::Series;
 use crate::catalog::{
-    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, KeyRequest, UploadRecord, UploadRequest,
-    Version, VersionRecord, share,
+    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Found, Upload, UploadRecord, Version, VersionRecord,
+    share,
 };
 use crate::time::WallTime;
 
@@ -100,32 +101,37 @@ pub(crate) async fn entries_of(page: &ChangePage, source: &impl Source) -> Resul
 }
 
 async fn fact_of(subject: &Subject, is_partial: bool, source: &impl Source) -> Result<Fact, CatalogFailure> {
-    let request = match subject.clone() {
-        Subject::All | Subject::Deletion { .. } => return Ok(Fact::Gone),
-        Subject::Removal { .. } if is_partial => return Ok(Fact::Gone),
-        Subject::Removal { path, version, .. } => CatalogRequest::Versions { path, before: Some(version), limit: 1 },
-        Subject::Bucket(bucket) => CatalogRequest::BucketConfiguration { bucket },
-        Subject::Key(id) => CatalogRequest::AccessKeys(KeyRequest::Read { only: Some(id) }),
-        Subject::Version { path, version } => CatalogRequest::Read { path, version: Some(version) },
-        Subject::Upload(id) => UploadRequest::Read { id }.into(),
+    let version = |found: Option<Found>| found.map(|found| Fact::Version(found.record));
+    let fact = match subject.clone() {
+        Subject::All | Subject::Deletion { .. } => None,
+        Subject::Removal { .. } if is_partial => None,
+        Subject::Removal { path, version, .. } => {
+            let earlier = fetch(source, query::versions(path, Some(version), 1)).await?;
+            Some(Fact::GoneAfter(earlier.first().map(|record| record.version)))
+        }
+        Subject::Bucket(bucket) => fetch(source, query::bucket_configuration(bucket)).await?.map(Fact::Bucket),
+        Subject::Key(id) => match fetch(source, query::access_keys(Some(id))).await?.pop() {
+            Some(key) => Some(Fact::Key(LoggedKey { is_enabled: key.is_enabled, sealed: source.seal(key).await })),
+            None => None,
+        },
+        Subject::Version { path, version: number } => version(fetch(source, query::version(path, Some(number))).await?),
+        Subject::Upload(id) => {
+            let open = fetch(source, query::upload(id)).await?.filter(Upload::is_open);
+            open.map(|upload| Fact::Upload(upload.record.into()))
+        }
         Subject::Sharing { pieces, .. } => match share::part_in(&pieces) {
-            Some(path) => CatalogRequest::Read { path, version: None },
-            None => return Ok(Fact::Gone),
+            Some(path) => version(fetch(source, query::version(path, None)).await?),
+            None => None,
         },
     };
-    let answer = source.ask(request).await?;
-    if let CatalogAnswer::Versions(earlier) = answer {
-        Ok(Fact::GoneAfter(earlier.first().map(|record| record.version)))
-    } else if let CatalogAnswer::BucketSettings(settings) = answer {
-        Ok(settings.map_or(Fact::Gone, |settings| Fact::Bucket(settings.with_size(None))))
-    } else if let CatalogAnswer::AccessKeys(KeyAnswer::Keys(mut keys)) = answer {
-        let Some(key) = keys.pop() else { return Ok(Fact::Gone) };
-        Ok(Fact::Key(LoggedKey { is_enabled: key.is_enabled, sealed: source.seal(key).await }))
-    } else if let CatalogAnswer::Upload(upload) = answer {
-        Ok(upload.filter(|upload| upload.is_open()).map_or(Fact::Gone, |upload| Fact::Upload(upload.record.into())))
-    } else if let CatalogAnswer::Found(found) = answer {
-        Ok(found.map_or(Fact::Gone, |found| Fact::Version(found.record)))
-    } else {
-        Err(CatalogFailure::of_nonsense(&answer))
-    }
+    Ok(fact.unwrap_or(Fact::Gone))
+}
+
+/// Asks the catalog of the source.
+///
+/// # Errors
+/// If the catalog fails.
+pub(crate) async fn fetch<T>(source: &impl Source, query: Query<T>) -> Result<T, CatalogFailure> {
+    let (request, answer) = query.split();
+    answer.of(source.ask(request).await?)
 }

@@ -8,7 +8,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::{Entrance, Note, Request, Service};
-use crate::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
+use crate::catalog::query;
 use crate::resource::access::BasicLogin;
 use crate::resource::console::Session;
 use crate::resource::failed_logins::FailedLogins;
@@ -252,10 +252,8 @@ impl Service {
             S3Error::new(ErrorCode::InvalidAccessKeyId).with("AWSAccessKeyId", id.chars().take(128).collect::<String>())
         };
         let (id, asked) = (id.parse::<KeyId>().map_err(|_| unknown())?, self.host.now());
-        let read = self.ask_catalog(CatalogRequest::AccessKeys(KeyRequest::Read { only: Some(id.clone()) }));
-        if let Some(Ok(CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)))) =
-            self.host.within(KnownKeys::PATIENCE, read).await
-        {
+        let read = self.query(query::access_keys(Some(id.clone())));
+        if let Some(Ok(keys)) = self.host.within(KnownKeys::PATIENCE, read).await {
             return self
                 .host
                 .state(|state| state.keys.known.learned(asked, &id, keys.into_iter().next()))

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use super::{Context, Exchange, Reply, Request, Service, answer, is_reserved};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::catalog::changes::Watched;
+use crate::catalog::query::{self, Query};
 use crate::catalog::{Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, ObjectPath};
 use crate::s3::access::{Access, BucketGuard};
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User};
@@ -30,6 +31,12 @@ impl Service {
             self.try_to_log_changes().await;
         }
         Ok(answer)
+    }
+
+    /// Like [`ask_catalog`](Self::ask_catalog), for a request that fetches something.
+    pub(super) async fn query<T>(&self, query: Query<T>) -> Result<T, S3Error> {
+        let (request, answer) = query.split();
+        answer.of(self.ask_catalog(request).await?).map_err(|_| answer::unexpected())
     }
 
     /// Like [`ask_catalog`](Self::ask_catalog), but it fails if the change is not in the log. A recovery without such a change
@@ -62,18 +69,12 @@ impl Service {
     /// # Errors
     /// `NoSuchBucket`, or if the catalog fails.
     pub(super) async fn bucket_record(&self, bucket: &Bucket) -> Result<BucketRecord, S3Error> {
-        let found = self.describe_buckets(Some(bucket.clone())).await?;
+        let found = self.query(query::bucket_records(Some(bucket.clone()))).await?;
         found.into_iter().next().ok_or_else(|| no_such_bucket(bucket))
     }
 
-    async fn describe_buckets(&self, bucket: Option<Bucket>) -> Result<Vec<BucketRecord>, S3Error> {
-        let answered = self.ask_catalog(CatalogRequest::DescribeBuckets { bucket }).await?;
-        let CatalogAnswer::BucketRecords(buckets) = answered else { return Err(answer::unexpected()) };
-        Ok(buckets)
-    }
-
     pub(super) async fn list_buckets(&self, list: &ListBuckets, access: &Access) -> Result<Reply, S3Error> {
-        let mut buckets = self.describe_buckets(None).await?;
+        let mut buckets = self.query(query::bucket_records(None)).await?;
         if self.is_hidden(&Bucket::objects()).await? {
             buckets.retain(|record| record.bucket != Bucket::objects());
         }

@@ -8,9 +8,10 @@ use alloc::vec::Vec;
 use core::task::{Poll, Waker};
 use core::time::Duration;
 
-use super::{BoxFuture, Service, Source, answer};
+use super::{BoxFuture, Service, Source};
 use crate::api_server::messages::versions::NewVersion;
 use crate::catalog::changes::{self, Batch, Change, ChangePage, ChangeRequest, Entry, Subject, entries_of};
+use crate::catalog::query::{self, Query};
 use crate::catalog::settings_copy::{self, Series};
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Metadata, State, Version, VersionRecord};
 use crate::conditions::Conditions;
@@ -78,7 +79,7 @@ impl Service {
         let Some(turn) = self.turn().await else { return Ok(()) };
         let mut after = None;
         loop {
-            let page = self.changes_after(true, after).await?;
+            let page = self.query_directly(query::changes(true, after, PAGE)).await?;
             let stored = self.store_entries(self.entries(&page).await?).await;
             let is_stuck = stored.is_err() && page.changes.len() >= BACKLOG;
             let now = self.host.now();
@@ -118,8 +119,7 @@ impl Service {
             has_old = oldest.written + MAX_BATCH_AGE <= self.host.time_of_day();
             before = Some(oldest.version);
         }
-        let first = CatalogRequest::Changes(ChangeRequest::List { only_marked: false, after: None, limit: 1 });
-        let CatalogAnswer::Changes(first) = self.ask_directly(first).await? else { return Err(answer::unexpected()) };
+        let first = self.query_directly(query::changes(false, None, 1)).await?;
         let is_wanted = first.changes.iter().any(|change| change.subject == Subject::All);
         let is_due = is_wanted || has_old || count > self.config.spare_batches + bytes / FULL_BATCH_BYTES;
         if is_due { self.checkpoint(last).await } else { Ok(()) }
@@ -129,7 +129,7 @@ impl Service {
     async fn checkpoint(&self, last: Option<Version>) -> Result<(), S3Error> {
         let (mut after, mut wish) = (None, Vec::new());
         loop {
-            let mut page = self.changes_after(false, after).await?;
+            let mut page = self.query_directly(query::changes(false, after, PAGE)).await?;
             // Only a catalog that has everything can tell what the log no longer needs.
             if page.is_partial {
                 return Ok(());
@@ -175,12 +175,6 @@ impl Service {
         round.await.map(|round| Turn { service: self, round })
     }
 
-    async fn changes_after(&self, only_marked: bool, after: Option<Subject>) -> Result<ChangePage, S3Error> {
-        let list = CatalogRequest::Changes(ChangeRequest::List { only_marked, after, limit: PAGE });
-        let CatalogAnswer::Changes(page) = self.ask_directly(list).await? else { return Err(answer::unexpected()) };
-        Ok(page)
-    }
-
     async fn entries(&self, page: &ChangePage) -> Result<Vec<Entry>, S3Error> {
         entries_of(page, self).await.map_err(unavailable)
     }
@@ -195,9 +189,7 @@ impl Service {
 
     /// Some batches, latest first.
     async fn batches_before(&self, before: Option<Version>) -> Result<Vec<VersionRecord>, S3Error> {
-        let list = CatalogRequest::Versions { path: changes::path(), before, limit: PAGE };
-        let CatalogAnswer::Versions(batches) = self.ask_directly(list).await? else { return Err(answer::unexpected()) };
-        Ok(batches)
+        self.query_directly(query::versions(changes::path(), before, PAGE)).await
     }
 
     async fn store_entries(&self, entries: Vec<Entry>) -> Result<(), S3Error> {
@@ -216,8 +208,7 @@ impl Service {
     }
 
     async fn series(&self) -> Result<Option<Series>, S3Error> {
-        let read = CatalogRequest::Read { path: settings_copy::path(), version: None };
-        let CatalogAnswer::Found(copy) = self.ask_directly(read).await? else { return Err(answer::unexpected()) };
+        let copy = self.query_directly(query::version(settings_copy::path(), None)).await?;
         Ok(copy.and_then(|copy| Series::of_version(&copy.record)))
     }
 
@@ -235,8 +226,8 @@ impl Service {
         }
     }
 
-    async fn ask_directly(&self, request: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
-        self.host.ask_catalog(request).await.map_err(unavailable)
+    async fn query_directly<T>(&self, query: Query<T>) -> Result<T, S3Error> {
+        changes::fetch(self, query).await.map_err(unavailable)
     }
 }
 

@@ -21,10 +21,7 @@ use super::uploads::{AT_A_TIME, Layout};
 use super::{Context, ReceivedBody, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::catalog::pieces::parts_prefix;
-use crate::catalog::{
-    CatalogAnswer, CatalogRequest, CompletedUpload, ObjectPath, State, Upload, UploadParts, UploadRequest,
-    VersionRecord,
-};
+use crate::catalog::{CompletedUpload, ObjectPath, State, Upload, UploadParts, UploadRequest, VersionRecord, query};
 use crate::conditions::{Access, Conditions, Current, Evaluated};
 use crate::s3::answer as documents;
 use crate::s3::body::{CompleteUpload, CompletedPart, MAX_XML_BYTES};
@@ -310,9 +307,7 @@ impl Service {
 
     /// The latest version, which may be a tombstone.
     pub(super) async fn current(&self, path: &ObjectPath) -> Result<Option<VersionRecord>, S3Error> {
-        let read = CatalogRequest::Read { path: path.clone(), version: None };
-        let CatalogAnswer::Found(found) = self.ask_catalog(read).await? else { return Err(answer::unexpected()) };
-        Ok(found.map(|found| found.record))
+        Ok(self.query(query::version(path.clone(), None)).await?.map(|found| found.record))
     }
 
     /// Finds the parts that the client lists, by their numbers and ETags.

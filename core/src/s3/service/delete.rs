@@ -12,7 +12,7 @@ use super::policy::Details;
 use super::{Action, BoxFuture, Context, Note, Reply, Request, Service, answer};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::catalog::version_listing::WhichVersion;
-use crate::catalog::{Bucket, CatalogAnswer, CatalogRequest, ObjectPath, State, Version, VersionRecord, Versioning};
+use crate::catalog::{Bucket, ObjectPath, State, Version, VersionRecord, Versioning, query};
 use crate::conditions::{Access, Conditions, Evaluated};
 use crate::s3::answer::{self as documents, Deletion};
 use crate::s3::body::{DeleteObjects, IfMatch, ObjectToDelete};
@@ -185,9 +185,7 @@ impl Service {
         mut conditions: Conditions,
         expected: DeleteConditions,
     ) -> Result<(), S3Error> {
-        let read = CatalogRequest::Read { path: path.clone(), version: Some(version) };
-        let CatalogAnswer::Found(found) = self.ask_catalog(read).await? else { return Err(answer::unexpected()) };
-        let Some(found) = found else { return Ok(()) };
+        let Some(found) = self.query(query::version(path.clone(), Some(version))).await? else { return Ok(()) };
         conditions.note_last_modified(found.record.written);
         found.record.state.note_s3_tag(&mut conditions);
         match conditions.evaluate(Access::Write, found.record.state.as_current()) {

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::buckets::no_such_bucket;
 use super::{Reply, Service, answer};
 use crate::catalog::listing::{ListQuery, TaggedPage};
-use crate::catalog::{Bucket, CatalogAnswer, CatalogRequest};
+use crate::catalog::{Bucket, query};
 use crate::s3::answer::{ListedObject, Page};
 use crate::s3::call::ListObjects;
 use crate::s3::error::S3Error;
@@ -36,9 +36,6 @@ impl Service {
 
     /// A page of a listing. `None` if the bucket does not exist.
     pub(super) async fn list(&self, query: ListQuery) -> Result<Option<TaggedPage>, S3Error> {
-        let CatalogAnswer::ListedTagged(page) = self.ask_catalog(CatalogRequest::ListTagged(query)).await? else {
-            return Err(answer::unexpected());
-        };
-        Ok(page)
+        self.query(query::list(query)).await
     }
 }

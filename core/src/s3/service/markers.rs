@@ -4,11 +4,11 @@ use futures_util::future::try_join_all;
 
 use super::copy::head_only;
 use super::uploads::AT_A_TIME;
-use super::{Event, Service, Source, answer};
+use super::{Event, Service, Source};
 use crate::catalog::listing::{Listed, MAX_PAGE};
 use crate::catalog::uploads::marker::{Adoption, target_in};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
-use crate::catalog::{Bucket, CatalogAnswer, CatalogRequest, Key, ObjectPath};
+use crate::catalog::{Bucket, Key, ObjectPath, query};
 use crate::s3::error::{ErrorCode, S3Error};
 
 impl Service {
@@ -26,9 +26,7 @@ impl Service {
     pub(super) async fn adopt_all(&self, bucket: &Bucket) -> Result<(), S3Error> {
         let mut after = None;
         loop {
-            let answered = self.ask_catalog(CatalogRequest::ListUploads { after, limit: MAX_PAGE }).await?;
-            let CatalogAnswer::Listed(page) = answered else { return Err(answer::unexpected()) };
-            let page = page.unwrap_or_default();
+            let page = self.query(query::markers(after, MAX_PAGE)).await?;
             for some in page.objects.chunks(AT_A_TIME) {
                 try_join_all(some.iter().map(|marker| self.adopt_listed(marker, bucket))).await?;
             }

@@ -12,7 +12,7 @@ use super::copy::head_only;
 use super::{Context, Head, Login, Reply, Request, Service, answer, read_call};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
-use crate::catalog::{Bucket, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, Lock, Version};
+use crate::catalog::{Bucket, Lock, Version, query};
 use crate::refusal::Refusal;
 use crate::resource::access::Need as RouteNeed;
 use crate::resource::s3_call::{s3_call, with_s3_head};
@@ -376,10 +376,7 @@ impl Service {
         if policy.keys().next().is_none() {
             return Ok(());
         }
-        let read = CatalogRequest::AccessKeys(KeyRequest::Read { only: None });
-        let CatalogAnswer::AccessKeys(KeyAnswer::Keys(keys)) = self.ask_catalog(read).await? else {
-            return Err(answer::unexpected());
-        };
+        let keys = self.query(query::access_keys(None)).await?;
         let is_id = |id: &KeyId| self.is_root(id.as_str()) || keys.iter().any(|key| key.id == *id);
         let is_name = |id: &KeyId| keys.iter().any(|key| key.name == id.as_str());
         let Some(name) = policy.keys().find(|id| !is_id(id) && is_name(id)) else { return Ok(()) };

@@ -13,7 +13,7 @@ use super::buckets::no_such_bucket;
 use super::{Service, answer, is_reserved};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
-use crate::catalog::{Bucket, BucketSettings, CatalogAnswer, CatalogRequest, SettingValue};
+use crate::catalog::{Bucket, BucketSettings, CatalogAnswer, CatalogRequest, SettingValue, query};
 use crate::refusal::Refusal;
 use crate::s3::access::BucketGuard;
 use crate::s3::call::{BucketSetting, VersionId};
@@ -240,9 +240,7 @@ impl Service {
     /// # Errors
     /// `NoSuchBucket`, or if the catalog fails.
     pub(super) async fn current_settings(&self, bucket: &Bucket) -> Result<BucketSettings, S3Error> {
-        let answered = self.ask_catalog(CatalogRequest::BucketSettings { bucket: bucket.clone() }).await?;
-        let CatalogAnswer::BucketSettings(settings) = answered else { return Err(answer::unexpected()) };
-        settings.ok_or_else(|| no_such_bucket(bucket))
+        self.query(query::bucket_settings(bucket.clone())).await?.ok_or_else(|| no_such_bucket(bucket))
     }
 
     /// Stores a setting of a bucket, or removes it.

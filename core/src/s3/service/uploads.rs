@@ -10,7 +10,6 @@
 //!
 //! The parts of [single uploads](super::single_part) are in the same bucket, behind all others.
 
-use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 
@@ -22,7 +21,9 @@ use super::{Reply, Service, answer};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::catalog::pieces::is_upload_id;
 use crate::catalog::versioning::NOTES;
-use crate::catalog::{Bucket, CatalogAnswer, ObjectPath, Upload, UploadParts, UploadRecord, UploadRequest, Version};
+use crate::catalog::{
+    Bucket, CatalogAnswer, ObjectPath, Upload, UploadParts, UploadRecord, UploadRequest, Version, query,
+};
 use crate::s3::acl::Acl;
 use crate::s3::answer as documents;
 use crate::s3::call::{ListUploads, UploadId};
@@ -105,7 +106,7 @@ impl Service {
         }
         let (begun, bucket_created) = (WallTime::EPOCH, settings.record.created);
         let record = UploadRecord { id, path: path.clone(), begun, bucket_created, content_type, metadata };
-        let begun = self.row_of(UploadRequest::Begin(Box::new(record))).await?;
+        let begun = self.query(query::begin_upload(record)).await?;
         let begun = begun.ok_or_else(|| no_such_bucket(&path.bucket))?.record;
         self.try_to_log_changes().await;
         let mut reply = self.with_abort_date(answer::xml(documents::upload_created(&path, &begun.id)), &begun).await;
@@ -117,23 +118,16 @@ impl Service {
         Ok(reply.header("x-amz-checksum-type", checksum.type_name()))
     }
 
-    pub(super) async fn row_of(&self, request: UploadRequest) -> Result<Option<Upload>, S3Error> {
-        let CatalogAnswer::Upload(row) = self.ask_catalog(request.into()).await? else {
-            return Err(answer::unexpected());
-        };
-        Ok(row.map(|row| *row))
-    }
-
     /// Finds an open upload.
     ///
     /// # Errors
     /// `NoSuchUpload`.
     pub(super) async fn find_upload(&self, upload: &UploadId, path: &ObjectPath) -> Result<UploadRecord, S3Error> {
         Layout::of(upload, path)?;
-        let mut row = self.row_of(UploadRequest::Read { id: upload.clone() }).await?;
+        let mut row = self.query(query::upload(upload.clone())).await?;
         if row.is_none() {
             self.adopt(upload.as_str().parse().map_err(|_| answer::unexpected())?, path.clone()).await?;
-            row = self.row_of(UploadRequest::Read { id: upload.clone() }).await?;
+            row = self.query(query::upload(upload.clone())).await?;
         }
         row.filter(Upload::is_open).map(|row| row.record).ok_or_else(|| ErrorCode::NoSuchUpload.into())
     }
@@ -146,11 +140,7 @@ impl Service {
         after: &str,
         limit: usize,
     ) -> Result<UploadParts, S3Error> {
-        let read = async || {
-            let request = UploadRequest::Parts { id: upload.clone(), path: path.clone(), after: after.into(), limit };
-            let answered = self.ask_catalog(request.into()).await?;
-            if let CatalogAnswer::UploadParts(found) = answered { Ok(*found) } else { Err(answer::unexpected()) }
-        };
+        let read = || self.query(query::parts(upload.clone(), path.clone(), after.into(), limit));
         let found = read().await?;
         if found.upload.is_some() {
             return Ok(found);
@@ -181,8 +171,7 @@ impl Service {
         let mut listing = UploadListing::new(list);
         let mut next = Some(listing.first_query(bucket));
         while let Some(query) = next {
-            let answered = self.ask_catalog(UploadRequest::List(query.clone()).into()).await?;
-            let CatalogAnswer::Uploads(page) = answered else { return Err(answer::unexpected()) };
+            let page = self.query(query::uploads(query.clone())).await?;
             for UploadRecord { id, path, begun, metadata, .. } in &page {
                 let properties = metadata.properties();
                 let (by, storage_class) =

@@ -11,7 +11,9 @@ use crate::api_server::messages::versions::VersionHead;
 use crate::catalog::listing::ListQuery;
 use crate::catalog::version_listing::{ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion};
 
-use crate::catalog::{Bucket, CatalogAnswer, CatalogRequest, Key, ObjectPath, Version, VersionRules, Versioning};
+use crate::catalog::{
+    Bucket, CatalogAnswer, CatalogRequest, Key, ObjectPath, Version, VersionRules, Versioning, query,
+};
 
 use crate::s3::answer::{self as documents, NextVersions, Page};
 use crate::s3::call::{ListVersions, VersionId};
@@ -31,9 +33,7 @@ impl Service {
         path: &ObjectPath,
         which: WhichVersion,
     ) -> Result<Option<ListedVersion>, S3Error> {
-        let answered = self.ask_catalog(CatalogRequest::FindVersion { path: path.clone(), which }).await?;
-        let CatalogAnswer::FoundVersion(found) = answered else { return Err(answer::unexpected()) };
-        Ok(found)
+        self.query(query::listed_version(path.clone(), which)).await
     }
 
     /// The number of the version with this id; `None` for the current one.
@@ -97,9 +97,7 @@ impl Service {
             self.objects_as_versions(bucket, list).await?
         } else {
             let query = self.version_query(bucket, list).await?;
-            let answered = self.ask_catalog(CatalogRequest::ListVersions(query)).await?;
-            let CatalogAnswer::ListedVersions(page) = answered else { return Err(answer::unexpected()) };
-            page.ok_or_else(|| no_such_bucket(bucket))?
+            self.query(query::list_versions(query)).await?.ok_or_else(|| no_such_bucket(bucket))?
         };
         let now = self.host.time_of_day();
         let ids: Vec<_> = page.versions.iter().map(|listed| VersionId::of(listed.version, listed.is_null)).collect();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::catalog::query;
 use lode_core::s3::service::is_reserved;
 use lode_core::space::Capacity;
 use serde::Serialize;
@@ -41,8 +41,7 @@ pub(in crate::api) struct Usage {
 
 /// The parts in Lode's own buckets count in those of their objects.
 pub(in crate::api) async fn usage(engine: &Engine<Node>) -> Option<Usage> {
-    let answered = within(PATIENCE, engine.own.ask_catalog(CatalogRequest::BucketSizes)).await;
-    let Some(Ok(CatalogAnswer::BucketSizes(Some(sizes)))) = answered else { return None };
+    let sizes = within(PATIENCE, engine.own.query(query::bucket_sizes())).await?.ok()??;
     let of_users = sizes.iter().filter(|(bucket, _)| !is_reserved(bucket));
     Some(of_users.fold(Usage::default(), |sum, (_, size)| Usage {
         bytes: sum.bytes.saturating_add(size.bytes),

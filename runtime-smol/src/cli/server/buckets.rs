@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::{Bucket, CatalogFailure, CatalogRequest, query};
 use lode_core::s3::call::BucketSetting;
 use lode_core::s3::unused_bucket;
 use lode_smol::catalog::Catalog;
@@ -54,8 +54,7 @@ impl FromStr for Wanted {
 /// If the catalog fails.
 pub(super) async fn create(catalog: &dyn Catalog, wanted: &[Wanted]) -> Result<(), CatalogFailure> {
     for Wanted { bucket, anonymous } in wanted {
-        let before = catalog.ask(CatalogRequest::BucketSettings { bucket: bucket.clone() }).await?;
-        let CatalogAnswer::BucketSettings(before) = before else { continue };
+        let before = catalog.query(query::bucket_settings(bucket.clone())).await?;
         if *bucket == Bucket::objects() && before.as_ref().is_some_and(unused_bucket::is_unused) {
             catalog.ask(set(bucket, unused_bucket::CREATED)).await?;
         } else if before.is_some() {
