@@ -148,7 +148,7 @@ fn as_json(uses: &Uses) -> Value {
 #[cfg(test)]
 mod tests {
     use lode_core::address::ServerAddress;
-    use lode_core::catalog::{BlobId, Commit, Metadata, Stored};
+    use lode_core::catalog::{BlobId, CatalogRequest, Commit, Metadata, Stored};
     use lode_core::checksum::Checksum;
     use lode_core::conditions::Conditions;
     use lode_core::id::{Incarnation, OperationIds};
