@@ -75,6 +75,8 @@ pub(crate) struct ApiWatch {
 struct OpenRequest {
     began: Instant,
     is_locate: bool,
+    /// It stores a batch of the change log.
+    is_log: bool,
     declared_bytes: Option<u64>,
     uploaded_to: BTreeSet<ServerAddress>,
     copies: Option<Copies>,
@@ -132,7 +134,15 @@ impl World<'_> {
         match noticed {
             Noticed::Asked { request, is_locate, declared_bytes } => {
                 let (uploaded_to, copies, sending) = (BTreeSet::new(), None, Sending::NotBegun);
-                let open = OpenRequest { began: local, is_locate, declared_bytes, uploaded_to, copies, sending };
+                let open = OpenRequest {
+                    began: local,
+                    is_locate,
+                    is_log: false,
+                    declared_bytes,
+                    uploaded_to,
+                    copies,
+                    sending,
+                };
                 watch.open.insert(request, open);
             }
             Noticed::Passed(relay) => Self::watch_passed(&mut watch, relay),
@@ -234,7 +244,7 @@ impl World<'_> {
             ApiEffect::Version(effect) => self.watch_version_effect(node, watch, effect),
             ApiEffect::Upkeep(effect) => self.watch_upkeep_effect(node, effect),
             ApiEffect::Upload { request, server, .. } => {
-                self.watch_upload(node, watch, *request, server, false);
+                self.watch_upload(node, watch, *request, server);
             }
             ApiEffect::Respond { request, .. } => match watch.open.remove(request) {
                 None => self.violated("answered_once", node, format!("request {} is answered twice", request.0)),
@@ -267,14 +277,7 @@ impl World<'_> {
     }
 
     /// A batch of the change log may go to a full disk, but not to one that is being drained.
-    fn watch_upload(
-        &mut self,
-        node: Node,
-        watch: &mut ApiWatch,
-        request: RequestId,
-        server: &ServerAddress,
-        is_log: bool,
-    ) {
+    fn watch_upload(&mut self, node: Node, watch: &mut ApiWatch, request: RequestId, server: &ServerAddress) {
         let Some(open) = watch.open.get_mut(&request) else {
             return self.violated("answered_once", node, format!("request {} uploads after its end", request.0));
         };
@@ -284,14 +287,13 @@ impl World<'_> {
         let wrong = match machine.membership().member(server) {
             None => Some("is no member"),
             Some(_) if !is_new => Some("was tried before"),
-            Some(member) if is_log => {
+            Some(member) if open.is_log => {
                 member.details().is_none_or(|details| details.draining).then_some("takes nothing")
             }
             Some(member) if !member.accepts_writes() => Some("takes no objects"),
             Some(member) if member.details().is_some_and(|details| details.space.free_bytes < declared) => {
                 Some("has no room")
             }
-
             Some(_) => None,
         };
         if let Some(wrong) = wrong {

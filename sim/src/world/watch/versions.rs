@@ -75,12 +75,13 @@ impl World<'_> {
                 watch.markers.entry(blob).or_insert(copies.len());
             }
             VersionEffect::UploadCopies { request, copies, blob, description, .. } => {
-                for (_, server) in copies {
-                    self.watch_upload(node, watch, *request, server, description.path == changes::path());
-                }
                 let blob = self.blob_id(*blob);
                 if let Some(open) = watch.open.get_mut(request) {
                     open.copies = Some(Copies { blob, begun: copies.len() });
+                    open.is_log = description.path == changes::path();
+                }
+                for (_, server) in copies {
+                    self.watch_upload(node, watch, *request, server);
                 }
             }
             VersionEffect::Fetch { request, .. } => {
