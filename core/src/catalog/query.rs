@@ -1,7 +1,7 @@
 //! Requests whose type names their answer.
 //!
-//! A [`CatalogRequest`] is what a catalog carries out, and a [`CatalogAnswer`] is any answer. This module pairs the two for the
-//! requests that fetch something, so that no caller has to match an answer that cannot come.
+//! A [`CatalogRequest`] is what a catalog carries out, and a [`CatalogAnswer`] is any answer. This module pairs the two, so that
+//! no caller has to match an answer that cannot come.
 //!
 //! ```
 //! use lode_core::catalog::{Bucket, model, query};
@@ -23,8 +23,8 @@ use super::uploads::id::UploadId;
 use super::version_listing::{ListedVersion, VersionPage, VersionQuery, WhichVersion};
 use super::{
     BlobId, Bucket, BucketRecord, BucketSettings, BucketSize, CatalogAnswer, CatalogFailure, CatalogRequest, Fate,
-    Found, Garbage, HeldBlob, KeyAnswer, KeyRequest, ObjectPath, Retention, Upload, UploadParts, UploadQuery,
-    UploadRecord, UploadRequest, Version, VersionRecord,
+    Found, Garbage, HeldBlob, KeyAnswer, KeyRequest, LockChange, LockRequest, ObjectPath, Retention, SettingName,
+    SettingValue, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest, Version, VersionRecord, Versioning,
 };
 use crate::access_key::{AccessKey, KeyId};
 use crate::address::ServerAddress;
@@ -61,14 +61,15 @@ impl<T> Answer<T> {
 }
 
 macro_rules! query {
-    ($request:expr, $answer:pat => $content:expr) => {
+    ($request:expr, $($answer:pat => $content:expr),+ $(,)?) => {
         Query {
             request: $request.into(),
-            answer: Answer(
-                |answer| {
-                    if let $answer = answer { Ok($content) } else { Err(CatalogFailure::of_nonsense(&answer)) }
-                },
-            ),
+            answer: Answer(|answer| {
+                $(if let $answer = answer {
+                    return Ok($content);
+                })+
+                Err(CatalogFailure::of_nonsense(&answer))
+            }),
         }
     };
 }
@@ -189,6 +190,78 @@ pub(crate) fn uploaders() -> Query<Vec<Incarnation>> {
 /// The data servers from which the catalog was last recovered.
 pub fn reading() -> Query<Option<Reading>> {
     query!(CatalogRequest::Reading, CatalogAnswer::Reading(reading) => reading)
+}
+
+/// What became of a change of a version. The API server's machine turns the answer `Locked` into a refusal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Changed {
+    Done,
+    /// The version was replaced or removed.
+    Gone,
+    /// Its properties have no room for the change.
+    TooLong,
+}
+
+fn change(request: CatalogRequest) -> Query<Changed> {
+    query!(
+        request,
+        CatalogAnswer::Done => Changed::Done,
+        CatalogAnswer::NoSuchVersion => Changed::Gone,
+        CatalogAnswer::TooLong => Changed::TooLong,
+    )
+}
+
+/// Changes one property of a version, or removes it.
+pub(crate) fn change_property(
+    path: ObjectPath,
+    version: Version,
+    name: &'static str,
+    value: Option<String>,
+) -> Query<Changed> {
+    change(CatalogRequest::ChangeProperty { path, version, name, value })
+}
+
+/// [Changes](LockRequest::Change) the lock of a version.
+pub(crate) fn change_lock(path: ObjectPath, version: Version, to: LockChange, bypasses: bool) -> Query<Changed> {
+    change(CatalogRequest::Lock(LockRequest::Change { path, version, change: to, bypasses }))
+}
+
+/// Creates a bucket, and tells whether it is new.
+pub(crate) fn create_bucket(bucket: Bucket) -> Query<bool> {
+    query!(CatalogRequest::CreateBucket { bucket }, CatalogAnswer::BucketCreated => true, CatalogAnswer::BucketExists => false)
+}
+
+/// What became of a bucket that was to be deleted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Deleted {
+    Done,
+    NoSuchBucket,
+    NotEmpty,
+}
+
+/// Deletes an empty bucket. The machine repeats the request as long as the bucket shrinks.
+pub(crate) fn delete_bucket(bucket: Bucket) -> Query<Deleted> {
+    query!(
+        CatalogRequest::DeleteBucket { bucket },
+        CatalogAnswer::BucketDeleted => Deleted::Done,
+        CatalogAnswer::NoSuchBucket => Deleted::NoSuchBucket,
+        CatalogAnswer::BucketNotEmpty => Deleted::NotEmpty,
+    )
+}
+
+/// Stores a setting of a bucket, or removes it. The machine turns the other answers into refusals.
+pub(crate) fn set_setting(bucket: Bucket, name: SettingName, value: Option<SettingValue>) -> Query<()> {
+    query!(CatalogRequest::SetBucketSetting { bucket, name, value }, CatalogAnswer::Done => ())
+}
+
+/// Like [`set_setting`], for the versioning.
+pub(crate) fn set_versioning(bucket: Bucket, versioning: Versioning) -> Query<()> {
+    query!(CatalogRequest::SetVersioning { bucket, versioning }, CatalogAnswer::Done => ())
+}
+
+/// Ends an upload, and tells whether it was open.
+pub(crate) fn end_upload(id: UploadId) -> Query<bool> {
+    query!(UploadRequest::End { id }, CatalogAnswer::Done => true, CatalogAnswer::NoSuchUpload => false)
 }
 
 #[cfg(test)]

@@ -5,7 +5,8 @@ use alloc::string::ToString as _;
 use super::auth::Client;
 use super::policy::replaced;
 use super::{Context, Reply, Service, answer};
-use crate::catalog::{Bucket, CatalogAnswer, CatalogRequest, ObjectPath};
+use crate::catalog::query::{self, Changed};
+use crate::catalog::{Bucket, ObjectPath};
 use crate::s3::access::{BucketGuard, Right};
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User, unknown_user};
 use crate::s3::call::{BucketSetting, SettingAction, VersionId};
@@ -65,15 +66,13 @@ impl Service {
             return Ok(answer::with_version(answer::empty(200), id.as_ref()));
         };
         let value = (new != private).then(|| new.to_string());
-        let (path, version, name) = (path.clone(), head.version, kept::ACL);
-        let changed = self.change_for_good(CatalogRequest::ChangeProperty { path, version, name, value }).await?;
-        if changed == CatalogAnswer::Done {
-            Ok(answer::with_version(answer::empty(200), id.as_ref()))
-        } else if changed == CatalogAnswer::TooLong {
-            let message = "The ACL and the other metadata of the object are larger than what is kept.";
-            Err(S3Error::new(ErrorCode::MalformedACLError).with_message(message))
-        } else {
-            Err(replaced(ErrorCode::NoSuchVersion.into()))
+        match self.change_for_good(query::change_property(path.clone(), head.version, kept::ACL, value)).await? {
+            Changed::Done => Ok(answer::with_version(answer::empty(200), id.as_ref())),
+            Changed::TooLong => {
+                let message = "The ACL and the other metadata of the object are larger than what is kept.";
+                Err(S3Error::new(ErrorCode::MalformedACLError).with_message(message))
+            }
+            Changed::Gone => Err(replaced(ErrorCode::NoSuchVersion.into())),
         }
     }
 

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use super::{Context, Exchange, Reply, Request, Service, answer, is_reserved};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::catalog::changes::Watched;
-use crate::catalog::query::{self, Query};
+use crate::catalog::query::{self, Deleted, Query};
 use crate::catalog::{Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, ObjectPath};
 use crate::s3::access::{Access, BucketGuard};
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User};
@@ -33,18 +33,19 @@ impl Service {
         Ok(answer)
     }
 
-    /// Like [`ask_catalog`](Self::ask_catalog), for a request that fetches something.
+    /// Like [`ask_catalog`](Self::ask_catalog), with the answer that the type names.
     pub(super) async fn query<T>(&self, query: Query<T>) -> Result<T, S3Error> {
         let (request, answer) = query.split();
         answer.of(self.ask_catalog(request).await?).map_err(|_| answer::unexpected())
     }
 
-    /// Like [`ask_catalog`](Self::ask_catalog), but it fails if the change is not in the log. A recovery without such a change
+    /// Like [`query`](Self::query), but it fails if the change is not in the log. A recovery without such a change
     /// could open or delete what the client wants to protect.
-    pub(super) async fn change_for_good(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
-        let answer = self.ask_machine(what).await?;
+    pub(super) async fn change_for_good<T>(&self, change: Query<T>) -> Result<T, S3Error> {
+        let (request, answer) = change.split();
+        let answered = self.ask_machine(request).await?;
         self.log_changes().await?;
-        Ok(answer)
+        answer.of(answered).map_err(|_| answer::unexpected())
     }
 
     /// Sends a request to the catalog, and leaves the change log alone.
@@ -130,11 +131,11 @@ impl Service {
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
         }
         let done = || answer::empty(200).header("location", &format!("/{bucket}"));
-        let created = self.ask_catalog(CatalogRequest::CreateBucket { bucket: bucket.clone() }).await?;
+        let is_new = self.query(query::create_bucket(bucket.clone())).await?;
         if self.is_hidden(&bucket).await? {
             let (name, value) = unused_bucket::CREATED;
             self.set_setting_named(&bucket, name, Some(value)).await?;
-        } else if created != CatalogAnswer::BucketCreated && has_settings {
+        } else if !is_new && has_settings {
             let there = self.current_settings(&bucket).await?;
             match Unfinished::of(&there, &wanted).filter(|_| has_locks) {
                 None => return Err(ErrorCode::BucketAlreadyOwnedByYou.into()),
@@ -156,15 +157,12 @@ impl Service {
     }
 
     pub(super) async fn delete_bucket(&self, bucket: Bucket) -> Result<Reply, S3Error> {
-        let answered = self.ask_catalog(CatalogRequest::DeleteBucket { bucket: bucket.clone() }).await;
+        let deleted = self.query(query::delete_bucket(bucket.clone())).await;
         self.forget_settings(&bucket);
-        let answered = answered?;
-        if answered == CatalogAnswer::BucketDeleted {
-            Ok(answer::empty(204))
-        } else if answered == CatalogAnswer::NoSuchBucket {
-            Err(no_such_bucket(&bucket))
-        } else {
-            Err(ErrorCode::BucketNotEmpty.into())
+        match deleted? {
+            Deleted::Done => Ok(answer::empty(204)),
+            Deleted::NoSuchBucket => Err(no_such_bucket(&bucket)),
+            Deleted::NotEmpty => Err(ErrorCode::BucketNotEmpty.into()),
         }
     }
 

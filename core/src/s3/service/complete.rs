@@ -21,7 +21,7 @@ use super::uploads::{AT_A_TIME, Layout};
 use super::{Context, ReceivedBody, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::catalog::pieces::parts_prefix;
-use crate::catalog::{CompletedUpload, ObjectPath, State, Upload, UploadParts, UploadRequest, VersionRecord, query};
+use crate::catalog::{CompletedUpload, ObjectPath, State, Upload, UploadParts, VersionRecord, query};
 use crate::conditions::{Access, Conditions, Current, Evaluated};
 use crate::s3::answer as documents;
 use crate::s3::body::{CompleteUpload, CompletedPart, MAX_XML_BYTES};
@@ -159,7 +159,7 @@ impl Service {
             return Ok(None);
         };
         if found.upload.as_ref().is_some_and(Upload::is_open) {
-            self.ask_catalog(UploadRequest::End { id: upload.clone() }.into()).await?;
+            self.query(query::end_upload(upload.clone())).await?;
         }
         let (has_id, properties) =
             (self.id_of_written(path, *version).await.is_some(), stored.metadata.properties().clone());

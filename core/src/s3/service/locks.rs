@@ -3,10 +3,8 @@
 use super::auth::Client;
 use super::policy::Details;
 use super::{Action, Context, Reply, Request, Service, answer};
-use crate::catalog::{
-    Bucket, BucketLock, CatalogAnswer, CatalogRequest, Lock, LockChange, LockRequest, Metadata, ObjectPath, Versioning,
-    lock,
-};
+use crate::catalog::query::{self, Changed};
+use crate::catalog::{Bucket, BucketLock, Lock, LockChange, Metadata, ObjectPath, Versioning, lock};
 use crate::s3::access::Need;
 use crate::s3::call::{BucketSetting, ObjectCall, ObjectSetting, S3Call, SettingAction, VersionId};
 use crate::s3::error::{ErrorCode, S3Error};
@@ -110,16 +108,14 @@ impl Service {
     ) -> Result<Reply, S3Error> {
         for _ in 0..ATTEMPTS {
             let (head, id) = self.look_at_version(path, version).await?;
-            let request = LockRequest::Change { path: path.clone(), version: head.version, change, bypasses };
-            let changed = self.change_for_good(CatalogRequest::Lock(request)).await?;
-            if changed == CatalogAnswer::Done {
-                return Ok(answer::with_version(answer::empty(200), id.as_ref()));
+            match self.change_for_good(query::change_lock(path.clone(), head.version, change, bypasses)).await? {
+                Changed::Done => return Ok(answer::with_version(answer::empty(200), id.as_ref())),
+                Changed::TooLong => {
+                    let message = "There is no room for the lock beside the tags and the other metadata of the object.";
+                    return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
+                }
+                Changed::Gone => {}
             }
-            if changed == CatalogAnswer::TooLong {
-                let message = "There is no room for the lock beside the tags and the other metadata of the object.";
-                return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
-            }
-            // The version was replaced or removed in the meantime.
         }
         Err(ErrorCode::OperationAborted.into())
     }

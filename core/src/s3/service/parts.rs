@@ -12,7 +12,7 @@ use super::{Context, Permit, Reply, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::catalog::pieces::parts_prefix;
 use crate::catalog::{
-    Bucket, CatalogRequest, Key, Metadata, ObjectPath, State, Stored, Upload, UploadRecord, Version, VersionRecord,
+    Bucket, Key, Metadata, ObjectPath, State, Stored, Upload, UploadRecord, Version, VersionRecord, query,
 };
 use crate::conditions::Conditions;
 use crate::s3::answer::{self as documents, ListedPart, ObjectPartsPage};
@@ -103,7 +103,7 @@ impl Service {
         let begun = self.find_upload(upload, path).await?;
         match self.settings(&Bucket::uploads()).await {
             Err(error) if error.code() == ErrorCode::NoSuchBucket => {
-                self.ask_catalog(CatalogRequest::CreateBucket { bucket: Bucket::uploads() }).await?;
+                self.query(query::create_bucket(Bucket::uploads())).await?;
             }
             found => _ = found?,
         }

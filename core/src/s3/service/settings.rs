@@ -267,10 +267,10 @@ impl Service {
         let value =
             value.map_err(|error| S3Error::new(ErrorCode::MaxMessageLengthExceeded).with_message(error.to_string()))?;
         let name = name.parse().map_err(|_| answer::unexpected())?;
-        let set = self.ask_catalog(CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name, value }).await;
+        let set = self.query(query::set_setting(bucket.clone(), name, value)).await;
         // Also after a failure, since the setting may have changed.
         self.forget_settings(bucket);
-        if set? == CatalogAnswer::Done { Ok(()) } else { Err(answer::unexpected()) }
+        set
     }
 }
 

@@ -13,7 +13,7 @@ use super::parts::new_part;
 use super::{Context, Event, Host, ReceivedBody, Reply, Sealing, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::catalog::uploads::single::{part_path, single_upload};
-use crate::catalog::{Bucket, CatalogRequest, ObjectPath, Properties, Version};
+use crate::catalog::{Bucket, ObjectPath, Properties, Version, query};
 use crate::checksum::Checksum;
 use crate::s3::body_check::BodySums;
 use crate::s3::call::{PartNumber, UploadId};
@@ -91,7 +91,7 @@ impl Service {
     pub(super) async fn new_single_part(&self) -> Result<SinglePart, S3Error> {
         match self.settings(&Bucket::uploads()).await {
             Err(error) if error.code() == ErrorCode::NoSuchBucket => {
-                self.ask_catalog(CatalogRequest::CreateBucket { bucket: Bucket::uploads() }).await?;
+                self.query(query::create_bucket(Bucket::uploads())).await?;
             }
             found => _ = found?,
         }

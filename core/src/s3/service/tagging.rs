@@ -4,7 +4,8 @@ use super::copy::head_only;
 use super::versions::id_of;
 use super::{Permit, Reply, Service, answer};
 use crate::api_server::messages::versions::VersionHead;
-use crate::catalog::{CatalogAnswer, CatalogRequest, ObjectPath};
+use crate::catalog::ObjectPath;
+use crate::catalog::query::{self, Changed};
 use crate::s3::call::{SettingAction, VersionId};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::kept;
@@ -34,21 +35,16 @@ impl Service {
                 SettingAction::Delete => answer::empty(204),
                 SettingAction::Put | SettingAction::PutAcl(_) => answer::empty(200),
             };
-            let change = CatalogRequest::ChangeProperty {
-                path: path.clone(),
-                version: head.version,
-                name: kept::TAGGING,
-                value: (!tags.is_empty()).then(|| tags.to_text()),
-            };
-            let changed = self.change_for_good(change).await?;
-            if changed == CatalogAnswer::Done {
-                return Ok(answer::with_version(reply, id.as_ref()));
+            let value = (!tags.is_empty()).then(|| tags.to_text());
+            match self.change_for_good(query::change_property(path.clone(), head.version, kept::TAGGING, value)).await?
+            {
+                Changed::Done => return Ok(answer::with_version(reply, id.as_ref())),
+                Changed::TooLong => {
+                    let message = "The tags and the other metadata of the object are larger than what is kept.";
+                    return Err(S3Error::new(ErrorCode::InvalidTag).with_message(message));
+                }
+                Changed::Gone => {}
             }
-            if changed == CatalogAnswer::TooLong {
-                let message = "The tags and the other metadata of the object are larger than what is kept.";
-                return Err(S3Error::new(ErrorCode::InvalidTag).with_message(message));
-            }
-            // The version was replaced or removed in the meantime.
         }
         Err(ErrorCode::OperationAborted.into())
     }

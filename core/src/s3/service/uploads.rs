@@ -21,9 +21,7 @@ use super::{Reply, Service, answer};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::catalog::pieces::is_upload_id;
 use crate::catalog::versioning::NOTES;
-use crate::catalog::{
-    Bucket, CatalogAnswer, ObjectPath, Upload, UploadParts, UploadRecord, UploadRequest, Version, query,
-};
+use crate::catalog::{Bucket, ObjectPath, Upload, UploadParts, UploadRecord, Version, query};
 use crate::s3::acl::Acl;
 use crate::s3::answer as documents;
 use crate::s3::call::{ListUploads, UploadId};
@@ -151,9 +149,9 @@ impl Service {
 
     pub(super) async fn abort_upload(&self, path: &ObjectPath, upload: &UploadId) -> Result<Reply, S3Error> {
         let id = self.find_upload(upload, path).await?.id;
-        let ended = self.ask_catalog(UploadRequest::End { id }.into()).await?;
+        let was_open = self.query(query::end_upload(id)).await?;
         self.try_to_log_changes().await;
-        if ended == CatalogAnswer::Done { Ok(answer::empty(204)) } else { Err(ErrorCode::NoSuchUpload.into()) }
+        if was_open { Ok(answer::empty(204)) } else { Err(ErrorCode::NoSuchUpload.into()) }
     }
 
     /// Permanently removes one version, without leaving a tombstone.

@@ -11,9 +11,7 @@ use crate::api_server::messages::versions::VersionHead;
 use crate::catalog::listing::ListQuery;
 use crate::catalog::version_listing::{ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion};
 
-use crate::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, Key, ObjectPath, Version, VersionRules, Versioning, query,
-};
+use crate::catalog::{Bucket, Key, ObjectPath, Version, VersionRules, Versioning, query};
 
 use crate::s3::answer::{self as documents, NextVersions, Page};
 use crate::s3::call::{ListVersions, VersionId};
@@ -21,10 +19,10 @@ use crate::s3::error::{ErrorCode, S3Error};
 
 impl Service {
     pub(super) async fn set_versioning(&self, bucket: &Bucket, versioning: Versioning) -> Result<(), S3Error> {
-        let set = self.change_for_good(CatalogRequest::SetVersioning { bucket: bucket.clone(), versioning }).await;
+        let set = self.change_for_good(query::set_versioning(bucket.clone(), versioning)).await;
         // Also after a failure, since the setting may have changed.
         self.forget_settings(bucket);
-        if set.map_err(as_state)? == CatalogAnswer::Done { Ok(()) } else { Err(answer::unexpected()) }
+        set.map_err(as_state)
     }
 
     /// Finds a version as S3 shows it.
