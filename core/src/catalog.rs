@@ -33,13 +33,14 @@
 //!
 //! Decisions that are made inside a transaction are shared by all implementations: whether a write is allowed and which
 //! version it becomes ([`mod@write`]), which versions S3 clients know as `null` ([`versioning`]), and what a page of a
-//! listing shows ([`listing`], [`version_listing`]).
+//! listing shows ([`listing`], [`version_listing`]). So are whole procedures: those on [`records`], and [`clearing`].
 
 mod access_keys;
 mod answer;
 mod blob;
 mod bucket;
 pub mod changes;
+pub mod clearing;
 mod description;
 mod encrypted;
 mod key;
@@ -54,6 +55,7 @@ pub mod query;
 mod quota;
 pub mod rebuild;
 mod record;
+pub mod records;
 mod request;
 pub(crate) mod s3_properties;
 mod settings;

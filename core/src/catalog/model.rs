@@ -1,35 +1,34 @@
 //! A catalog in memory. The simulator uses it, and the tests compare all other catalogs with it.
 
-mod access_keys;
 mod blobs;
 mod buckets;
 mod changes;
 mod clearing;
 mod lifecycle;
 mod locks;
+mod records;
 mod restore;
 mod share;
-mod sick_reports;
 mod tombstones;
 mod uploads;
 mod versions;
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound;
 use core::time::Duration;
 
-use self::access_keys::AccessKeys;
 use self::blobs::{Blob, BlobState, Blobs};
 use self::buckets::{Buckets, Kept};
 use self::changes::Changes;
 use self::clearing::Clearing;
 use self::locks::is_locked;
-use self::sick_reports::SickReports;
 use super::changes::Subject;
 use super::listing::{ListQuery, Listed, Listing, Scan, TaggedPage, TaggedRow};
 use super::pieces::ID_BYTES;
-use super::stale::{CatalogId, CatalogStanding, Reading};
+use super::records::{access_keys, former_ids, note_former_id, note_reading, reading, report_sick};
+use super::stale::{CatalogId, CatalogStanding};
 use super::uploads::table::Progress;
 use super::uploads::{NeededUpload, query_of_uploads};
 use super::write::{self, Before};
@@ -55,14 +54,9 @@ pub struct Catalog {
     /// Tombstones that are the version `null` of their key.
     null_markers: BTreeSet<BlobId>,
     standing: CatalogStanding,
-    /// The data servers from which the catalog was rebuilt or reconciled, and when.
-    read: Option<(BTreeSet<ServerAddress>, WallTime)>,
-    sick_reports: SickReports,
-    access_keys: AccessKeys,
+    /// The values by kind and key.
+    records: BTreeMap<&'static str, BTreeMap<String, String>>,
     changes: Changes,
-    former_ids: BTreeSet<CatalogId>,
-    /// Which run of an API server carries out lifecycle rules, and until when.
-    lifecycle_turn: Option<(Incarnation, WallTime)>,
 }
 
 /// The versions of one key.
@@ -86,12 +80,8 @@ impl Catalog {
             uploaders: BTreeSet::new(),
             null_markers: BTreeSet::new(),
             standing: CatalogStanding { id: CatalogId::new(0), is_stale: false },
-            read: None,
-            sick_reports: SickReports::default(),
-            access_keys: AccessKeys::default(),
+            records: BTreeMap::new(),
             changes: Changes::default(),
-            former_ids: BTreeSet::new(),
-            lifecycle_turn: None,
         }
     }
 
@@ -166,36 +156,22 @@ impl Catalog {
                 CatalogAnswer::Compared(self.standing)
             }
             CatalogRequest::Renew { id } => {
-                if self.read.is_some() {
-                    self.former_ids.insert(self.standing.id);
-                }
-                self.standing = CatalogStanding { id: *id, is_stale: false };
-                CatalogAnswer::Done
+                let former = core::mem::replace(&mut self.standing, CatalogStanding { id: *id, is_stale: false });
+                self.run(now, note_former_id(former.id))
             }
             CatalogRequest::CompareVersions { versions } => {
                 self.standing.is_stale |= versions.iter().any(|held| self.lacks(held));
                 CatalogAnswer::Compared(self.standing)
             }
-            CatalogRequest::NoteReading { servers } => {
-                if servers.is_empty() {
-                    self.former_ids.clear();
-                }
-                self.read = (!servers.is_empty()).then(|| (servers.iter().cloned().collect(), now));
-                CatalogAnswer::Done
-            }
-            CatalogRequest::Reading => CatalogAnswer::Reading(self.read.as_ref().map(|(servers, at)| Reading {
-                servers: servers.clone(),
-                ago: Duration::from_millis(now.as_millis().saturating_sub(at.as_millis())),
-            })),
-            CatalogRequest::FormerIds => CatalogAnswer::FormerIds(self.former_ids.iter().copied().collect()),
+            CatalogRequest::NoteReading { servers } => self.run(now, note_reading(servers)),
+            CatalogRequest::Reading => self.run(now, reading()),
+            CatalogRequest::FormerIds => self.run(now, former_ids()),
             CatalogRequest::Uploaders => CatalogAnswer::Uploaders(self.uploaders.iter().copied().collect()),
             CatalogRequest::Renumber { path, version, number } => self.renumber(path, *version, *number),
             CatalogRequest::Buckets => self.buckets.tell(),
-            CatalogRequest::ReportSick { by, servers, lasting } => {
-                self.sick_reports.report(now, *by, servers, *lasting)
-            }
+            CatalogRequest::ReportSick { by, servers, lasting } => self.run(now, report_sick(*by, servers, *lasting)),
             CatalogRequest::Changes(request) => self.about_changes(now, request),
-            CatalogRequest::AccessKeys(request) => CatalogAnswer::AccessKeys(self.access_keys.answer(now, request)),
+            CatalogRequest::AccessKeys(request) => self.run(now, access_keys(request)),
             CatalogRequest::Clear { limit } => self.clear(now, *limit, Duration::ZERO),
             CatalogRequest::ClearLater { limit, parts_after } => self.clear(now, *limit, *parts_after),
             CatalogRequest::Upload(request) => self.upload(now, request),

@@ -11,7 +11,7 @@
 //!
 //! The commit of the object ends the upload, and so does the deletion of its bucket. The row stays for another day.
 //!
-//! The parts of a dead upload may have to [wait](waiting) until those who read its last object have finished. Then their
+//! The parts of a dead upload may have to [wait](super::clearing) until those who read its last object have finished. Then their
 //! keys are forgotten. The key `ID` stays as a trace, so that a part that turns up later does not make the catalog
 //! [stale](super::stale).
 //!

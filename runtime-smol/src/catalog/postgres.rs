@@ -25,7 +25,6 @@
 //! If a replica takes over, answered writes survive only if `synchronous_standby_names` names that replica. `primary.rs`
 //! finds the new primary, and `run.rs` notices the change. A pooler that reassigns connections between transactions (PgBouncer in `transaction` mode) cannot be used in between.
 
-mod access_keys;
 mod ask;
 mod bind;
 mod bucket;
@@ -44,6 +43,7 @@ mod pool;
 mod primary;
 
 mod read;
+mod records;
 mod remove;
 mod restore;
 mod row;
@@ -53,7 +53,6 @@ mod session;
 mod settings;
 mod settle;
 mod share;
-mod sick_reports;
 mod sizes;
 mod tls;
 mod tombstones;

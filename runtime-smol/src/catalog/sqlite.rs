@@ -13,7 +13,6 @@
 //! part of the catalog: a copy of the main file alone may lack the latest writes. [`SqliteCatalog::backup`] makes a
 //! complete copy.
 
-mod access_keys;
 mod backup;
 mod bucket;
 mod change_log;
@@ -36,6 +35,7 @@ mod place;
 
 mod read;
 mod readers;
+mod records;
 mod remembered;
 mod request;
 mod restore;
@@ -43,7 +43,6 @@ mod room;
 mod row;
 mod settings;
 mod share;
-mod sick_reports;
 mod sizes;
 mod tombstones;
 mod unfinished;

@@ -2,14 +2,15 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::convert::Infallible;
 use core::time::Duration;
 
 use super::{Catalog, Versions};
+use crate::catalog::clearing::{Budget, Queue, Standing, Step, Tables, clear_at_once};
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::uploads::single::{MayBeDead, first_recent_note, is_single, note_of};
-use crate::catalog::uploads::waiting::WaitingUpload;
+use crate::catalog::uploads::single::is_single;
 use crate::catalog::uploads::{NeededUpload, OfUpload, parts_prefix, upload_path};
-use crate::catalog::{BlobId, Bucket, CatalogAnswer, Key, ObjectPath, State, Upload, Version, VersionRecord, lock};
+use crate::catalog::{BlobId, Bucket, CatalogAnswer, Key, ObjectPath, State, Upload, Version, VersionRecord};
 use crate::time::WallTime;
 
 /// What may have to be removed, and what must stay.
@@ -21,8 +22,8 @@ pub(super) struct Clearing {
     pub(super) uploads: BTreeSet<UploadId>,
     /// [Single](crate::catalog::uploads::single) uploads that no object has referred to yet.
     unfinished: BTreeSet<UploadId>,
-    /// Dead uploads whose parts stay for a while.
-    waiting: BTreeSet<WaitingUpload>,
+    /// Dead uploads, and until when their parts stay.
+    dead: BTreeMap<UploadId, WallTime>,
     /// Buckets that keep fewer versions than before, and the last key that was looked at.
     buckets: BTreeMap<Bucket, Option<Key>>,
     /// On which day the buckets with locks were last added to them.
@@ -64,23 +65,6 @@ impl Clearing {
                 None => {}
             }
         }
-    }
-
-    /// The next upload that may be dead.
-    fn next_upload(&self, now: WallTime) -> Option<MayBeDead> {
-        if let Some(upload) = self.uploads.first() {
-            return Some(MayBeDead { is_unfinished: false, upload: upload.clone() });
-        }
-        let upload = self.unfinished.first().filter(|upload| note_of(upload) < first_recent_note(now));
-        upload.map(|upload| MayBeDead { is_unfinished: true, upload: upload.clone() })
-    }
-
-    fn is_done(&mut self, MayBeDead { is_unfinished, upload }: &MayBeDead) {
-        if *is_unfinished {
-            self.unfinished.remove(upload)
-        } else {
-            self.uploads.remove(upload)
-        };
     }
 
     /// The bucket keeps fewer versions than before.
@@ -129,60 +113,12 @@ impl Catalog {
 
     /// The parts of uploads that are found dead stay for `parts_after`.
     pub(super) fn clear(&mut self, now: WallTime, limit: usize, parts_after: Duration) -> CatalogAnswer {
-        if self.standing.is_stale {
-            return CatalogAnswer::Cleared(false);
-        }
-        let today = lock::day(now);
-        if self.clearing.day_of_locks.replace(today) != Some(today) {
-            for bucket in self.buckets.with_locks_and_limit() {
-                self.clearing.buckets.entry(bucket).or_insert(None);
-            }
-        }
-        let mut left = limit;
-        let forgotten_before = Upload::forgotten_before(now);
-        self.uploads.retain(|_, upload| {
-            let goes = left > 0 && upload.ended.is_some_and(|ended| ended < forgotten_before);
-            left -= usize::from(goes);
-            !goes
-        });
-        if !self.clearing.holds_pieces {
-            let end_of_due = WaitingUpload::end_of_due(now, parts_after);
-            while let Some(next) = self.clearing.waiting.first().filter(|next| next.text() < end_of_due).cloned() {
-                if left == 0 {
-                    return CatalogAnswer::Cleared(true);
-                }
-                let lives = self.is_there(&next.upload) || self.clearing.is_referred_to(&next.upload);
-                if lives || self.clear_parts(now, &next.upload, &mut left) {
-                    self.clearing.waiting.remove(&next);
-                }
-            }
-            // A removed part may itself refer to parts of another upload, which then comes up again.
-            while let Some(next) = self.clearing.next_upload(now) {
-                if left == 0 {
-                    return CatalogAnswer::Cleared(true);
-                }
-                let upload = &next.upload;
-                let lives = next.lives(self.is_there(upload), self.clearing.is_referred_to(upload));
-                let waiting = WaitingUpload::of(&next, lives, now, parts_after);
-                if lives || waiting.is_some() || self.clear_parts(now, upload, &mut left) {
-                    self.clearing.is_done(&next);
-                }
-                self.clearing.waiting.extend(waiting);
-            }
-        }
-        for (bucket, after) in self.clearing.buckets.clone() {
-            if left == 0 {
-                return CatalogAnswer::Cleared(true);
-            }
-            if self.clear_old_versions(now, &bucket, after, &mut left) {
-                self.clearing.buckets.remove(&bucket);
-            }
-        }
-        CatalogAnswer::Cleared(left == 0)
+        let Ok(answer) = clear_at_once(&mut At { catalog: self, now }, now, limit, parts_after);
+        answer
     }
 
-    /// Removes parts of a dead upload. Returns whether all are gone.
-    fn clear_parts(&mut self, now: WallTime, upload: &UploadId, left: &mut usize) -> bool {
+    /// Removes parts of a dead upload.
+    fn clear_parts(&mut self, now: WallTime, upload: &UploadId, left: &mut usize) {
         let prefix = parts_prefix(upload);
         let is_part = |path: &ObjectPath| path.bucket == Bucket::uploads() && path.key.as_str().starts_with(&prefix);
         let parts: Vec<ObjectPath> = self.keys.keys().filter(|path| is_part(path)).cloned().collect();
@@ -191,19 +127,16 @@ impl Catalog {
             kept.map(|version| (path.clone(), *version)).collect::<Vec<_>>()
         };
         let all: Vec<_> = parts.iter().flat_map(versions).collect();
-        if !self.remove_all(now, all, left) {
-            return false;
-        }
+        self.remove_all(now, all, left);
         // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one leaves
         // no other trace.
-        if is_single(upload) {
-            return true;
+        if *left == 0 || is_single(upload) {
+            return;
         }
         parts.iter().for_each(|path| _ = self.keys.remove(path));
         if let Some(trace) = upload_path(upload).filter(|trace| self.buckets.get(&trace.bucket).is_some()) {
             self.keys.entry(trace).or_insert_with(|| Versions { last: Version::FIRST, kept: BTreeMap::new() });
         }
-        true
     }
 
     /// Removes versions that the bucket no longer keeps, from the key after this one on. Returns whether all are gone.
@@ -224,9 +157,8 @@ impl Catalog {
         true
     }
 
-    /// Removes as many of these versions as are left to remove. Returns whether that was all of them.
-    fn remove_all(&mut self, now: WallTime, all: Vec<(ObjectPath, Version)>, left: &mut usize) -> bool {
-        let is_all = all.len() < *left;
+    /// Removes as many of these versions as are left to remove.
+    fn remove_all(&mut self, now: WallTime, all: Vec<(ObjectPath, Version)>, left: &mut usize) {
         for (path, version) in all.into_iter().take(*left) {
             let removed = self.keys.get_mut(&path).and_then(|versions| versions.kept.remove(&version));
             if let Some(record) = removed {
@@ -234,6 +166,82 @@ impl Catalog {
             }
             *left -= 1;
         }
-        is_all
+    }
+}
+
+/// A catalog at one moment.
+struct At<'a> {
+    catalog: &'a mut Catalog,
+    now: WallTime,
+}
+
+impl Tables for At<'_> {
+    type Error = Infallible;
+
+    async fn begin(&mut self) -> Result<bool, Infallible> {
+        Ok(self.catalog.standing.is_stale)
+    }
+
+    async fn forget_uploads(&mut self, before: WallTime, limit: usize) -> Result<usize, Infallible> {
+        let has_ended = |_: &UploadId, upload: &mut Upload| upload.ended.is_some_and(|ended| ended < before);
+        Ok(self.catalog.uploads.extract_if(.., has_ended).take(limit).count())
+    }
+
+    async fn queue_buckets_with_locks(&mut self, day: u64) -> Result<(), Infallible> {
+        let Catalog { clearing, buckets, .. } = &mut *self.catalog;
+        if clearing.day_of_locks.replace(day) != Some(day) {
+            for bucket in buckets.with_locks_and_limit() {
+                clearing.buckets.entry(bucket).or_insert(None);
+            }
+        }
+        Ok(())
+    }
+
+    async fn first(&mut self, queue: &Queue) -> Result<Option<UploadId>, Infallible> {
+        let clearing = &self.catalog.clearing;
+        let first = match queue {
+            Queue::Dead { until } => {
+                let due = clearing.dead.iter().filter(|(_, end)| until.is_none_or(|until| **end <= until));
+                due.min_by_key(|(_, end)| **end).map(|(upload, _)| upload)
+            }
+            Queue::Suspect => clearing.uploads.first(),
+            Queue::Unfinished { before } => clearing.unfinished.first().filter(|upload| *upload.as_str() < **before),
+        };
+        Ok(first.filter(|_| !clearing.holds_pieces).cloned())
+    }
+
+    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Standing>, Infallible> {
+        let is_referred_to = self.catalog.clearing.is_referred_to(upload);
+        Ok(Some(Standing { is_there: self.catalog.is_there(upload), is_referred_to }))
+    }
+
+    async fn remove_parts(&mut self, upload: &UploadId, limit: usize) -> Result<usize, Infallible> {
+        let mut left = limit;
+        self.catalog.clear_parts(self.now, upload, &mut left);
+        Ok(limit - left)
+    }
+
+    async fn let_wait(&mut self, upload: &UploadId, until: WallTime) -> Result<(), Infallible> {
+        self.catalog.clearing.dead.insert(upload.clone(), until);
+        Ok(())
+    }
+
+    async fn dequeue(&mut self, queue: &Queue, upload: &UploadId) -> Result<(), Infallible> {
+        let clearing = &mut self.catalog.clearing;
+        match queue {
+            Queue::Dead { .. } => _ = clearing.dead.remove(upload),
+            Queue::Suspect => _ = clearing.uploads.remove(upload),
+            Queue::Unfinished { .. } => _ = clearing.unfinished.remove(upload),
+        }
+        Ok(())
+    }
+
+    async fn remove_old_versions(&mut self, budget: &mut Budget) -> Result<Step, Infallible> {
+        let Some((bucket, after)) = self.catalog.clearing.buckets.first_key_value() else { return Ok(Step::Nothing) };
+        let (bucket, after) = (bucket.clone(), after.clone());
+        if self.catalog.clear_old_versions(self.now, &bucket, after, &mut budget.versions) {
+            self.catalog.clearing.buckets.remove(&bucket);
+        }
+        Ok(Step::Done)
     }
 }

@@ -3,6 +3,7 @@
 use core::ops::Bound;
 
 use super::Catalog;
+use crate::catalog::records::take_lifecycle_turn;
 use crate::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn, State};
 use crate::time::WallTime;
 
@@ -10,14 +11,10 @@ impl Catalog {
     pub(super) fn lifecycle(&mut self, now: WallTime, request: &LifecycleRequest) -> CatalogAnswer {
         match request {
             LifecycleRequest::TakeTurn { by, lasting } => {
-                if self.lifecycle_turn.is_some_and(|(holder, until)| {
-                    // A turn that is too long was taken before the clock was set back.
-                    holder != *by && until > now && until <= now + *lasting
-                }) {
-                    return CatalogAnswer::LifecycleTurn(None);
-                }
-                self.lifecycle_turn = Some((*by, now + *lasting));
-                CatalogAnswer::LifecycleTurn(Some(LifecycleTurn { now, buckets: self.buckets.with_lifecycle() }))
+                let granted = self.run(now, take_lifecycle_turn(*by, *lasting));
+                CatalogAnswer::LifecycleTurn(
+                    granted.map(|now| LifecycleTurn { now, buckets: self.buckets.with_lifecycle() }),
+                )
             }
             LifecycleRequest::RemoveHidden { path, version } => {
                 let is_whole = !self.clearing.holds_pieces;

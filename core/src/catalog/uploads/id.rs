@@ -8,7 +8,8 @@ pub struct UploadId(SmolStr);
 
 impl UploadId {
     /// `None` unless the text has 1 to 1,024 bytes.
-    pub(crate) fn new(text: &str) -> Option<Self> {
+    #[must_use]
+    pub fn new(text: &str) -> Option<Self> {
         (1..=1024).contains(&text.len()).then(|| Self(SmolStr::new(text)))
     }
 

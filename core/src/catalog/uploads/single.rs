@@ -9,6 +9,8 @@ use alloc::string::String;
 use core::time::Duration;
 
 use super::parts_prefix;
+#[allow(deprecated, reason = "they stay at their place")]
+pub use super::waiting::{MayBeDead, UNFINISHED, first_recent_note, note_of};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{Bucket, ObjectPath};
 use crate::time::WallTime;
@@ -19,9 +21,6 @@ pub const SINGLE: &str = "ffffffffffff";
 /// How long the catalog keeps the part of such an upload if no object refers to it. The time counts from the first byte
 /// of the body, which may take hours.
 pub const UNFINISHED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// Begins a note. This sorts behind the IDs of all uploads.
-pub const UNFINISHED: &str = "g";
 
 /// A new ID: [`SINGLE`], the time in milliseconds, and 96 random bits, all in hexadecimal digits.
 #[must_use]
@@ -41,46 +40,10 @@ pub(crate) fn part_path(upload: &UploadId) -> Option<ObjectPath> {
     Some(ObjectPath { bucket: Bucket::uploads(), key: key.parse().ok()? })
 }
 
-/// An upload that catalogs look at, because it may be dead. They list these uploads by their [text](Self::text).
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct MayBeDead {
-    /// Whether this is the note of an upload that was not finished in time. These come last.
-    pub is_unfinished: bool,
-    pub upload: UploadId,
-}
-
-impl MayBeDead {
-    /// Reads the text of an upload; `None` if it is another one.
-    #[must_use]
-    pub fn read(text: &str) -> Option<Self> {
-        let (is_unfinished, id) = text.strip_prefix(UNFINISHED).map_or((false, text), |id| (true, id));
-        Some(Self { is_unfinished, upload: UploadId::new(id)? })
-    }
-
-    /// The ID, or the note.
-    #[must_use]
-    pub fn text(&self) -> String {
-        if self.is_unfinished { note_of(&self.upload) } else { self.upload.as_str().into() }
-    }
-
-    /// Whether the parts must stay. `is_there` is as for [`NeededUpload::is_met`](super::NeededUpload::is_met).
-    #[must_use]
-    pub const fn lives(&self, is_there: bool, is_referred_to: bool) -> bool {
-        is_referred_to || (is_there && !self.is_unfinished)
-    }
-}
-
-/// The text by which a catalog notes an upload that no object refers to yet.
-#[must_use]
-pub fn note_of(upload: &UploadId) -> String {
-    alloc::format!("{UNFINISHED}{}", upload.as_str())
-}
-
-/// Texts from this one on are notes of uploads that may still be finished.
-#[must_use]
-pub fn first_recent_note(now: WallTime) -> String {
+/// The single uploads from this id on may still be finished.
+pub(crate) fn first_recent_id(now: WallTime) -> String {
     let before = now.as_millis().saturating_sub(u64::try_from(UNFINISHED_FOR.as_millis()).unwrap_or(u64::MAX));
-    alloc::format!("{UNFINISHED}{SINGLE}{before:012x}")
+    alloc::format!("{SINGLE}{before:012x}")
 }
 
 #[cfg(test)]
@@ -89,26 +52,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_note_that_is_a_day_old_comes_before_the_recent_ones() {
+    fn only_an_id_that_is_a_day_old_comes_before_the_recent_ones() {
         let begun = WallTime::from_millis(1_800_000_000_000);
         let upload = single_upload(begun, u128::MAX).unwrap();
         assert!(is_upload_id(upload.as_str()) && is_single(&upload), "{upload:?}");
-        let is_recent = |now| note_of(&upload) >= first_recent_note(now);
+        let is_recent = |now| *upload.as_str() >= *first_recent_id(now);
         assert!(is_recent(begun) && is_recent(begun + UNFINISHED_FOR));
         assert!(!is_recent(begun + UNFINISHED_FOR + Duration::from_millis(1)));
-        assert!(*upload.as_str() < *first_recent_note(WallTime::EPOCH), "an ID is never held back");
-    }
-
-    #[test]
-    fn the_texts_sort_like_the_values() {
-        let upload = |random: u128| single_upload(WallTime::EPOCH, random << 32).unwrap();
-        let [one, other, noted] = [(1, false), (2, false), (0, true)]
-            .map(|(number, is_unfinished)| MayBeDead { is_unfinished, upload: upload(number) });
-        assert!(one < other && other < noted);
-        assert!(one.text() < other.text() && other.text() < noted.text());
-        for upload in [one, other, noted] {
-            assert_eq!(MayBeDead::read(&upload.text()), Some(upload));
-        }
-        assert_eq!(MayBeDead::read(""), None);
     }
 }

@@ -1,23 +1,70 @@
-//! Dead uploads whose parts stay for a while: when their last object was deleted, a client may have been reading it.
-//!
-//! A catalog notes them in the list of uploads that [may be dead](super::single::MayBeDead), behind all of those.
-//! Earlier releases do not look there, and leave them to a server that knows them.
+//! Superseded: the texts by which catalogs up to schema 6 kept all [queues](crate::catalog::clearing::Queue) of uploads in one table.
+
+#![allow(deprecated, reason = "these items use each other")]
 
 use alloc::string::String;
 use core::time::Duration;
 
-use super::single::MayBeDead;
+use super::single::first_recent_id;
 use crate::catalog::uploads::id::UploadId;
 use crate::time::WallTime;
 
-/// Begins the text of such an upload. This sorts behind the texts of all others.
+/// Begins the note of an unfinished upload. This sorts behind the IDs of all uploads.
+#[deprecated(note = "a catalog has a table for each `clearing::Queue`")]
+pub const UNFINISHED: &str = "g";
+/// Begins the text of a waiting upload. This sorts behind the texts of all others.
 const WAITING: &str = "h";
 /// Sorts behind the texts of all waiting uploads.
 const BEHIND: &str = "i";
 /// The latest time that fits into a text.
 const LATEST: u64 = 0xffff_ffff_ffff;
 
+/// An upload that catalogs look at, because it may be dead. They list these uploads by their [text](Self::text).
+#[deprecated(note = "a catalog has a table for each `clearing::Queue`")]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct MayBeDead {
+    /// Whether this is the note of an upload that was not finished in time. These come last.
+    pub is_unfinished: bool,
+    pub upload: UploadId,
+}
+
+impl MayBeDead {
+    /// Reads the text of an upload; `None` if it is another one.
+    #[must_use]
+    pub fn read(text: &str) -> Option<Self> {
+        let (is_unfinished, id) = text.strip_prefix(UNFINISHED).map_or((false, text), |id| (true, id));
+        Some(Self { is_unfinished, upload: UploadId::new(id)? })
+    }
+
+    /// The ID, or the note.
+    #[must_use]
+    pub fn text(&self) -> String {
+        if self.is_unfinished { note_of(&self.upload) } else { self.upload.as_str().into() }
+    }
+
+    /// Whether the parts must stay. `is_there` is as for [`NeededUpload::is_met`](super::NeededUpload::is_met).
+    #[must_use]
+    pub const fn lives(&self, is_there: bool, is_referred_to: bool) -> bool {
+        is_referred_to || (is_there && !self.is_unfinished)
+    }
+}
+
+/// The text by which a catalog notes an upload that no object refers to yet.
+#[deprecated(note = "a catalog has a table for each `clearing::Queue`")]
+#[must_use]
+pub fn note_of(upload: &UploadId) -> String {
+    alloc::format!("{UNFINISHED}{}", upload.as_str())
+}
+
+/// Texts from this one on are notes of uploads that may still be finished.
+#[deprecated(note = "a catalog has a table for each `clearing::Queue`")]
+#[must_use]
+pub fn first_recent_note(now: WallTime) -> String {
+    alloc::format!("{UNFINISHED}{}", first_recent_id(now))
+}
+
 /// A dead upload, and how long its parts stay.
+#[deprecated(note = "a catalog has a table for each `clearing::Queue`")]
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WaitingUpload {
     pub until: WallTime,
@@ -63,7 +110,7 @@ impl WaitingUpload {
 
 #[cfg(test)]
 mod tests {
-    use super::super::single::{note_of, single_upload};
+    use super::super::single::single_upload;
     use super::*;
 
     const HOUR: Duration = Duration::from_secs(3600);
@@ -93,5 +140,18 @@ mod tests {
         let waiting = WaitingUpload::of(&found, false, WallTime::EPOCH, Duration::MAX).unwrap();
         assert!(waiting.text() >= WaitingUpload::end_of_due(WallTime::EPOCH + Duration::MAX, HOUR));
         assert_eq!(WaitingUpload::read("g"), None);
+    }
+
+    #[test]
+    fn the_texts_sort_like_the_values() {
+        let upload = |random: u128| single_upload(WallTime::EPOCH, random << 32).unwrap();
+        let [one, other, noted] = [(1, false), (2, false), (0, true)]
+            .map(|(number, is_unfinished)| MayBeDead { is_unfinished, upload: upload(number) });
+        assert!(one < other && other < noted);
+        assert!(one.text() < other.text() && other.text() < noted.text());
+        for upload in [one, other, noted] {
+            assert_eq!(MayBeDead::read(&upload.text()), Some(upload));
+        }
+        assert_eq!(MayBeDead::read(""), None);
     }
 }

@@ -19,16 +19,17 @@ use std::time::{Duration, Instant};
 
 use lode_core::catalog::changes::ChangeRequest;
 use lode_core::catalog::uploads::query_of_uploads;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, UploadRequest};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, UploadRequest, records};
 
 use super::limits::{OVERTAKEN_LIMIT, PAUSE, REQUEST_LIMIT, SLOW_WRITE};
 use super::pool::Pool;
 use super::read::Listed;
+use super::records::run;
 use super::session::Session;
 use super::trouble::Trouble;
 use super::{
-    access_keys, bucket, change_log, clearing, commit, copies, garbage, identity, lifecycle, locks, read, remove,
-    restore, settings, settle, share, sick_reports, sizes, tombstones, versioning, versions,
+    bucket, change_log, clearing, commit, copies, garbage, identity, lifecycle, locks, read, remove, restore, settings,
+    settle, share, sizes, tombstones, versioning, versions,
 };
 use crate::catalog::Asked;
 
@@ -203,19 +204,17 @@ pub(super) async fn carry_out_unmarked(
         }
         CatalogRequest::Compare { catalog, commits } => identity::compare(session, *catalog, commits).await,
         CatalogRequest::CompareVersions { versions } => identity::compare_versions(session, versions).await,
-        CatalogRequest::NoteReading { servers } => identity::note_reading(session, servers).await,
-        CatalogRequest::Reading => identity::reading(session).await,
-        CatalogRequest::FormerIds => identity::former_ids(session).await,
+        CatalogRequest::NoteReading { servers } => run(session, records::note_reading(servers)).await,
+        CatalogRequest::Reading => run(session, records::reading()).await,
+        CatalogRequest::FormerIds => run(session, records::former_ids()).await,
         CatalogRequest::Uploaders => identity::uploaders(session).await,
         CatalogRequest::Renumber { path, version, number } => restore::renumber(session, path, *version, *number).await,
         CatalogRequest::Renew { id } => identity::renew(session, *id).await,
         CatalogRequest::ReportSick { by, servers, lasting } => {
-            sick_reports::report(session, *by, servers, *lasting).await
+            run(session, records::report_sick(*by, servers, *lasting)).await
         }
         CatalogRequest::Changes(request) => change_log::answer(session, request, locked).await,
-        CatalogRequest::AccessKeys(request) => {
-            access_keys::answer(session, request).await.map(CatalogAnswer::AccessKeys)
-        }
+        CatalogRequest::AccessKeys(request) => run(session, records::access_keys(request)).await,
         CatalogRequest::Clear { limit } => clearing::clear(session, *limit, Duration::ZERO).await,
         CatalogRequest::ClearLater { limit, parts_after } => clearing::clear(session, *limit, *parts_after).await,
         CatalogRequest::Upload(request) => super::upload_table::answer(session, request).await,

@@ -3,22 +3,19 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use lode_core::catalog::clearing::{self, Budget, Queue, Standing, Step, Tables};
 use lode_core::catalog::uploads::retention_of;
-use lode_core::catalog::uploads::single::{MayBeDead, first_recent_note};
-use lode_core::catalog::uploads::waiting::WaitingUpload;
-use lode_core::catalog::{Bucket, CatalogAnswer, Key, ObjectPath, Retention, lock};
+use lode_core::catalog::{Bucket, CatalogAnswer, Key, ObjectPath, Retention};
+use lode_core::s3::call::UploadId;
+use lode_core::time::WallTime;
 
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
-use super::{bind, locks, uploads};
+use super::{bind, locks, upload_table, uploads};
 use crate::clock::time_of_day;
 
-/// How many keys one request looks at while it searches for old versions.
-const KEYS_AT_A_TIME: usize = 1000;
-
-/// Adds the buckets with locks once a day. Old versions that were locked before may now go.
 const LOOK_BEHIND_LOCKS: &str = "
     WITH today AS (UPDATE lode.catalog_state SET day_of_locks = $1 WHERE day_of_locks IS DISTINCT FROM $1 RETURNING id)
     INSERT INTO lode.buckets_to_clear (bucket, after)
@@ -30,22 +27,21 @@ const IS_STALE: &str = "SELECT is_stale FROM lode.catalog_state";
 
 const HOLD_PIECES: &str = "UPDATE lode.catalog_state SET may_lack_objects = $1";
 
-/// The next upload that may be dead, unless no parts may be removed.
-const NEXT_UPLOAD: &str = "
-    SELECT upload, noted FROM lode.uploads_to_clear
+/// The first upload of each queue, unless no parts may be removed. `stamp` changes if it is queued again.
+const FIRST_DEAD: &str = "
+    SELECT upload, until AS stamp FROM lode.dead_uploads
+    WHERE until <= $1 AND NOT (SELECT may_lack_objects FROM lode.catalog_state) ORDER BY until, upload LIMIT 1";
+const FIRST_SUSPECT: &str = "
+    SELECT upload, noted AS stamp FROM lode.uploads_to_clear
+    WHERE NOT (SELECT may_lack_objects FROM lode.catalog_state) ORDER BY upload LIMIT 1";
+const FIRST_UNFINISHED: &str = "
+    SELECT upload, 0::bigint AS stamp FROM lode.unfinished_uploads
     WHERE upload < $1 AND NOT (SELECT may_lack_objects FROM lode.catalog_state) ORDER BY upload LIMIT 1";
 
-/// The next dead upload whose parts need not wait any longer, unless no parts may be removed.
-const NEXT_WAITING: &str = "
-    SELECT upload, noted FROM lode.uploads_to_clear
-    WHERE upload >= $1 AND upload < $2 AND NOT (SELECT may_lack_objects FROM lode.catalog_state)
-    ORDER BY upload LIMIT 1";
+const DEQUEUE_DEAD: &str = "DELETE FROM lode.dead_uploads WHERE upload = $1 AND until = $2";
+const DEQUEUE_SUSPECT: &str = "DELETE FROM lode.uploads_to_clear WHERE upload = $1 AND noted = $2";
 
-const LET_WAIT: &str = "
-    INSERT INTO lode.uploads_to_clear (upload, noted) VALUES ($1, 1) ON CONFLICT (upload) DO NOTHING";
-
-/// Leaves the upload in the list if it was noted again in the meantime: by a transaction that was not visible yet.
-const UPLOAD_IS_DONE: &str = "DELETE FROM lode.uploads_to_clear WHERE upload = $1 AND noted = $2";
+const LET_WAIT: &str = "INSERT INTO lode.dead_uploads VALUES ($1, $2) ON CONFLICT (upload) DO UPDATE SET until = $2";
 
 const NEXT_BUCKET: &str = "
     SELECT c.bucket, c.after, b.retention FROM lode.buckets_to_clear c JOIN lode.buckets b USING (bucket)
@@ -88,16 +84,6 @@ const GO_ON_AFTER: &str = "UPDATE lode.buckets_to_clear SET after = $2 WHERE buc
 
 const BUCKET_IS_DONE: &str = "DELETE FROM lode.buckets_to_clear WHERE bucket = $1";
 
-/// What became of a step.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Step {
-    Done,
-    /// There is nothing of this kind to do.
-    Nothing,
-    /// The rest has to wait for the next request.
-    Later,
-}
-
 /// Says whether the catalog may lack objects that need parts of uploads.
 pub(super) async fn hold_pieces(session: &mut Session, hold: bool) -> Result<CatalogAnswer, Trouble> {
     session.write(sqlx::query(HOLD_PIECES).bind(hold)).await.map(|_| CatalogAnswer::Done)
@@ -110,134 +96,91 @@ pub(super) async fn clear(
     limit: usize,
     parts_after: Duration,
 ) -> Result<CatalogAnswer, Trouble> {
-    let mut left = limit;
-    if begin(session).await? {
-        left -= super::upload_table::forget(session, time_of_day(), limit).await?;
-        let today = bind::number(lock::day(time_of_day()));
-        session.rows(sqlx::query(LOOK_BEHIND_LOCKS).bind(today)).await?;
-        session.commit().await?;
-    }
-    loop {
-        match clear_one_waiting(session, &mut left, parts_after).await? {
-            Step::Done => {}
-            Step::Nothing => break,
-            Step::Later => return Ok(CatalogAnswer::Cleared(true)),
-        }
-    }
-    loop {
-        match clear_one_upload(session, &mut left, parts_after).await? {
-            Step::Done => {}
-            Step::Nothing => break,
-            Step::Later => return Ok(CatalogAnswer::Cleared(true)),
-        }
-    }
-    let mut keys = KEYS_AT_A_TIME;
-    loop {
-        match clear_one_bucket(session, &mut left, &mut keys).await? {
-            Step::Done => {}
-            Step::Nothing => return Ok(CatalogAnswer::Cleared(left == 0)),
-            Step::Later => return Ok(CatalogAnswer::Cleared(true)),
-        }
-    }
+    clearing::clear(&mut Steps { session, stamp: 0 }, time_of_day(), limit, parts_after).await
 }
 
-/// Begins a transaction. Returns false, and begins none, if the catalog is stale.
-async fn begin(session: &mut Session) -> Result<bool, Trouble> {
-    session.begin().await?;
-    let is_stale = Reading(&session.row(sqlx::query(IS_STALE)).await?).get("is_stale")?;
-    if is_stale {
-        session.roll_back().await?;
-    }
-    Ok(!is_stale)
+/// Runs each step as a transaction.
+struct Steps<'a> {
+    session: &'a mut Session,
+    /// That of the upload which was last found first in its queue.
+    stamp: i64,
 }
 
-async fn clear_one_waiting(session: &mut Session, left: &mut usize, parts_after: Duration) -> Result<Step, Trouble> {
-    if !begin(session).await? {
-        return Ok(Step::Nothing);
-    }
-    let end = WaitingUpload::end_of_due(time_of_day(), parts_after);
-    let rows = session.rows(sqlx::query(NEXT_WAITING).bind(WaitingUpload::FIRST).bind(end)).await?;
-    let next = each(&rows, |row| Ok((row.get::<String>("upload")?, row.get::<i64>("noted")?)))?.pop();
-    let Some((next, noted)) = next.and_then(|(text, noted)| Some((WaitingUpload::read(&text)?, noted))) else {
-        session.roll_back().await?;
-        return Ok(Step::Nothing);
-    };
-    if *left == 0 {
-        session.roll_back().await?;
-        return Ok(Step::Later);
-    }
-    let Some(standing) = uploads::hold(session, &next.upload).await? else {
-        session.roll_back().await?;
-        return Ok(Step::Later);
-    };
-    if standing.lives() || uploads::remove_parts(session, &next.upload, left).await? {
-        session.rows(sqlx::query(UPLOAD_IS_DONE).bind(next.text()).bind(noted)).await?;
-    }
-    session.commit().await?;
-    Ok(Step::Done)
-}
+impl Tables for Steps<'_> {
+    type Error = Trouble;
 
-async fn clear_one_upload(session: &mut Session, left: &mut usize, parts_after: Duration) -> Result<Step, Trouble> {
-    if !begin(session).await? {
-        return Ok(Step::Nothing);
+    async fn begin(&mut self) -> Result<bool, Trouble> {
+        self.session.begin().await?;
+        Reading(&self.session.row(sqlx::query(IS_STALE)).await?).get("is_stale")
     }
-    let rows = session.rows(sqlx::query(NEXT_UPLOAD).bind(first_recent_note(time_of_day()))).await?;
-    let next = each(&rows, |row| Ok((row.get::<String>("upload")?, row.get::<i64>("noted")?)))?.pop();
-    let next = next.and_then(|(text, noted)| Some((MayBeDead::read(&text)?, noted)));
-    let Some((next, noted)) = next else {
-        session.roll_back().await?;
-        return Ok(Step::Nothing);
-    };
-    if *left == 0 {
-        session.roll_back().await?;
-        return Ok(Step::Later);
-    }
-    let Some(standing) = uploads::hold(session, &next.upload).await? else {
-        session.roll_back().await?;
-        return Ok(Step::Later);
-    };
-    let lives = next.lives(standing.is_there, standing.is_referred_to);
-    let waiting = WaitingUpload::of(&next, lives, time_of_day(), parts_after);
-    if let Some(waiting) = &waiting {
-        session.rows(sqlx::query(LET_WAIT).bind(waiting.text())).await?;
-    }
-    if lives || waiting.is_some() || uploads::remove_parts(session, &next.upload, left).await? {
-        session.rows(sqlx::query(UPLOAD_IS_DONE).bind(next.text()).bind(noted)).await?;
-    }
-    session.commit().await?;
-    Ok(Step::Done)
-}
 
-async fn clear_one_bucket(session: &mut Session, left: &mut usize, keys: &mut usize) -> Result<Step, Trouble> {
-    if !begin(session).await? {
-        return Ok(Step::Nothing);
+    async fn end(&mut self, step: Step) -> Result<(), Trouble> {
+        if step == Step::Done { self.session.commit().await } else { self.session.roll_back().await }
     }
-    let rows = session.rows(sqlx::query(NEXT_BUCKET)).await?;
-    let next = each(&rows, |row| Ok((row.text::<Bucket>("bucket")?, row.get::<String>("after")?, row.retention()?)))?;
-    let Some((bucket, after, retention)) = next.into_iter().next() else {
-        session.roll_back().await?;
-        return Ok(Step::Nothing);
-    };
-    if *left == 0 || *keys == 0 {
-        session.roll_back().await?;
-        return Ok(Step::Later);
+
+    async fn forget_uploads(&mut self, before: WallTime, limit: usize) -> Result<usize, Trouble> {
+        upload_table::forget(self.session, before, limit).await
     }
-    let kept = if locks::keep_all(session, &bucket).await? { Retention::Unlimited } else { retention };
-    let page = Surplus::read(session, &bucket, &after, kept, *left, *keys).await?;
-    let is_done = page.remove(session, &bucket, retention).await?;
-    *left -= page.versions.len();
-    *keys -= page.keys.min(*keys);
-    match (&page.after, is_done) {
-        // Another request has changed one of the keys.
-        (_, false) => {
-            session.roll_back().await?;
+
+    async fn queue_buckets_with_locks(&mut self, day: u64) -> Result<(), Trouble> {
+        self.session.rows(sqlx::query(LOOK_BEHIND_LOCKS).bind(bind::number(day))).await.map(drop)
+    }
+
+    async fn first(&mut self, queue: &Queue) -> Result<Option<UploadId>, Trouble> {
+        let select = match queue {
+            Queue::Dead { until } => {
+                sqlx::query(FIRST_DEAD).bind(until.map_or(i64::MAX, |until| bind::number(until.as_millis())))
+            }
+            Queue::Suspect => sqlx::query(FIRST_SUSPECT),
+            Queue::Unfinished { before } => sqlx::query(FIRST_UNFINISHED).bind(before),
+        };
+        let rows = self.session.rows(select).await?;
+        let Some(first) = rows.first().map(Reading) else { return Ok(None) };
+        self.stamp = first.get("stamp")?;
+        first.get("upload").map(UploadId::new)
+    }
+
+    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Standing>, Trouble> {
+        uploads::hold(self.session, upload).await
+    }
+
+    async fn remove_parts(&mut self, upload: &UploadId, limit: usize) -> Result<usize, Trouble> {
+        uploads::remove_parts(self.session, upload, limit).await
+    }
+
+    async fn let_wait(&mut self, upload: &UploadId, until: WallTime) -> Result<(), Trouble> {
+        let insert = sqlx::query(LET_WAIT).bind(upload.as_str()).bind(bind::number(until.as_millis()));
+        self.session.rows(insert).await.map(drop)
+    }
+
+    async fn dequeue(&mut self, queue: &Queue, upload: &UploadId) -> Result<(), Trouble> {
+        let delete = match queue {
+            Queue::Dead { .. } => sqlx::query(DEQUEUE_DEAD).bind(upload.as_str()).bind(self.stamp),
+            Queue::Suspect => sqlx::query(DEQUEUE_SUSPECT).bind(upload.as_str()).bind(self.stamp),
+            Queue::Unfinished { .. } => sqlx::query(uploads::FORGET_UNFINISHED).bind(upload.as_str()),
+        };
+        self.session.rows(delete).await.map(drop)
+    }
+
+    async fn remove_old_versions(&mut self, budget: &mut Budget) -> Result<Step, Trouble> {
+        let session = &mut *self.session;
+        let rows = session.rows(sqlx::query(NEXT_BUCKET)).await?;
+        let next =
+            each(&rows, |row| Ok((row.text::<Bucket>("bucket")?, row.get::<String>("after")?, row.retention()?)))?;
+        let Some((bucket, after, retention)) = next.into_iter().next() else { return Ok(Step::Nothing) };
+        let kept = if locks::keep_all(session, &bucket).await? { Retention::Unlimited } else { retention };
+        let page = Surplus::read(session, &bucket, &after, kept, budget.versions, budget.keys).await?;
+        if !page.remove(session, &bucket, retention).await? {
             return Ok(Step::Later);
         }
-        (Some(after), true) => _ = session.rows(sqlx::query(GO_ON_AFTER).bind(bucket.as_str()).bind(after)).await?,
-        (None, true) => _ = session.rows(sqlx::query(BUCKET_IS_DONE).bind(bucket.as_str())).await?,
+        budget.versions -= page.versions.len();
+        budget.keys -= page.keys.min(budget.keys);
+        let note = match &page.after {
+            Some(after) => sqlx::query(GO_ON_AFTER).bind(bucket.as_str()).bind(after),
+            None => sqlx::query(BUCKET_IS_DONE).bind(bucket.as_str()),
+        };
+        session.rows(note).await.map(|_| Step::Done)
     }
-    session.commit().await?;
-    Ok(Step::Done)
 }
 
 /// Versions that a bucket no longer keeps, on one page of its keys.

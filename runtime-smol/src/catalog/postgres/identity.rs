@@ -1,19 +1,16 @@
 //! The identity of this catalog, whose uploads belong to it, and whether it lacks something that was committed to it:
 //! see [`lode_core::catalog::stale`].
 
-use std::time::Duration;
-
-use lode_core::address::ServerAddress;
-use lode_core::catalog::stale::{CatalogId, CatalogStanding, HeldVersion, Reading};
+use lode_core::catalog::records::note_former_id;
+use lode_core::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
 use lode_core::catalog::{BlobId, CatalogAnswer};
 use lode_core::id::Incarnation;
 use sqlx::postgres::PgRow;
 
-use super::bind;
-use super::row::each;
+use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
-use super::uploads;
+use super::{bind, records, uploads};
 
 /// A blob was committed if it belongs or belonged to a version. For forgotten versions, only the last blob of each
 /// uploader is known, and all earlier ones count as committed.
@@ -47,26 +44,11 @@ const COMPARE_VERSIONS: &str = "
         )
     ) AS lacks_one FROM lode.catalog_state";
 
-const FORGET_READING: &str = "DELETE FROM lode.read_servers";
-
-const NOTE_READING: &str = "
-    INSERT INTO lode.read_servers (server, at) SELECT DISTINCT server, lode.millis() FROM unnest($1::text[]) server
-    ON CONFLICT DO NOTHING";
-
-const READING: &str = "SELECT server, greatest(lode.millis() - at, 0) AS ago FROM lode.read_servers";
-
 const FOUND_STALE: &str = "UPDATE lode.catalog_state SET is_stale = true";
 
-const RENEW: &str = "
-    WITH former AS (
-        INSERT INTO lode.former_ids SELECT id FROM lode.catalog_state WHERE EXISTS (SELECT FROM lode.read_servers)
-        ON CONFLICT DO NOTHING
-    )
-    UPDATE lode.catalog_state SET id = $1, is_stale = false";
+const HOLD_ID: &str = "SELECT id FROM lode.catalog_state FOR UPDATE";
 
-const FORGET_FORMER_IDS: &str = "DELETE FROM lode.former_ids";
-
-const FORMER_IDS: &str = "SELECT id FROM lode.former_ids";
+const RENEW: &str = "UPDATE lode.catalog_state SET id = $1, is_stale = false";
 
 pub(super) async fn compare(
     session: &mut Session,
@@ -94,32 +76,6 @@ pub(super) async fn compare_versions(
     compared(session, &rows).await
 }
 
-pub(super) async fn note_reading(session: &mut Session, servers: &[ServerAddress]) -> Result<CatalogAnswer, Trouble> {
-    session.begin().await?;
-    session.rows(sqlx::query(FORGET_READING)).await?;
-    if servers.is_empty() {
-        session.rows(sqlx::query(FORGET_FORMER_IDS)).await?;
-    }
-    session.rows(sqlx::query(NOTE_READING).bind(bind::texts(servers))).await?;
-    session.commit().await?;
-    Ok(CatalogAnswer::Done)
-}
-
-pub(super) async fn reading(session: &mut Session) -> Result<CatalogAnswer, Trouble> {
-    let rows = session.rows(sqlx::query(READING)).await?;
-    let read = super::row::each(&rows, |row| Ok((row.text::<ServerAddress>("server")?, row.get::<i64>("ago")?)))?;
-    let ago = read.iter().map(|(_, ago)| ago.unsigned_abs()).max();
-    let servers = read.into_iter().map(|(server, _)| server).collect();
-    Ok(CatalogAnswer::Reading(ago.map(|ago| Reading { servers, ago: Duration::from_millis(ago) })))
-}
-
-pub(super) async fn former_ids(session: &mut Session) -> Result<CatalogAnswer, Trouble> {
-    let rows = session.rows(sqlx::query(FORMER_IDS)).await?;
-    let mut ids = super::row::each(&rows, |row| Ok(CatalogId::new(row.get::<i64>("id")?.cast_unsigned())))?;
-    ids.sort_unstable();
-    Ok(CatalogAnswer::FormerIds(ids))
-}
-
 /// Marks the catalog as stale if it lacks something.
 async fn compared(session: &mut Session, rows: &[PgRow]) -> Result<CatalogAnswer, Trouble> {
     let standing = super::row::each(rows, |row| {
@@ -136,7 +92,11 @@ async fn compared(session: &mut Session, rows: &[PgRow]) -> Result<CatalogAnswer
 }
 
 pub(super) async fn renew(session: &mut Session, id: CatalogId) -> Result<CatalogAnswer, Trouble> {
-    session.write(sqlx::query(RENEW).bind(id.number().cast_signed())).await.map(|_| CatalogAnswer::Done)
+    session.begin().await?;
+    let former = Reading(&session.row(sqlx::query(HOLD_ID)).await?).get::<i64>("id")?;
+    session.rows(sqlx::query(RENEW).bind(id.number().cast_signed())).await?;
+    let answer = records::run(session, note_former_id(CatalogId::new(former.cast_unsigned()))).await?;
+    session.commit().await.map(|()| answer)
 }
 
 /// The SELECT from the table does not see the row that this statement inserts. `RETURNING` returns nothing if the row

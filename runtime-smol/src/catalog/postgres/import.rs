@@ -11,15 +11,17 @@ use super::trouble::Trouble;
 /// The source may take a while between two batches. No server may begin to use the catalog meanwhile.
 const BEGIN: &str = "
     SET LOCAL idle_in_transaction_session_timeout = 0;
-    LOCK TABLE lode.catalog_state, lode.buckets, lode.uploaders, lode.access_keys;
+    LOCK TABLE lode.catalog_state, lode.buckets, lode.uploaders, lode.records;
     SELECT lode.hold_bucket('objects')";
 
 const IS_USED: &str = "
     SELECT WHERE EXISTS (SELECT FROM lode.keys) OR EXISTS (SELECT FROM lode.blobs) OR EXISTS (SELECT FROM lode.uploaders)
-        OR EXISTS (SELECT FROM lode.access_keys) OR EXISTS (SELECT FROM lode.bucket_settings) OR EXISTS (SELECT FROM lode.uploads)
+        OR EXISTS (SELECT FROM lode.records WHERE kind = 'access key')
+        OR EXISTS (SELECT FROM lode.bucket_settings) OR EXISTS (SELECT FROM lode.uploads)
         OR EXISTS (SELECT FROM lode.buckets WHERE bucket <> 'objects')";
 
-const EMPTY: &str = "DELETE FROM lode.buckets; DELETE FROM lode.buckets_to_clear; DELETE FROM lode.catalog_state";
+const EMPTY: &str = "
+    DELETE FROM lode.buckets; DELETE FROM lode.buckets_to_clear; DELETE FROM lode.catalog_state; DELETE FROM lode.records";
 
 const END: &str =
     "SELECT setval(pg_get_serial_sequence('lode.keys', 'id'), coalesce(max(id), 0) + 1, false) FROM lode.keys";

@@ -7,9 +7,12 @@ use super::limits::MIGRATION_LIMIT;
 use super::session::{PLAN_FREELY, Session};
 use super::trouble::{Trouble, sentence};
 
+/// The version of the schema that this release uses.
+pub(super) const VERSION: usize = 7;
+
 /// Each script migrates the schema to the next version, starting from an empty database. Never change a script after
 /// its release: add another file instead.
-const MIGRATIONS: [&str; 7] = [
+const MIGRATIONS: [&str; VERSION] = [
     include_str!("schema/1.sql"),
     include_str!("schema/2.sql"),
     include_str!("schema/3.sql"),

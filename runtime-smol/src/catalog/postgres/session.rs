@@ -9,6 +9,7 @@ use sqlx::{AssertSqlSafe, Executor as _, Postgres, Row as _};
 use super::limits::{ANSWER_LIMIT, FRESH, IDLE_TRANSACTION_LIMIT_MS, STATEMENT_LIMIT_MS};
 use super::pool::sharing::{Mark, Marks};
 use super::run::Run;
+use super::schema::VERSION;
 use super::tls::{self, Relay};
 use super::trouble::{Trouble, sentence};
 use super::url::Host;
@@ -25,6 +26,8 @@ pub(super) const PLAN_FREELY: &str = "
 /// Reads the setting that contains the mark of the connection.
 const READ_MARK: &str = "SELECT coalesce(current_setting('lode.mark', true), '') AS mark";
 
+/// The version of the schema lets the database refuse the changes of earlier releases.
+///
 /// Commits must be synced, whatever the server's default is. `remote_apply` is stricter than `on` and is kept. With
 /// another default isolation level, the server would refuse writes unnecessarily.
 ///
@@ -37,6 +40,7 @@ fn set_up(mark: &Mark) -> AssertSqlSafe<String> {
     AssertSqlSafe(format!(
         "SELECT coalesce(current_setting('lode.mark', true), '') AS mark_before,
                 set_config('lode.mark', '{}', false),
+                set_config('lode.version', '{VERSION}', false),
                 set_config('synchronous_commit',
                     CASE current_setting('synchronous_commit') WHEN 'remote_apply' THEN 'remote_apply' ELSE 'on' END, false),
                 set_config('statement_timeout', '{STATEMENT_LIMIT_MS}', false),

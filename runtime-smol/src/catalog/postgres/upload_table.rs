@@ -187,7 +187,7 @@ pub(super) async fn end_some(session: &mut Session, bucket: &Bucket, limit: usiz
 }
 
 /// Forgets up to `limit` uploads that have ended long ago. Returns how many.
-pub(super) async fn forget(session: &mut Session, now: WallTime, limit: usize) -> Result<usize, Trouble> {
-    let before = bind::number(Upload::forgotten_before(now).as_millis());
+pub(super) async fn forget(session: &mut Session, before: WallTime, limit: usize) -> Result<usize, Trouble> {
+    let before = bind::number(before.as_millis());
     Ok(session.rows(sqlx::query(FORGET).bind(before).bind(bind::limit(limit))).await?.len())
 }

@@ -4,8 +4,9 @@
 //! parts of a dead upload holds an exclusive lock. So no part is stored behind that removal, and no object refers to
 //! parts that are being removed. Locks are taken before anything else, in the order of the IDs.
 
+use lode_core::catalog::clearing::Standing;
 use lode_core::catalog::stale::HeldVersion;
-use lode_core::catalog::uploads::single::{is_single, note_of};
+use lode_core::catalog::uploads::single::is_single;
 use lode_core::catalog::uploads::table::range_of_parts;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload};
 use lode_core::catalog::{Commit, State};
@@ -29,7 +30,7 @@ const HOLD: &str = "SELECT pg_try_advisory_xact_lock(1819239525, hashtext($1)) A
 const LOOK: &str = "
     SELECT coalesce((SELECT ended IS NULL FROM lode.uploads WHERE id = given.upload),
                EXISTS (SELECT FROM lode.keys WHERE bucket = 'lode.uploads' AND key = given.upload AND is_listed OFFSET 0))
-               OR EXISTS (SELECT FROM lode.uploads_to_clear u WHERE u.upload = 'g' || given.upload OFFSET 0) AS is_there,
+               OR EXISTS (SELECT FROM lode.unfinished_uploads u WHERE u.upload = given.upload OFFSET 0) AS is_there,
            EXISTS (SELECT FROM lode.piece_references r WHERE r.upload = given.upload OFFSET 0) AS is_referred_to,
            EXISTS (SELECT FROM lode.keys WHERE bucket = 'lode.uploads' AND key = given.upload OFFSET 0) AS was_there
     FROM unnest($1::text[]) WITH ORDINALITY AS given (upload, number) ORDER BY number";
@@ -37,10 +38,9 @@ const LOOK: &str = "
 const REFER: &str =
     "INSERT INTO lode.piece_references (upload, blob) SELECT DISTINCT upload, $2 FROM unnest($1::text[]) upload";
 
-const NOTE_UNFINISHED: &str =
-    "INSERT INTO lode.uploads_to_clear (upload, noted) VALUES ($1, 1) ON CONFLICT (upload) DO NOTHING";
+const NOTE_UNFINISHED: &str = "INSERT INTO lode.unfinished_uploads VALUES ($1) ON CONFLICT DO NOTHING";
 
-const FORGET_UNFINISHED: &str = "DELETE FROM lode.uploads_to_clear WHERE upload = $1";
+pub(super) const FORGET_UNFINISHED: &str = "DELETE FROM lode.unfinished_uploads WHERE upload = $1";
 
 /// Removes parts in the order of their keys, and of each the oldest version first.
 const REMOVE_PARTS: &str = concat!(
@@ -70,23 +70,6 @@ const FORGET_PARTS: &str = "
     INSERT INTO lode.keys (bucket, key, last, revision, is_listed)
     SELECT bucket, rtrim($1, '/'), 1, 1, FALSE FROM lode.buckets WHERE bucket = 'lode.uploads'
     ON CONFLICT (bucket, key) DO NOTHING";
-
-/// What the catalog knows about an upload.
-pub(super) struct Standing {
-    /// See [`NeededUpload::is_met`].
-    pub(super) is_there: bool,
-    /// Whether an object refers to its parts.
-    pub(super) is_referred_to: bool,
-    /// Whether it has a marker, or has left a trace.
-    was_there: bool,
-}
-
-impl Standing {
-    /// Whether the parts must stay.
-    pub(super) const fn lives(&self) -> bool {
-        self.is_there || self.is_referred_to
-    }
-}
 
 /// Locks the uploads that the write depends on until the end of the transaction, which this begins. Does nothing if
 /// there are none.
@@ -121,7 +104,10 @@ pub(super) async fn are_met(session: &mut Session, needed: &[NeededUpload]) -> R
         return Ok(true);
     }
     let standings = standings(session, needed.iter().map(|needed| needed.upload().as_str()).collect()).await?;
-    Ok(needed.iter().zip(standings).all(|(needed, standing)| needed.is_met(standing.is_there, standing.is_referred_to)))
+    Ok(needed
+        .iter()
+        .zip(standings)
+        .all(|(needed, (standing, _))| needed.is_met(standing.is_there, standing.is_referred_to)))
 }
 
 /// Records the uploads that a new version refers to, and which of those that it needs are unfinished now. Runs in the
@@ -133,7 +119,7 @@ pub(super) async fn refer(session: &mut Session, commit: &Commit, needed: &[Need
             Some(false) => FORGET_UNFINISHED,
             None => continue,
         };
-        session.rows(sqlx::query(statement).bind(note_of(needed.upload()))).await?;
+        session.rows(sqlx::query(statement).bind(needed.upload().as_str())).await?;
     }
     let Some(uploads) = referred_to(&commit.state) else { return Ok(()) };
     session.rows(sqlx::query(REFER).bind(uploads).bind(commit.blob.to_string())).await.map(drop)
@@ -146,11 +132,12 @@ pub(super) fn referred_to(state: &State) -> Option<Vec<String>> {
     Some(pieces.uploads().iter().map(|upload| upload.as_str().to_owned()).collect())
 }
 
-async fn standings(session: &mut Session, uploads: Vec<&str>) -> Result<Vec<Standing>, Trouble> {
+/// Each with whether the upload has a marker, or has left a trace.
+async fn standings(session: &mut Session, uploads: Vec<&str>) -> Result<Vec<(Standing, bool)>, Trouble> {
     let rows = session.rows(sqlx::query(LOOK).bind(uploads)).await?;
     each(&rows, |row| {
         let (is_there, is_referred_to) = (row.get("is_there")?, row.get("is_referred_to")?);
-        Ok(Standing { is_there, is_referred_to, was_there: row.get("was_there")? })
+        Ok((Standing { is_there, is_referred_to }, row.get("was_there")?))
     })
 }
 
@@ -160,22 +147,20 @@ pub(super) async fn hold(session: &mut Session, upload: &UploadId) -> Result<Opt
     if !Reading(&session.row(sqlx::query(HOLD).bind(upload.as_str())).await?).get("is_held")? {
         return Ok(None);
     }
-    Ok(standings(session, vec![upload.as_str()]).await?.pop())
+    Ok(standings(session, vec![upload.as_str()]).await?.pop().map(|(standing, _)| standing))
 }
 
-/// Removes up to `left` versions of the parts of a dead upload. Returns whether all are gone.
-pub(super) async fn remove_parts(session: &mut Session, upload: &UploadId, left: &mut usize) -> Result<bool, Trouble> {
+/// Removes up to `limit` versions of the parts of a dead upload. Returns how many.
+pub(super) async fn remove_parts(session: &mut Session, upload: &UploadId, limit: usize) -> Result<usize, Trouble> {
     super::bucket::share(session, &lode_core::catalog::Bucket::uploads()).await?;
     let (first, end) = range_of_parts(upload, "");
-    let remove = sqlx::query(REMOVE_PARTS).bind(&first).bind(&end).bind(bind::limit(*left));
+    let remove = sqlx::query(REMOVE_PARTS).bind(&first).bind(&end).bind(bind::limit(limit));
     let removed = Reading(&session.row(remove).await?).count()?;
-    let is_all = removed < *left;
-    *left = left.saturating_sub(removed);
     // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one leaves
     // no other trace.
-    let rest = if is_all && !is_single(upload) { FORGET_PARTS } else { UNLIST };
+    let rest = if removed < limit && !is_single(upload) { FORGET_PARTS } else { UNLIST };
     session.rows(sqlx::query(rest).bind(&first).bind(&end)).await?;
-    Ok(is_all)
+    Ok(removed)
 }
 
 /// Leaves out the parts of uploads that the catalog knows to be dead. Their keys may have been forgotten, so they do not
@@ -193,7 +178,7 @@ pub(super) async fn without_the_dead<'a>(
     let mut left = Vec::with_capacity(versions.len());
     for (held, upload) in versions.iter().zip(&uploads) {
         let standing = upload.as_ref().and_then(|_| standings.next());
-        if !standing.is_some_and(|standing| standing.was_there && !standing.lives()) {
+        if !standing.is_some_and(|(standing, was_there)| was_there && !standing.is_there && !standing.is_referred_to) {
             left.push(held);
         }
     }

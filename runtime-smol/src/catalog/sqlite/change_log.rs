@@ -5,7 +5,6 @@ use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_core::time::WallTime;
 use rusqlite::{Connection, params};
 
-use super::access_keys::parsed;
 use super::request::carry_out_unmarked;
 use super::{bucket, row};
 
@@ -69,7 +68,7 @@ pub(super) fn answer(connection: &Connection, now: WallTime, request: &ChangeReq
 fn list(connection: &Connection, select: &str, after: &str, limit: usize) -> Result<CatalogAnswer> {
     let mut select = connection.prepare_cached(select)?;
     let rows = select.query_map(params![after, row::limit(limit)], |found| {
-        Ok(Change { subject: parsed(found, 0)?, revision: row::value(found, 1)? })
+        Ok(Change { subject: row::value(found, 0)?, revision: row::value(found, 1)? })
     })?;
     let changes = rows.collect::<Result<_>>()?;
     let mut partial = connection.prepare_cached("SELECT 1 FROM catalog_state WHERE is_stale OR may_lack_objects")?;

@@ -3,23 +3,20 @@
 
 use std::time::Duration;
 
-use lode_core::catalog::uploads::single::{MayBeDead, first_recent_note, is_single, note_of};
+use lode_core::catalog::clearing::{Budget, Queue, Standing, Step, Tables, clear_at_once};
+use lode_core::catalog::uploads::single::is_single;
 use lode_core::catalog::uploads::table::range_of_parts;
-use lode_core::catalog::uploads::waiting::WaitingUpload;
-use lode_core::catalog::uploads::{NeededUpload, OfUpload, upload_path};
-use lode_core::catalog::{Bucket, CatalogAnswer, Key, ObjectPath, State, Version, VersionRecord, lock};
+use lode_core::catalog::uploads::{NeededUpload, OfUpload};
+use lode_core::catalog::{Bucket, CatalogAnswer, Key, ObjectPath, State, Version, VersionRecord};
 use lode_core::s3::call::UploadId;
 use lode_core::time::WallTime;
-use rusqlite::{Connection, OptionalExtension as _, params};
+use rusqlite::{Connection, OptionalExtension as _, Params, params};
 
-use super::read::{self, BucketRow};
+use super::read;
 use super::row::{self, value};
-use super::{commit, identity, uploads};
+use super::{commit, identity};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
-
-/// How many keys one request looks at while it searches for old versions. Other writers wait for that long.
-const KEYS_AT_A_TIME: usize = 1000;
 
 /// Records the uploads that this version refers to.
 pub(super) fn added(connection: &Connection, record: &VersionRecord) -> Result<()> {
@@ -49,11 +46,11 @@ pub(super) fn hold_pieces(connection: &Connection, hold: bool) -> Result<Catalog
 pub(super) fn note_unfinished(connection: &Connection, needed: &[NeededUpload]) -> Result<()> {
     for needed in needed {
         let statement = match needed.is_unfinished_then() {
-            Some(true) => "INSERT OR IGNORE INTO uploads_to_clear (upload) VALUES (?1)",
-            Some(false) => "DELETE FROM uploads_to_clear WHERE upload = ?1",
+            Some(true) => "INSERT OR IGNORE INTO unfinished_uploads (upload) VALUES (?1)",
+            Some(false) => "DELETE FROM unfinished_uploads WHERE upload = ?1",
             None => continue,
         };
-        connection.prepare_cached(statement)?.execute([note_of(needed.upload())])?;
+        connection.prepare_cached(statement)?.execute([needed.upload().as_str()])?;
     }
     Ok(())
 }
@@ -77,7 +74,7 @@ fn is_there(connection: &Connection, upload: &str) -> Result<bool> {
              (SELECT 1 FROM listed WHERE bucket = (SELECT id FROM buckets WHERE name = 'lode.uploads') AND key = ?1)
          )
          UNION ALL
-         SELECT 1 FROM uploads_to_clear WHERE upload = 'g' || ?1",
+         SELECT 1 FROM unfinished_uploads WHERE upload = ?1",
     )?;
     select.exists([upload])
 }
@@ -105,166 +102,136 @@ pub(super) fn clear(
     limit: usize,
     parts_after: Duration,
 ) -> Result<CatalogAnswer> {
-    if identity::is_stale(connection)? {
-        return Ok(CatalogAnswer::Cleared(false));
-    }
-    look_behind_locks(connection, now)?;
-    let mut left = limit - uploads::forget(connection, now, limit)?;
-    while let Some(next) = next_waiting(connection, now, parts_after)? {
-        if left == 0 {
-            return Ok(CatalogAnswer::Cleared(true));
-        }
-        let id = next.upload.as_str();
-        let lives = is_there(connection, id)? || is_referred_to(connection, id)?;
-        if lives || clear_parts(connection, now, &next.upload, &mut left)? {
-            is_done(connection, &next.text())?;
-        }
-    }
-    while let Some(next) = next_upload(connection, now)? {
-        if left == 0 {
-            return Ok(CatalogAnswer::Cleared(true));
-        }
-        let id = next.upload.as_str();
-        let lives = next.lives(is_there(connection, id)?, is_referred_to(connection, id)?);
-        let waiting = WaitingUpload::of(&next, lives, now, parts_after);
-        if let Some(waiting) = &waiting {
-            let mut insert =
-                connection.prepare_cached("INSERT OR IGNORE INTO uploads_to_clear (upload) VALUES (?1)")?;
-            insert.execute([waiting.text()])?;
-        }
-        if lives || waiting.is_some() || clear_parts(connection, now, &next.upload, &mut left)? {
-            is_done(connection, &next.text())?;
-        }
-    }
-    let mut keys = KEYS_AT_A_TIME;
-    while let Some((name, after)) = next_bucket(connection)? {
-        if left == 0 || keys == 0 {
-            return Ok(CatalogAnswer::Cleared(true));
-        }
-        clear_old_versions(connection, now, &name, after, &mut left, &mut keys)?;
-    }
-    Ok(CatalogAnswer::Cleared(left == 0))
+    clear_at_once(&mut At { connection, now }, now, limit, parts_after)
 }
 
-/// Adds the buckets with locks once a day. Old versions that were locked before may now go.
-fn look_behind_locks(connection: &Connection, now: WallTime) -> Result<()> {
-    let mut note =
-        connection.prepare_cached("UPDATE catalog_state SET day_of_locks = ?1 WHERE day_of_locks IS NOT ?1")?;
-    if note.execute([row::number(lock::day(now))?])? == 0 {
-        return Ok(());
-    }
-    let mut add = connection.prepare_cached(
-        "INSERT OR IGNORE INTO buckets_to_clear (bucket, after)
-         SELECT b.id, '' FROM buckets b JOIN bucket_settings s ON s.bucket = b.id AND s.name = 'object-lock'
-         WHERE b.old_versions IS NOT NULL",
-    )?;
-    add.execute(()).map(drop)
-}
-
-/// An upload need not be looked at again.
-fn is_done(connection: &Connection, text: &str) -> Result<()> {
-    connection.prepare_cached("DELETE FROM uploads_to_clear WHERE upload = ?1")?.execute([text]).map(drop)
-}
-
-/// The next dead upload whose parts need not wait any longer, unless no parts may be removed.
-fn next_waiting(connection: &Connection, now: WallTime, parts_after: Duration) -> Result<Option<WaitingUpload>> {
-    let mut select = connection.prepare_cached(
-        "SELECT upload FROM uploads_to_clear WHERE upload >= ?1 AND upload < ?2
-             AND NOT (SELECT may_lack_objects FROM catalog_state)
-         ORDER BY upload LIMIT 1",
-    )?;
-    let end = WaitingUpload::end_of_due(now, parts_after);
-    let text: Option<String> = select.query_row([WaitingUpload::FIRST, end.as_str()], |row| row.get(0)).optional()?;
-    Ok(text.and_then(|text| WaitingUpload::read(&text)))
-}
-
-/// The next upload that may be dead, unless no parts may be removed.
-fn next_upload(connection: &Connection, now: WallTime) -> Result<Option<MayBeDead>> {
-    let mut select = connection.prepare_cached(
-        "SELECT upload FROM uploads_to_clear WHERE upload < ?1 AND NOT (SELECT may_lack_objects FROM catalog_state)
-         ORDER BY upload LIMIT 1",
-    )?;
-    let text: Option<String> = select.query_row([first_recent_note(now)], |row| row.get(0)).optional()?;
-    Ok(text.and_then(|text| MayBeDead::read(&text)))
-}
-
-/// Removes parts of a dead upload. Returns whether all are gone.
-fn clear_parts(connection: &Connection, now: WallTime, upload: &UploadId, left: &mut usize) -> Result<bool> {
-    let Some(UploadRow { bucket, path }) = bucket_of_uploads(connection, upload)? else { return Ok(true) };
-    let (first, end) = range_of_parts(upload, "");
-    let mut select = connection.prepare_cached(
-        "SELECT key, version FROM versions WHERE bucket = ?1 AND key >= ?2 AND key < ?3 ORDER BY key, version LIMIT ?4",
-    )?;
-    let rows = select.query_map(params![bucket.id, first, end, row::limit(*left)], |row| {
-        Ok((value::<Key>(row, 0)?, value::<Version>(row, 1)?))
-    })?;
-    let versions: Vec<_> = rows.collect::<Result<_>>()?;
-    let is_all = versions.len() < *left;
-    *left -= versions.len();
-    for (key, version) in versions {
-        commit::remove_version(connection, now, &ObjectPath { key, ..path.clone() }, version)?;
-    }
-    if is_all && !is_single(upload) {
-        // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one leaves
-        // no other trace.
-        let mut forget =
-            connection.prepare_cached("DELETE FROM removed WHERE bucket = ?1 AND key >= ?2 AND key < ?3")?;
-        forget.execute(params![bucket.id, first, end])?;
-        let mut trace =
-            connection.prepare_cached("INSERT OR IGNORE INTO removed (bucket, key, version) VALUES (?1, ?2, 1)")?;
-        trace.execute(params![bucket.id, upload.as_str()])?;
-    }
-    Ok(is_all)
-}
-
-/// Where an upload is.
-struct UploadRow {
-    bucket: BucketRow,
-    path: ObjectPath,
-}
-
-fn bucket_of_uploads(connection: &Connection, upload: &UploadId) -> Result<Option<UploadRow>> {
-    let Some(path) = upload_path(upload) else { return Ok(None) };
-    Ok(read::bucket(connection, &path.bucket)?.map(|bucket| UploadRow { bucket, path }))
-}
-
-/// The next bucket to go through, and after which key.
-fn next_bucket(connection: &Connection) -> Result<Option<(Bucket, String)>> {
-    let mut select = connection
-        .prepare_cached("SELECT name, after FROM buckets_to_clear JOIN buckets ON id = bucket ORDER BY name LIMIT 1")?;
-    select.query_row((), |row| Ok((value(row, 0)?, row.get(1)?))).optional()
-}
-
-/// Goes through some keys of a bucket and removes the versions that it no longer keeps.
-fn clear_old_versions(
-    connection: &Connection,
+/// A transaction and its time.
+struct At<'a> {
+    connection: &'a Connection,
     now: WallTime,
-    name: &Bucket,
-    mut after: String,
-    left: &mut usize,
-    keys: &mut usize,
-) -> Result<()> {
-    let Some(bucket) = read::bucket(connection, name)? else { return Ok(()) };
-    let mut next =
-        connection.prepare_cached("SELECT key FROM versions WHERE bucket = ?1 AND key > ?2 ORDER BY key LIMIT 1")?;
-    while *keys > 0 {
-        let Some(key) = next.query_row(params![bucket.id, after], |row| value::<Key>(row, 0)).optional()? else {
-            let mut done = connection.prepare_cached("DELETE FROM buckets_to_clear WHERE bucket = ?1")?;
-            return done.execute([bucket.id]).map(drop);
-        };
-        *keys -= 1;
-        let path = ObjectPath { bucket: name.clone(), key };
-        let surplus = commit::surplus(connection, now, bucket, &path, *left)?;
-        *left -= surplus.len();
-        for version in surplus {
-            commit::becomes_garbage(connection, now, bucket, &path, version)?;
-        }
-        if *left == 0 {
-            // This key may have more.
-            break;
-        }
-        after = path.key.as_str().to_owned();
+}
+
+impl At<'_> {
+    fn execute(&self, statement: &str, values: impl Params) -> Result<usize> {
+        self.connection.prepare_cached(statement)?.execute(values)
     }
-    let mut note = connection.prepare_cached("UPDATE buckets_to_clear SET after = ?2 WHERE bucket = ?1")?;
-    note.execute(params![bucket.id, after]).map(drop)
+
+    fn text(&self, select: &str, values: impl Params) -> Result<Option<String>> {
+        self.connection.prepare_cached(select)?.query_row(values, |row| row.get(0)).optional()
+    }
+}
+
+impl Tables for At<'_> {
+    type Error = rusqlite::Error;
+
+    async fn begin(&mut self) -> Result<bool> {
+        identity::is_stale(self.connection)
+    }
+
+    async fn forget_uploads(&mut self, before: WallTime, limit: usize) -> Result<usize> {
+        let delete = "DELETE FROM uploads WHERE id IN (SELECT id FROM uploads WHERE ended < ?1 LIMIT ?2)";
+        self.execute(delete, [row::time(before)?, row::limit(limit)])
+    }
+
+    async fn queue_buckets_with_locks(&mut self, day: u64) -> Result<()> {
+        let note = "UPDATE catalog_state SET day_of_locks = ?1 WHERE day_of_locks IS NOT ?1";
+        let add = "INSERT OR IGNORE INTO buckets_to_clear (bucket, after)
+            SELECT b.id, '' FROM buckets b JOIN bucket_settings s ON s.bucket = b.id AND s.name = 'object-lock'
+            WHERE b.old_versions IS NOT NULL";
+        if self.execute(note, [row::number(day)?])? > 0 {
+            self.execute(add, ())?;
+        }
+        Ok(())
+    }
+
+    async fn first(&mut self, queue: &Queue) -> Result<Option<UploadId>> {
+        if self.connection.prepare_cached("SELECT 1 FROM catalog_state WHERE may_lack_objects")?.exists(())? {
+            return Ok(None);
+        }
+        let first = match queue {
+            Queue::Dead { until } => {
+                let select = "SELECT upload FROM dead_uploads WHERE until <= ?1 ORDER BY until, upload LIMIT 1";
+                self.text(select, [until.map_or(Ok(i64::MAX), row::time)?])
+            }
+            Queue::Suspect => self.text("SELECT upload FROM uploads_to_clear ORDER BY upload LIMIT 1", ()),
+            Queue::Unfinished { before } => {
+                self.text("SELECT upload FROM unfinished_uploads WHERE upload < ?1 ORDER BY upload LIMIT 1", [before])
+            }
+        };
+        Ok(first?.and_then(|id| UploadId::new(&id)))
+    }
+
+    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Standing>> {
+        let (connection, id) = (self.connection, upload.as_str());
+        Ok(Some(Standing { is_there: is_there(connection, id)?, is_referred_to: is_referred_to(connection, id)? }))
+    }
+
+    async fn remove_parts(&mut self, upload: &UploadId, limit: usize) -> Result<usize> {
+        let Some(bucket) = read::bucket(self.connection, &Bucket::uploads())? else { return Ok(0) };
+        let (first, end) = range_of_parts(upload, "");
+        let mut select = self.connection.prepare_cached(
+            "SELECT key, version FROM versions WHERE bucket = ?1 AND key >= ?2 AND key < ?3 ORDER BY key, version LIMIT ?4",
+        )?;
+        let rows = select.query_map(params![bucket.id, first, end, row::limit(limit)], |row| {
+            Ok((ObjectPath { bucket: Bucket::uploads(), key: value(row, 0)? }, value::<Version>(row, 1)?))
+        })?;
+        let versions: Vec<_> = rows.collect::<Result<_>>()?;
+        for (path, version) in &versions {
+            commit::remove_version(self.connection, self.now, path, *version)?;
+        }
+        if versions.len() < limit && !is_single(upload) {
+            // The numbers of their versions need not be remembered: nothing is written to a dead upload. A single one leaves
+            // no other trace.
+            let forget = "DELETE FROM removed WHERE bucket = ?1 AND key >= ?2 AND key < ?3";
+            self.execute(forget, params![bucket.id, first, end])?;
+            let trace = "INSERT OR IGNORE INTO removed (bucket, key, version) VALUES (?1, ?2, 1)";
+            self.execute(trace, params![bucket.id, upload.as_str()])?;
+        }
+        Ok(versions.len())
+    }
+
+    async fn let_wait(&mut self, upload: &UploadId, until: WallTime) -> Result<()> {
+        let insert = "INSERT OR REPLACE INTO dead_uploads (upload, until) VALUES (?1, ?2)";
+        self.execute(insert, params![upload.as_str(), row::time(until).unwrap_or(i64::MAX)]).map(drop)
+    }
+
+    async fn dequeue(&mut self, queue: &Queue, upload: &UploadId) -> Result<()> {
+        let delete = match queue {
+            Queue::Dead { .. } => "DELETE FROM dead_uploads WHERE upload = ?1",
+            Queue::Suspect => "DELETE FROM uploads_to_clear WHERE upload = ?1",
+            Queue::Unfinished { .. } => "DELETE FROM unfinished_uploads WHERE upload = ?1",
+        };
+        self.execute(delete, [upload.as_str()]).map(drop)
+    }
+
+    async fn remove_old_versions(&mut self, budget: &mut Budget) -> Result<Step> {
+        let Self { connection, now } = *self;
+        let mut first = connection.prepare_cached(
+            "SELECT name, after FROM buckets_to_clear JOIN buckets ON id = bucket ORDER BY name LIMIT 1",
+        )?;
+        let first = first.query_row((), |row| Ok((value::<Bucket>(row, 0)?, row.get::<_, String>(1)?))).optional()?;
+        let Some((name, mut after)) = first else { return Ok(Step::Nothing) };
+        let bucket = read::bucket(connection, &name)?.ok_or(rusqlite::Error::QueryReturnedNoRows)?;
+        let mut next = connection
+            .prepare_cached("SELECT key FROM versions WHERE bucket = ?1 AND key > ?2 ORDER BY key LIMIT 1")?;
+        while budget.keys > 0 {
+            let Some(key) = next.query_row(params![bucket.id, after], |row| value::<Key>(row, 0)).optional()? else {
+                return self.execute("DELETE FROM buckets_to_clear WHERE bucket = ?1", [bucket.id]).map(|_| Step::Done);
+            };
+            budget.keys -= 1;
+            let path = ObjectPath { bucket: name.clone(), key };
+            let surplus = commit::surplus(connection, now, bucket, &path, budget.versions)?;
+            budget.versions -= surplus.len();
+            for version in surplus {
+                commit::becomes_garbage(connection, now, bucket, &path, version)?;
+            }
+            if budget.versions == 0 {
+                // This key may have more.
+                break;
+            }
+            after = path.key.as_str().to_owned();
+        }
+        let note = "UPDATE buckets_to_clear SET after = ?2 WHERE bucket = ?1";
+        self.execute(note, params![bucket.id, after]).map(|_| Step::Done)
+    }
 }

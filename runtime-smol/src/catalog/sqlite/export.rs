@@ -118,16 +118,12 @@ const TABLES: &[(&str, &str, &str)] = &[
     ),
     ("piece_references", concat!("'upload', upload, 'blob', ", id!("blob")), "piece_references"),
     ("uploads_to_clear", "'upload', upload, 'noted', 1", "uploads_to_clear"),
-    (
-        "access_keys",
-        "'id', id, 'secret', secret, 'name', name, 'access', access, 'is_enabled', is_enabled, 'created', created",
-        "access_keys",
-    ),
+    ("unfinished_uploads", "'upload', upload", "unfinished_uploads"),
+    ("dead_uploads", "'upload', upload, 'until', until", "dead_uploads"),
+    ("records", "'kind', kind, 'key', key, 'value', value", "records WHERE kind NOT IN ('lease', 'sick report')"),
     ("uploaders", "'uploader', uploader", "uploaders"),
     ("forgotten", concat!("'uploader', lower(hex(uploader)), 'last', ", id!("last")), "forgotten"),
     ("forgotten_versions", concat!("'uploader', lower(hex(uploader)), 'last', ", id!("last")), "forgotten_versions"),
-    ("read_servers", "'server', server, 'at', at", "read_servers"),
-    ("former_ids", "'id', id", "former_ids"),
 ];
 
 /// A catalog that this process has for itself, until this is dropped.

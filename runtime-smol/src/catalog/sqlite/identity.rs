@@ -1,17 +1,15 @@
 //! The identity of this catalog, whose uploads belong to it, and whether it lacks something that was committed to it:
 //! see [`lode_core::catalog::stale`].
 
-use std::time::Duration;
-
-use lode_core::address::ServerAddress;
-use lode_core::catalog::stale::{CatalogId, CatalogStanding, HeldVersion, Reading};
+use lode_core::catalog::records::note_former_id;
+use lode_core::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
 use lode_core::catalog::{BlobId, CatalogAnswer, Fate};
 use lode_core::id::Incarnation;
 use lode_core::time::WallTime;
 use rusqlite::{Connection, params};
 
 use super::clearing::is_part_of_the_dead;
-use super::{read, row};
+use super::{read, records, row};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
@@ -39,47 +37,10 @@ pub(super) fn compare_versions(connection: &Connection, versions: &[HeldVersion]
     })
 }
 
-pub(super) fn renew(connection: &Connection, id: CatalogId) -> Result<CatalogAnswer> {
-    connection.execute(
-        "INSERT OR IGNORE INTO former_ids SELECT id FROM catalog_state WHERE EXISTS (SELECT 1 FROM read_servers)",
-        (),
-    )?;
+pub(super) fn renew(connection: &Connection, now: WallTime, id: CatalogId) -> Result<CatalogAnswer> {
+    let former = standing(connection)?.id;
     connection.execute("UPDATE catalog_state SET id = ?1, is_stale = 0", [id.number().cast_signed()])?;
-    Ok(CatalogAnswer::Done)
-}
-
-pub(super) fn note_reading(connection: &Connection, now: WallTime, servers: &[ServerAddress]) -> Result<CatalogAnswer> {
-    connection.execute("DELETE FROM read_servers", ())?;
-    if servers.is_empty() {
-        connection.execute("DELETE FROM former_ids", ())?;
-    }
-    let mut insert = connection.prepare("INSERT OR IGNORE INTO read_servers (server, at) VALUES (?1, ?2)")?;
-    for server in servers {
-        insert.execute(params![server.as_str(), row::time(now)?])?;
-    }
-    Ok(CatalogAnswer::Done)
-}
-
-pub(super) fn reading(connection: &Connection, now: WallTime) -> Result<CatalogAnswer> {
-    let mut select = connection.prepare("SELECT server, at FROM read_servers")?;
-    let rows = select.query_map((), |row| Ok((row.get::<_, String>(0)?, row::value::<WallTime>(row, 1)?)))?;
-    let mut reading: Option<Reading> = None;
-    for row in rows {
-        let (server, at) = row?;
-        let ago = Duration::from_millis(now.as_millis().saturating_sub(at.as_millis()));
-        let reading = reading.get_or_insert_with(|| Reading { servers: [].into(), ago });
-        // Skip a text that is not a valid address: it does not name a data server.
-        reading.servers.extend(server.parse::<ServerAddress>());
-    }
-    Ok(CatalogAnswer::Reading(reading))
-}
-
-pub(super) fn former_ids(connection: &Connection) -> Result<CatalogAnswer> {
-    let mut select = connection.prepare("SELECT id FROM former_ids")?;
-    let ids = select.query_map((), |row| Ok(CatalogId::new(row.get::<_, i64>(0)?.cast_unsigned())))?;
-    let mut ids = ids.collect::<Result<Vec<_>>>()?;
-    ids.sort_unstable();
-    Ok(CatalogAnswer::FormerIds(ids))
+    records::run(connection, now, note_former_id(former))
 }
 
 /// Records that the blobs of this uploader belong to this catalog, and returns all uploaders. Part of a transaction.

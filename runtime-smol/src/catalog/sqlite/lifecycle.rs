@@ -1,12 +1,13 @@
 //! Turns at carrying out lifecycle rules, and the removal of hidden versions.
 
+use lode_core::catalog::records::take_lifecycle_turn;
 use lode_core::catalog::{Bucket, CatalogAnswer, LifecycleRequest, LifecycleTurn, ObjectPath, Version};
 use lode_core::s3::call::BucketSetting;
 use lode_core::time::WallTime;
 use rusqlite::{Connection, params};
 
 use super::row::{self, value};
-use super::{commit, identity, locks};
+use super::{commit, identity, locks, records};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
@@ -14,15 +15,9 @@ type Result<T> = std::result::Result<T, rusqlite::Error>;
 pub(super) fn answer(connection: &Connection, now: WallTime, request: &LifecycleRequest) -> Result<CatalogAnswer> {
     match request {
         LifecycleRequest::TakeTurn { by, lasting } => {
-            let mut take = connection.prepare_cached(
-                "INSERT INTO lifecycle_turn (only, holder, until) VALUES (1, ?1, ?2)
-                 ON CONFLICT (only) DO UPDATE SET holder = excluded.holder, until = excluded.until
-                 WHERE holder = excluded.holder OR until <= ?3 OR until > excluded.until",
-            )?;
-            let (holder, until) = (by.number().cast_signed(), row::time(now + *lasting)?);
-            let is_granted = take.execute(params![holder, until, row::time(now)?])? > 0;
-            let turn = || Ok::<_, rusqlite::Error>(LifecycleTurn { now, buckets: buckets(connection)? });
-            is_granted.then(turn).transpose().map(CatalogAnswer::LifecycleTurn)
+            let granted = records::run(connection, now, take_lifecycle_turn(*by, *lasting))?;
+            let turn = granted.map(|now| buckets(connection).map(|buckets| LifecycleTurn { now, buckets }));
+            turn.transpose().map(CatalogAnswer::LifecycleTurn)
         }
         LifecycleRequest::RemoveHidden { path, version } => {
             if identity::is_stale(connection)?

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use lode_core::catalog::changes::ChangeRequest;
 use lode_core::catalog::version_listing::WhichVersion;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, State, UploadRequest};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, State, UploadRequest, records};
 use lode_core::time::WallTime;
 use rusqlite::Connection;
 
+use super::records::run;
 use super::{
-    access_keys, bucket, change_log, clearing, commit, copies, garbage, identity, lifecycle, locks, read, restore,
-    settings, share, sick_reports, sizes, tombstones, uploads, versioning,
+    bucket, change_log, clearing, commit, copies, garbage, identity, lifecycle, locks, read, restore, settings, share,
+    sizes, tombstones, uploads, versioning,
 };
 
 /// Where a request is run.
@@ -235,19 +236,17 @@ pub(super) fn carry_out_unmarked(
         }
         CatalogRequest::Compare { catalog, commits } => identity::compare(connection, *catalog, commits),
         CatalogRequest::CompareVersions { versions } => identity::compare_versions(connection, versions),
-        CatalogRequest::NoteReading { servers } => identity::note_reading(connection, now, servers),
-        CatalogRequest::Reading => identity::reading(connection, now),
-        CatalogRequest::FormerIds => identity::former_ids(connection),
+        CatalogRequest::NoteReading { servers } => run(connection, now, records::note_reading(servers)),
+        CatalogRequest::Reading => run(connection, now, records::reading()),
+        CatalogRequest::FormerIds => run(connection, now, records::former_ids()),
         CatalogRequest::Uploaders => identity::uploaders(connection),
         CatalogRequest::Renumber { path, version, number } => commit::renumber(connection, path, *version, *number),
-        CatalogRequest::Renew { id } => identity::renew(connection, *id),
+        CatalogRequest::Renew { id } => identity::renew(connection, now, *id),
         CatalogRequest::ReportSick { by, servers, lasting } => {
-            sick_reports::report(connection, now, *by, servers, *lasting)
+            run(connection, now, records::report_sick(*by, servers, *lasting))
         }
         CatalogRequest::Changes(request) => change_log::answer(connection, now, request),
-        CatalogRequest::AccessKeys(request) => {
-            access_keys::answer(connection, now, request).map(CatalogAnswer::AccessKeys)
-        }
+        CatalogRequest::AccessKeys(request) => run(connection, now, records::access_keys(request)),
         CatalogRequest::Clear { limit } => clearing::clear(connection, now, *limit, Duration::ZERO),
         CatalogRequest::ClearLater { limit, parts_after } => clearing::clear(connection, now, *limit, *parts_after),
         CatalogRequest::BucketSizes => sizes::sizes(connection),

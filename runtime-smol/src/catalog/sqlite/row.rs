@@ -5,6 +5,7 @@ use std::error::Error;
 use std::str::FromStr;
 
 use lode_core::address::ServerAddress;
+use lode_core::catalog::changes::Subject;
 use lode_core::catalog::{
     BlobId, Bucket, BucketLock, BucketVersioning, ContentType, Key, Metadata, Properties, Retention, SettingName,
     SettingValue, State, Stored, Version, VersionRecord, Versioning,
@@ -150,6 +151,12 @@ impl FromSql for Column<WallTime> {
     fn column_result(value: ValueRef<'_>) -> FromSqlResult<Self> {
         let Column(millis) = FromSql::column_result(value)?;
         Ok(Self(WallTime::from_millis(millis)))
+    }
+}
+
+impl FromSql for Column<Subject> {
+    fn column_result(value: ValueRef<'_>) -> FromSqlResult<Self> {
+        parsed(value.as_str()?).map(Self)
     }
 }
 

@@ -1,4 +1,4 @@
--- Schema 7: the table of multipart uploads, and the change log.
+-- Schema 7: the tables of multipart uploads and of records, and the change log.
 
 -- Uploads. Their parts count in the size of their bucket.
 
@@ -31,6 +31,41 @@ BEGIN
     INSERT INTO uploads_to_clear (upload) SELECT NEW.id WHERE NEW.ended IS NOT NULL ON CONFLICT DO NOTHING;
 END;
 
+-- The queues of the core's module `clearing`. `uploads_to_clear` keeps the suspects; it had the others with a prefix.
+
+CREATE TABLE unfinished_uploads (upload TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
+CREATE TABLE dead_uploads (upload TEXT PRIMARY KEY, until INTEGER NOT NULL) STRICT, WITHOUT ROWID;
+CREATE INDEX dead_uploads_by_time ON dead_uploads (until, upload);
+
+INSERT INTO unfinished_uploads SELECT substr(upload, 2) FROM uploads_to_clear WHERE upload GLOB 'g*';
+-- The dead ones begin their wait again.
+INSERT OR IGNORE INTO uploads_to_clear SELECT substr(upload, 14) FROM uploads_to_clear WHERE upload GLOB 'h*';
+DELETE FROM uploads_to_clear WHERE upload >= 'g';
+
+-- The core's module `records` has their kinds and values.
+
+CREATE TABLE records (kind TEXT, key TEXT, value TEXT NOT NULL, PRIMARY KEY (kind, key)) STRICT, WITHOUT ROWID;
+
+INSERT INTO records
+SELECT 'access key', id, json_object(
+    'secret', secret, 'name', name, 'access', access, 'is_enabled', json(iif(is_enabled, 'true', 'false')), 'created', created
+) FROM access_keys;
+INSERT INTO records
+SELECT 'recovery', 'last', json_object(
+    'servers', json_group_array(server), 'at', min(at),
+    'former_ids', json((SELECT json_group_array(printf('%016x', id)) FROM former_ids))
+) FROM read_servers HAVING count(*) > 0;
+
+DROP TABLE access_keys;
+DROP TABLE read_servers;
+DROP TABLE former_ids;
+DROP TABLE sick_reports;
+DROP TABLE lifecycle_turn;
+
+-- Only running API servers of earlier releases read this, and learn why they fail: the error quotes the wrong path.
+CREATE VIEW access_keys (id, secret, name, access, is_enabled, created) AS
+SELECT json_extract('{}', 'a later version of Lode has migrated the catalog: upgrade this API server as well'), 0, 0, 0, 0, 0;
+
 -- The change log.
 
 CREATE TABLE changes (
@@ -56,7 +91,7 @@ INSERT INTO changes (subject, revision, is_marked)
 SELECT 'bucket ' || name, 1, 1 FROM buckets b WHERE name NOT IN ('lode.buckets', 'lode.uploads')
     AND (name <> 'objects' OR old_versions IS NOT 0 OR EXISTS (SELECT 1 FROM bucket_settings WHERE bucket = b.id))
 UNION ALL
-SELECT 'key ' || id, 1, 1 FROM access_keys
+SELECT 'key ' || key, 1, 1 FROM records WHERE kind = 'access key'
 UNION ALL
 SELECT 'version ' || name || ' ' || version || ' ' || key, 1, 0 FROM versions JOIN buckets ON id = bucket
 WHERE instr(' ' || properties, ' s3-acl=') AND name <> 'lode.uploads';

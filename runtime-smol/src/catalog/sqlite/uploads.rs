@@ -135,10 +135,3 @@ pub(super) fn end_all(connection: &Connection, now: WallTime, bucket: &Bucket) -
     let end = "UPDATE uploads SET ended = ?2, bytes = 0 WHERE bucket = ?1 AND ended IS NULL";
     connection.execute(end, params![bucket.as_str(), row::time(now)?]).map(drop)
 }
-
-/// Forgets up to `limit` uploads that have ended long ago. Returns how many.
-pub(super) fn forget(connection: &Connection, now: WallTime, limit: usize) -> Result<usize> {
-    let mut delete = connection
-        .prepare_cached("DELETE FROM uploads WHERE id IN (SELECT id FROM uploads WHERE ended < ?1 LIMIT ?2)")?;
-    delete.execute([row::time(Upload::forgotten_before(now))?, row::limit(limit)])
-}

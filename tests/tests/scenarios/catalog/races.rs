@@ -5,9 +5,14 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use lode_core::address::ServerAddress;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Fate, Found, ObjectPath, State, Version, Written};
+use lode_core::catalog::{
+    CatalogAnswer, CatalogRequest, Fate, Found, KeyAnswer, KeyRequest, LifecycleRequest, ObjectPath, State, Version,
+    Written,
+};
 use lode_core::etag::ETag;
 use lode_core::id::Incarnation;
+use lode_core::s3::access::{Access, AccessKey};
+use lode_core::s3::signature::SecretKey;
 use lode_smol::catalog::Catalog;
 
 use super::{ask, blob, commit, object, path};
@@ -72,6 +77,31 @@ fn increment(catalog: &dyn Catalog, path: &ObjectPath, writer: u64, increments: 
         attempts += 1;
     }
     attempts
+}
+
+/// Many clients change the same record. One adds a key, and one takes the turn; and no report replaces that of another run.
+pub(crate) fn one_gets_a_record(handles: Handles<'_>) {
+    let (run, lasting) = (|racer: usize| Incarnation::new(racer as u64), Duration::from_secs(1_000_000));
+    let key = |racer| {
+        let (id, secret) = ("lode".parse().expect("an id"), SecretKey::new(format!("secret of {racer}")));
+        AccessKey::new(id, secret, String::new(), Access::FULL).expect("a key")
+    };
+    for _ in 0..5 {
+        let answers = race(handles, |racer| CatalogRequest::AccessKeys(KeyRequest::Add(key(racer))));
+        let done = CatalogAnswer::AccessKeys(KeyAnswer::Done);
+        assert_eq!(answers.iter().filter(|answer| **answer == done).count(), 1, "{answers:?}");
+        let answers = race(handles, |_| CatalogRequest::AccessKeys(KeyRequest::Remove { id: key(0).id }));
+        assert_eq!(answers.iter().filter(|answer| **answer == done).count(), 1, "{answers:?}");
+    }
+    let turns =
+        race(handles, |racer| CatalogRequest::Lifecycle(LifecycleRequest::TakeTurn { by: run(racer), lasting }));
+    assert_eq!(turns.iter().filter(|turn| **turn != CatalogAnswer::LifecycleTurn(None)).count(), 1, "{turns:?}");
+
+    let report = |racer, lasting| CatalogRequest::ReportSick { by: run(racer), servers: [].into(), lasting };
+    race(handles, |racer| report(RACERS + racer, Duration::from_millis(1)));
+    race(handles, |racer| report(racer, lasting));
+    let CatalogAnswer::SickReports(reports) = ask(&*handles[0], report(0, lasting)) else { panic!("no reports") };
+    assert_eq!(reports.iter().filter(|report| report.by < run(RACERS)).count(), RACERS);
 }
 
 /// Many clients claim the repair of a blob. One gets the claim, and another can get it after the first has released it.

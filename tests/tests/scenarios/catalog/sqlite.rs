@@ -30,6 +30,11 @@ fn no_increment_is_lost() {
 }
 
 #[test]
+fn of_many_who_change_a_record_one_does() {
+    races::one_gets_a_record(&two_handles(&Scratch::new()));
+}
+
+#[test]
 fn of_many_who_repair_one_does() {
     races::one_repairs(&two_handles(&Scratch::new()), some_or_all(30, 100));
 }

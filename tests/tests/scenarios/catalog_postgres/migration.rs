@@ -4,10 +4,13 @@ use std::time::Duration;
 
 use lode_core::address::ServerAddress;
 use lode_core::catalog::listing::{ListQuery, Listed, Page};
+use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{
-    CatalogAnswer, CatalogRequest, Fate, Found, Garbage, HeldBlob, State, Version, VersionRecord,
+    CatalogAnswer, CatalogRequest, Fate, Found, Garbage, HeldBlob, KeyRequest, State, Version, VersionRecord,
 };
 use lode_core::id::Incarnation;
+use lode_core::s3::access::{Access, AccessKey};
+use lode_core::s3::signature::SecretKey;
 use lode_core::time::WallTime;
 use lode_smol::catalog::Catalog as _;
 use lode_tests::postgres::Postgres;
@@ -113,6 +116,49 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
     assert_eq!(state(), before);
 }
 
+#[test]
+fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
+    let (id, secret) = ("lode".parse().expect("an id"), SecretKey::new(r#"a "secret" \ é"#.into()));
+    let mut key = AccessKey::new(id, secret, r#"{"a": 1}"#.into(), Access::FULL).expect("a key");
+    key.is_enabled = false;
+    ask(CatalogRequest::AccessKeys(KeyRequest::Add(key)));
+    let servers: Vec<ServerAddress> =
+        ["10.0.0.1:1", "[::1]:1"].map(|server| server.parse().expect("an address")).into();
+    let renew = |id| ask(CatalogRequest::Renew { id: CatalogId::new(id) });
+    renew(3);
+    ask(CatalogRequest::NoteReading { servers: servers.clone() });
+    renew(u64::MAX);
+    renew(4);
+    let keys = || ask(CatalogRequest::AccessKeys(KeyRequest::Read { only: None }));
+    let before = keys();
+    postgres.sql(
+        &database,
+        "INSERT INTO lode.unfinished_uploads VALUES ('bb'); INSERT INTO lode.dead_uploads VALUES ('aa', 1)",
+    );
+
+    postgres.sql(&database, UNDO_7);
+    let column =
+        |name, table| postgres.sql(&database, &format!("SELECT array_agg({name} ORDER BY {name}) FROM lode.{table}"));
+    assert_eq!(
+        postgres.sql(&database, "SELECT id, secret, is_enabled FROM lode.access_keys"),
+        r#"lode|a "secret" \ é|f"#
+    );
+    assert_eq!(column("id", "former_ids"), "{-1,3}");
+    assert_eq!(column("upload", "uploads_to_clear"), "{aa,gbb}");
+    postgres.sql(&database, "INSERT INTO lode.uploads_to_clear VALUES ('h000000000001aa', 1), ('h000000000002cc', 1)");
+
+    assert_eq!(keys(), before);
+    let read = ask(CatalogRequest::Reading);
+    assert!(
+        matches!(&read, CatalogAnswer::Reading(Some(read)) if read.servers == servers.into_iter().collect()),
+        "{read:?}"
+    );
+    assert_eq!(ask(CatalogRequest::FormerIds), CatalogAnswer::FormerIds([3, u64::MAX].map(CatalogId::new).into()));
+    assert_eq!([column("upload", "uploads_to_clear"), column("upload", "unfinished_uploads")], ["{aa,cc}", "{bb}"]);
+}
+
 const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");
 
 #[test]
@@ -150,10 +196,13 @@ fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
         "PERFORM is_stale FROM lode.identity",
         "UPDATE lode.buckets SET retention = 3",
         "INSERT INTO lode.bucket_settings VALUES ('objects', 'object-lock', '')",
+        "INSERT INTO lode.bucket_settings VALUES ('objects', 'policy', '')",
+        "UPDATE lode.properties SET properties = ''",
+        "PERFORM secret FROM lode.access_keys WHERE id = 'lode'",
     ] {
         let tried = format!(
             "CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $$ BEGIN
-                 {statement}; RETURN 'it works';
+                 SET lode.mark = 'of an earlier server'; {statement}; RETURN 'it works';
              EXCEPTION WHEN raise_exception THEN RETURN SQLERRM; END $$;
              SELECT pg_temp.try()"
         );

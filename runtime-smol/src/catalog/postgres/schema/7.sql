@@ -1,4 +1,4 @@
--- Version 7: the table of multipart uploads, and the change log. 7_undo.sql is the way back.
+-- Version 7: the tables of multipart uploads and of records, and the change log. 7_undo.sql is the way back.
 
 DO $$ BEGIN
     IF to_regclass('lode.changes') IS NOT NULL THEN
@@ -19,6 +19,23 @@ BEGIN
     END LOOP;
 END $$;
 CREATE FUNCTION lode.clock_millis() RETURNS BIGINT LANGUAGE sql VOLATILE AS $$ SELECT lode.now_millis() $$;
+
+-- They change settings, tags and ACLs without the clock. All servers have a mark, and only later ones name their version.
+CREATE FUNCTION lode.refuse_earlier_server() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+    PERFORM lode.now_millis();
+    RETURN NULL;
+END $$;
+DO $$ DECLARE
+    logged TEXT;
+BEGIN
+    FOREACH logged IN ARRAY ARRAY['buckets', 'bucket_settings', 'bucket_versioning', 'properties'] LOOP
+        EXECUTE format($trigger$
+            CREATE TRIGGER refuse_earlier_server BEFORE INSERT OR UPDATE OR DELETE ON lode.%I FOR EACH STATEMENT
+            WHEN (current_setting('lode.mark', true) <> '' AND coalesce(current_setting('lode.version', true), '') = '')
+            EXECUTE FUNCTION lode.refuse_earlier_server()
+        $trigger$, logged);
+    END LOOP;
+END $$;
 
 -- Uploads. Their parts count in the size of their bucket.
 
@@ -83,6 +100,35 @@ BEGIN
 END $$;
 CREATE TRIGGER upload_changed AFTER INSERT OR UPDATE ON lode.uploads FOR EACH ROW EXECUTE FUNCTION lode.upload_changed();
 
+-- The queues of the core's module `clearing`. `uploads_to_clear` keeps the suspects; it had the others with a prefix.
+
+CREATE TABLE lode.unfinished_uploads (upload TEXT COLLATE "C" PRIMARY KEY);
+CREATE TABLE lode.dead_uploads (upload TEXT COLLATE "C" PRIMARY KEY, until BIGINT NOT NULL);
+CREATE INDEX dead_uploads_by_time ON lode.dead_uploads (until, upload);
+
+LOCK TABLE lode.uploads_to_clear, lode.access_keys, lode.read_servers, lode.former_ids;
+INSERT INTO lode.unfinished_uploads SELECT substr(upload, 2) FROM lode.uploads_to_clear WHERE upload LIKE 'g%';
+-- The dead ones begin their wait again.
+INSERT INTO lode.uploads_to_clear SELECT substr(upload, 14), 1 FROM lode.uploads_to_clear WHERE upload LIKE 'h%'
+ON CONFLICT DO NOTHING;
+DELETE FROM lode.uploads_to_clear WHERE upload >= 'g';
+
+-- The core's module `records` has their kinds and values.
+
+CREATE TABLE lode.records (kind TEXT COLLATE "C", key TEXT COLLATE "C", value TEXT NOT NULL, PRIMARY KEY (kind, key));
+
+INSERT INTO lode.records SELECT 'access key', id, to_jsonb(k) - 'id' FROM lode.access_keys k;
+INSERT INTO lode.records
+SELECT 'recovery', 'last', json_build_object(
+    'servers', json_agg(server), 'at', min(at), 'former_ids', ARRAY(SELECT lpad(to_hex(id), 16, '0') FROM lode.former_ids)
+) FROM lode.read_servers HAVING count(*) > 0;
+
+DROP TABLE lode.access_keys, lode.read_servers, lode.former_ids, lode.sick_reports, lode.lifecycle_turn;
+
+-- Only running API servers of earlier releases read this, and learn why they fail.
+CREATE VIEW lode.access_keys (id, secret, name, access, is_enabled, created) AS
+SELECT lode.now_millis()::text, '', '', '', false, 0::bigint;
+
 -- The change log.
 
 CREATE TABLE lode.changes (
@@ -99,7 +145,7 @@ INSERT INTO lode.changes (subject, revision, is_marked)
 SELECT 'bucket ' || bucket, 1, TRUE FROM lode.buckets b WHERE bucket NOT IN ('lode.buckets', 'lode.uploads')
     AND (bucket <> 'objects' OR retention IS DISTINCT FROM 0 OR EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = b.bucket))
 UNION ALL
-SELECT 'key ' || id, 1, TRUE FROM lode.access_keys
+SELECT 'key ' || key, 1, TRUE FROM lode.records WHERE kind = 'access key'
 UNION ALL
 SELECT 'version ' || k.bucket || ' ' || l.version || ' ' || k.key, 1, FALSE
 FROM lode.properties p JOIN lode.blobs l USING (blob) JOIN lode.keys k ON k.id = l.key_id

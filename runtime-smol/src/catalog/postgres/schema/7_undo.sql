@@ -14,6 +14,33 @@ UPDATE lode.uploads SET ended = 0, bytes = 0 WHERE ended IS NULL;
 DROP TABLE lode.uploads, lode.changes;
 -- The trigger that counts the sizes of buckets goes on using add_size, so that one stays.
 DROP FUNCTION lode.upload_changed, lode.clock_millis;
+DROP FUNCTION lode.refuse_earlier_server CASCADE;
+
+INSERT INTO lode.uploads_to_clear
+SELECT 'g' || upload, 1 FROM lode.unfinished_uploads UNION ALL SELECT upload, 1 FROM lode.dead_uploads ON CONFLICT DO NOTHING;
+
+DROP VIEW lode.access_keys;
+CREATE TABLE lode.access_keys (
+    id TEXT COLLATE "C" PRIMARY KEY,
+    secret TEXT NOT NULL,
+    name TEXT NOT NULL,
+    access TEXT NOT NULL,
+    is_enabled BOOLEAN NOT NULL,
+    created BIGINT NOT NULL
+);
+CREATE TABLE lode.read_servers (server TEXT COLLATE "C" PRIMARY KEY, at BIGINT NOT NULL);
+CREATE TABLE lode.former_ids (id BIGINT PRIMARY KEY);
+CREATE TABLE lode.sick_reports (reporter BIGINT PRIMARY KEY, servers TEXT[] NOT NULL, until BIGINT NOT NULL);
+CREATE TABLE lode.lifecycle_turn (id BIGINT PRIMARY KEY CHECK (id = 1), holder BIGINT NOT NULL, until BIGINT NOT NULL);
+
+INSERT INTO lode.access_keys
+SELECT key, secret, name, access, is_enabled, created
+FROM lode.records, json_populate_record(NULL::lode.access_keys, value::json) WHERE kind = 'access key';
+INSERT INTO lode.read_servers
+SELECT json_array_elements_text(value::json -> 'servers'), (value::json ->> 'at')::bigint FROM lode.records WHERE kind = 'recovery';
+INSERT INTO lode.former_ids
+SELECT ('x' || json_array_elements_text(value::json -> 'former_ids'))::bit(64)::bigint FROM lode.records WHERE kind = 'recovery';
+DROP TABLE lode.records, lode.unfinished_uploads, lode.dead_uploads;
 
 ALTER FUNCTION lode.millis RENAME TO clock_millis;
 DO $$ DECLARE

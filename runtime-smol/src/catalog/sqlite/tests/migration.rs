@@ -3,9 +3,11 @@
 use super::*;
 use lode_core::catalog::listing::{ListQuery, Listed};
 use lode_core::catalog::stale::{CatalogId, CatalogStanding};
-use lode_core::catalog::{BucketSize, LifecycleRequest};
+use lode_core::catalog::{BucketSize, KeyAnswer, KeyRequest, LifecycleRequest};
 use lode_core::catalog::{Fate, Found, Garbage, HeldBlob, VersionRecord};
 use lode_core::id::Incarnation;
+use lode_core::s3::access::{Access, AccessKey};
+use lode_core::s3::signature::SecretKey;
 use lode_core::time::WallTime;
 use rusqlite::params;
 use std::time::Duration;
@@ -153,6 +155,39 @@ fn what_schema_5_kept_in_special_rows_still_holds() {
     assert_eq!(answer(remove()), CatalogAnswer::Removed(None));
     answer(CatalogRequest::HoldPieces { hold: false });
     assert!(matches!(answer(remove()), CatalogAnswer::Removed(Some(_))));
+}
+
+#[test]
+fn the_small_tables_of_schema_6_become_records_and_queues() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog");
+    make_with_schema_5(&file);
+    let connection = rusqlite::Connection::open(&file).unwrap();
+    let columns = "ALTER TABLE versions ADD properties TEXT; ALTER TABLE listed ADD s3_tag TEXT; ALTER TABLE listed ADD storage_class TEXT";
+    let rows = r#"
+        INSERT INTO access_keys VALUES ('lode', 'a "secret" \ é', '{"a": 1}', 'full', 0, 7);
+        INSERT INTO read_servers VALUES ('10.0.0.1:1', 5), ('[::1]:1', 5);
+        INSERT INTO former_ids VALUES (3), (-1);
+        INSERT INTO uploads_to_clear VALUES ('aa'), ('gbb'), ('h000000000001aa'), ('h000000000002cc');
+        PRAGMA user_version = 6"#;
+    for script in [columns, include_str!("../schema_6.sql"), &rows.replace("full", &Access::FULL.to_string())] {
+        connection.execute_batch(script).unwrap();
+    }
+    let catalog = open(&file);
+    let answer = |request| ask(&catalog, request).unwrap();
+
+    let (secret, name) = (SecretKey::new(r#"a "secret" \ é"#.into()), r#"{"a": 1}"#.into());
+    let mut key = AccessKey::new("lode".parse().unwrap(), secret, name, Access::FULL).unwrap();
+    (key.is_enabled, key.created) = (false, WallTime::from_millis(7));
+    let keys = answer(CatalogRequest::AccessKeys(KeyRequest::Read { only: None }));
+    assert_eq!(keys, CatalogAnswer::AccessKeys(KeyAnswer::Keys(vec![key])));
+    assert!(matches!(answer(CatalogRequest::Reading), CatalogAnswer::Reading(Some(read)) if read.servers.len() == 2));
+    assert_eq!(answer(CatalogRequest::FormerIds), CatalogAnswer::FormerIds([3, u64::MAX].map(CatalogId::new).into()));
+    let text = |select: &str| connection.query_row(select, (), |row| row.get::<_, String>(0));
+    assert_eq!(text("SELECT group_concat(upload) FROM uploads_to_clear").unwrap(), "aa,cc");
+    assert_eq!(text("SELECT group_concat(upload) FROM unfinished_uploads").unwrap(), "bb");
+    let of_an_old_server = text("SELECT secret FROM access_keys WHERE id = 'lode'").unwrap_err().to_string();
+    assert!(of_an_old_server.contains("upgrade this API server"), "{of_an_old_server}");
 }
 
 #[test]

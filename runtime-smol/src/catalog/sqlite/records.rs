@@ -1,0 +1,30 @@
+//! The table of [records](lode_core::catalog::records). Writes run inside a transaction, so no other request is faster.
+
+use lode_core::catalog::records::Procedure;
+use lode_core::time::WallTime;
+use rusqlite::types::Type;
+use rusqlite::{Connection, Row, params};
+
+type Result<T> = std::result::Result<T, rusqlite::Error>;
+
+const READ_ALL: &str = "SELECT key, value FROM records WHERE kind = ?1";
+const READ: &str = "SELECT key, value FROM records WHERE kind = ?1 AND key = ?2";
+const PUT: &str = "INSERT OR REPLACE INTO records (kind, key, value) VALUES (?1, ?2, ?3)";
+const REMOVE: &str = "DELETE FROM records WHERE kind = ?1 AND key = ?2";
+
+pub(super) fn run<T>(connection: &Connection, now: WallTime, procedure: Procedure<'_, T>) -> Result<T> {
+    let (kind, record) = (procedure.kind, |row: &Row<'_>| Ok((row.get(0)?, row.get(1)?)));
+    let found = match procedure.key {
+        Some(key) => connection.prepare_cached(READ)?.query_map([kind, key], record)?.collect::<Result<_>>()?,
+        None => connection.prepare_cached(READ_ALL)?.query_map([kind], record)?.collect::<Result<_>>()?,
+    };
+    let damaged = |error| rusqlite::Error::FromSqlConversionFailure(1, Type::Text, Box::new(error));
+    let (writes, answer) = procedure.decide(now, found).map_err(damaged)?;
+    for write in writes {
+        match write.new {
+            Some(value) => connection.prepare_cached(PUT)?.execute(params![kind, write.key, value])?,
+            None => connection.prepare_cached(REMOVE)?.execute(params![kind, write.key])?,
+        };
+    }
+    Ok(answer)
+}
