@@ -62,9 +62,10 @@ DROP TABLE former_ids;
 DROP TABLE sick_reports;
 DROP TABLE lifecycle_turn;
 
--- Only running API servers of earlier releases read this, and learn why they fail: the error quotes the wrong path.
+-- Running API servers of earlier releases must see that a key is revoked. If this failed, they would go on with the keys they know.
 CREATE VIEW access_keys (id, secret, name, access, is_enabled, created) AS
-SELECT json_extract('{}', 'a later version of Lode has migrated the catalog: upgrade this API server as well'), 0, 0, 0, 0, 0;
+SELECT key, value ->> 'secret', value ->> 'name', value ->> 'access', value ->> 'is_enabled', value ->> 'created'
+FROM records WHERE kind = 'access key';
 
 -- The change log.
 

@@ -138,13 +138,15 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
         "INSERT INTO lode.unfinished_uploads VALUES ('bb'); INSERT INTO lode.dead_uploads VALUES ('aa', 1)",
     );
 
+    let as_in_version_6 = || postgres.sql(&database, "SELECT id, secret, is_enabled FROM lode.access_keys");
+    assert_eq!(as_in_version_6(), r#"lode|a "secret" \ é|f"#);
+    let can_write = "SELECT pg_relation_is_updatable('lode.access_keys', true) > 0";
+    assert_eq!(postgres.sql(&database, can_write), "f");
+
     postgres.sql(&database, UNDO_7);
     let column =
         |name, table| postgres.sql(&database, &format!("SELECT array_agg({name} ORDER BY {name}) FROM lode.{table}"));
-    assert_eq!(
-        postgres.sql(&database, "SELECT id, secret, is_enabled FROM lode.access_keys"),
-        r#"lode|a "secret" \ é|f"#
-    );
+    assert_eq!(as_in_version_6(), r#"lode|a "secret" \ é|f"#);
     assert_eq!(column("id", "former_ids"), "{-1,3}");
     assert_eq!(column("upload", "uploads_to_clear"), "{aa,gbb}");
     postgres.sql(&database, "INSERT INTO lode.uploads_to_clear VALUES ('h000000000001aa', 1), ('h000000000002cc', 1)");
@@ -198,7 +200,6 @@ fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
         "INSERT INTO lode.bucket_settings VALUES ('objects', 'object-lock', '')",
         "INSERT INTO lode.bucket_settings VALUES ('objects', 'policy', '')",
         "UPDATE lode.properties SET properties = ''",
-        "PERFORM secret FROM lode.access_keys WHERE id = 'lode'",
     ] {
         let tried = format!(
             "CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $$ BEGIN

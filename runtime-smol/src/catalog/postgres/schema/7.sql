@@ -125,9 +125,11 @@ SELECT 'recovery', 'last', json_build_object(
 
 DROP TABLE lode.access_keys, lode.read_servers, lode.former_ids, lode.sick_reports, lode.lifecycle_turn;
 
--- Only running API servers of earlier releases read this, and learn why they fail.
-CREATE VIEW lode.access_keys (id, secret, name, access, is_enabled, created) AS
-SELECT lode.now_millis()::text, '', '', '', false, 0::bigint;
+-- Running API servers of earlier releases must see that a key is revoked. If this failed, they would go on with the keys they know.
+CREATE VIEW lode.access_keys AS
+SELECT key AS id, members.*
+FROM lode.records, json_to_record(value::json) members (secret TEXT, name TEXT, access TEXT, is_enabled BOOLEAN, created BIGINT)
+WHERE kind = 'access key';
 
 -- The change log.
 

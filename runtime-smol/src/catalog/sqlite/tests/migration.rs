@@ -186,8 +186,9 @@ fn the_small_tables_of_schema_6_become_records_and_queues() {
     let text = |select: &str| connection.query_row(select, (), |row| row.get::<_, String>(0));
     assert_eq!(text("SELECT group_concat(upload) FROM uploads_to_clear").unwrap(), "aa,cc");
     assert_eq!(text("SELECT group_concat(upload) FROM unfinished_uploads").unwrap(), "bb");
-    let of_an_old_server = text("SELECT secret FROM access_keys WHERE id = 'lode'").unwrap_err().to_string();
-    assert!(of_an_old_server.contains("upgrade this API server"), "{of_an_old_server}");
+    let of_an_old_server = "SELECT secret FROM access_keys WHERE id = 'lode' AND is_enabled = 0 AND created = 7";
+    assert_eq!(text(of_an_old_server).unwrap(), r#"a "secret" \ é"#);
+    assert!(connection.execute("DELETE FROM access_keys", ()).is_err());
 }
 
 #[test]
