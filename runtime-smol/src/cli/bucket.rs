@@ -145,7 +145,7 @@ fn table(buckets: &Buckets, sizes: &Sizes) -> String {
 /// What Lode itself uses this bucket for. Such a bucket is hidden from S3 clients, but takes space.
 fn internal_use(bucket: &str) -> Option<&'static str> {
     if bucket == NOTES {
-        Some("internal: versioning and locks of the other buckets")
+        Some("internal: the change log")
     } else if bucket == Bucket::uploads().as_str() {
         Some("internal: parts of S3 uploads")
     } else {
@@ -170,7 +170,7 @@ mod tests {
     fn buckets_of_lode_itself_are_explained() {
         let body = r#"{"buckets":[{"name":"lode.buckets","old_versions":0},{"name":"lode.uploads","old_versions":0}]}"#;
         let told = table(&serde_json::from_str(body).unwrap(), &Sizes::default());
-        let ends = ["", "internal: versioning and locks of the other buckets", "internal: parts of S3 uploads"];
+        let ends = ["", "internal: the change log", "internal: parts of S3 uploads"];
         assert!(told.lines().zip(ends).all(|(line, end)| line.ends_with(end)), "{told}");
     }
 
