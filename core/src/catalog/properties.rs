@@ -1,5 +1,6 @@
 //! Properties: what Lode stores with an object besides its content type and metadata.
 
+use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use core::fmt;
@@ -171,6 +172,18 @@ impl Properties {
     }
 
     fn add(&mut self, name: &str, value: &str, most_bytes: usize) -> Result<(), PropertiesError> {
+        let name = self.check_new(name, value)?;
+        let others = self.iter().map(|(name, value)| text_bytes(name, value) + 1).sum::<usize>();
+        let bytes = others + text_bytes(&name, value);
+        if bytes > most_bytes {
+            return Err(PropertiesError::TooMuch { bytes, most_bytes });
+        }
+        self.0.insert(name, value.to_string());
+        Ok(())
+    }
+
+    /// Returns the name in lower case.
+    fn check_new(&self, name: &str, value: &str) -> Result<String, PropertiesError> {
         let name = name.to_ascii_lowercase();
         if name.is_empty() || !name.bytes().all(is_token_byte) {
             return Err(PropertiesError::Name { name: shortened(&name) });
@@ -181,13 +194,7 @@ impl Properties {
         if self.0.contains_key(&name) {
             return Err(PropertiesError::Twice { name });
         }
-        let others = self.iter().map(|(name, value)| text_bytes(name, value) + 1).sum::<usize>();
-        let bytes = others + text_bytes(&name, value);
-        if bytes > most_bytes {
-            return Err(PropertiesError::TooMuch { bytes, most_bytes });
-        }
-        self.0.insert(name, value.to_string());
-        Ok(())
+        Ok(name)
     }
 
     /// The value of a property. `name` must be in lower case.
@@ -217,7 +224,7 @@ impl fmt::Display for Properties {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (at, (name, value)) in self.iter().enumerate() {
             let separator = if at == 0 { "" } else { " " };
-            write!(f, "{separator}{name}={}", escape_except(value.as_bytes(), stays_bare))?;
+            [separator, name, "=", &escaped(value)].into_iter().try_for_each(|text| f.write_str(text))?;
         }
         Ok(())
     }
@@ -235,14 +242,20 @@ impl FromStr for Properties {
         if text.len() > MAX_PROPERTIES_BYTES {
             return Err(PropertiesError::TooMuch { bytes: text.len(), most_bytes: MAX_PROPERTIES_BYTES });
         }
+        let mut before = "";
         for entry in text.split(' ') {
-            let (name, value) = entry.split_once('=').ok_or(PropertiesError::Text)?;
-            let value = unescape(value.as_bytes()).map_err(|_| PropertiesError::Text)?;
+            let (name, written) = entry.split_once('=').ok_or(PropertiesError::Text)?;
+            let value = unescape(written.as_bytes()).map_err(|_| PropertiesError::Text)?;
             let value = str::from_utf8(&value).map_err(|_| PropertiesError::Text)?;
-            properties.add(name, value, MAX_PROPERTIES_BYTES)?;
+            let in_lower_case = properties.check_new(name, value)?;
+            // Refuse other spellings of the same properties, so that each set has exactly one text.
+            if in_lower_case != name || name < before || escaped(value) != written {
+                return Err(PropertiesError::Text);
+            }
+            properties.0.insert(in_lower_case, value.to_string());
+            before = name;
         }
-        // Refuse other spellings of the same properties, so that each set has exactly one text.
-        if properties.to_string() == text { Ok(properties) } else { Err(PropertiesError::Text) }
+        Ok(properties)
     }
 }
 
@@ -292,6 +305,10 @@ fn is_header_text(text: &str) -> bool {
 
 const fn stays_bare(byte: u8) -> bool {
     byte.is_ascii_graphic() && byte != b'%'
+}
+
+fn escaped(value: &str) -> Cow<'_, str> {
+    if value.bytes().all(stays_bare) { value.into() } else { escape_except(value.as_bytes(), stays_bare).into() }
 }
 
 /// Length of one entry in the text format.

@@ -83,8 +83,8 @@ impl FromStr for S3ETag {
     fn from_str(text: &str) -> Result<Self, ParseS3ETagError> {
         let text = text.trim();
         let bare = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(text);
-        if let Ok(checksum) = bare.strip_suffix(ONE_PART).unwrap_or(bare).parse() {
-            return Ok(Self::Checksum(checksum));
+        if let Some(checksum) = hex::read(bare.strip_suffix(ONE_PART).unwrap_or(bare)) {
+            return Ok(Self::Checksum(Checksum::new(checksum)));
         }
         let tag = match bare.split_once('-') {
             Some((md5, count)) => {

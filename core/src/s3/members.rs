@@ -92,8 +92,11 @@ impl Values {
 
 /// Refuses a request with a header or parameter that this operation does not carry out.
 pub(super) fn check_head(operation: &str, head: &RequestHead<'_>) -> Result<(), S3Error> {
+    let has_query = head.raw_parameters().next().is_some();
     refuse(of_operation(operation), |name, values| {
-        let in_query = |name| head.parameter(name).is_ok_and(|value| value.is_some_and(|value| values.include(&value)));
+        let in_query = |name| {
+            has_query && head.parameter(name).is_ok_and(|value| value.is_some_and(|value| values.include(&value)))
+        };
         match name.strip_prefix('?') {
             Some(name) => in_query(name),
             None => head.values(name).any(|value| values.include(&String::from_utf8_lossy(value))) || in_query(name),

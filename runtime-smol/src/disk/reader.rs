@@ -417,11 +417,13 @@ impl Opened {
         let file_bytes = u64::try_from(stat.st_size).unwrap_or(0);
         let mut held_from = if file_bytes <= whole_bytes { 0 } else { file_bytes.saturating_sub(TAIL_BYTES) };
         let mut held = source.read(Vec::new(), held_from..file_bytes).await?;
-        if let Err(TailError::MoreNeeded(bytes)) = decode_tail(&held, file_bytes) {
+        let mut decoded = decode_tail(&held, file_bytes);
+        if let Err(TailError::MoreNeeded(bytes)) = decoded {
             held_from = file_bytes.saturating_sub(bytes as u64);
             held = source.read(held, held_from..file_bytes).await?;
+            decoded = decode_tail(&held, file_bytes);
         }
-        let (tail, table) = decode_tail(&held, file_bytes).map_err(|error| source.tail_error(error, file_bytes))?;
+        let (tail, table) = decoded.map_err(|error| source.tail_error(error, file_bytes))?;
         let table = table.map_or_else(TablePart::default, |entries| TablePart::new(0, entries.to_vec()));
         Ok(Self { source, state: FileState::from(&stat), tail, table, held, held_from })
     }

@@ -102,6 +102,13 @@ proptest! {
         prop_assert_eq!(text.parse(), Ok(properties));
     }
 
+    #[test]
+    fn a_text_that_is_read_is_the_one_that_is_written(text in "[abA]{1,2}=(b|é|=|%25|%62|%0a|%C3%A9){0,3}( [abA]{1,2}=(b|%20|%25){0,3}){0,2}") {
+        if let Ok(properties) = text.parse::<Properties>() {
+            prop_assert_eq!(properties.to_string(), text);
+        }
+    }
+
     /// A client gets back exactly what it sent, or the request is refused.
     #[test]
     fn headers_come_back_as_they_were(values in vec(("[a-z]{0,3}[^\\r\\n]{0,20}", 0..5_usize), 0..5)) {

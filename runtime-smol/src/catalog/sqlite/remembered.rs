@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Found, ObjectPath};
+use lode_core::catalog::{Bucket, BucketSettings, CatalogAnswer, CatalogRequest, Found, ObjectPath};
 use lru::LruCache;
 
 use super::changes::{Changes, Moment};
@@ -13,7 +13,10 @@ use super::changes::{Changes, Moment};
 /// Number of keys whose current version is cached. Each entry takes some hundred bytes, and 4 KiB at most.
 const KEYS: NonZeroUsize = NonZeroUsize::new(4096).unwrap();
 
-/// The current versions of the most recently read keys.
+/// Number of buckets whose settings are cached. Every PUT reads them, and many begin between two commits.
+const BUCKETS: NonZeroUsize = NonZeroUsize::new(16).unwrap();
+
+/// The current versions of the most recently read keys, and the settings of some buckets.
 #[derive(Debug)]
 pub(super) struct Remembered {
     changes: Changes,
@@ -25,12 +28,13 @@ struct Answers {
     /// The state of the catalog for which all cached answers are valid.
     at: Option<Moment>,
     by_key: LruCache<ObjectPath, Option<Found>>,
+    by_bucket: LruCache<Bucket, Option<BucketSettings>>,
 }
 
 impl Remembered {
     /// Creates an empty cache for the catalog at `path`, which must be open already and must stay open.
     pub(super) fn new(path: &Path) -> io::Result<Self> {
-        let answers = Mutex::new(Answers { at: None, by_key: LruCache::new(KEYS) });
+        let answers = Mutex::new(Answers { at: None, by_key: LruCache::new(KEYS), by_bucket: LruCache::new(BUCKETS) });
         Ok(Self { changes: Changes::of(path)?, answers })
     }
 
@@ -40,15 +44,17 @@ impl Remembered {
         request: &CatalogRequest,
         read: impl FnOnce() -> Result<CatalogAnswer, E>,
     ) -> Result<CatalogAnswer, E> {
-        let CatalogRequest::Read { path, version: None } = request else { return read() };
+        if !matches!(request, CatalogRequest::Read { version: None, .. } | CatalogRequest::BucketConfiguration { .. }) {
+            return read();
+        }
         let before = self.changes.now();
-        if let Some(found) = before.and_then(|now| self.answers().find(now, path)) {
-            return Ok(CatalogAnswer::Found(found));
+        if let Some(answer) = before.and_then(|now| self.answers().find(now, request)) {
+            return Ok(answer);
         }
         let answer = read()?;
         // If the state is the same before and after the read, the answer belongs to that state.
-        if let (CatalogAnswer::Found(found), Some(now)) = (&answer, before.filter(|_| before == self.changes.now())) {
-            self.answers().note(now, path, found);
+        if let Some(now) = before.filter(|_| before == self.changes.now()) {
+            self.answers().note(now, request, &answer);
         }
         Ok(answer)
     }
@@ -59,15 +65,30 @@ impl Remembered {
 }
 
 impl Answers {
-    fn find(&mut self, now: Moment, path: &ObjectPath) -> Option<Option<Found>> {
-        if self.at == Some(now) { self.by_key.get(path).cloned() } else { None }
+    fn find(&mut self, now: Moment, request: &CatalogRequest) -> Option<CatalogAnswer> {
+        if self.at != Some(now) {
+            return None;
+        }
+        if let CatalogRequest::Read { path, .. } = request {
+            return self.by_key.get(path).cloned().map(CatalogAnswer::Found);
+        }
+        let CatalogRequest::BucketConfiguration { bucket } = request else { return None };
+        self.by_bucket.get(bucket).cloned().map(CatalogAnswer::BucketSettings)
     }
 
-    fn note(&mut self, now: Moment, path: &ObjectPath, found: &Option<Found>) {
+    fn note(&mut self, now: Moment, request: &CatalogRequest, answer: &CatalogAnswer) {
         if self.at != Some(now) {
             self.by_key.clear();
+            self.by_bucket.clear();
             self.at = Some(now);
         }
-        self.by_key.put(path.clone(), found.clone());
+        if let (CatalogRequest::Read { path, .. }, CatalogAnswer::Found(found)) = (request, answer) {
+            self.by_key.put(path.clone(), found.clone());
+        }
+        if let (CatalogRequest::BucketConfiguration { bucket }, CatalogAnswer::BucketSettings(settings)) =
+            (request, answer)
+        {
+            self.by_bucket.put(bucket.clone(), settings.clone());
+        }
     }
 }

@@ -22,11 +22,22 @@ fn nothing_is_read_twice_until_somebody_writes() {
         assert_eq!(answer, Ok(CatalogAnswer::Found(None)));
         reads.get()
     };
+    let read_settings = || {
+        let answer = remembered.or_read(&CatalogRequest::BucketConfiguration { bucket: path("a").bucket }, || {
+            reads.set(reads.get() + 1);
+            Ok::<_, ()>(CatalogAnswer::BucketSettings(None))
+        });
+        assert_eq!(answer, Ok(CatalogAnswer::BucketSettings(None)));
+        reads.get()
+    };
     assert_eq!([read("a"), read("a"), read("b"), read("a"), read("b")], [1, 1, 2, 2, 2]);
     for (written, writer) in (1..).zip([&one, &other, &one]) {
         writer.execute("INSERT INTO numbers VALUES (1)", ()).unwrap();
         assert_eq!([read("a"), read("a")], [2 + written; 2], "somebody has written");
     }
+    assert_eq!([read_settings(), read_settings()], [6, 6]);
+    other.execute("INSERT INTO numbers VALUES (1)", ()).unwrap();
+    assert_eq!([read("a"), read_settings(), read_settings()], [7, 8, 8]);
 }
 
 #[test]

@@ -3,14 +3,16 @@
 
 use http_types::headers::HeaderValues;
 use http_types::{Method, Request, Version};
+use lode_core::inventory::Notes;
 
 use super::{BeyondAscii, Expectation, Meaning, RequestLine};
 
 /// Longer headers are not cached, so that an idle connection uses little memory.
 const CACHED_BYTES_MAX: usize = 1024;
 
-/// Headers that clients with a signature change each time. Nothing else in the [`Meaning`] depends on them.
-const CHANGING: [&str; 2] = ["authorization", "x-amz-date"];
+/// Headers that clients with a signature change each time, and those that describe a new blob to a data server. Nothing else
+/// in the [`Meaning`] depends on them.
+const CHANGING: [&str; 4] = ["authorization", "x-amz-date", Notes::DESCRIPTION, Notes::PROPERTIES];
 
 /// The last head of a connection, without its target.
 #[derive(Debug, Default)]

@@ -107,7 +107,7 @@ fn similar_heads() -> impl Strategy<Value = Vec<String>> {
         Just("Content-Length: 7".to_owned()),
         Just("X: y".to_owned()),
         Just(format!("X: {}", "y".repeat(1024))),
-        "(Authorization|authorization|X-Amz-Date): ?(a|b |é|)",
+        "(Authorization|authorization|X-Amz-Date|lode-description|lode-properties): ?(a|b |é|)",
     ];
     let headers = proptest::collection::vec(header, 0..4).prop_map(|headers| headers.join("\r\n"));
     let head = (method, target, version, headers).prop_map(|(method, target, version, headers)| {
@@ -125,9 +125,8 @@ proptest! {
             let told = |head: Result<RequestHead, RequestError>| {
                 head.map(|RequestHead { request, target, framing, expects_continue, keep_alive }| {
                     let values = |name| request.header(name).map(ToString::to_string);
-                    let headers =
-                        ["host", "x", "connection", "content-length", "expect", "authorization", "x-amz-date"]
-                            .map(values);
+                    let changing = ["authorization", "x-amz-date", "lode-description", "lode-properties"].map(values);
+                    let headers = (["host", "x", "connection", "content-length", "expect"].map(values), changing);
                     let beyond = request.ext().get::<BeyondAscii>().map(|BeyondAscii(all)| all.clone());
                     let line = (request.method(), request.version(), target);
                     (line, headers, beyond, framing, expects_continue, keep_alive)
