@@ -7,6 +7,9 @@ DO $$ BEGIN
     END IF;
 END $$;
 
+-- Writes of running servers take these first. To lock them later could deadlock.
+LOCK TABLE lode.keys, lode.versions, lode.buckets;
+
 -- Running API servers of version 6 write no change log, so they must stop. They read the clock for every commit and removal.
 ALTER FUNCTION lode.clock_millis RENAME TO millis;
 DO $$ DECLARE
