@@ -29,11 +29,12 @@ fn no_reader_sees_an_older_version_after_a_newer_one() {
     wait::until_true(Duration::from_secs(300), "enough versions are written", || history.versions() > 50);
     let done = work.stop_after(500);
     // A body of more than 1 MiB is not buffered. So if a data server is killed while it receives one, that PUT may
-    // fail.
+    // fail. So may a GET from that server, if its version is replaced meanwhile and the other copies are gone.
     done.assert_excused(|failed| {
         let fell_into_it =
             failed.began <= killed_at && killed_at <= failed.began + failed.took + Duration::from_secs(1);
-        failed.step == Step::Put && fell_into_it && matches!(failed.why, Why::Unavailable(_))
+        fell_into_it
+            && matches!((failed.step, &failed.why), (Step::Put, Why::Unavailable(_)) | (Step::Get, Why::Broken(_)))
     });
     println!("{} versions of one name were seen or acknowledged", history.versions());
     assert!(done.good() > 300, "too little was done: {done}");
