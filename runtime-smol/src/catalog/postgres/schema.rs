@@ -24,6 +24,8 @@ const MIGRATIONS: [&str; VERSION] = [
 
 const BACK_UP: &str = include_str!("schema/back_up.sql");
 
+const LOCK_ALL: &str = include_str!("schema/lock_all.sql");
+
 /// Only one process at a time migrates. The lock is held until the end of the transaction, so the next process finds
 /// the finished work of the first. There is no statement timeout while waiting for it. The number is `lode` in ASCII.
 const TAKE_TURNS: &str = "
@@ -80,6 +82,7 @@ pub(super) async fn migrate(session: &mut Session) -> Result<(), SchemaTrouble> 
             "copying the catalog to the tables lode.backup_* before it is migrated; SELECT lode.drop_backup() removes them"
         );
         session.script(BACK_UP, MIGRATION_LIMIT).await?;
+        session.script(LOCK_ALL, MIGRATION_LIMIT).await?;
     }
     for (version, script) in (1..).zip(MIGRATIONS).filter(|(version, _)| *version > found) {
         if version == 1 {

@@ -14,6 +14,7 @@ use lode_core::s3::signature::SecretKey;
 use lode_core::time::WallTime;
 use lode_smol::catalog::Catalog as _;
 use lode_tests::postgres::Postgres;
+use lode_tests::wait;
 
 use super::{blob, commit, connect, path};
 
@@ -159,6 +160,31 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
     );
     assert_eq!(ask(CatalogRequest::FormerIds), CatalogAnswer::FormerIds([3, u64::MAX].map(CatalogId::new).into()));
     assert_eq!([column("upload", "uploads_to_clear"), column("upload", "unfinished_uploads")], ["{aa,cc}", "{bb}"]);
+}
+
+/// A request of a running server has one table, and then asks for another one that the migration has taken.
+#[test]
+fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    drop(connect(&database));
+    postgres.sql(&database, UNDO_7);
+    let locks = "SELECT FROM pg_locks WHERE relation = 'lode.versions'::regclass
+                 AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
+    let request = format!(
+        "DO $$ BEGIN
+             LOCK TABLE lode.versions IN ROW SHARE MODE;
+             WHILE NOT EXISTS ({locks} AND NOT granted) LOOP PERFORM pg_sleep(0.01); END LOOP;
+             PERFORM FROM lode.keys;
+         EXCEPTION WHEN query_canceled OR deadlock_detected THEN END $$"
+    );
+    std::thread::scope(|scope| {
+        scope.spawn(|| postgres.sql(&database, &request));
+        let has_its_table =
+            || postgres.sql(&database, &format!("SELECT EXISTS ({locks} AND mode = 'RowShareLock')")) == "t";
+        wait::until_true(Duration::from_secs(60), "the request has its first table", has_its_table);
+        drop(connect(&database));
+    });
+    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "7");
 }
 
 const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");

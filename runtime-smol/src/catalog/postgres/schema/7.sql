@@ -7,9 +7,6 @@ DO $$ BEGIN
     END IF;
 END $$;
 
--- Writes of running servers take these first. To lock them later could deadlock.
-LOCK TABLE lode.keys, lode.versions, lode.buckets;
-
 -- Running API servers of version 6 write no change log, so they must stop. They read the clock for every commit and removal.
 ALTER FUNCTION lode.clock_millis RENAME TO millis;
 DO $$ DECLARE
@@ -109,7 +106,6 @@ CREATE TABLE lode.unfinished_uploads (upload TEXT COLLATE "C" PRIMARY KEY);
 CREATE TABLE lode.dead_uploads (upload TEXT COLLATE "C" PRIMARY KEY, until BIGINT NOT NULL);
 CREATE INDEX dead_uploads_by_time ON lode.dead_uploads (until, upload);
 
-LOCK TABLE lode.uploads_to_clear, lode.access_keys, lode.read_servers, lode.former_ids;
 INSERT INTO lode.unfinished_uploads SELECT substr(upload, 2) FROM lode.uploads_to_clear WHERE upload LIKE 'g%';
 -- The dead ones begin their wait again.
 INSERT INTO lode.uploads_to_clear SELECT substr(upload, 14), 1 FROM lode.uploads_to_clear WHERE upload LIKE 'h%'
