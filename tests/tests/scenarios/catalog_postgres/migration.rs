@@ -141,8 +141,6 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
 
     let as_in_version_6 = || postgres.sql(&database, "SELECT id, secret, is_enabled FROM lode.access_keys");
     assert_eq!(as_in_version_6(), r#"lode|a "secret" \ é|f"#);
-    let can_write = "SELECT pg_relation_is_updatable('lode.access_keys', true) > 0";
-    assert_eq!(postgres.sql(&database, can_write), "f");
 
     postgres.sql(&database, UNDO_7);
     let column =
@@ -218,6 +216,7 @@ fn the_backup_of_a_migration_has_the_rows_from_before_it() {
 fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
+    postgres.sql(&database, "INSERT INTO lode.records VALUES ('access key', 'lode', '{}')");
     for statement in [
         "PERFORM lode.now_millis()",
         "PERFORM lode.clock_millis()",
@@ -226,6 +225,7 @@ fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
         "INSERT INTO lode.bucket_settings VALUES ('objects', 'object-lock', '')",
         "INSERT INTO lode.bucket_settings VALUES ('objects', 'policy', '')",
         "UPDATE lode.properties SET properties = ''",
+        "DELETE FROM lode.access_keys",
     ] {
         let tried = format!(
             "CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $$ BEGIN

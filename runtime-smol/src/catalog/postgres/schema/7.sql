@@ -129,6 +129,8 @@ CREATE VIEW lode.access_keys AS
 SELECT key AS id, members.*
 FROM lode.records, json_to_record(value::json) members (secret TEXT, name TEXT, access TEXT, is_enabled BOOLEAN, created BIGINT)
 WHERE kind = 'access key';
+CREATE TRIGGER refuse_earlier_server INSTEAD OF INSERT OR UPDATE OR DELETE ON lode.access_keys
+    FOR EACH ROW EXECUTE FUNCTION lode.refuse_earlier_server();
 
 -- The change log.
 
