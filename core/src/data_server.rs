@@ -63,6 +63,7 @@ pub struct DataServer {
     ids: OperationIds,
     heartbeat: HeartbeatSender,
     hardware: Option<Hardware>,
+    dead_bytes: u64,
     whereabouts: Option<Whereabouts>,
     guard: Option<ClusterGuard>,
     /// How many heartbeats were sealed with the cluster key. Each gets a number of its own, on the bus and over HTTP.
@@ -143,6 +144,7 @@ impl DataServer {
         let mut server = Self {
             heartbeat: HeartbeatSender::new(config.heartbeat_period),
             hardware: None,
+            dead_bytes: 0,
             whereabouts: None,
             guard: None,
             sealed: Cell::new(0),
@@ -435,6 +437,7 @@ impl Machine for DataServer {
             DataInput::Sent { send, outcome } => self.sent(now, send, outcome),
             DataInput::Removed { removal, outcome } => self.removed(now, removal, outcome, effects),
             DataInput::Checked { check, outcome } => self.checked(now, check, outcome, effects),
+            DataInput::DeadBytesCounted { bytes } => self.dead_bytes = bytes,
             DataInput::LabelsFailed { blobs } => self.labels_failed(blobs),
             DataInput::Listed { list, outcome } => self.listed(now, list, outcome, effects),
             DataInput::Described { describe, outcome } => self.described(now, describe, outcome, effects),

@@ -10,6 +10,7 @@
 //! - [`placement`]: where a new object goes
 //! - [`heartbeat`]: when a data server announces itself
 //! - [`data_server::receiving`]: when an upload counts as stored
+//! - [`segments`]: how small blobs are packed on a disk
 //!
 //! [`api_server::ApiServer`] and [`data_server::DataServer`] are the two machines composed from these parts. They also
 //! decide what each client and server gets as an answer. Each small machine can be used on its own.
@@ -141,6 +142,7 @@ pub mod recovery;
 pub mod refusal;
 pub mod resource;
 pub mod s3;
+pub mod segments;
 pub mod select;
 pub mod space;
 pub mod time;

@@ -151,7 +151,8 @@ impl Membership {
         // A new process starts with a clean record.
         let health = if heard == Heard::Restarted { Health::default() } else { known.clone() };
         self.sick -= usize::from(known.is_sick() && !health.is_sick());
-        let renewed = Member { number, last_heard: now, expires, health, details, hardware: member.hardware.take() };
+        let (hardware, dead_bytes) = (member.hardware.take(), member.dead_bytes);
+        let renewed = Member { number, last_heard: now, expires, health, details, hardware, dead_bytes };
         if member.weighted() != renewed.weighted() {
             self.sampler.take();
         }
@@ -252,6 +253,13 @@ impl Membership {
     /// Records the disk state that a server reports with each heartbeat.
     pub fn disk_told(&mut self, now: Instant, address: &ServerAddress, trouble: Option<DiskTrouble>) {
         self.judge(address, |health, _| health.says(now, trouble));
+    }
+
+    /// Records the dead bytes that a server reports with each heartbeat.
+    pub(crate) fn dead_bytes_told(&mut self, address: &ServerAddress, bytes: u64) {
+        if let Some(member) = self.members.get_mut(address) {
+            member.dead_bytes = bytes;
+        }
     }
 
     /// Records the machine and the disk that a server reports with each heartbeat.
@@ -521,8 +529,15 @@ impl Membership {
         self.turned_away.remove(&address);
         self.joins += 1;
         let expires = now + self.expiry;
-        let member =
-            Member { number: self.joins, last_heard: now, expires, health: Health::default(), details, hardware: None };
+        let member = Member {
+            number: self.joins,
+            last_heard: now,
+            expires,
+            health: Health::default(),
+            details,
+            hardware: None,
+            dead_bytes: 0,
+        };
         self.expiries.insert((expires, self.joins), address.clone());
         self.members.insert(address, member);
         self.sampler.take();

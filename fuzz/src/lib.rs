@@ -50,6 +50,7 @@ mod s3_head;
 mod s3_lifecycle;
 mod s3_manifest;
 mod s3_policy;
+mod segments;
 mod simulated_cluster;
 mod text;
 mod version_resource;
@@ -73,6 +74,7 @@ pub use s3_head::s3_head;
 pub use s3_lifecycle::s3_lifecycle;
 pub use s3_manifest::s3_manifest;
 pub use s3_policy::s3_policy;
+pub use segments::segments;
 pub use simulated_cluster::simulated_cluster;
 pub use text::text;
 pub use version_resource::version_resource;
@@ -87,7 +89,7 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 21] = [
+pub const TARGETS: [Target; 22] = [
     Target { name: "api_server_inputs", run: api_server_inputs },
     Target { name: "blob_texts", run: blob_texts },
     Target { name: "chunked_body", run: chunked_body },
@@ -106,6 +108,7 @@ pub const TARGETS: [Target; 21] = [
     Target { name: "s3_lifecycle", run: s3_lifecycle },
     Target { name: "s3_manifest", run: s3_manifest },
     Target { name: "s3_policy", run: s3_policy },
+    Target { name: "segments", run: segments },
     Target { name: "simulated_cluster", run: simulated_cluster },
     Target { name: "text", run: text },
     Target { name: "version_resource", run: version_resource },

@@ -98,6 +98,11 @@ fn s3_policy() {
 }
 
 #[test]
+fn segments() {
+    replay("segments", 5_000);
+}
+
+#[test]
 fn simulated_cluster() {
     replay("simulated_cluster", 500);
 }

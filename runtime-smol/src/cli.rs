@@ -54,6 +54,7 @@ mod sums;
 mod table;
 mod text_file;
 mod tls;
+mod unpack;
 
 use std::process::ExitCode;
 
@@ -100,6 +101,7 @@ fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
         Command::Scrub(args) => smol::block_on(scrub::run(&args, output)),
         Command::Drain(args) => smol::block_on(drain::run(&args, output)),
         Command::Forget(args) => smol::block_on(forget::run(&args, output)),
+        Command::Unpack(args) => unpack::run(&args, output),
         Command::Catalog(args) => catalog::run(&args, output),
         Command::RebuildCatalog(args) => rebuild::run(&args, output),
         Command::Bench(args) => bench::run(&args, output),
@@ -121,6 +123,7 @@ fn output_args(command: &Command) -> OutputArgs {
         Command::Scrub(args) => args.output,
         Command::Drain(args) => args.output,
         Command::Forget(args) => args.output,
+        Command::Unpack(args) => args.output,
         Command::Catalog(args) => args.output(),
         Command::RebuildCatalog(args) => args.output,
         Command::Bench(args) => args.output,

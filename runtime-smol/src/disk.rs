@@ -1,4 +1,5 @@
-//! Stores the blobs of a data server: one file per blob, all under one folder. Each file describes itself.
+//! Stores the blobs of a data server under one folder. Small blobs are packed into segments, and each other one is a file.
+//! Each describes itself.
 //!
 //! Guarantees:
 //!
@@ -6,12 +7,13 @@
 //!   [`Written::commit`] returns. A deletion is durable before [`BlobStore::delete`] returns. Replacing a blob is one
 //!   atomic step.
 //! - [`BlobStream`] checks each block against its checksum before it hands out any byte of it.
-//! - The store keeps nothing in memory about its blobs, except for a few that were read recently. So opening a store
-//!   takes the same time with no blobs and with ten million.
+//! - The store keeps 5 to 10 bytes in memory for each blob.
+//! - A disk that hangs does not block the thread that writes, reads or deletes a blob of up to 64 KiB with a description.
+//!   Nor does it block the one that opens or deletes any other blob id.
 //! - The store distinguishes between a full, a read-only and a failing disk ([`StoreError`]), and never leaves a
 //!   half-written blob.
 //!
-//! The formats are described in `disk/format.rs` and `disk/layout.rs`.
+//! The formats are described in `disk/format.rs`, `disk/packed.rs` and `disk/layout.rs`.
 //!
 //! ```
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> { smol::block_on(async {
@@ -40,12 +42,15 @@ mod bulk;
 mod catalogs;
 mod checksums;
 mod error;
+mod file_ids;
 mod file_system;
 mod format;
 mod health;
 mod journal;
 mod kept_open;
 mod layout;
+mod packed;
+mod pool;
 mod positioned;
 mod reader;
 mod scrub;
@@ -54,8 +59,8 @@ mod verified;
 mod writer;
 
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures::channel::oneshot;
@@ -63,8 +68,10 @@ use lode_core::catalog::BlobId;
 use lode_core::checksum::Checksum;
 use lode_core::inventory::Notes;
 use lode_core::name::ObjectName;
+use lode_core::segments::Change;
 use lode_core::space::Space;
 use rustix::io::Errno;
+use smol::lock::RwLock;
 
 pub use self::checksums::WantedDigests;
 pub use self::error::{Damage, Doing, StoreError};
@@ -76,11 +83,13 @@ pub use self::writer::{BlobWriter, Written};
 #[cfg(test)]
 pub(crate) use self::positioned::bad_sectors;
 
+use self::file_ids::FileIds;
 use self::format::Tail;
 use self::health::Health;
-use self::journal::{Journal, replay};
 use self::kept_open::KeptOpen;
 use self::layout::{BlobPath, Layout};
+use self::packed::{Appender, Packed};
+use self::pool::Pool;
 use self::sync::{SyncCalls, Syncer, SystemCalls, sync_outcome};
 use self::verified::VerifiedParts;
 
@@ -89,7 +98,7 @@ use self::verified::VerifiedParts;
 #[derive(Clone)]
 pub struct BlobStore {
     shared: Arc<Shared>,
-    journal: Arc<Journal>,
+    appender: Arc<Appender>,
 }
 
 /// What a blob's file says about the blob.
@@ -106,6 +115,11 @@ pub struct BlobInfo {
 struct Shared {
     layout: Layout,
     syncer: Syncer,
+    pool: Pool,
+    packed: Packed,
+    files: FileIds,
+    /// Held for writing while blobs move between files and segments, and for reading by whoever must not miss that.
+    changing_form: RwLock<()>,
     kept_open: KeptOpen,
     verified: Arc<VerifiedParts>,
     health: Arc<Health>,
@@ -117,8 +131,8 @@ struct Shared {
 
 impl BlobStore {
     /// Opens the store under `root`, or creates one if there is none. Removes files that unfinished uploads left
-    /// behind. This blocks for a few milliseconds, however many blobs there are, but for five seconds if another server
-    /// uses the folder. If the last run stopped under load, each blob in its journal is written again first.
+    /// behind. This blocks while the index is loaded, which takes about a second for ten million blobs, and for five
+    /// seconds if another server uses the folder.
     ///
     /// # Errors
     /// If another data server uses the folder, if the folder contains something else or a later version of the layout,
@@ -127,9 +141,8 @@ impl BlobStore {
         Self::open_with(root, Box::new(SystemCalls))
     }
 
-    /// Reads the description of a blob. Returns `None` if there is no such blob. A missing name costs one failed system
-    /// call, or two if it is a blob id. An existing one costs four. This waits for the disk only if the end of the file
-    /// is not in memory. It does not read the body.
+    /// Reads the description of a blob. Returns `None` if there is no such blob. It reads the body only if the
+    /// blob is packed.
     ///
     /// # Errors
     /// If the description is damaged or of another version, or the disk fails.
@@ -139,9 +152,9 @@ impl BlobStore {
 
     /// Starts writing the blob with this name. Nothing is visible until the blob is committed.
     ///
-    /// If `declared_bytes` is given and the disk does not have that much room, this fails at once. For a large body,
-    /// the space is reserved if the file system supports that. The store does not check later whether the body has the
-    /// declared length; the caller must do that.
+    /// If `declared_bytes` is given and the disk does not have that much room, this fails at once; for a blob that is
+    /// packed, the commit fails. For a large body, the space is reserved if the file system supports that. The store does
+    /// not check later whether the body has the declared length; the caller must do that.
     ///
     /// # Errors
     /// If the disk is full or fails, or an earlier sync failed.
@@ -155,7 +168,7 @@ impl BlobStore {
     }
 
     /// Like [`begin`](Self::begin), but also stores `notes` with the blob. If the blob has a description and its name
-    /// is a blob id, it is stored in the `blobs` tree.
+    /// is a blob id, it is packed, or stored in the `blobs` tree if it has more than 64 KiB.
     ///
     /// # Errors
     /// As for [`begin`](Self::begin).
@@ -166,7 +179,7 @@ impl BlobStore {
         wanted: WantedDigests,
         notes: Notes,
     ) -> Result<BlobWriter, StoreError> {
-        BlobWriter::begin(&self.shared, &self.journal, name, declared_bytes, wanted, notes).await
+        BlobWriter::begin(self, name, declared_bytes, wanted, notes).await
     }
 
     /// Sets how much of the disk to leave free for tombstones. Without that space, nothing could be deleted from a full
@@ -192,8 +205,12 @@ impl BlobStore {
         if self.is_failing() {
             return Err(StoreError::Failing);
         }
-        if let Some(blob) = BlobId::of_name(name) {
-            sync_outcome(self.journal.forget(blob)).await?;
+        let _same_form = self.shared.changing_form.read().await;
+        if let Some(blob) = BlobId::of_name(name).filter(|blob| self.shared.packed.find(*blob).is_some()) {
+            if self.shared.files.may_have(blob) {
+                self.remove(BlobPath::of_blob(blob)).await?;
+            }
+            return self.appender.orders.commit(Change { blob, new: None }).await;
         }
         for path in BlobPath::all_of(name) {
             if self.remove(path).await? {
@@ -248,6 +265,11 @@ impl BlobStore {
         self.shared.syncer.counts()
     }
 
+    /// The bytes of deleted blobs that compaction has not given back yet, as of a few seconds ago.
+    pub(crate) fn dead_bytes(&self) -> u64 {
+        self.shared.packed.dead_bytes.load(Ordering::Relaxed)
+    }
+
     fn log_once(&self, usable: Result<Space, StoreError>) -> Result<Space, StoreError> {
         let was_told = self.shared.is_told.swap(usable.is_err(), Ordering::Relaxed);
         if let (Err(error), false) = (&usable, was_told) {
@@ -260,7 +282,7 @@ impl BlobStore {
         let shared = Arc::clone(&self.shared);
         let (done, is_durable) = oneshot::channel();
         let (told, was_there) = oneshot::channel();
-        smol::unblock(move || match shared.remove_blob(&path) {
+        self.shared.pool.start(move || match shared.remove_blob(&path) {
             Ok(false) if !shared.syncer.has_folder(path.folder) => drop(done.send(Ok(()))),
             Ok(removed) => {
                 let _ = told.send(removed);
@@ -272,32 +294,56 @@ impl BlobStore {
                 let display_path = shared.layout.display_path(&path);
                 drop(done.send(Err(StoreError::from_errno(Doing::Removing, &display_path, error))));
             }
-        })
-        .detach();
+        });
         sync_outcome(is_durable).await?;
         Ok(was_there.await.unwrap_or(false))
     }
 
     fn open_with(root: &Path, calls: Box<dyn SyncCalls>) -> Result<(Self, OpenReport), StoreError> {
+        let (shared, mut appender, report) = Self::load(root, calls)?;
+        appender.start_packing(&shared)?;
+        Ok((Self { shared, appender: Arc::new(appender) }, report))
+    }
+
+    fn load(root: &Path, calls: Box<dyn SyncCalls>) -> Result<(Arc<Shared>, Appender, OpenReport), StoreError> {
         let (layout, report) = Layout::open(root)?;
         let folders = layout.blob_folders()?;
         let syncer = Syncer::new(calls, &layout, &folders);
         syncer.sync_found(&layout, &folders)?;
         let health = Arc::new(Health::new(&layout)?);
-        let (kept_open, verified, is_told) = (KeptOpen::new(), Arc::default(), AtomicBool::new(false));
-        let kept_free_bytes = AtomicU64::new(0);
-        let shared = Arc::new(Shared { layout, syncer, kept_open, verified, health, is_told, kept_free_bytes });
-        let replayed = replay(&shared)?;
-        if replayed.put_back > 0 {
-            let put_back = replayed.put_back;
-            tracing::info!(put_back, root = %root.display(), "restored small blobs after a crash");
-        }
-        let journal = Arc::new(Journal::begin(&shared, replayed)?);
-        Ok((Self { shared, journal }, report))
+        let shared = Arc::new(Shared {
+            layout,
+            syncer,
+            pool: Pool::default(),
+            packed: Packed::new(),
+            files: FileIds::default(),
+            changing_form: RwLock::new(()),
+            kept_open: KeptOpen::new(),
+            verified: Arc::default(),
+            health,
+            is_told: AtomicBool::new(false),
+            kept_free_bytes: AtomicU64::new(0),
+        });
+        let appender = Appender::start(&shared)?;
+        journal::replay(&shared, &appender)?;
+        Ok((shared, appender, report))
     }
 }
 
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 impl Shared {
+    /// Runs work that may block on a thread of this store.
+    async fn on_pool<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let shared = Arc::clone(self);
+        self.pool.run(move || work(&shared)).await
+    }
+
     fn readable_space(&self) -> Result<Space, StoreError> {
         let Self { layout, health, .. } = self;
         let space = layout.space().map_err(|error| StoreError::from_errno(Doing::Reading, layout.root(), error))?;
@@ -309,12 +355,17 @@ impl Shared {
     fn publish(&self, temp: &str, path: &BlobPath) -> Result<(), Errno> {
         let published = self.layout.publish(temp, path);
         self.kept_open.forget(path.file());
+        path.blob().inspect(|blob| self.files.insert(*blob));
         published
     }
 
     /// Removes the file of a blob; false if there is none.
     fn remove_blob(&self, path: &BlobPath) -> Result<bool, Errno> {
+        let blob = path.blob().inspect(|blob| self.files.remove(*blob));
         let removed = self.layout.remove_blob(path);
+        if let (Some(blob), Err(_)) = (blob, removed) {
+            self.files.insert(blob);
+        }
         self.kept_open.forget(path.file());
         removed
     }

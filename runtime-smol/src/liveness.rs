@@ -4,7 +4,7 @@
 //! |---|---|---|---|
 //! | in the task of a client's connection | this request | answers 500 and goes on | the same |
 //! | in a server's state machine, or one of its background tasks | the server | has [failed](Liveness) | the process exits |
-//! | in another thread, such as that of a catalog or of a journal | the work of this thread | refuses what needs it | the process exits |
+//! | in another thread, such as that of a catalog or of segments | the work of this thread | refuses what needs it | the process exits |
 //!
 //! A connection is an exception so that no client can stop a server with a request that hits a bug in a parser.
 

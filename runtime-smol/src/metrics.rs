@@ -31,10 +31,11 @@ const BUCKET_FIGURES: [(&str, &str, BucketFigure); 3] = [
 type BucketFigure = fn(&BucketSize) -> Option<u64>;
 
 /// The same for the disk of each data server.
-const DISK_FIGURES: [(&str, &str, DiskFigure); 4] = [
+const DISK_FIGURES: [(&str, &str, DiskFigure); 5] = [
     ("lode_disk_up", "Whether the disk works. 0 if it has failed, hangs or is gone.", |disk| Some(disk.is_up.into())),
     ("lode_disk_full", "Whether the disk takes no new objects for lack of space.", |disk| disk.is_full.map(u64::from)),
     ("lode_disk_free_bytes", "Free space on the file system of the disk.", |disk| Some(disk.space?.free_bytes)),
+    ("lode_disk_dead_bytes", "Space of deleted blobs that is not yet given back.", |disk| disk.dead_bytes),
     ("lode_disk_total_bytes", "Size of the file system of the disk.", |disk| Some(disk.space?.total_bytes)),
 ];
 
@@ -88,6 +89,7 @@ pub(crate) struct DiskState {
     /// This and the space are `None` unless the server tells them.
     pub(crate) is_full: Option<bool>,
     pub(crate) space: Option<Space>,
+    pub(crate) dead_bytes: Option<u64>,
 }
 
 /// A data server that is not healthy.
@@ -304,7 +306,7 @@ mod tests {
     #[test]
     fn a_folder_cannot_break_out_of_its_label() {
         let (server, folder) = ("disk-0123456789ab".parse().unwrap(), FolderName::new(b"/a\"}\\\n"));
-        let gone = DiskState { server, folder, is_up: false, is_full: None, space: None };
+        let gone = DiskState { dead_bytes: None, server, folder, is_up: false, is_full: None, space: None };
         let text = Figures::default().of_disks(vec![gone]).encode(Format::Text).unwrap();
         let series: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).collect();
         assert_eq!(series, [r#"lode_disk_up{server="disk-0123456789ab",folder="/a?}??"} 0"#]);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::folder::SmallDisk;
 use crate::wait;
 
-/// The size that the file system claims. Lode uses its journal only if 1 GiB is free.
+/// The size that the file system claims.
 const SIZE_BYTES: u64 = 1280 << 20;
 /// The space that the file system really has.
 const POOL_BYTES: u64 = 64 << 20;

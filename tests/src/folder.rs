@@ -1,8 +1,13 @@
 //! Inspects a server's files from outside, and provides a small disk that fills up quickly.
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use lode_core::catalog::BlobId;
+use lode_core::segments::{Index, SegmentId};
 
 use crate::scratch::Scratch;
 
@@ -27,11 +32,28 @@ pub fn size_bytes(root: &Path) -> u64 {
     files(root).iter().map(|(_, size_bytes)| size_bytes).sum()
 }
 
-/// Whether the journal of this data server shows no records.
+/// The segments of the data server with this folder.
 #[must_use]
-pub fn journal_is_cleared(root: &Path) -> bool {
-    let starts_with_zeros = |bytes: Vec<u8>| bytes.iter().take(32).all(|byte| *byte == 0);
-    files(&root.join("journal")).iter().all(|(file, _)| fs::read(file).is_ok_and(starts_with_zeros))
+pub fn segments(root: &Path) -> BTreeMap<SegmentId, PathBuf> {
+    let files = files(&root.join("segments")).into_iter();
+    files.filter_map(|(path, _)| Some((SegmentId::of_name(path.file_name()?.to_str()?)?, path))).collect()
+}
+
+/// The blobs of the data server with this folder, packed or not: the file of each, and its bytes in there. Blobs that are
+/// being moved may be missing.
+#[must_use]
+pub fn blobs(root: &Path) -> BTreeMap<BlobId, (PathBuf, Range<usize>)> {
+    let in_files = files(&root.join("blobs")).into_iter().filter_map(|(path, length)| {
+        Some((path.file_name()?.to_str()?.parse().ok()?, (path, 0..length.try_into().ok()?)))
+    });
+    let paths = segments(root);
+    let bytes: BTreeMap<_, _> = paths.iter().map(|(id, path)| (*id, fs::read(path).unwrap_or_default())).collect();
+    let index = Index::of_segments(&bytes);
+    let packed = index.after(None).filter_map(|place| {
+        let start = usize::try_from(place.offset).ok()?;
+        Some((place.blob, (paths[&place.segment].clone(), start..start + place.length)))
+    });
+    in_files.chain(packed).collect()
 }
 
 /// An in-memory file system of fixed size. Dropping it unmounts it.

@@ -59,6 +59,7 @@ impl DataServer {
             software: self.config.software.clone(),
         };
         let mut message = Heartbeat { address: self.address.clone(), details: Some(details) }.to_message();
+        Heartbeat::tell_dead_bytes(&mut message, self.dead_bytes);
         if let Some(hardware) = &self.hardware {
             hardware.tell(&mut message);
         }

@@ -85,6 +85,8 @@ pub enum DataInput {
         /// Which of the blobs are on the disk, and which are damaged.
         outcome: Result<Checked, DiskFailure>,
     },
+    /// Deleted blobs still take so much of the [segments](crate::segments). The next heartbeats tell it.
+    DeadBytesCounted { bytes: u64 },
     /// The labels of these blobs could not be stored, in [`DataEffect::Check`] or [`DataEffect::Label`]. The server
     /// tries again later.
     LabelsFailed {

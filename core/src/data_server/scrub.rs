@@ -30,12 +30,17 @@ use crate::time::Instant;
 /// Maximum number of files found at a time.
 pub const SCRUB_PAGE: usize = 1000;
 
+/// The folder that stands for the segments. Each packed blob counts as a file in it.
+pub const SCRUB_PACKED: u16 = SCRUB_FOLDERS - 1;
+
 /// How many damaged or unreadable files are described in a report.
 const MOST_TOLD: usize = 100;
 
 /// When the pause is computed, each part counts as at least this many bytes: seeking to it takes a disk about as long
 /// as reading this much.
 const LEAST_BYTES: u64 = 64 * 1024;
+/// Packed blobs are read nearly in the order in which they lie on the disk.
+const LEAST_PACKED_BYTES: u64 = 8 * 1024;
 
 /// Decides what to read when. This type can be used on its own.
 #[derive(Debug, Clone)]
@@ -240,7 +245,8 @@ impl Scrubber {
         if self.rate_bytes == 0 {
             return Duration::ZERO;
         }
-        let nanos = u128::from(bytes.max(LEAST_BYTES)) * 1_000_000_000 / u128::from(self.rate_bytes);
+        let least_bytes = if self.report.folder == SCRUB_PACKED { LEAST_PACKED_BYTES } else { LEAST_BYTES };
+        let nanos = u128::from(bytes.max(least_bytes)) * 1_000_000_000 / u128::from(self.rate_bytes);
         Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 }

@@ -69,6 +69,7 @@ impl Watchdog {
             | DataInput::Received { .. }
             | DataInput::Sent { .. }
             | DataInput::Checked { .. }
+            | DataInput::DeadBytesCounted { .. }
             | DataInput::LabelsFailed { .. }
             | DataInput::Listed { .. }
             | DataInput::Described { .. }

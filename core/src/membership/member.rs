@@ -19,6 +19,7 @@ pub struct Member {
     pub(super) health: Health,
     pub(super) details: Option<HeartbeatDetails>,
     pub(super) hardware: Option<Hardware>,
+    pub(super) dead_bytes: u64,
 }
 
 impl Member {
@@ -26,6 +27,12 @@ impl Member {
     #[must_use]
     pub const fn number(&self) -> u64 {
         self.number
+    }
+
+    /// How many bytes deleted blobs still take in its [segments](crate::segments).
+    #[must_use]
+    pub const fn dead_bytes(&self) -> u64 {
+        self.dead_bytes
     }
 
     /// When its last heartbeat arrived.

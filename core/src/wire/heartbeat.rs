@@ -97,6 +97,18 @@ impl Hardware {
 }
 
 impl Heartbeat {
+    /// Reads the dead bytes of the sender's segments from a heartbeat. Earlier versions neither send nor read them.
+    pub(crate) fn dead_bytes_told_by(heartbeat: &BusMessage) -> u64 {
+        header::number(heartbeat, header::DEAD_BYTES).ok().flatten().unwrap_or(0)
+    }
+
+    /// Adds the dead bytes to a heartbeat.
+    pub(crate) fn tell_dead_bytes(heartbeat: &mut BusMessage, bytes: u64) {
+        if bytes > 0 {
+            header::set(heartbeat, header::DEAD_BYTES, bytes.to_string());
+        }
+    }
+
     /// Parses a heartbeat.
     ///
     /// # Errors

@@ -162,6 +162,8 @@ struct DataServer {
     drained: bool,
     /// Blobs that the data server has found damaged and that have not been replaced yet.
     damaged_blobs: u64,
+    /// The space of deleted blobs that compaction has not given back yet.
+    dead_bytes: u64,
     zone: Option<String>,
     machine: Option<String>,
     disk: Option<String>,
@@ -284,6 +286,7 @@ fn row_without_details(address: &ServerAddress, known: &TurnedAway, machine: &Ma
         draining: false,
         drained: false,
         damaged_blobs: 0,
+        dead_bytes: 0,
         zone: None,
         machine: None,
         disk: None,
@@ -316,6 +319,7 @@ fn row(address: &ServerAddress, member: &Member, machine: &Machine, now: Instant
         draining: member.is_draining(),
         drained: machine.membership().is_forgotten(address),
         damaged_blobs: member.damaged_blobs(),
+        dead_bytes: member.dead_bytes(),
         zone: member.zone().map(ToString::to_string),
         machine: member.hardware().map(|hardware| hardware.machine.to_string()),
         disk: member.hardware().and_then(|hardware| hardware.disk.as_ref()).map(ToString::to_string),

@@ -127,6 +127,7 @@ fn disks(machine: &Machine, now: Instant) -> Vec<DiskState> {
             // A heartbeat does not say why its sender takes no objects, but it tells all other reasons.
             is_full: details.map(|details| !details.accepts_writes && !details.draining && !has_failed),
             space: details.map(|details| details.space),
+            dead_bytes: member.map(|member| member.dead_bytes()),
         }
     };
     servers.into_iter().map(state).collect()

@@ -42,7 +42,7 @@ pub(super) use self::encryption_key::EncryptionKeyArgs;
 pub(super) use self::health::HealthArgs;
 pub(super) use self::key::{CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
 pub(super) use self::list::{ListArgs, VersionsArgs};
-pub(super) use self::operate::{DrainArgs, ForgetArgs, RouteArgs, ScrubArgs};
+pub(super) use self::operate::{DrainArgs, ForgetArgs, RouteArgs, ScrubArgs, UnpackArgs};
 pub(super) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
 pub(super) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
 pub(super) use self::tls::{CommandTlsArgs, Interfaces};
@@ -109,6 +109,7 @@ pub(super) enum Command {
     Drain(DrainArgs),
     Forget(ForgetArgs),
     Scrub(ScrubArgs),
+    Unpack(UnpackArgs),
     Catalog(CatalogArgs),
     RebuildCatalog(RebuildArgs),
     Bench(BenchArgs),

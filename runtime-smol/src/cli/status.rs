@@ -149,6 +149,8 @@ struct DataServer {
     drained: bool,
     #[serde(default)]
     damaged_blobs: u64,
+    #[serde(default)]
+    dead_bytes: u64,
     zone: Option<String>,
     machine: Option<String>,
     disk: Option<String>,
@@ -197,6 +199,10 @@ impl View {
             text += &format!("WARNING      {}\n", Tone::Bad.paint(&warning, colours));
         }
         text += &space.as_ref().map(|space| space.render(colours)).unwrap_or_default();
+        let dead_bytes = data_servers.iter().map(|server| server.dead_bytes).fold(0, u64::saturating_add);
+        if dead_bytes > 0 {
+            text += &format!("dead bytes   {} of deleted copies, not yet compacted\n", size(dead_bytes));
+        }
         text += &survives.as_ref().map(|survives| survives.render(colours)).unwrap_or_default();
         let sick = data_servers.iter().filter(|server| server.health.as_deref() == Some("sick"));
         let losses = upkeep::Losses {

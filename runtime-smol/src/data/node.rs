@@ -70,6 +70,7 @@ impl Kind for Node {
                 // The file system may be slow, for instance a network file system.
                 let store = engine.own.store.clone();
                 let outcome = smol::unblock(move || store.writable_space()).await.map_err(|error| error.of_folder());
+                engine.feed(DataInput::DeadBytesCounted { bytes: engine.own.store.dead_bytes() });
                 engine.feed(DataInput::SpaceMeasured { measurement, outcome });
             }),
             DataEffect::Receive { request, .. }

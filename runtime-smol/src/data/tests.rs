@@ -180,7 +180,7 @@ fn what_is_said_of_a_blob_in_a_wrong_way_is_refused() {
 }
 
 #[test]
-fn a_scrub_finds_what_is_rotten_in_both_trees() {
+fn a_scrub_finds_what_is_rotten_in_files_and_segments() {
     smol::block_on(async {
         let server = Server::start();
         for (name, description) in [("a", None), ("b", None), (&blob(1).to_string(), Some("object objects a"))] {
@@ -188,9 +188,11 @@ fn a_scrub_finds_what_is_rotten_in_both_trees() {
         }
         let scrubbed = scrub(&server).await;
         assert_eq!((&scrubbed["files"], &scrubbed["bytes"], &scrubbed["damaged"]), (&json!(3), &json!(15), &json!(0)));
-        let file = server.file(blob(1));
+        let segments = std::fs::read_dir(server.root.as_ref().unwrap().path().join("segments")).unwrap();
+        let file = segments.map(|file| file.unwrap().path()).min().unwrap();
         let mut bytes = std::fs::read(&file).unwrap();
-        bytes[0] ^= 1;
+        // The first byte of the first body.
+        bytes[68] ^= 1;
         std::fs::write(&file, bytes).unwrap();
         let objects = server.root.as_ref().unwrap().path().join("objects");
         let files =

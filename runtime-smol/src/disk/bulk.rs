@@ -1,30 +1,33 @@
 //! Requests about many blobs at once: which of these blobs exist, and which blobs exist at all.
 
-use std::collections::BTreeSet;
-use std::os::fd::{AsFd as _, OwnedFd};
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::StreamExt as _;
 use lode_core::catalog::BlobId;
 use lode_core::data_server::messages::{Checked, Counts, DescribedPage};
 use lode_core::inventory::{CommittedBlob, FullPage, InventoryEntry, InventoryPage};
+use lode_core::segments::{Labeled, Place};
 use lode_core::time::WallTime;
-use rustix::fs::{AtFlags, Dir};
+use rustix::fs::AtFlags;
 use rustix::io::Errno;
 
-use super::BlobStore;
 use super::error::{Doing, StoreError};
-use super::layout::{FolderId, Layout, Tree};
+use super::layout::{BlobPath, FolderId, Layout, Tree};
 use super::reader::{self, LookedAt};
+use super::{BlobStore, Shared};
 use crate::clock::time_of_day;
 
 /// How many blobs we look at concurrently, so that the disk can reorder its reads.
 const LOOKED_AT: usize = 16;
 
+/// A blob that is older than this may have left the page cache.
+const CACHED_FOR: Duration = Duration::from_secs(60);
+
 impl BlobStore {
-    /// Finds out which of these blobs exist and are intact, as far as the ends of their files show, and which are
-    /// damaged. Also writes the version label of each blob that has none. If that fails, the blob counts all the same.
+    /// Finds out which of these blobs exist and are intact, as far as the index and the ends of their files show, and
+    /// which are damaged. Also writes the version label of each blob that has none. If that fails, the blob counts all the
+    /// same.
     ///
     /// # Errors
     /// If we cannot answer, because too many files are open, or because no file on the disk can be read. If we said
@@ -38,13 +41,21 @@ impl BlobStore {
         &self,
         blobs: Vec<CommittedBlob>,
     ) -> Result<(Checked, Vec<CommittedBlob>), StoreError> {
-        let looked_at = futures::stream::iter(blobs).map(|committed| async move {
+        let _same_form = self.shared.changing_form.read().await;
+        let (mut packed, mut others) = (Vec::new(), Vec::new());
+        for committed in blobs {
+            match self.shared.packed.find(committed.blob) {
+                Some(place) => packed.push((committed, place)),
+                None => others.push(committed),
+            }
+        }
+        let (mut checked, mut unlabeled) = self.check_packed(&packed).await?;
+        let looked_at = futures::stream::iter(others).map(|committed| async move {
             // Most files are in memory. Without this, one request would hold up all other tasks until it is finished.
             smol::future::yield_now().await;
             (committed, reader::look_up_and_note(&self.shared, &committed).await)
         });
         let mut looked_at = looked_at.buffered(LOOKED_AT);
-        let (mut checked, mut unlabeled) = (Checked::default(), Vec::new());
         while let Some((committed, outcome)) = looked_at.next().await {
             match outcome {
                 Ok(LookedAt::Missing) => {}
@@ -59,19 +70,59 @@ impl BlobStore {
         Ok((checked, unlabeled))
     }
 
-    /// Returns a page of the blobs that exist, without opening their files. They are ordered by folder, and then by id.
-    /// The age of a blob is the time since its file was written.
+    async fn check_packed(
+        &self,
+        blobs: &[(CommittedBlob, Place)],
+    ) -> Result<(Checked, Vec<CommittedBlob>), StoreError> {
+        if blobs.is_empty() {
+            return Ok(Default::default());
+        }
+        let places: Vec<Place> = blobs.iter().map(|(_, place)| *place).collect();
+        let damaged = self.shared.on_pool(move |shared| {
+            // The thread that writes the labels must find these records in the cache, because commits wait for it.
+            let now = time_of_day();
+            for place in places.iter().filter(|place| !place.is_labeled && place.written + CACHED_FOR < now) {
+                drop(shared.read_packed_here(place.blob));
+            }
+            shared.damaged_among(&places)
+        });
+        let mut damaged: BTreeSet<BlobId> = damaged.await?.into_iter().collect();
+        let wanted = blobs.iter().filter(|(_, place)| !place.is_labeled && !damaged.contains(&place.blob));
+        let wanted: Vec<CommittedBlob> = wanted.map(|(committed, _)| *committed).collect();
+        let (mut missing, mut unlabeled) = (BTreeSet::new(), Vec::new());
+        for (outcome, committed) in self.appender.orders.label(&wanted).await.into_iter().zip(wanted) {
+            match outcome {
+                // Another attempt would not help in these cases.
+                Ok(Labeled::Done) | Err(StoreError::Failing | StoreError::ReadOnly { .. }) => {}
+                Ok(Labeled::Missing) => missing.extend([committed.blob]),
+                Ok(Labeled::Damaged) => damaged.extend([committed.blob]),
+                Err(error) => {
+                    if unlabeled.is_empty() {
+                        tracing::warn!(%error, "the version of a blob could not be saved; trying again soon");
+                    }
+                    unlabeled.push(committed);
+                }
+            }
+        }
+        if let Some(first) = damaged.first() {
+            let root = self.shared.layout.root().display();
+            tracing::error!(blobs = damaged.len(), %first, %root, "packed blobs are damaged");
+        }
+        let found = blobs.iter().map(|(committed, _)| committed.blob).filter(|blob| !missing.contains(blob));
+        let (damaged, held) = found.partition(|blob| damaged.contains(blob));
+        Ok((Checked { held, damaged }, unlabeled))
+    }
+
+    /// Returns a page of the blobs that exist, in the order of their ids, without opening any file. The age of a blob is
+    /// the time since it was written.
     ///
     /// # Errors
     /// If the disk fails.
     pub async fn inventory(&self, after: Option<BlobId>, limit: usize) -> Result<InventoryPage, StoreError> {
-        let shared = Arc::clone(&self.shared);
-        smol::unblock(move || page(&shared.layout, after, limit)).await
+        self.shared.on_pool(move |shared| page(shared, after, limit)).await
     }
-}
 
-impl BlobStore {
-    /// Like [`inventory`](Self::inventory), but includes what the ends of the files say.
+    /// Like [`inventory`](Self::inventory), but includes what the blobs say of themselves.
     ///
     /// # Errors
     /// If the disk fails. A blob that is damaged, or was written by a later version of Lode, is left out of the page.
@@ -92,19 +143,21 @@ impl BlobStore {
         Ok(described)
     }
 
-    /// Counts the files of blobs and objects by listing their folders.
+    /// Counts the packed blobs by the index, and the files of blobs and objects by listing their folders.
     ///
     /// # Errors
     /// If the disk fails.
     pub async fn count(&self) -> Result<Counts, StoreError> {
-        let shared = Arc::clone(&self.shared);
-        smol::unblock(move || {
-            let in_tree = |tree| -> Result<u64, StoreError> {
-                FolderId::of_tree(tree).map(|folder| count(&shared.layout, folder)).sum()
-            };
-            Ok(Counts { blobs: in_tree(Tree::Blobs)?, objects: in_tree(Tree::Objects)? })
-        })
-        .await
+        self.shared
+            .on_pool(|shared| {
+                let in_tree = |tree| -> Result<u64, StoreError> {
+                    FolderId::of_tree(tree).map(|folder| shared.files.list(&shared.layout, folder)).sum()
+                };
+                // The files first, so that one that is being packed is not missed.
+                let (files, objects) = (in_tree(Tree::Blobs)?, in_tree(Tree::Objects)?);
+                Ok(Counts { blobs: files + shared.packed.index().blobs(), objects })
+            })
+            .await
     }
 }
 
@@ -129,80 +182,33 @@ fn damaged(blob: BlobId, error: StoreError) -> Result<Option<BlobId>, StoreError
     }
 }
 
-fn count(layout: &Layout, folder: FolderId) -> Result<u64, StoreError> {
-    let failed = |error| StoreError::from_errno(Doing::Reading, &layout.blob_folder_path(folder), error);
-    let opened = match layout.open_blob_folder(folder) {
-        Ok(opened) => opened,
-        Err(Errno::NOENT) => return Ok(0),
-        Err(error) => return Err(failed(error)),
-    };
-    let mut files = 0;
-    for entry in Dir::read_from(opened.as_fd()).map_err(failed)? {
-        files += u64::from(!entry.map_err(failed)?.file_name().to_bytes().starts_with(b"."));
+fn page(shared: &Shared, after: Option<BlobId>, limit: usize) -> Result<InventoryPage, StoreError> {
+    while shared.files.list_next_folder(&shared.layout)? {}
+    // The files first, so that one that is being packed is not missed.
+    let mut first: BTreeMap<_, _> = shared.files.after(after, limit).into_iter().map(|blob| (blob, None)).collect();
+    let packed: Vec<Place> = shared.packed.index().after(after).take(limit).collect();
+    first.extend(packed.iter().map(|place| (place.blob, Some(place.written))));
+    let next = limit.checked_sub(1).and_then(|last| first.keys().nth(last)).copied();
+    let (now, mut blobs) = (time_of_day(), Vec::new());
+    for (blob, mut time) in first.into_iter().take(limit) {
+        if time.is_none() {
+            // If the file is gone, it was packed or removed just now.
+            time = written(&shared.layout, blob)?.or_else(|| shared.packed.find(blob).map(|place| place.written));
+        }
+        blobs.extend(time.map(|time| InventoryEntry::seen(blob, time, now)));
     }
-    Ok(files)
+    Ok(InventoryPage { blobs, next })
 }
 
-fn page(layout: &Layout, after: Option<BlobId>, limit: usize) -> Result<InventoryPage, StoreError> {
-    let (now, first) = (time_of_day(), after.map_or(0, |after| FolderId::of_blob(after).number));
-    let mut page = InventoryPage { blobs: Vec::new(), next: None };
-    let mut left = limit;
-    for folder in FolderId::of_tree(Tree::Blobs).skip(usize::from(first)) {
-        let after = after.filter(|_| folder.number == first);
-        let path = layout.blob_folder_path(folder);
-        let failed = |error| StoreError::from_errno(Doing::Reading, &path, error);
-        let opened = match layout.open_blob_folder(folder) {
-            Ok(opened) => opened,
-            Err(Errno::NOENT) => continue,
-            Err(error) => return Err(failed(error)),
-        };
-        let blobs = first_blobs(&opened, folder, after, left).map_err(failed)?;
-        left -= blobs.len();
-        page.next = blobs.last().copied().filter(|_| left == 0);
-        for blob in blobs {
-            // If the file is gone, it was removed just now.
-            if let Some(written) = written(&opened, blob).map_err(failed)? {
-                page.blobs.push(InventoryEntry::seen(blob, written, now));
-            }
-        }
-        if left == 0 {
-            break;
-        }
-    }
-    Ok(page)
-}
-
-/// Returns the first blobs in the folder after this one. Skips files that are not ours, judging by their names and
-/// places.
-fn first_blobs(
-    opened: &OwnedFd,
-    folder: FolderId,
-    after: Option<BlobId>,
-    limit: usize,
-) -> Result<BTreeSet<BlobId>, Errno> {
-    let mut first = BTreeSet::new();
-    for entry in Dir::read_from(opened.as_fd())? {
-        let entry = entry?;
-        let blob = entry.file_name().to_str().ok().and_then(|name| name.parse::<BlobId>().ok());
-        let Some(blob) = blob.filter(|blob| FolderId::of_blob(*blob) == folder && Some(*blob) > after) else {
-            continue;
-        };
-        first.insert(blob);
-        if first.len() > limit {
-            first.pop_last();
-        }
-    }
-    Ok(first)
-}
-
-fn written(opened: &OwnedFd, blob: BlobId) -> Result<Option<WallTime>, Errno> {
-    match rustix::fs::statat(opened, blob.to_string(), AtFlags::SYMLINK_NOFOLLOW) {
+fn written(layout: &Layout, blob: BlobId) -> Result<Option<WallTime>, StoreError> {
+    let path = BlobPath::of_blob(blob);
+    match rustix::fs::statat(layout.tree(Tree::Blobs), path.relative(), AtFlags::SYMLINK_NOFOLLOW) {
         Ok(stat) => {
             let seconds = u64::try_from(stat.st_mtime).unwrap_or(0);
             let fraction = Duration::new(0, u32::try_from(stat.st_mtime_nsec).unwrap_or(0));
             Ok(Some(WallTime::from_millis(seconds.saturating_mul(1000)) + fraction))
         }
         Err(Errno::NOENT) => Ok(None),
-        Err(error) => Err(error),
+        Err(error) => Err(StoreError::from_errno(Doing::Reading, &layout.display_path(&path), error)),
     }
 }

@@ -177,6 +177,9 @@ pub enum Damage {
         /// The error code from the operating system.
         error: Errno,
     },
+    /// The record of a packed blob is cut off, or does not match its checksums.
+    #[error("its record in a segment does not match its checksum")]
+    Record,
 }
 
 /// Whether an error is temporary. Such an error says nothing about the file that was to be read, and may be gone at the
@@ -196,6 +199,14 @@ pub(super) const fn passes(error: Errno) -> bool {
             | Errno::AGAIN
             | Errno::BUSY
             | Errno::TIMEDOUT
+    )
+}
+
+/// Whether an error is one of those that [`passes`] names for damage.
+pub(super) const fn is_damage(error: Errno) -> bool {
+    matches!(
+        error,
+        Errno::IO | Errno::UCLEAN | Errno::BADMSG | Errno::BADE | Errno::NODATA | Errno::ILSEQ | Errno::REMOTEIO
     )
 }
 

@@ -34,10 +34,10 @@
 //!
 //! Releases that do not know key 5 also write version 2. They skip that entry when they read it.
 
-mod metadata;
+pub(super) mod metadata;
 mod slot;
 
-use lode_core::catalog::{Description, VersionLabel};
+use lode_core::catalog::{BlobId, Description, VersionLabel};
 use lode_core::checksum::Checksum;
 
 use super::error::Damage;
@@ -150,14 +150,11 @@ pub(super) fn decode_tail(held: &[u8], file_bytes: u64) -> Result<(Tail, Option<
     }
 }
 
-/// Whether two files contain the same blob. Their version slots may differ.
-pub(super) fn is_same_file(one: &[u8], other: &[u8]) -> bool {
-    let slot_at = decode_tail(one, one.len() as u64).ok().and_then(|(tail, _)| usize::try_from(tail.slot_at?).ok());
-    let without_slot = |bytes: &'_ [u8]| {
-        let (before, behind) = bytes.split_at_checked(slot_at?)?;
-        Some((before.to_vec(), behind.get(slot::BYTES..)?.to_vec()))
-    };
-    slot_at.is_some() && without_slot(one) == without_slot(other)
+/// Splits the whole file of this blob into its body and its tail. Returns `None` unless all of it is sound.
+pub(super) fn decode_file(blob: BlobId, mut file: Vec<u8>) -> Option<(Vec<u8>, Tail)> {
+    let (tail, _) = decode_tail(&file, file.len() as u64).ok()?;
+    file.truncate(tail.size_bytes.try_into().ok()?);
+    (tail.name == blob.name().as_str() && blake3::hash(&file) == *tail.checksum.as_bytes()).then_some((file, tail))
 }
 
 struct Footer {

@@ -9,11 +9,12 @@ use std::time::{Duration, Instant};
 
 use lode_core::data_server::unreadable::{Trial, Unreadable};
 use lode_core::name::ObjectName;
+use lode_core::segments::SegmentId;
 use rustix::fs::{Advice, Dir, Mode, OFlags};
 use rustix::io::Errno;
 
 use super::error::{Damage, Doing, StoreError, passes};
-use super::layout::{BlobPath, FolderId, Layout, Tree};
+use super::layout::{BlobPath, FolderId, Layout, SEGMENTS, Tree};
 
 /// How long we wait before we try a broken disk again. Each file may take it half a minute.
 const BROKEN_FOR: Duration = if cfg!(test) { Duration::from_millis(20) } else { Duration::from_secs(5) };
@@ -76,13 +77,19 @@ impl Health {
     /// Finds out what it means that this file could not be opened or read. Tries to read other files if necessary.
     pub(super) async fn explain(self: &Arc<Self>, asked: Asked<'_>, error: Errno) -> StoreError {
         let Asked { name, path, doing, at } = asked;
+        let (health, file) = (Arc::clone(self), path.below(&self.root));
+        let blamed = smol::unblock(move || health.blame_file(doing, &file, error)).await;
+        blamed.err().unwrap_or(StoreError::Corrupt { name: name.clone(), at, damage: Damage::Unreadable { error } })
+    }
+
+    /// Succeeds if `error` means that this file is damaged. Otherwise returns what it means. Blocks.
+    pub(super) fn blame_file(&self, doing: Doing, file: &Path, error: Errno) -> Result<(), StoreError> {
         if passes(error) {
-            return StoreError::from_errno(doing, &path.below(&self.root), error);
+            return Err(StoreError::from_errno(doing, file, error));
         }
-        let (health, file) = (Arc::clone(self), path.file().to_owned());
-        match smol::unblock(move || health.what_is_unreadable(&file, error)).await {
-            Unreadable::File => StoreError::Corrupt { name: name.clone(), at, damage: Damage::Unreadable { error } },
-            Unreadable::Disk => self.unreadable(error),
+        match self.what_is_unreadable(&file.file_name().unwrap_or_default().to_string_lossy(), error) {
+            Unreadable::File => Ok(()),
+            Unreadable::Disk => Err(self.unreadable(error)),
         }
     }
 
@@ -104,17 +111,21 @@ impl Health {
         unreadable
     }
 
-    /// Tries the first file of each folder, starting with a random folder.
+    /// Tries the first file of each folder, starting with a random folder, and then the segments.
     fn try_others(&self, file: &str) -> Unreadable {
         let mut trial = Trial::default();
         let first = fastrand::usize(..FolderId::COUNT);
         let folders = (first..FolderId::COUNT).chain(0..first).filter_map(FolderId::of_index);
-        for can_be_read in folders.filter_map(|folder| self.can_read_one_of(folder, file)) {
+        let segments = fs::read_dir(self.root.join(SEGMENTS)).into_iter().flatten().map_while(Result::ok);
+        let is_other = |name: &str| name != file && SegmentId::of_name(name).is_some();
+        let segments = segments.filter(|entry| entry.file_name().to_str().is_some_and(is_other));
+        let files = folders.filter_map(|folder| self.can_read_one_of(folder, file));
+        for can_be_read in files.chain(segments.map(|entry| can_read(&entry.path()))) {
             if let Some(unreadable) = trial.tried(can_be_read) {
                 return unreadable;
             }
         }
-        trial.ended(fs::read(self.root.join("lode.json")).is_ok())
+        trial.ended(can_read(&self.root.join("lode.json")))
     }
 
     /// Whether we can read the first file in this folder other than `except`. Returns `None` if there is no other file.
@@ -147,6 +158,10 @@ impl Health {
             Err(error) => Some(passes(error)),
         }
     }
+}
+
+fn can_read(path: &Path) -> bool {
+    fs::File::open(path).is_ok_and(|file| read_from_disk(&file.into()).is_ok())
 }
 
 /// Reads the end of a file from the disk, even if it is in the page cache.

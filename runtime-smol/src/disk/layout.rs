@@ -6,21 +6,22 @@
 //! ROOT/draining                      exists while the server is being drained
 //! ROOT/scrub.json                    the progress of the current scrub, or the end of the last one
 //! ROOT/catalogs/<id>                 the last commits to a catalog; see `disk/catalogs.rs`
-//! ROOT/journal/<0 or 1>              small blobs whose files may not be synced yet; see `disk/journal.rs`
+//! ROOT/segments/                     blobs with a description and up to 64 KiB, and their index; see `disk/packed.rs`
 //! ROOT/incoming/<number>             uploads in progress; removed at the start
 //! ROOT/objects/<2 digits>/<digits>   blobs without a description: objects that were stored without a catalog; the file name is
 //!                                    the BLAKE3 of the object's name in hexadecimal, the folder its first 2 digits
-//! ROOT/blobs/<2 digits>/<blob id>    blobs with a description; the folder is the first 2 digits of the id's BLAKE3
+//! ROOT/blobs/<2 digits>/<blob id>    other blobs with a description; the folder is the first 2 digits of the id's BLAKE3
 //! ```
 //!
 //! Names are hashed because they may be longer than a file name can be, and because folders then fill evenly. Blob ids
 //! are used directly as file names, so the store can tell which blobs it has without opening a file. Files under
 //! `objects` are never listed that way, whatever their names are, so garbage collection never finds them. If a name is
-//! a blob id, the store looks for it first among the blobs and then among the objects, where versions of Lode before
-//! this layout stored it.
+//! a blob id, the store looks for it in the segments, then among the blobs, and then among the objects, where versions
+//! of Lode before this layout stored it.
 //!
-//! Version 1 of the layout had no `blobs`, and version 2 had no `journal`. A folder of these versions is upgraded when
-//! it is opened.
+//! Version 1 of the layout had no `blobs`. Versions up to 3 had no `segments`, and version 3 had a journal
+//! (`disk/journal.rs`). A folder of these versions is upgraded when it is opened, and its small files are packed in the
+//! background.
 //!
 //! The server holds its folders open and opens all files relative to them. So a running server does not write into the
 //! mount point after its file system was unmounted. Nor does it create a new store in a mount point whose disk is not
@@ -45,11 +46,14 @@ use lode_core::space::Space;
 use rustix::fs::{AtFlags, Mode, OFlags, StatVfs};
 use rustix::io::Errno;
 
-use self::format_file::{Found, check_format, lock, write_format};
+use self::format_file::{Found, LAYOUT_VERSION, UNPACKED_VERSION, check_format, lock, write_format};
 pub use self::mount::missing_mount;
 pub(super) use self::place::{BlobPath, FolderId, Tree};
 use super::error::{Doing, StoreError};
 use super::file_system::sync_folder;
+
+/// The name of the folder of the segments.
+pub(super) const SEGMENTS: &str = "segments";
 
 /// What we found when we opened the store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,6 +70,7 @@ pub(super) struct Layout {
     objects: OwnedFd,
     blobs: OwnedFd,
     incoming: OwnedFd,
+    segments: OwnedFd,
     next_temp: AtomicU64,
     _lock: File,
 }
@@ -101,18 +106,19 @@ impl Layout {
         let found = check_format(root)?;
         if found == Found::Nothing {
             // Write this first, so that a crash right after it leaves a folder that we recognize as ours.
-            write_format(root)?;
+            write_format(root, LAYOUT_VERSION)?;
         }
         make_folders(root)?;
         if found == Found::Older {
             // Write this last, so that the upgrade is repeated after a crash.
-            write_format(root)?;
+            write_format(root, LAYOUT_VERSION)?;
         }
         let temp_files_removed = empty(&root.join("incoming"))?;
         let layout = Self {
             objects: open_folder(&root.join("objects"))?,
             blobs: open_folder(&root.join("blobs"))?,
             incoming: open_folder(&root.join("incoming"))?,
+            segments: open_folder(&root.join(SEGMENTS))?,
             root: root.into(),
             next_temp: AtomicU64::new(0),
             _lock: lock,
@@ -135,9 +141,28 @@ impl Layout {
         self.root.join("incoming")
     }
 
-    /// The folder of the journal.
-    pub(super) fn journal_path(&self) -> PathBuf {
-        self.root.join("journal")
+    /// The folder of the segments.
+    pub(super) fn segments(&self) -> BorrowedFd<'_> {
+        self.segments.as_fd()
+    }
+
+    /// The path of that folder.
+    pub(super) fn segments_path(&self) -> PathBuf {
+        self.root.join(SEGMENTS)
+    }
+
+    /// Removes all segments, and marks the folder as one that earlier releases can use.
+    pub(super) fn drop_segments(&self) -> Result<(), StoreError> {
+        // In one step, because a segment without the later ones would bring deleted blobs back.
+        let (segments, aside) = (self.segments_path(), self.root.join("segments.unpacked"));
+        let failed = |error| StoreError::from_io(Doing::Removing, &aside, &error);
+        if aside.exists() {
+            fs::remove_dir_all(&aside).map_err(failed)?;
+        }
+        fs::rename(segments, &aside).map_err(failed)?;
+        sync_folder(&self.root)?;
+        fs::remove_dir_all(&aside).map_err(failed)?;
+        write_format(&self.root, UNPACKED_VERSION)
     }
 
     /// One of the folders of blobs, for messages.
@@ -256,8 +281,9 @@ impl Layout {
     /// Checks that the folders we hold open are still at their paths. Reads and writes through the open descriptors
     /// would not notice if they were not.
     pub(super) fn check_place(&self) -> Result<(), StoreError> {
-        let held = [self.tree(Tree::Objects), self.tree(Tree::Blobs), self.incoming.as_fd()];
-        let paths = Tree::ALL.map(|tree| self.tree_path(tree)).into_iter().chain([self.incoming_path()]);
+        let held = [self.tree(Tree::Objects), self.tree(Tree::Blobs), self.incoming.as_fd(), self.segments()];
+        let paths =
+            Tree::ALL.map(|tree| self.tree_path(tree)).into_iter().chain([self.incoming_path(), self.segments_path()]);
         for (held, path) in held.into_iter().zip(paths) {
             let failed = |error| StoreError::from_errno(Doing::Reading, &path, error);
             let held = rustix::fs::fstat(held).map_err(failed)?;
@@ -312,14 +338,15 @@ fn create_root(root: &Path) -> io::Result<()> {
 /// needed, because creating all 256 would take half a second on some file systems.
 fn make_folders(root: &Path) -> Result<(), StoreError> {
     let trees = Tree::ALL.map(|tree| root.join(tree.name()));
-    for folder in [&root.join("incoming"), &root.join("journal")].into_iter().chain(&trees) {
+    for folder in [&root.join("incoming"), &root.join(SEGMENTS)].into_iter().chain(&trees) {
         match fs::create_dir(folder) {
-            Ok(()) => sync_folder(root)?,
+            Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
             Err(error) => return Err(StoreError::from_io(Doing::Creating, folder, &error)),
         }
     }
     // The last run may have been killed after it created a folder and before it synced it.
+    sync_folder(root)?;
     trees.iter().try_for_each(|tree| sync_folder(tree))
 }
 

@@ -68,12 +68,30 @@ pub(super) fn write_at(file: impl AsFd, mut bytes: &[u8], mut offset: u64) -> Re
     Ok(())
 }
 
-/// Reads a whole file. Blocks.
-pub(super) fn read_all(file: &OwnedFd) -> Result<Vec<u8>, Errno> {
-    let length = usize::try_from(rustix::fs::fstat(file)?.st_size).map_err(|_| Errno::FBIG)?;
+/// Reads a range if all of it is in the page cache.
+pub(super) fn read_if_cached(file: &OwnedFd, offset: u64, length: usize) -> Option<Vec<u8>> {
     let mut bytes = vec![0; length];
-    let filled = read_blocking(file, &mut bytes, 0, 0)?;
+    matches!(read_cached(read_now, file, &mut bytes, offset), Ok(Cached::All)).then_some(bytes)
+}
+
+/// Reads a range. Returns fewer bytes only at the end of the file. Blocks.
+pub(super) fn read_range(file: &OwnedFd, offset: u64, length: usize) -> Result<Vec<u8>, Errno> {
+    let mut bytes = vec![0; length];
+    let filled = read_blocking(file, &mut bytes, 0, offset)?;
     bytes.truncate(filled);
+    Ok(bytes)
+}
+
+/// Like [`read_range`], for a file with `O_DIRECT`, which wants the buffer and the range aligned.
+pub(super) fn read_direct(file: &OwnedFd, offset: u64, length: usize) -> Result<Vec<u8>, Errno> {
+    const ALIGNMENT: usize = 4096;
+    let lead = usize::try_from(offset % ALIGNMENT as u64).unwrap_or(0);
+    let aligned_length = (lead + length).next_multiple_of(ALIGNMENT);
+    let mut bytes = vec![0; aligned_length + ALIGNMENT];
+    let start = bytes.as_ptr().addr().wrapping_neg() % ALIGNMENT;
+    let filled = read_blocking(file, &mut bytes[start..start + aligned_length], 0, offset - lead as u64)?;
+    bytes.truncate(start + filled.clamp(lead, lead + length));
+    bytes.drain(..start + lead);
     Ok(bytes)
 }
 
@@ -134,7 +152,8 @@ pub(crate) mod bad_sectors {
 
     /// Makes this byte of the file unreadable from now on.
     pub(crate) fn add(file: &Path, at: u64) {
-        let stat = rustix::fs::fstat(File::open(file).unwrap()).unwrap();
+        // It stays open, so that the file of another test does not get its inode.
+        let stat = rustix::fs::fstat(Box::leak(Box::new(File::open(file).unwrap()))).unwrap();
         ALL.lock().unwrap().push((stat.st_dev, stat.st_ino, at));
     }
 

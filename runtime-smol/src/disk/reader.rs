@@ -15,6 +15,8 @@ use super::error::{Damage, Doing, StoreError};
 use super::format::{BLOCK_BYTES, ENTRY_BYTES, Tail, TailError, VERSION, decode_tail, encode_label, table_bytes};
 use super::health::{Asked, Health};
 use super::layout::{Access, BlobPath};
+use super::packed::{Descriptor, Whole};
+use super::pool::DroppedOnPool;
 use super::positioned::{read_at, write_at};
 use super::verified::{FileState, Run, SENT_BYTES_MIN, VerifiedParts};
 use super::{BlobInfo, Shared};
@@ -32,7 +34,23 @@ const HELD_BODY_BYTES_MAX: usize = 8192;
 const TABLE_PART_BLOCKS: u64 = 4096;
 
 /// An open blob. It can be read to its end, even if it is replaced or deleted in the meantime.
-pub struct BlobReader {
+pub struct BlobReader(Form<Small, FileReader>);
+
+enum Form<S, F> {
+    Small(S),
+    File(F),
+}
+
+/// A blob that is in memory and verified.
+struct Small {
+    info: BlobInfo,
+    notes: Notes,
+    whole_answer: OnceLock<ResponseHead>,
+    body: Vec<u8>,
+    file: Descriptor,
+}
+
+struct FileReader {
     blob: Arc<Described>,
     /// The body, if the whole file has been read. It is not verified yet.
     body: Vec<u8>,
@@ -54,7 +72,15 @@ pub(super) struct Described {
 }
 
 /// A range of the body of a blob, read in order and in verified pieces.
-pub struct BlobStream {
+pub struct BlobStream(Form<SmallStream, FileStream>);
+
+struct SmallStream {
+    body: Vec<u8>,
+    left: Range<u64>,
+    file: Descriptor,
+}
+
+struct FileStream {
     blob: Arc<Described>,
     /// The part of the block table that was needed last, unless that was the first part.
     later_table: Option<TablePart>,
@@ -69,9 +95,33 @@ pub struct BlobStream {
 }
 
 /// Reads the description of a blob. Returns `None` if there is no such blob.
-pub(super) async fn look_up(shared: &Shared, name: &ObjectName) -> Result<Option<BlobInfo>, StoreError> {
-    let opened = Opened::open(shared, name, TAIL_BYTES).await?;
-    Ok(opened.map(|opened| BlobInfo::from(&opened.tail)))
+pub(super) async fn look_up(shared: &Arc<Shared>, name: &ObjectName) -> Result<Option<BlobInfo>, StoreError> {
+    Ok(tail_of(shared, name).await?.as_ref().map(BlobInfo::from))
+}
+
+async fn tail_of(shared: &Arc<Shared>, name: &ObjectName) -> Result<Option<Tail>, StoreError> {
+    let in_file = async { Ok(Opened::open(shared, name, TAIL_BYTES).await?.map(|opened| opened.tail)) };
+    match BlobId::of_name(name) {
+        Some(blob) => packed_or(shared, blob, |whole| whole.tail, in_file).await,
+        None => in_file.await,
+    }
+}
+
+/// Looks for a blob in the segments, and then with `in_file`.
+async fn packed_or<T>(
+    shared: &Arc<Shared>,
+    blob: BlobId,
+    of_packed: fn(Whole) -> T,
+    in_file: impl Future<Output = Result<Option<T>, StoreError>>,
+) -> Result<Option<T>, StoreError> {
+    if let Some(whole) = shared.read_packed(blob).await? {
+        return Ok(Some(of_packed(whole)));
+    }
+    if let Some(found) = in_file.await? {
+        return Ok(Some(found));
+    }
+    // Its file may have been packed just now.
+    Ok(shared.read_packed(blob).await?.map(of_packed))
 }
 
 /// What the end of a blob's file shows.
@@ -101,9 +151,9 @@ pub(super) async fn look_up_and_note(shared: &Shared, committed: &CommittedBlob)
     Ok(LookedAt::Intact)
 }
 
-/// Reads what the end of the blob's file says. Returns `None` if there is no such file, or if it has no description.
-pub(super) async fn describe(shared: &Shared, blob: BlobId) -> Result<Option<FullEntry>, StoreError> {
-    let Some(Opened { tail, .. }) = Opened::open(shared, &blob.name(), TAIL_BYTES).await? else { return Ok(None) };
+/// Reads what a blob says of itself. Returns `None` if there is no such blob, or if it has no description.
+pub(super) async fn describe(shared: &Arc<Shared>, blob: BlobId) -> Result<Option<FullEntry>, StoreError> {
+    let Some(tail) = tail_of(shared, &blob.name()).await? else { return Ok(None) };
     let Tail { size_bytes, checksum, written_at_ms, description, label, .. } = tail;
     let stored = WallTime::from_millis(written_at_ms);
     Ok(description.map(|description| FullEntry { blob, size_bytes, checksum, stored, label, description }))
@@ -132,14 +182,14 @@ pub(super) async fn open_at(
     let opened = Opened::read_unnamed(source, SMALL_FILE_BYTES).await?;
     let is_there = ObjectName::from_message(&opened.tail.name).is_ok_and(|name| path.is_of(&name));
     if is_there {
-        Ok(Some(opened.into()))
+        Ok(Some(BlobReader(Form::File(opened.into()))))
     } else {
         Err(opened.source.corrupt(opened.tail.size_bytes, Damage::OtherName))
     }
 }
 
-impl BlobReader {
-    pub(super) async fn open(shared: &Shared, name: &ObjectName) -> Result<Option<Self>, StoreError> {
+impl FileReader {
+    async fn open(shared: &Shared, name: &ObjectName) -> Result<Option<Self>, StoreError> {
         let first_file = BlobPath::first_file_of(name);
         if let Some(blob) = shared.kept_open.get(&first_file) {
             return Ok(Some(Self { blob, body: Vec::new() }));
@@ -166,35 +216,85 @@ impl BlobReader {
             && blob.table.first_bad(0, body).is_none()
     }
 
+    /// Takes a small blob into memory, so that its reader makes no further call to the disk. Blocks.
+    fn detach(self, shared: &Shared) -> Result<BlobReader, StoreError> {
+        let blob = Arc::clone(&self.blob);
+        if blob.info.size_bytes > BLOCK_BYTES {
+            return Ok(BlobReader(Form::File(self)));
+        }
+        let body = smol::future::block_on(self.stream(0..BLOCK_BYTES).next())?.unwrap_or_default().to_vec();
+        let failed =
+            |error| StoreError::from_io(Doing::Opening, &shared.layout.display_path(&blob.source.path), &error);
+        let file = Arc::new(DroppedOnPool::new(blob.source.file.try_clone().map_err(failed)?, &shared.pool));
+        let (info, notes) = (blob.info, blob.notes.clone());
+        Ok(BlobReader(Form::Small(Small { info, notes, whole_answer: OnceLock::new(), body, file })))
+    }
+
+    fn stream(self, range: Range<u64>) -> FileStream {
+        let Self { blob, body } = self;
+        let end = range.end.min(blob.info.size_bytes);
+        let room = PieceRoom::of_answer(Some(end.saturating_sub(range.start)));
+        FileStream { blob, later_table: None, room, held: body, held_from: 0, position: range.start, end, run: None }
+    }
+}
+
+impl BlobReader {
+    pub(super) async fn open(shared: &Arc<Shared>, name: &ObjectName) -> Result<Option<Self>, StoreError> {
+        let Some(blob) = BlobId::of_name(name) else {
+            return Ok(FileReader::open(shared, name).await?.map(|reader| Self(Form::File(reader))));
+        };
+        let in_file = shared.on_pool(move |shared| {
+            let reader = smol::future::block_on(FileReader::open(shared, &blob.name()))?;
+            reader.map(|reader| reader.detach(shared)).transpose()
+        });
+        packed_or(shared, blob, Self::of_packed, in_file).await
+    }
+
+    fn of_packed(Whole { tail, body, file }: Whole) -> Self {
+        let (info, notes) = (BlobInfo::from(&tail), Notes { description: tail.description, label: tail.label });
+        Self(Form::Small(Small { info, notes, whole_answer: OnceLock::new(), body, file }))
+    }
+
     /// The size, checksum and time of the blob.
     #[must_use]
     pub fn info(&self) -> &BlobInfo {
-        &self.blob.info
+        match &self.0 {
+            Form::Small(small) => &small.info,
+            Form::File(reader) => &reader.blob.info,
+        }
     }
 
     /// The description and the version label of the blob, if it has them.
     #[must_use]
     pub fn notes(&self) -> &Notes {
-        &self.blob.notes
+        match &self.0 {
+            Form::Small(small) => &small.notes,
+            Form::File(reader) => &reader.blob.notes,
+        }
     }
 
     /// The response head for requests that read the whole body. It is written only once while the blob is kept open.
     pub(crate) fn whole_answer(&self, write: impl FnOnce() -> ResponseHead) -> &ResponseHead {
-        self.blob.whole_answer.get_or_init(write)
+        match &self.0 {
+            Form::Small(small) => small.whole_answer.get_or_init(write),
+            Form::File(reader) => reader.blob.whole_answer.get_or_init(write),
+        }
     }
 
     /// Streams the bytes from `range.start` up to, but not including, `range.end`, or up to the end of the body if that
     /// comes first. Only blocks that overlap the range are read, the first and the last one in full.
     #[must_use]
     pub fn stream(self, range: Range<u64>) -> BlobStream {
-        let Self { blob, body } = self;
-        let end = range.end.min(blob.info.size_bytes);
-        let room = PieceRoom::of_answer(Some(end.saturating_sub(range.start)));
-        BlobStream { blob, later_table: None, room, held: body, held_from: 0, position: range.start, end, run: None }
+        BlobStream(match self.0 {
+            Form::Small(Small { info, body, file, .. }) => {
+                Form::Small(SmallStream { body, left: range.start..range.end.min(info.size_bytes), file })
+            }
+            Form::File(reader) => Form::File(reader.stream(range)),
+        })
     }
 }
 
-impl From<Opened> for BlobReader {
+impl From<Opened> for FileReader {
     fn from(Opened { source, state, tail, table, held, held_from }: Opened) -> Self {
         let info = BlobInfo::from(&tail);
         let mut body = Vec::new();
@@ -225,6 +325,61 @@ impl BlobStream {
     /// earlier pieces have, so the caller must make sure that they do not look like the whole body. Other errors if the
     /// disk fails. Calling this again returns the error again.
     pub async fn next(&mut self) -> Result<Option<&[u8]>, StoreError> {
+        match &mut self.0 {
+            Form::Small(SmallStream { body, left, .. }) => {
+                let [from, to] = [left.start, left.end].map(|at| usize::try_from(at).unwrap_or(usize::MAX));
+                left.start = left.end;
+                Ok(body.get(from..to).filter(|piece| !piece.is_empty()))
+            }
+            Form::File(stream) => stream.next().await,
+        }
+    }
+
+    /// If the kernel can send the next bytes directly from memory, returns their range in [`BlobStream::file`]. That
+    /// requires that they were verified recently and have stayed in memory. Otherwise, get them from
+    /// [`BlobStream::next`].
+    pub fn next_in_memory(&mut self) -> Option<Range<u64>> {
+        let Form::File(stream) = &mut self.0 else { return None };
+        let Source { file, verified, .. } = &stream.blob.source;
+        let range = verified.sendable(file, &(stream.position..stream.end))?;
+        stream.position = range.end;
+        Some(range)
+    }
+
+    /// Call this if the kernel could not send this range directly. It reads the range again. If the disk is the cause,
+    /// it returns the error.
+    pub(crate) async fn find_damage(&mut self, range: Range<u64>) -> Option<StoreError> {
+        let Form::File(stream) = &mut self.0 else { return None };
+        stream.position = range.start;
+        while stream.position < range.end {
+            if let Err(error) = stream.next().await {
+                return Some(error);
+            }
+        }
+        None
+    }
+
+    /// The file that holds the blob. Unless the blob is packed, the body starts at its first byte.
+    #[must_use]
+    pub fn file(&self) -> BorrowedFd<'_> {
+        match &self.0 {
+            Form::Small(small) => small.file.get().as_fd(),
+            Form::File(stream) => stream.blob.source.file.as_fd(),
+        }
+    }
+
+    /// How many bytes are left to read.
+    #[must_use]
+    pub const fn remaining_bytes(&self) -> u64 {
+        match &self.0 {
+            Form::Small(small) => small.left.end.saturating_sub(small.left.start),
+            Form::File(stream) => stream.end.saturating_sub(stream.position),
+        }
+    }
+}
+
+impl FileStream {
+    async fn next(&mut self) -> Result<Option<&[u8]>, StoreError> {
         if self.position >= self.end {
             return Ok(None);
         }
@@ -258,40 +413,6 @@ impl BlobStream {
         let (from, to) = (self.position, stop.min(self.end));
         self.position = to;
         Ok(Some(self.between(from, to)))
-    }
-
-    /// If the kernel can send the next bytes directly from memory, returns their range in [`BlobStream::file`]. That
-    /// requires that they were verified recently and have stayed in memory. Otherwise, get them from
-    /// [`BlobStream::next`].
-    pub fn next_in_memory(&mut self) -> Option<Range<u64>> {
-        let Source { file, verified, .. } = &self.blob.source;
-        let range = verified.sendable(file, &(self.position..self.end))?;
-        self.position = range.end;
-        Some(range)
-    }
-
-    /// Call this if the kernel could not send this range directly. It reads the range again. If the disk is the cause,
-    /// it returns the error.
-    pub(crate) async fn find_damage(&mut self, range: Range<u64>) -> Option<StoreError> {
-        self.position = range.start;
-        while self.position < range.end {
-            if let Err(error) = self.next().await {
-                return Some(error);
-            }
-        }
-        None
-    }
-
-    /// The file of the blob. The body starts at its first byte.
-    #[must_use]
-    pub fn file(&self) -> BorrowedFd<'_> {
-        self.blob.source.file.as_fd()
-    }
-
-    /// How many bytes are left to read.
-    #[must_use]
-    pub const fn remaining_bytes(&self) -> u64 {
-        self.end.saturating_sub(self.position)
     }
 
     fn table(&self) -> &TablePart {

@@ -1,10 +1,10 @@
-//! Goes through all files of a store in a fixed order, to find damaged ones.
+//! Goes through all files of a store in a fixed order, and then through its packed blobs, to find damaged ones.
 
 use std::collections::BTreeSet;
 use std::os::fd::AsFd as _;
 use std::sync::Arc;
 
-use lode_core::data_server::scrub::{ScrubPart, ScrubPlace, ScrubRecord};
+use lode_core::data_server::scrub::{SCRUB_PACKED, ScrubPart, ScrubPlace, ScrubRecord};
 use lode_core::name::ObjectName;
 use rustix::fs::Dir;
 use rustix::io::Errno;
@@ -20,13 +20,18 @@ const PART_BYTES: u64 = 1 << 20;
 const WHOLE_FOLDER: &str = "~";
 
 impl BlobStore {
-    /// Returns up to `limit` files that come after this place, or none after the last file.
+    /// Returns up to `limit` files that come after this place, or none after the last file. A packed blob counts as a
+    /// file in the last folder.
     ///
     /// # Errors
     /// If the disk fails.
     pub async fn find_files(&self, after: Option<ScrubPlace>, limit: usize) -> Result<Vec<ScrubPlace>, StoreError> {
-        let shared = Arc::clone(&self.shared);
-        smol::unblock(move || find(&shared.layout, after.as_ref(), limit)).await
+        let after_blob =
+            after.as_ref().filter(|after| after.folder == SCRUB_PACKED).and_then(|at| at.file.parse().ok());
+        let mut found = self.shared.on_pool(move |shared| find(&shared.layout, after.as_ref(), limit)).await?;
+        let packed: Vec<_> = self.shared.packed.index().after(after_blob).take(limit - found.len()).collect();
+        found.extend(packed.iter().map(|place| ScrubPlace { folder: SCRUB_PACKED, file: place.blob.to_string() }));
+        Ok(found)
     }
 
     /// Reads and verifies a part of a file, starting at byte `from` of its body. Returns `None` if there is no such
@@ -35,6 +40,10 @@ impl BlobStore {
     /// # Errors
     /// If it is damaged, or the disk fails.
     pub async fn check_part(&self, place: &ScrubPlace, from: u64) -> Result<Option<ScrubPart>, StoreError> {
+        if let (SCRUB_PACKED, Ok(blob)) = (place.folder, place.file.parse()) {
+            let whole = self.shared.read_packed(blob).await?;
+            return Ok(whole.map(|whole| ScrubPart { bytes: whole.tail.size_bytes.saturating_sub(from), more: false }));
+        }
         let folder = FolderId::of_index(usize::from(place.folder));
         if let Some(folder) = folder.filter(|_| place.file == WHOLE_FOLDER) {
             let shared = Arc::clone(&self.shared);

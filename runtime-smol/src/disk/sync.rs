@@ -31,15 +31,6 @@ pub(super) trait SyncCalls: Send + Sync {
     fn sync_file(&self, file: BorrowedFd<'_>) -> Result<(), Errno>;
     /// Makes the entries of a folder durable.
     fn sync_folder(&self, folder: BorrowedFd<'_>) -> Result<(), Errno>;
-    /// Makes everything that was written to the file system durable.
-    fn sync_file_system(&self, folder: BorrowedFd<'_>) -> Result<(), Errno> {
-        file_system::sync_all(folder)
-    }
-    /// Whether [`sync_file_system`](Self::sync_file_system) reports every failed write. If not, each file must be
-    /// synced separately.
-    fn tells_of_failures(&self, folder: BorrowedFd<'_>) -> bool {
-        file_system::tells_of_failures(folder)
-    }
 }
 
 /// The calls of the operating system.
@@ -93,7 +84,7 @@ impl Syncer {
         let is_made = |index| made.iter().any(|folder| folder.index() == index);
         let folder = |index| Mutex::new(Folder { is_made: is_made(index), ..Folder::default() });
         Self {
-            can_sync_all: calls.tells_of_failures(layout.tree(Tree::Blobs)),
+            can_sync_all: file_system::tells_of_failures(layout.tree(Tree::Blobs)),
             calls,
             failing: AtomicBool::new(false),
             folders: (0..FolderId::COUNT).map(folder).collect(),
@@ -122,10 +113,20 @@ impl Syncer {
         self.guarded(&layout.incoming_path(), || self.calls.sync_file(file))
     }
 
+    /// Syncs a file in the folder of the segments. Blocks.
+    pub(super) fn sync_segment(&self, layout: &Layout, file: BorrowedFd<'_>) -> Result<(), StoreError> {
+        self.guarded(&layout.segments_path(), || self.calls.sync_file(file))
+    }
+
+    /// Syncs the folder of the segments. Blocks.
+    pub(super) fn sync_segments_folder(&self, layout: &Layout) -> Result<(), StoreError> {
+        self.guarded(&layout.segments_path(), || self.calls.sync_folder(layout.segments()))
+    }
+
     /// Makes all files and folders durable in their current state. Blocks until the file system has written all its
     /// data.
     pub(super) fn sync_all(&self, layout: &Layout) -> Result<(), StoreError> {
-        let synced = self.guarded(&layout.incoming_path(), || self.calls.sync_file_system(layout.tree(Tree::Blobs)));
+        let synced = self.guarded(&layout.incoming_path(), || file_system::sync_all(layout.tree(Tree::Blobs)));
         // Whatever the error was, some file may have lost data.
         self.failing.fetch_or(synced.is_err(), Ordering::AcqRel);
         synced

@@ -4,8 +4,9 @@ mod commits;
 mod damage;
 mod described;
 mod full_disk;
-mod journal;
 mod kept_open;
+mod migration;
+mod packed;
 mod round_trips;
 mod unreadable;
 mod verified;
@@ -13,7 +14,10 @@ mod verified;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use lode_core::catalog::BlobId;
+use lode_core::inventory::{CommittedBlob, Notes};
 use lode_core::name::ObjectName;
+use lode_core::time::WallTime;
 
 use super::layout::BlobPath;
 use super::{BlobInfo, BlobStore, StoreError, WantedDigests};
@@ -34,7 +38,16 @@ impl Fixture {
         Self { dir, store }
     }
 
-    /// The file of a blob.
+    fn reopened(self) -> Self {
+        drop(self.store);
+        Self { store: BlobStore::open(self.dir.path()).unwrap().0, dir: self.dir }
+    }
+
+    fn blob_file(&self, number: u128) -> PathBuf {
+        BlobPath::of_blob(blob(number)).below(self.dir.path())
+    }
+
+    /// The file of a blob without a description.
     fn file(&self, name: &ObjectName) -> PathBuf {
         self.store.shared.layout.display_path(&BlobPath::of_object(name))
     }
@@ -90,4 +103,37 @@ async fn read_all(store: &BlobStore, name: &ObjectName) -> Vec<u8> {
     let (bytes, error) = read(store, name, 0..u64::MAX).await;
     assert_eq!(error, None);
     bytes
+}
+
+fn blob(number: u128) -> BlobId {
+    BlobId::from_bytes(number.to_be_bytes())
+}
+
+fn committed(number: u128) -> CommittedBlob {
+    CommittedBlob { blob: blob(number), version: "7".parse().unwrap(), written: WallTime::from_millis(1000) }
+}
+
+/// Stores a blob with a description, without declaring its length.
+async fn put_blob(store: &BlobStore, blob: BlobId, body: &[u8]) -> Result<BlobInfo, StoreError> {
+    let notes = Notes { description: "object objects a/b =text/plain".parse().ok(), label: None };
+    let mut writer = store.begin_noted(&blob.name(), None, WantedDigests::default(), notes).await?;
+    for piece in body.chunks(30_000) {
+        writer.write(piece).await?;
+    }
+    writer.finish().commit().await
+}
+
+/// All blobs, from short pages.
+fn inventory(store: &BlobStore) -> Vec<BlobId> {
+    let page = |after| smol::block_on(store.inventory(after, 4)).unwrap();
+    let pages = std::iter::successors(Some(page(None)), |last| last.next.map(|next| page(Some(next))));
+    pages.flat_map(|page| page.blobs).map(|entry| entry.blob).collect()
+}
+
+fn wait_until(what: &str, condition: impl Fn() -> bool) {
+    let began = std::time::Instant::now();
+    while !condition() {
+        assert!(began.elapsed().as_secs() < 60, "waited in vain until {what}");
+        std::thread::sleep(std::time::Duration::from_millis(5));
+    }
 }

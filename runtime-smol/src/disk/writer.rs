@@ -5,7 +5,7 @@
 //! name, and the folder is synced before the caller gets an answer. The folder of the temporary files needs no sync: if
 //! a file there survives a crash, the next start removes it.
 //!
-//! Small blobs become durable in the journal instead, and their files are synced later (`disk/journal.rs`).
+//! A blob that is packed has no temporary file. It stays in memory until it is committed (`disk/packed.rs`).
 
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
@@ -18,17 +18,18 @@ use lode_core::checksum::Checksum;
 use lode_core::digest::ComputedDigests;
 use lode_core::inventory::Notes;
 use lode_core::name::ObjectName;
+use lode_core::segments::{Change, NewBlob};
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
 use super::checksums::{BodyChecksums, RunningChecksums, WantedDigests};
 use super::error::{Doing, StoreError};
 use super::format::{Tail, encode_tail};
-use super::journal::{self, Journal};
-use super::layout::{BlobPath, Tree};
+use super::layout::BlobPath;
+use super::packed::{MAX_BODY_BYTES, new_blob};
 use super::positioned::write_at;
 use super::sync::sync_outcome;
-use super::{BlobInfo, Shared};
+use super::{BlobInfo, BlobStore, Shared};
 use crate::pieces::PieceRoom;
 
 /// Pieces of at least this many bytes are written directly, without buffering.
@@ -43,10 +44,10 @@ const SYNC_BEHIND_BYTES: u64 = 64 * 1024 * 1024;
 
 /// A blob that is being written. If it is dropped before it is committed, nothing of it remains.
 pub struct BlobWriter {
-    journal: Arc<Journal>,
+    store: BlobStore,
     name: ObjectName,
     notes: Notes,
-    temp: TempFile,
+    target: Target,
     checksums: RunningChecksums,
     room: PieceRoom,
     gathered: Vec<u8>,
@@ -55,40 +56,51 @@ pub struct BlobWriter {
 
 /// A blob whose bytes are complete, but not yet durable or visible. If it is dropped, nothing of it remains.
 pub struct Written {
-    journal: Arc<Journal>,
+    store: BlobStore,
     name: ObjectName,
     notes: Notes,
-    temp: TempFile,
+    target: Target,
     checksums: BodyChecksums,
     gathered: Vec<u8>,
     behind: SyncBehind,
     written_at: SystemTime,
 }
 
+/// Where the bytes go.
+enum Target {
+    /// To a segment, unless they become too many.
+    Segment(BlobId),
+    File(TempFile),
+}
+
+/// Room for the metadata behind a body that is packed. Most need less.
+const METADATA_BYTES: usize = 512;
+
 impl BlobWriter {
     pub(super) async fn begin(
-        shared: &Arc<Shared>,
-        journal: &Arc<Journal>,
+        store: &BlobStore,
         name: &ObjectName,
         declared_bytes: Option<u64>,
         wanted: WantedDigests,
         notes: Notes,
     ) -> Result<Self, StoreError> {
-        if shared.syncer.is_failing() {
+        if store.is_failing() {
             return Err(StoreError::Failing);
         }
-        let mut temp = TempFile::create(shared)?;
-        let reserve_bytes = shared.kept_free_bytes.load(Ordering::Relaxed);
-        let kept_bytes = notes.description.as_ref().map_or(reserve_bytes, |says| says.reserve_to_leave(reserve_bytes));
-        temp.reserve(declared_bytes.unwrap_or(0), kept_bytes).await?;
+        let bytes = declared_bytes.unwrap_or(0);
+        let packed = BlobId::of_name(name).filter(|_| notes.description.is_some() && bytes <= MAX_BODY_BYTES);
+        let (target, capacity) = match packed {
+            Some(blob) => (Target::Segment(blob), usize::try_from(bytes).unwrap_or(0) + METADATA_BYTES),
+            None => (Target::File(store.temp_file(bytes, &notes).await?), 0),
+        };
         Ok(Self {
-            journal: Arc::clone(journal),
+            store: store.clone(),
             name: name.clone(),
             notes,
-            temp,
+            target,
             checksums: RunningChecksums::new(wanted),
             room: PieceRoom::of_body(declared_bytes),
-            gathered: Vec::new(),
+            gathered: Vec::with_capacity(capacity),
             behind: SyncBehind::default(),
         })
     }
@@ -100,14 +112,22 @@ impl BlobWriter {
     /// If the disk is full or fails. The writer is useless then, and should be dropped.
     pub async fn write(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
         self.checksums.update(bytes);
+        let length = (self.gathered.len() + bytes.len()) as u64;
+        if matches!(self.target, Target::Segment(_)) && length > MAX_BODY_BYTES {
+            self.target = Target::File(self.store.temp_file(length, &self.notes).await?);
+        }
+        let Target::File(temp) = &mut self.target else {
+            self.gathered.extend_from_slice(bytes);
+            return Ok(());
+        };
         // Measured: writing more than one piece at a time is slower, and so is writing on the blocking pool.
         let most = self.room.step_bytes();
         if !self.gathered.is_empty() && self.gathered.len() + bytes.len() > most {
-            self.temp.append(&self.gathered)?;
+            temp.append(&self.gathered)?;
             self.gathered.clear();
         }
         if self.gathered.is_empty() && bytes.len() >= DIRECT_BYTES {
-            self.temp.append(bytes)?;
+            temp.append(bytes)?;
         } else {
             let (held, length) = (self.gathered.len(), self.gathered.len() + bytes.len());
             if length > self.gathered.capacity() {
@@ -117,7 +137,7 @@ impl BlobWriter {
             }
             self.gathered.extend_from_slice(bytes);
         }
-        self.behind.keep_up(&self.temp).await
+        self.behind.keep_up(temp).await
     }
 
     /// Call this when the body is complete. It computes the hashes, so that the caller can decide whether to commit the
@@ -128,8 +148,8 @@ impl BlobWriter {
     }
 
     pub(super) fn finish_at(self, written_at: SystemTime) -> Written {
-        let Self { journal, name, notes, temp, checksums, gathered, behind, .. } = self;
-        Written { journal, name, notes, temp, checksums: checksums.finish(), gathered, behind, written_at }
+        let Self { store, name, notes, target, checksums, gathered, behind, .. } = self;
+        Written { store, name, notes, target, checksums: checksums.finish(), gathered, behind, written_at }
     }
 }
 
@@ -175,10 +195,10 @@ impl Written {
     /// If the disk is full or fails. Nothing is acknowledged then. The old blob is still there, unless the last step
     /// failed, which is syncing the folder: then either blob may be found later.
     pub async fn commit(self) -> Result<BlobInfo, StoreError> {
-        let Self { journal, name, notes, mut temp, checksums, gathered, behind, written_at } = self;
+        let Self { store, name, notes, target, checksums, gathered, behind, written_at } = self;
         behind.end().await?;
         let since_epoch = written_at.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let path = BlobPath::to_write(&name, notes.description.as_ref());
+        let leave_bytes = store.leave_bytes(&notes);
         let tail = Tail {
             name: name.as_str().to_owned(),
             size_bytes: checksums.size_bytes,
@@ -188,16 +208,59 @@ impl Written {
             label: notes.label,
             slot_at: None,
         };
-        let info = BlobInfo::from(&tail);
-        let mut last_bytes = gathered;
-        last_bytes.extend_from_slice(&encode_tail(&tail, &checksums.table));
-        if let Some(blob) =
-            BlobId::of_name(&name).filter(|_| path.folder.tree == Tree::Blobs && temp.is_small(&last_bytes))
-        {
-            temp.append(&last_bytes)?;
-            sync_outcome(journal.put(blob, last_bytes, temp)).await?;
-            return Ok(info);
+        match target {
+            Target::Segment(blob) => store.commit_packed(blob, new_blob(gathered, &tail, leave_bytes)).await?,
+            Target::File(temp) => {
+                let mut last_bytes = gathered;
+                last_bytes.extend_from_slice(&encode_tail(&tail, &checksums.table));
+                store.commit_file(temp, last_bytes, BlobPath::to_write(&name, tail.description.as_ref())).await?;
+            }
         }
+        Ok(BlobInfo::from(&tail))
+    }
+
+    /// Discards the blob, as dropping it does.
+    pub fn abort(self) {
+        drop(self);
+    }
+}
+
+impl BlobStore {
+    /// How much of the disk a blob with these notes must leave free.
+    fn leave_bytes(&self, notes: &Notes) -> u64 {
+        let reserve_bytes = self.shared.kept_free_bytes.load(Ordering::Relaxed);
+        notes.description.as_ref().map_or(reserve_bytes, |says| says.reserve_to_leave(reserve_bytes))
+    }
+
+    async fn temp_file(&self, bytes: u64, notes: &Notes) -> Result<TempFile, StoreError> {
+        let mut temp = TempFile::create(&self.shared)?;
+        temp.reserve(bytes, self.leave_bytes(notes)).await?;
+        Ok(temp)
+    }
+
+    async fn commit_packed(&self, blob: BlobId, new: NewBlob) -> Result<(), StoreError> {
+        let change = Change { blob, new: Some(new) };
+        if !self.shared.files.may_have(blob) {
+            return self.appender.orders.commit(change).await.map(drop);
+        }
+        let _same_form = self.shared.changing_form.read().await;
+        self.appender.orders.commit(change).await?;
+        self.remove(BlobPath::of_blob(blob)).await.map(drop)
+    }
+
+    async fn commit_file(&self, temp: TempFile, last_bytes: Vec<u8>, path: BlobPath) -> Result<(), StoreError> {
+        let same_form = self.shared.changing_form.read().await;
+        let Some(blob) = path.blob().filter(|blob| self.shared.packed.find(*blob).is_some()) else {
+            return Self::publish_file(temp, last_bytes, path).await;
+        };
+        drop(same_form);
+        let _alone = self.shared.changing_form.write().await;
+        Self::publish_file(temp, last_bytes, path).await?;
+        // The packed blob hides the file until now.
+        self.appender.orders.commit(Change { blob, new: None }).await.map(drop)
+    }
+
+    async fn publish_file(mut temp: TempFile, last_bytes: Vec<u8>, path: BlobPath) -> Result<(), StoreError> {
         let shared = Arc::clone(&temp.shared);
         let (done, is_durable) = oneshot::channel();
         // Detached, because the thread that syncs the folder may continue to sync it for others after this blob is
@@ -213,25 +276,17 @@ impl Written {
             }
         })
         .detach();
-        sync_outcome(is_durable).await?;
-        Ok(info)
-    }
-
-    /// Discards the blob, as dropping it does.
-    pub fn abort(self) {
-        drop(self);
+        sync_outcome(is_durable).await
     }
 }
 
 /// A file in `incoming`. It is removed when this is dropped, unless it was published.
-pub(super) struct TempFile {
+struct TempFile {
     shared: Arc<Shared>,
     file: Arc<OwnedFd>,
     name: String,
     length_bytes: u64,
     reserved_bytes: u64,
-    /// Free space when the file was created, if we looked at it.
-    free_bytes: u64,
     is_published: bool,
 }
 
@@ -245,7 +300,6 @@ impl TempFile {
             name,
             length_bytes: 0,
             reserved_bytes: 0,
-            free_bytes: 0,
             is_published: false,
         })
     }
@@ -253,7 +307,6 @@ impl TempFile {
     /// Makes sure, as far as the file system supports it, that `bytes` will fit and that `kept_bytes` stay free.
     async fn reserve(&mut self, bytes: u64, kept_bytes: u64) -> Result<(), StoreError> {
         let space = self.shared.layout.space().map_err(|error| self.error(Doing::Creating, error))?;
-        self.free_bytes = space.free_bytes;
         // Check this first: `fallocate` would fill the disk as far as it can before it fails.
         if bytes.saturating_add(kept_bytes) > space.free_bytes {
             return Err(self.error(Doing::Writing, Errno::NOSPC));
@@ -279,20 +332,6 @@ impl TempFile {
         Ok(())
     }
 
-    /// Whether the blob goes into the journal, if `bytes` is the whole content of its file.
-    fn is_small(&self, bytes: &[u8]) -> bool {
-        self.length_bytes == 0
-            && bytes.len() <= journal::MOST_BYTES
-            && self.free_bytes >= journal::ROOM_BYTES
-            && self.shared.syncer.can_sync_all()
-    }
-
-    /// Gives the file its final name. Its bytes are already durable in the journal. Blocks.
-    pub(super) fn publish_synced(&mut self, path: &BlobPath) -> Result<(), StoreError> {
-        self.shared.syncer.make_folder(&self.shared.layout, path.folder)?;
-        self.rename_to(path)
-    }
-
     /// Makes the file durable, then gives it its final name. Blocks.
     fn publish(&mut self, path: &BlobPath) -> Result<(), StoreError> {
         if self.reserved_bytes > self.length_bytes {
@@ -301,10 +340,6 @@ impl TempFile {
         }
         self.shared.syncer.make_folder(&self.shared.layout, path.folder)?;
         self.shared.syncer.sync_file(&self.shared.layout, self.file.as_fd())?;
-        self.rename_to(path)
-    }
-
-    fn rename_to(&mut self, path: &BlobPath) -> Result<(), StoreError> {
         let renamed = self.shared.publish(&self.name, path);
         renamed
             .map_err(|error| StoreError::from_errno(Doing::Renaming, &self.shared.layout.display_path(path), error))?;

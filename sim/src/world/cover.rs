@@ -112,6 +112,8 @@ impl World<'_> {
                 DataOperation::Scrub(_) => Point::DataAskedToScrub,
             },
             DataInput::Checked { .. } => Point::DataChecked,
+            // Simulated disks have no segments.
+            DataInput::DeadBytesCounted { .. } => return,
             DataInput::LabelsFailed { .. } => Point::DataLabelsFailed,
             DataInput::Listed { outcome: Ok(_), .. } | DataInput::Described { outcome: Ok(_), .. } => Point::DataListed,
             DataInput::Listed { outcome: Err(_), .. } | DataInput::Described { outcome: Err(_), .. } => {

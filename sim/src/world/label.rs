@@ -229,6 +229,7 @@ pub(crate) fn data_input(input: &DataInput) -> String {
         DataInput::Removed { outcome: Err(failure), .. } => format!("not removed: {failure}"),
         DataInput::Checked { outcome: Ok(checked), .. } => format!("{} of them exist", checked.held.len()),
         DataInput::Checked { outcome: Err(failure), .. } => format!("not searched: {failure}"),
+        DataInput::DeadBytesCounted { bytes } => format!("{bytes} bytes are dead"),
         DataInput::LabelsFailed { blobs } => format!("{} labels not stored", blobs.len()),
         DataInput::Listed { outcome: Ok(page), .. } => format!("{} blobs are there", page.blobs.len()),
         DataInput::Listed { outcome: Err(failure), .. } => format!("not listed: {failure}"),

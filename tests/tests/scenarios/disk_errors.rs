@@ -33,8 +33,9 @@ fn target(number: usize) -> String {
     format!("/objects/object-{number}")
 }
 
+/// Too long to be packed, so that each copy is a file.
 fn body(target: &str) -> Vec<u8> {
-    content::bytes(target, 3000 * target.len())
+    content::bytes(target, 4000 * target.len())
 }
 
 fn has_three_copies(cluster: &Cluster) -> bool {
@@ -174,6 +175,7 @@ fn a_data_server_need_not_own_its_folder() {
     cluster.add_data();
     cluster.add_api_with(&["--catalog".to_owned(), cluster.catalog()]);
     cluster.wait_until_ready();
+    let _ = cluster.apis[0].put("/objects/earlier", b"earlier").expect(200);
     cluster.datas[0].stop();
     let (api, data, root) = (cluster.apis[0].address, cluster.datas[0].address, cluster.root(0));
     let mut command = Command::new("setpriv");
@@ -184,10 +186,8 @@ fn a_data_server_need_not_own_its_folder() {
     let stranger = Process::start("data", &command, logs.path());
     let is_stored = || http::put(api, "/objects/small", b"small").status() == 200;
     wait::until_true(LIMIT, "it takes an object", is_stored);
-    // The journal is cleared after the whole file system was synced.
-    wait::until_true(LIMIT, "the journal is cleared", || {
-        assert!(!stranger.stderr().contains("a sync failed"), "{}", stranger.stderr());
-        folder::journal_is_cleared(&root)
-    });
+    // This one is in a segment of the other user.
+    assert_eq!(http::get(api, "/objects/earlier").expect(200).text(), "earlier");
+    assert!(!stranger.stderr().contains("a sync failed"), "{}", stranger.stderr());
     wait::until_true(LIMIT, "it still takes objects", is_stored);
 }

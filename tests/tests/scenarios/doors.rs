@@ -200,7 +200,7 @@ fn nobody_else_can_read(folder: &Path, root: &Path) {
         assert_eq!(mode(path) & 0o077, 0, "{} has the mode {:o}", path.display(), mode(path));
     }
     // What lies beside the objects has none of their names or data, and the folder is closed.
-    let of_objects = ["blobs", "journal"].into_iter().flat_map(|name| files(&root.join(name))).map(|(path, _)| path);
+    let of_objects = ["blobs", "segments"].into_iter().flat_map(|name| files(&root.join(name))).map(|(path, _)| path);
     for path in of_objects.chain([root.to_owned()]) {
         assert_eq!(mode(&path) & 0o007, 0, "{} has the mode {:o}", path.display(), mode(&path));
     }

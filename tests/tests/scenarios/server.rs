@@ -3,6 +3,7 @@
 mod disks;
 mod first_start;
 mod moving;
+mod packed;
 mod recovery;
 mod refusals;
 
@@ -38,8 +39,8 @@ fn assert_holds(store: &OneMachine, numbers: std::ops::Range<u32>) {
 fn await_copies(store: &OneMachine, copies: usize) -> usize {
     wait::until(LIMIT, &format!("each blob has {copies} copies"), || {
         let mut counts = std::collections::BTreeMap::new();
-        for (file, _) in store.folders.iter().flat_map(|folder| folder::files(&folder.join("lode.sys/data/blobs"))) {
-            *counts.entry(file.file_name()?.to_owned()).or_insert(0) += 1;
+        for (blob, _) in store.folders.iter().flat_map(|folder| folder::blobs(&folder.join("lode.sys/data"))) {
+            *counts.entry(blob).or_insert(0) += 1;
         }
         (!counts.is_empty() && counts.values().all(|count| *count >= copies)).then_some(counts.len())
     })

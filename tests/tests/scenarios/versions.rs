@@ -80,22 +80,10 @@ impl Cluster {
         self.curl(path, &["-T", file.to_str().unwrap()])
     }
 
-    /// The number of files with blobs on all data servers.
+    /// The number of blobs on all data servers.
     fn blobs(&self) -> usize {
-        let mut folders = vec![self.folder.path().to_path_buf()];
-        let mut blobs = 0;
-        while let Some(folder) = folders.pop() {
-            for entry in std::fs::read_dir(folder).unwrap().flatten() {
-                let path = entry.path();
-                let is_of_a_blob = path.components().any(|part| part.as_os_str() == "blobs");
-                if path.is_dir() {
-                    folders.push(path);
-                } else if is_of_a_blob {
-                    blobs += 1;
-                }
-            }
-        }
-        blobs
+        let roots = std::fs::read_dir(self.folder.path()).unwrap().flatten();
+        roots.map(|root| lode_tests::folder::blobs(&root.path()).len()).sum()
     }
 
     fn stop_data(&mut self) {

@@ -9,7 +9,7 @@ use crate::inventory::FullPage;
 use crate::time::Instant;
 
 /// Number of folders. The folder that is being read shows how far a scrub is.
-pub const SCRUB_FOLDERS: u16 = 512;
+pub const SCRUB_FOLDERS: u16 = 513;
 
 /// A request about draining a data server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

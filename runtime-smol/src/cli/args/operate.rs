@@ -82,6 +82,26 @@ pub(in crate::cli) struct ScrubArgs {
     pub(in crate::cli) output: OutputArgs,
 }
 
+const UNPACK_EXAMPLES: &str = "\
+Examples:
+  lode unpack /mnt/disk1 /mnt/disk2
+";
+
+/// Prepare data folders for a release that does not pack small objects
+///
+/// Gives each packed blob a file of its own. Stop the server first. The disk needs room for these files beside the packed
+/// blobs. If the command is interrupted, run it again. A server of this release packs the files again when it starts.
+#[derive(Debug, Args)]
+#[command(after_help = UNPACK_EXAMPLES, after_long_help = format!("{UNPACK_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(in crate::cli) struct UnpackArgs {
+    /// Folders of `lode server` or `lode data`
+    #[arg(value_name = "DIR", required = true)]
+    pub(in crate::cli) folders: Vec<PathBuf>,
+
+    #[command(flatten)]
+    pub(in crate::cli) output: OutputArgs,
+}
+
 /// How a command reaches data servers.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct RouteArgs {

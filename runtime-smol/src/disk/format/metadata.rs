@@ -12,8 +12,8 @@ pub(super) const KEY_DESCRIPTION: u16 = 4;
 pub(super) const KEY_PROPERTIES: u16 = 5;
 
 /// Encodes the entries that this version writes.
-pub(super) fn encode(tail: &Tail) -> Vec<u8> {
-    let mut metadata = Vec::new();
+pub(in crate::disk) fn encode(tail: &Tail) -> Vec<u8> {
+    let mut metadata = Vec::with_capacity(512);
     push_entry(&mut metadata, KEY_NAME, tail.name.as_bytes());
     push_entry(&mut metadata, KEY_CHECKSUM, tail.checksum.as_bytes());
     push_entry(&mut metadata, KEY_WRITTEN_AT, &tail.written_at_ms.to_le_bytes());
@@ -27,7 +27,7 @@ pub(super) fn encode(tail: &Tail) -> Vec<u8> {
 }
 
 /// Decodes the entries. Returns `None` if they are malformed.
-pub(super) fn decode(mut metadata: &[u8], size_bytes: u64) -> Option<Tail> {
+pub(in crate::disk) fn decode(mut metadata: &[u8], size_bytes: u64) -> Option<Tail> {
     let (mut name, mut checksum, mut written_at_ms, mut description) = (None, None, None, None);
     let mut properties = Properties::default();
     let mut keys_below = 0;

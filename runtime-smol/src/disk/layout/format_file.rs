@@ -14,7 +14,9 @@ use super::super::error::{Doing, StoreError};
 use super::super::file_system::sync_folder;
 use super::place::Tree;
 
-const LAYOUT_VERSION: u32 = 3;
+pub(super) const LAYOUT_VERSION: u32 = 4;
+/// The last version without segments.
+pub(super) const UNPACKED_VERSION: u32 = 3;
 const MAGIC: &str = "lode data server";
 /// How long we wait for the lock. A server that was killed or has just exited holds it until its last sync has
 /// finished, which may be a sync of the whole file system.
@@ -84,7 +86,7 @@ pub(super) fn check_format(root: &Path) -> Result<Found, StoreError> {
             }
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            for folder in Tree::ALL.map(Tree::name).into_iter().chain(["incoming"]) {
+            for folder in Tree::ALL.map(Tree::name).into_iter().chain(["incoming", super::SEGMENTS]) {
                 if !is_empty(&root.join(folder))? {
                     return Err(not_ours());
                 }
@@ -104,10 +106,10 @@ fn is_empty(folder: &Path) -> Result<bool, StoreError> {
 }
 
 /// Marks the folder as a store of this version.
-pub(super) fn write_format(root: &Path) -> Result<(), StoreError> {
+pub(super) fn write_format(root: &Path, layout_version: u32) -> Result<(), StoreError> {
     let path = root.join("lode.json");
     let temp = root.join("lode.json.new");
-    let format = FormatFile { magic: MAGIC.to_owned(), layout_version: LAYOUT_VERSION };
+    let format = FormatFile { magic: MAGIC.to_owned(), layout_version };
     let write = || {
         let mut text = serde_json::to_vec_pretty(&format)?;
         text.push(b'\n');
@@ -194,10 +196,10 @@ mod tests {
     #[test]
     fn a_layout_of_another_version_is_refused_and_left_alone() {
         let dir = tempfile::tempdir().unwrap();
-        let text = r#"{"magic":"lode data server","layout_version":4,"more":[]}"#;
+        let text = r#"{"magic":"lode data server","layout_version":5,"more":[]}"#;
         fs::write(dir.path().join("lode.json"), text).unwrap();
         let error = Layout::open(dir.path()).err().unwrap();
-        assert!(matches!(error, StoreError::UnknownVersion { found: 4, known: 3, .. }), "{error:?}");
+        assert!(matches!(error, StoreError::UnknownVersion { found: 5, known: 4, .. }), "{error:?}");
         assert!(error.to_string().contains("or a later one"), "{error}");
         assert_eq!(fs::read_to_string(dir.path().join("lode.json")).unwrap(), text);
         assert!(!dir.path().join("objects").exists());
@@ -212,7 +214,7 @@ mod tests {
         fs::write(dir.path().join("objects/07/blob"), "kept").unwrap();
         let (_, report) = Layout::open(dir.path()).unwrap();
         assert!(!report.created);
-        assert!(fs::read_to_string(&path).unwrap().contains("\"layout_version\": 3"));
+        assert!(fs::read_to_string(&path).unwrap().contains("\"layout_version\": 4"));
         assert_eq!(fs::read_to_string(dir.path().join("objects/07/blob")).unwrap(), "kept");
         assert!(dir.path().join("blobs").is_dir());
     }

@@ -115,6 +115,11 @@ impl BlobPath {
         &self.file
     }
 
+    /// The blob whose file this is, if it is among the blobs.
+    pub(in super::super) fn blob(&self) -> Option<BlobId> {
+        self.file.parse().ok().filter(|_| self.folder.tree == Tree::Blobs)
+    }
+
     /// Name of the file that we try first when we read this object. It takes longer to compute the folder as well.
     pub(in super::super) fn first_file_of(name: &ObjectName) -> Cow<'_, str> {
         match BlobId::of_name(name) {

@@ -5,10 +5,6 @@ use lode_core::inventory::Notes;
 
 use super::*;
 
-fn blob(number: u128) -> BlobId {
-    BlobId::from_bytes(number.to_be_bytes())
-}
-
 fn notes(label: Option<&str>) -> Notes {
     let description: Description = "object objects a/b =text/plain note=x".parse().unwrap();
     Notes { description: Some(description), label: label.map(|label| label.parse().unwrap()) }
@@ -25,13 +21,13 @@ async fn notes_of(store: &BlobStore, blob: BlobId) -> Notes {
 }
 
 #[test]
-fn a_blob_says_what_it_is_and_lies_among_the_blobs() {
+fn a_large_blob_says_what_it_is_and_lies_among_the_blobs() {
     let fixture = Fixture::new();
     smol::block_on(async {
         for (number, label) in [(1, None), (2, Some("7 1000"))] {
-            put_noted(&fixture.store, blob(number), b"bytes", notes(label)).await;
+            put_noted(&fixture.store, blob(number), &body(70_000), notes(label)).await;
             assert_eq!(notes_of(&fixture.store, blob(number)).await, notes(label));
-            assert_eq!(read_all(&fixture.store, &blob(number).name()).await, b"bytes");
+            assert_eq!(read_all(&fixture.store, &blob(number).name()).await, body(70_000));
         }
     });
     assert_eq!(fs::read_dir(fixture.dir.path().join("objects")).unwrap().count(), 0);

@@ -11,9 +11,11 @@ use lode_core::inventory::CommittedBlob;
 use lode_core::time::WallTime;
 use rustix::io::Errno;
 
-use super::journal::put_small;
 use super::*;
 use crate::disk::Damage;
+
+/// Too long to be packed.
+const FILE_BYTES: usize = 66_000;
 
 struct Stored {
     fixture: Fixture,
@@ -25,7 +27,7 @@ impl Stored {
         let fixture = Fixture::new();
         let blobs: Vec<_> = (1..=blobs).map(|number| BlobId::from_bytes([number; 16])).collect();
         for blob in &blobs {
-            smol::block_on(put_small(&fixture.store, *blob, b"bytes"));
+            smol::block_on(put_blob(&fixture.store, *blob, &body(FILE_BYTES))).unwrap();
         }
         Self { fixture, blobs }
     }
@@ -80,7 +82,7 @@ fn one_file_that_cannot_be_read_is_damaged() {
         let described = store.full_inventory(None, 100).await.unwrap();
         assert_eq!((described.page.blobs.len(), described.damaged), (4, vec![bad]));
         assert!(store.space().is_ok(), "the disk is well");
-        put_small(store, bad, b"anew").await;
+        put_blob(store, bad, b"anew").await.unwrap();
         assert_eq!(read_all(store, &bad.name()).await, b"anew");
     });
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use lode_tests::upkeep::LIMIT;
@@ -15,7 +16,8 @@ const DAMAGES: [fn(&Path, &Path); 3] = [cut, removed, exchanged];
 #[test]
 fn files_that_are_cut_removed_and_exchanged_are_found_and_mended() {
     let mut stage = Stage::new();
-    stage.put(60);
+    // Too long to be packed.
+    stage.put_of_sizes(60, |number| 66_000 + 1000 * number);
     stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
     // Damage the files of only one server, so that at most one copy of each blob is affected.
     let files = blob_files(&stage.cluster.root(3));
@@ -28,19 +30,31 @@ fn files_that_are_cut_removed_and_exchanged_are_found_and_mended() {
     stage.assert_readable();
 }
 
-/// Flips one bit in each of a hundred files, in at most one copy of each blob.
+#[test]
+fn segments_that_are_cut_or_removed_are_found_and_mended() {
+    let mut stage = Stage::new();
+    stage.put(60);
+    stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
+    let copies = || (0..6).map(|index| folder::blobs(&stage.cluster.root(index)).len()).sum::<usize>();
+    let [one, other] = [2, 3].map(|index| folder::segments(&stage.cluster.root(index)).pop_first().expect("one").1);
+    fs::File::options().write(true).open(one).and_then(|file| file.set_len(1000)).expect("it can be cut");
+    fs::remove_file(other).expect("it can be removed");
+    stage.assert_readable();
+    wait::until_true(LIMIT, "all copies are on the disks again", || copies() >= 3 * 60);
+    stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
+    stage.assert_readable();
+}
+
+/// Flips one bit in each of a hundred blobs, packed or not, in at most one copy of each blob.
 #[test]
 fn bits_that_flip_are_found_by_a_scrub_and_mended() {
     let mut stage = Stage::new();
     stage.put(150);
     stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
     let mut damaged = BTreeSet::new();
-    for (index, file) in
-        (0..6).flat_map(|index| blob_files(&stage.cluster.root(index)).into_iter().map(move |file| (index, file)))
-    {
-        let blob = file.file_name().expect("it has a name").to_owned();
+    for (blob, (file, bytes)) in (0..6).flat_map(|index| folder::blobs(&stage.cluster.root(index))) {
         if damaged.len() < 100 && damaged.insert(blob) {
-            flip_a_bit(&file, index as u64 * 7919);
+            flip_a_bit(&file, (bytes.start + damaged.len() * 7919 % bytes.len()) as u64);
         }
     }
     assert_eq!(damaged.len(), 100);
@@ -55,10 +69,9 @@ fn bits_that_flip_are_found_by_a_scrub_and_mended() {
 }
 
 fn flip_a_bit(file: &Path, at: u64) {
-    let mut bytes = fs::read(file).expect("it can be read");
-    let at = usize::try_from(at).expect("it is small") % bytes.len();
-    bytes[at] ^= 1 << (at % 8);
-    fs::write(file, bytes).expect("it can be written");
+    let (file, mut byte) = (fs::File::options().read(true).write(true).open(file).expect("it can be opened"), [0]);
+    file.read_exact_at(&mut byte, at).expect("it can be read");
+    file.write_all_at(&[byte[0] ^ 1 << (at % 8)], at).expect("it can be written");
 }
 
 fn blob_files(root: &Path) -> Vec<PathBuf> {

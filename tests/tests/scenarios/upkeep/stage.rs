@@ -26,9 +26,13 @@ impl Stage {
 
     /// Stores this many objects of 1 byte to 256 KiB.
     pub(crate) fn put(&mut self, objects: usize) {
+        self.put_of_sizes(objects, |number| 1 << (number % 19));
+    }
+
+    pub(crate) fn put_of_sizes(&mut self, objects: usize, size_bytes: fn(usize) -> usize) {
         for number in 0..objects {
             let key = format!("object-{number}");
-            let body = content::bytes(&key, 1 << (number % 19));
+            let body = content::bytes(&key, size_bytes(number));
             let api = self.cluster.apis[number % 2].address;
             let _ = http::put(api, &format!("/objects/{key}"), &body).expect(200);
             self.objects.insert(key, body);

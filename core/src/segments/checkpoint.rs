@@ -1,0 +1,195 @@
+//! Saves the index, so that a start reads only the last records. Numbers are little-endian.
+//!
+//! ```text
+//! frame           length of the content 4 | its CRC-32C, inverted 4 | content
+//! first frame     "LodeIdx1" | segment 4 and offset 8 where the replay begins | for each segment:
+//!                     number 4 | salt 8 | count of pairs 4 | pairs: another segment 4, tombstones for it 4
+//! further frames  ascending entries, as in `table.rs`
+//! last frame      empty
+//! ```
+//!
+//! A checkpoint is written in steps, between batches. So it may contain changes that came after its beginning. That does
+//! no harm, because the replay makes them again.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use super::files::FileName::{Checkpoint, NewCheckpoint};
+use super::files::{FileError, Files, Outcome, SegmentId, size};
+use super::index::SharedIndex;
+use super::log::Log;
+use super::record::{crc, take};
+use super::table::{self, Entry, Table};
+
+const MAGIC: &[u8] = b"LodeIdx1";
+const FRAME_HEAD_BYTES: usize = 8;
+
+/// A checkpoint is due when the records behind the last one are this many times as long as the index. So checkpoints cost
+/// each write the same, however many blobs there are.
+const BACKLOG_FACTOR: u64 = 8;
+
+#[derive(Default)]
+pub(super) struct Checkpoints {
+    /// How much a start would have to replay.
+    pub(super) backlog_bytes: u64,
+    /// The segments with labels that may not be durable.
+    pub(super) unsynced: BTreeSet<SegmentId>,
+    /// Whether the last attempt failed. The next waits for a review.
+    pub(super) is_put_off: bool,
+    writing: Option<Writing>,
+}
+
+struct Writing {
+    length: u64,
+    /// The part of the backlog that this checkpoint covers.
+    covered_bytes: u64,
+    stage: Stage,
+}
+
+enum Stage {
+    Entries {
+        after: Option<u128>,
+    },
+    /// The entries say that blobs have labels. These segments must be synced to make that true.
+    Labels(Vec<SegmentId>),
+}
+
+/// The content of a checkpoint.
+#[derive(Default)]
+pub(super) struct Saved {
+    /// The segment and the offset where the replay begins.
+    pub(super) from: (u32, u64),
+    pub(super) tombstones: BTreeMap<SegmentId, BTreeMap<u32, u32>>,
+    pub(super) table: Table,
+    /// The highest number of a segment that it mentions.
+    pub(super) last_number: u32,
+}
+
+impl<F: Files, I: SharedIndex> Log<F, I> {
+    /// Returns false if there is nothing to do.
+    pub(super) fn checkpoint_step(&mut self, leave_bytes: u64) -> Outcome<bool, F> {
+        let index_bytes = self.index.with(|index| index.table.bytes());
+        let due_bytes = (BACKLOG_FACTOR * index_bytes).max(self.limits.segment_bytes / 2);
+        let stepped = match self.checkpoints.writing.take() {
+            Some(writing) => self.continue_checkpoint(writing),
+            None if self.checkpoints.is_put_off || self.checkpoints.backlog_bytes < due_bytes => return Ok(false),
+            None if self.files.free_bytes()? < leave_bytes.saturating_add(2 * index_bytes) => return Ok(false),
+            None => self.begin_checkpoint().map(Some),
+        };
+        if stepped.is_err() {
+            self.checkpoints.is_put_off = true;
+            let _else_the_next_attempt_removes_it = self.files.remove(NewCheckpoint);
+        }
+        self.checkpoints.writing = stepped?;
+        Ok(true)
+    }
+
+    fn begin_checkpoint(&mut self) -> Outcome<Writing, F> {
+        let (number, offset) = self.open.map_or((self.last_number, u64::MAX), |open| (open.id.number, open.end));
+        let mut content = [MAGIC, &number.to_le_bytes(), &offset.to_le_bytes()].concat();
+        for segment in self.segments.values() {
+            content.extend(segment.id.number.to_le_bytes());
+            content.extend(segment.id.salt.to_le_bytes());
+            content.extend(&segment.tombstones.len().to_le_bytes()[..4]);
+            for (other, count) in &segment.tombstones {
+                content.extend(other.to_le_bytes());
+                content.extend(count.to_le_bytes());
+            }
+        }
+        self.files.remove(NewCheckpoint)?;
+        self.files.allocate(NewCheckpoint, 0)?;
+        let length = self.write_frame(0, &content)?;
+        Ok(Writing { length, covered_bytes: self.checkpoints.backlog_bytes, stage: Stage::Entries { after: None } })
+    }
+
+    fn continue_checkpoint(&mut self, mut writing: Writing) -> Outcome<Option<Writing>, F> {
+        match &mut writing.stage {
+            Stage::Entries { after } => {
+                let page = self.page(*after);
+                writing.length = self.write_frame(writing.length, &table::encode(0, &page))?;
+                writing.stage = match page.last() {
+                    Some(last) => Stage::Entries { after: Some(last.id) },
+                    None => Stage::Labels(self.checkpoints.unsynced.iter().copied().collect()),
+                };
+            }
+            Stage::Labels(segments) => {
+                let Some(segment) = segments.pop() else {
+                    self.files.sync(NewCheckpoint)?;
+                    self.files.rename(NewCheckpoint, Checkpoint)?;
+                    self.files.sync_folder()?;
+                    self.checkpoints.backlog_bytes -= writing.covered_bytes;
+                    return Ok(None);
+                };
+                if self.checkpoints.unsynced.remove(&segment) {
+                    self.files.sync(segment.file())?;
+                }
+            }
+        }
+        Ok(Some(writing))
+    }
+
+    /// Returns where the frame ends.
+    fn write_frame(&mut self, offset: u64, content: &[u8]) -> Outcome<u64, F> {
+        // Inverted, so that zeros are not the last frame.
+        let frame = [&content.len().to_le_bytes()[..4], &(!crc(content)).to_le_bytes(), content].concat();
+        self.files.write(NewCheckpoint, offset, &frame)?;
+        let (end, stride) = (offset + frame.len() as u64, 4 * self.limits.step_bytes);
+        // One long sync at the end would hold up the clients.
+        if offset / stride != end / stride {
+            self.files.sync(NewCheckpoint)?;
+        }
+        Ok(end)
+    }
+
+    /// Returns `None` if there is no checkpoint, or if it is damaged.
+    pub(super) fn read_checkpoint(&mut self) -> Option<Saved> {
+        let mut unread = 0..self.files.length(Checkpoint).ok()?;
+        let mut read = |length: u64| {
+            let offset = unread.start;
+            unread.start += length;
+            if unread.start > unread.end {
+                return Err(FileError::BadSector);
+            }
+            self.files.read(Checkpoint, offset, size(length))
+        };
+        let mut frame = || {
+            let head = read(FRAME_HEAD_BYTES as u64).ok()?;
+            let mut head = head.as_slice();
+            let content = read(take_u32(&mut head)?.into()).ok()?;
+            (take_u32(&mut head)? == !crc(&content)).then_some(content)
+        };
+        let mut saved = Saved::decode(&frame()?)?;
+        let mut last = None;
+        loop {
+            let entries: Vec<Entry> = table::decode(0, &frame()?).collect();
+            if entries.is_empty() {
+                return Some(saved);
+            }
+            for entry in &entries {
+                if last.replace(entry.id) >= Some(entry.id) || entry.length() > self.limits.record_bytes {
+                    return None;
+                }
+                saved.last_number = saved.last_number.max(entry.segment());
+            }
+            saved.table.extend(&entries);
+        }
+    }
+}
+
+impl Saved {
+    fn decode(first_frame: &[u8]) -> Option<Self> {
+        let rest = &mut first_frame.strip_prefix(MAGIC)?;
+        let from = (take_u32(rest)?, u64::from_le_bytes(take(rest)?));
+        let mut saved = Self { from, last_number: from.0, ..Self::default() };
+        while !rest.is_empty() {
+            let id = SegmentId { number: take_u32(rest)?, salt: u64::from_le_bytes(take(rest)?) };
+            let pairs = (0..take_u32(rest)?).map(|_| take_u32(rest).zip(take_u32(rest)));
+            saved.tombstones.insert(id, pairs.collect::<Option<_>>()?);
+        }
+        Some(saved)
+    }
+}
+
+fn take_u32(bytes: &mut &[u8]) -> Option<u32> {
+    take(bytes).map(u32::from_le_bytes)
+}

@@ -1,0 +1,127 @@
+//! The folder of the segments, as the log sees it.
+
+use alloc::vec::Vec;
+use core::fmt;
+
+/// Names a segment.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct SegmentId {
+    /// Later segments have higher numbers. The first has 1.
+    pub(super) number: u32,
+    /// The secret key of the checksums of its records. It is in the name, where no bad sector of the file can hit it.
+    pub(super) salt: u64,
+}
+
+/// A file in the folder.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum FileName {
+    /// `<number>-<salt>`, with 8 and 16 hexadecimal digits.
+    Segment(SegmentId),
+    /// `index`: the last checkpoint.
+    Checkpoint,
+    /// `index.new`: the checkpoint that is being written.
+    NewCheckpoint,
+    /// `reserve`: holds the space that a full disk needs to delete and compact.
+    Reserve,
+}
+
+/// Why a call failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FileError<E> {
+    /// The disk is full.
+    NoSpace,
+    /// Some of these bytes cannot be read, although the disk works. The log gives them up.
+    BadSector,
+    /// Anything else. It says nothing about the data.
+    Other(E),
+}
+
+pub(super) type Outcome<T, F> = Result<T, FileError<<F as Files>::Error>>;
+
+/// The calls of a file system. Each blocks, and may fail after it has done a part of its work. Offsets and lengths are
+/// in bytes.
+pub trait Files {
+    /// The driver's description of a failure.
+    type Error: Clone;
+
+    /// The segments in the folder, in any order.
+    fn segments(&mut self) -> Outcome<Vec<SegmentId>, Self>;
+    /// The length of a file; 0 if there is none.
+    fn length(&mut self, file: FileName) -> Outcome<u64, Self>;
+    /// How much can still be written to the disk.
+    fn free_bytes(&mut self) -> Outcome<u64, Self>;
+    /// Reads a range. Returns less only at the end of the file.
+    fn read(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>, Self>;
+    /// Like `read`, but syncs first, and returns what is on the disk, whatever a cache says.
+    fn read_durable(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>, Self>;
+    /// Creates a file unless it exists, and takes the space for this length.
+    fn allocate(&mut self, file: FileName, length: u64) -> Outcome<(), Self>;
+    /// Writes all of `bytes` to a file that exists.
+    fn write(&mut self, file: FileName, offset: u64, bytes: &[u8]) -> Outcome<(), Self>;
+    /// Shortens a file.
+    fn truncate(&mut self, file: FileName, length: u64) -> Outcome<(), Self>;
+    /// Makes the content and the length of a file durable.
+    fn sync(&mut self, file: FileName) -> Outcome<(), Self>;
+    /// Replaces `to` in one step.
+    fn rename(&mut self, from: FileName, to: FileName) -> Outcome<(), Self>;
+    /// Removes a file, if it exists.
+    fn remove(&mut self, file: FileName) -> Outcome<(), Self>;
+    /// Makes the names of the files durable.
+    fn sync_folder(&mut self) -> Outcome<(), Self>;
+}
+
+impl SegmentId {
+    /// Parses the name of a file. Returns `None` if it is not that of a segment.
+    #[must_use]
+    pub fn of_name(name: &str) -> Option<Self> {
+        let (number, salt) = name.split_once('-')?;
+        let id = Self { number: u32::from_str_radix(number, 16).ok()?, salt: u64::from_str_radix(salt, 16).ok()? };
+        (id.number > 0 && alloc::format!("{}", id.file()) == name).then_some(id)
+    }
+
+    /// The file of the segment.
+    #[must_use]
+    pub const fn file(self) -> FileName {
+        FileName::Segment(self)
+    }
+}
+
+impl fmt::Display for FileName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Segment(SegmentId { number, salt }) => write!(f, "{number:08x}-{salt:016x}"),
+            Self::Checkpoint => f.write_str("index"),
+            Self::NewCheckpoint => f.write_str("index.new"),
+            Self::Reserve => f.write_str("reserve"),
+        }
+    }
+}
+
+/// Reads a range with `read`. Sectors that cannot be read are filled with zeros, which are no record.
+pub(super) fn salvage<E>(
+    range: core::ops::Range<u64>,
+    sector_bytes: u64,
+    mut read: impl FnMut(u64, usize) -> Result<Vec<u8>, FileError<E>>,
+) -> Result<Vec<u8>, FileError<E>> {
+    match read(range.start, size(range.end - range.start)) {
+        Err(FileError::BadSector) => {}
+        whole => return whole,
+    }
+    let (mut bytes, mut at) = (Vec::new(), range.start);
+    while at < range.end {
+        let stop = (at + 1).next_multiple_of(sector_bytes).min(range.end);
+        match read(at, size(stop - at)) {
+            Err(FileError::BadSector) => {}
+            sector => bytes.extend(sector?),
+        }
+        bytes.resize(size(stop - range.start), 0);
+        at = stop;
+    }
+    Ok(bytes)
+}
+
+/// The length of something that is held in memory.
+pub(super) fn size(bytes: u64) -> usize {
+    usize::try_from(bytes).unwrap_or(usize::MAX)
+}

@@ -1,0 +1,194 @@
+//! Small blobs, which are packed into segments. [`lode_core::segments`] makes the decisions, and describes the records.
+//! This file reads them. The payload of a record is:
+//!
+//! ```text
+//! body | metadata, as in `disk/format.rs` | length of the body 4, little-endian
+//! ```
+
+mod appender;
+mod folder;
+mod migration;
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::os::fd::OwnedFd;
+use std::path::PathBuf;
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use lode_core::catalog::BlobId;
+use lode_core::segments::{FileName, Index, NewBlob, Place, SegmentId};
+use lode_core::time::WallTime;
+use lru::LruCache;
+use rustix::fs::{AtFlags, Mode, OFlags};
+use rustix::io::Errno;
+use rustix::process::{Resource, getrlimit};
+
+pub(super) use self::appender::Appender;
+use super::error::{Damage, Doing, StoreError};
+use super::format::{Tail, metadata};
+use super::pool::DroppedOnPool;
+use super::positioned::{read_if_cached, read_range};
+use super::{Shared, locked};
+
+/// The longest body that is packed. With the longest description, it is well below the limit of a record.
+pub(super) const MAX_BODY_BYTES: u64 = 64 << 10;
+
+/// What readers share with the thread that writes the segments. No lock is held during a system call.
+pub(super) struct Packed {
+    index: Mutex<Index>,
+    /// The segments that are open for reading.
+    open: Mutex<LruCache<SegmentId, Descriptor>>,
+    /// As of a few seconds ago.
+    pub(super) dead_bytes: AtomicU64,
+}
+
+pub(super) type Descriptor = Arc<DroppedOnPool<OwnedFd>>;
+
+/// A small blob, read whole and verified.
+pub(super) struct Whole {
+    pub(super) tail: Tail,
+    pub(super) body: Vec<u8>,
+    pub(super) file: Descriptor,
+}
+
+impl Packed {
+    pub(super) fn new() -> Self {
+        let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+        let most = usize::try_from((files / 32).min(4096)).ok().and_then(NonZeroUsize::new);
+        let open = Mutex::new(LruCache::new(most.unwrap_or(NonZeroUsize::MIN)));
+        Self { index: Mutex::default(), open, dead_bytes: AtomicU64::new(0) }
+    }
+
+    pub(super) fn index(&self) -> MutexGuard<'_, Index> {
+        locked(&self.index)
+    }
+
+    pub(super) fn find(&self, blob: BlobId) -> Option<Place> {
+        self.index().find(blob)
+    }
+
+    fn opened(&self, segment: SegmentId) -> Option<Descriptor> {
+        locked(&self.open).get(&segment).cloned()
+    }
+
+    /// Closes a segment that was removed, which frees its space. Blocks.
+    fn close(&self, segment: SegmentId) {
+        let file = locked(&self.open).pop(&segment);
+        if let Some(file) = file.and_then(Arc::into_inner) {
+            file.drop_here();
+        }
+    }
+}
+
+/// What the log stores for this blob.
+pub(super) fn new_blob(mut body: Vec<u8>, tail: &Tail, leave_bytes: u64) -> NewBlob {
+    let (length, metadata) = (u32::try_from(body.len()).unwrap_or(u32::MAX), metadata::encode(tail));
+    body.reserve_exact(metadata.len() + 4);
+    body.extend(metadata);
+    body.extend(length.to_le_bytes());
+    NewBlob { payload: body, label: tail.label, written: WallTime::from_millis(tail.written_at_ms), leave_bytes }
+}
+
+impl Whole {
+    fn decode(place: &Place, mut record: Vec<u8>, file: Descriptor) -> Option<Self> {
+        let stored = place.verify(&record)?;
+        let (rest, length) = stored.payload.split_last_chunk()?;
+        let (body, metadata) = rest.split_at_checked(u32::from_le_bytes(*length).try_into().ok()?)?;
+        let tail = Tail { label: stored.label, ..metadata::decode(metadata, body.len() as u64)? };
+        let start = record.len() - stored.payload.len();
+        record.truncate(start + body.len());
+        record.drain(..start);
+        Some(Self { tail, body: record, file })
+    }
+}
+
+impl Shared {
+    /// Reads a blob, if it is packed. The calling thread never waits for the disk.
+    pub(super) async fn read_packed(self: &Arc<Self>, blob: BlobId) -> Result<Option<Whole>, StoreError> {
+        let Some(place) = self.packed.find(blob) else { return Ok(None) };
+        if let Some(file) = self.packed.opened(place.segment)
+            && let Some(record) = read_if_cached(file.get(), place.offset, place.length)
+            && let Some(whole) = Whole::decode(&place, record, file)
+        {
+            return Ok(Some(whole));
+        }
+        self.on_pool(move |shared| shared.read_packed_here(blob)).await
+    }
+
+    /// Like [`read_packed`](Self::read_packed), but blocks.
+    pub(super) fn read_packed_here(&self, blob: BlobId) -> Result<Option<Whole>, StoreError> {
+        while let Some(place) = self.packed.find(blob) {
+            let read = self
+                .open_segment(place.segment)
+                .and_then(|file| Ok(Whole::decode(&place, read_range(file.get(), place.offset, place.length)?, file)));
+            let (name, at) = (blob.name(), place.offset);
+            return match read {
+                Ok(Some(whole)) => Ok(Some(whole)),
+                // Compaction has moved it.
+                _ if self.packed.find(blob) != Some(place) => continue,
+                Ok(None) => Err(StoreError::Corrupt { name, at, damage: Damage::Record }),
+                Err(error) => {
+                    self.health.blame_file(Doing::Reading, &self.segment_path(place.segment.file()), error)?;
+                    Err(StoreError::Corrupt { name, at, damage: Damage::Unreadable { error } })
+                }
+            };
+        }
+        Ok(None)
+    }
+
+    /// Returns the damaged ones among these blobs. It reads only one of them, which shows that the disk works. For the
+    /// others it is enough that their segments reach to their ends. Blocks.
+    pub(super) fn damaged_among(&self, places: &[Place]) -> Result<Vec<BlobId>, StoreError> {
+        let (mut lengths, mut damaged) = (BTreeMap::new(), Vec::new());
+        let sample = fastrand::choice(places);
+        for place in places {
+            let length = *lengths.entry(place.segment).or_insert_with(|| self.segment_length(place.segment.file()));
+            let is_cut = length.is_ok_and(|length| length < place.offset + place.length as u64);
+            if is_cut && self.packed.find(place.blob) == Some(*place) {
+                damaged.push(place.blob);
+            } else if length.is_err() || Some(place) == sample {
+                match self.read_packed_here(place.blob) {
+                    Err(StoreError::Corrupt { .. }) => damaged.push(place.blob),
+                    read => drop(read?),
+                }
+            }
+        }
+        Ok(damaged)
+    }
+
+    fn open_segment(&self, segment: SegmentId) -> Result<Descriptor, Errno> {
+        if let Some(file) = self.packed.opened(segment) {
+            return Ok(file);
+        }
+        // To update the time of access, even a read from the cache would wait for the disk. Only the owner may skip that.
+        let opened = match self.open_in_segments(segment.file(), OFlags::RDONLY | OFlags::NOATIME) {
+            Err(Errno::PERM) => self.open_in_segments(segment.file(), OFlags::RDONLY),
+            opened => opened,
+        };
+        let file = Arc::new(DroppedOnPool::new(opened?, &self.pool));
+        locked(&self.packed.open).put(segment, Arc::clone(&file));
+        // Compaction may have removed it just now.
+        if self.segment_length(segment.file()) == Ok(0) {
+            self.packed.close(segment);
+        }
+        Ok(file)
+    }
+
+    fn open_in_segments(&self, file: FileName, flags: OFlags) -> Result<OwnedFd, Errno> {
+        let mode = Mode::from_raw_mode(0o640);
+        rustix::fs::openat(self.layout.segments(), file.to_string(), flags | OFlags::CLOEXEC, mode)
+    }
+
+    /// Returns 0 if there is no such file.
+    fn segment_length(&self, file: FileName) -> Result<u64, Errno> {
+        match rustix::fs::statat(self.layout.segments(), file.to_string(), AtFlags::empty()) {
+            Err(Errno::NOENT) => Ok(0),
+            stat => Ok(stat?.st_size.try_into().unwrap_or(0)),
+        }
+    }
+
+    fn segment_path(&self, file: FileName) -> PathBuf {
+        self.layout.segments_path().join(file.to_string())
+    }
+}

@@ -1,0 +1,195 @@
+//! The thread that writes the segments. All changes that arrive during one sync share the next (group commit).
+
+use std::hash::{BuildHasher as _, RandomState};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use futures::channel::oneshot;
+use lode_core::inventory::CommittedBlob;
+use lode_core::segments::{Change, Labeled, Limits, Log};
+
+use super::folder::{Folder, IndexOf, store_error};
+use super::migration;
+use crate::disk::Shared;
+use crate::disk::error::{Doing, StoreError};
+
+/// A batch takes no further change once it has this many changes, or bytes.
+const BATCH_CHANGES: usize = 1024;
+const BATCH_BYTES: usize = 2 << 20;
+
+/// How many labels are written between two batches.
+const LABELS_AT_A_TIME: usize = 256;
+
+/// How often the dead bytes are counted, and the files that are open for writing are closed.
+const TICK: Duration = Duration::from_secs(1);
+
+type Outcome<T> = Result<T, StoreError>;
+
+/// Owns the threads that write segments. Dropping it blocks until all pending orders are done.
+pub(in crate::disk) struct Appender {
+    pub(in crate::disk) orders: Orders,
+    /// Dropping this stops the packing of old files.
+    packing: Option<Sender<()>>,
+    /// Declared last: the threads end only once the channels are closed.
+    threads: Vec<Joined>,
+}
+
+struct Joined(Option<JoinHandle<()>>);
+
+/// The queue of the thread.
+#[derive(Clone)]
+pub(in crate::disk) struct Orders(Sender<Order>);
+
+enum Order {
+    Commit(Change, oneshot::Sender<Outcome<bool>>),
+    Label(Vec<CommittedBlob>, oneshot::Sender<Vec<Outcome<Labeled>>>),
+}
+
+struct Writer {
+    shared: Arc<Shared>,
+    log: Log<Folder, IndexOf>,
+    began: Instant,
+    /// The last failure of compaction or of a checkpoint that was logged.
+    told: Option<StoreError>,
+}
+
+impl Appender {
+    /// Loads the index, and starts the thread. Blocks.
+    pub(in crate::disk) fn start(shared: &Arc<Shared>) -> Outcome<Self> {
+        let limits = Limits::of_disk(shared.readable_space()?.total_bytes);
+        // The keys of this hasher come from the operating system.
+        let secret = RandomState::new().hash_one(());
+        let log = Log::open(Folder::new(shared), IndexOf(Arc::clone(shared)), limits, secret);
+        let log = log.map_err(|error| store_error(shared, error))?;
+        let writer = Writer { shared: Arc::clone(shared), log, began: Instant::now(), told: None };
+        let (orders, waiting) = channel();
+        let thread = spawn(shared, "lode-segments", move || writer.run(&waiting))?;
+        Ok(Self { orders: Orders(orders), packing: None, threads: vec![thread] })
+    }
+
+    /// Starts to pack the small files of earlier releases.
+    pub(in crate::disk) fn start_packing(&mut self, shared: &Arc<Shared>) -> Outcome<()> {
+        let (packing, stop) = channel();
+        let (store, orders) = (Arc::clone(shared), self.orders.clone());
+        self.threads.push(spawn(shared, "lode-packing", move || migration::pack_files(&store, &orders, &stop))?);
+        self.packing = Some(packing);
+        Ok(())
+    }
+}
+
+fn spawn(shared: &Shared, name: &str, work: impl FnOnce() + Send + 'static) -> Outcome<Joined> {
+    let thread = thread::Builder::new().name(name.to_owned()).spawn(work);
+    Ok(Joined(Some(thread.map_err(|error| StoreError::from_io(Doing::Opening, shared.layout.root(), &error))?)))
+}
+
+impl Drop for Joined {
+    fn drop(&mut self) {
+        // If the thread has panicked, that has already been reported.
+        drop(self.0.take().map(JoinHandle::join));
+    }
+}
+
+impl Orders {
+    /// Queues a change at once. The future ends when it is durable, and tells whether the blob was packed before.
+    pub(in crate::disk) fn commit(&self, change: Change) -> impl Future<Output = Outcome<bool>> + use<> {
+        let (done, outcome) = oneshot::channel();
+        // An order is dropped without an answer if the store is failing, or the thread has panicked.
+        drop(self.0.send(Order::Commit(change, done)));
+        async { outcome.await.unwrap_or(Err(StoreError::Failing)) }
+    }
+
+    /// Writes labels, and tells what came of each.
+    pub(in crate::disk) async fn label(&self, blobs: &[CommittedBlob]) -> Vec<Outcome<Labeled>> {
+        let mut outcomes = Vec::with_capacity(blobs.len());
+        for blobs in blobs.chunks(LABELS_AT_A_TIME) {
+            let (done, outcome) = oneshot::channel();
+            drop(self.0.send(Order::Label(blobs.to_vec(), done)));
+            outcomes.extend(outcome.await.unwrap_or_else(|_| vec![Err(StoreError::Failing); blobs.len()]));
+        }
+        outcomes
+    }
+}
+
+impl Writer {
+    fn run(mut self, orders: &Receiver<Order>) {
+        let (mut maintain_at, mut tick_at, mut has_clients) = (self.began, self.began, false);
+        while !self.shared.syncer.is_failing() {
+            let now = Instant::now();
+            if now >= maintain_at {
+                maintain_at = self.maintain(now).min(now + TICK);
+                // While clients write, they get at least half of the time.
+                if std::mem::take(&mut has_clients) {
+                    maintain_at = maintain_at.max(now + 2 * now.elapsed().min(TICK));
+                }
+            }
+            if now >= tick_at {
+                tick_at = now + TICK;
+                self.tick();
+            }
+            match orders.recv_timeout(maintain_at.saturating_duration_since(Instant::now())) {
+                Ok(_) if self.shared.syncer.is_failing() => {}
+                Ok(first) => {
+                    self.carry_out(std::iter::once(first).chain(orders.try_iter()));
+                    has_clients = true;
+                }
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return,
+            }
+        }
+    }
+
+    /// Carries out as many of the orders as make one batch.
+    fn carry_out(&mut self, orders: impl Iterator<Item = Order>) {
+        let (mut changes, mut waiting, mut labels, mut bytes) = (Vec::new(), Vec::new(), None, 0);
+        for order in orders.take(BATCH_CHANGES) {
+            match order {
+                Order::Commit(change, done) => {
+                    bytes += change.new.as_ref().map_or(0, |new| new.payload.len());
+                    changes.push(change);
+                    waiting.push(done);
+                }
+                Order::Label(blobs, done) => labels = Some((blobs, done)),
+            }
+            if bytes >= BATCH_BYTES || labels.is_some() {
+                break;
+            }
+        }
+        let failed = |error| store_error(&self.shared, error);
+        for (done, outcome) in waiting.into_iter().zip(self.log.commit(&changes)) {
+            // Sending fails if the caller no longer waits for the answer.
+            drop(done.send(outcome.map_err(failed)));
+        }
+        if let Some((blobs, done)) = labels.filter(|_| !self.shared.syncer.is_failing()) {
+            drop(done.send(blobs.iter().map(|one| self.log.label(one.blob, one.label()).map_err(failed)).collect()));
+        }
+    }
+
+    /// Returns when to call this again.
+    fn maintain(&mut self, now: Instant) -> Instant {
+        let start = lode_core::time::Instant::START;
+        match self.log.maintain(start + (now - self.began), self.shared.kept_free_bytes.load(Ordering::Relaxed)) {
+            Ok(next) => self.began + (next - start),
+            Err(error) => {
+                let error = store_error(&self.shared, error);
+                if self.told.as_ref() != Some(&error) {
+                    tracing::warn!(%error, "segments could not be compacted, or their index saved; trying again soon");
+                    self.told = Some(error);
+                }
+                now + TICK
+            }
+        }
+    }
+
+    fn tick(&mut self) {
+        self.shared.packed.dead_bytes.store(self.log.dead_bytes(), Ordering::Relaxed);
+        self.log.files().close();
+        let blobs = self.log.take_lost();
+        if blobs > 0 {
+            let root = self.shared.layout.root().display();
+            tracing::error!(blobs, %root, "compaction has found damaged blobs; the next audit replaces these copies");
+        }
+    }
+}

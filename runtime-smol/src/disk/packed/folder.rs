@@ -1,0 +1,179 @@
+//! Carries out the calls of the log on real files.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::os::fd::{AsFd as _, OwnedFd};
+use std::sync::Arc;
+
+use lode_core::segments::{FileError, FileName, Files, Index, SegmentId, SharedIndex};
+use rustix::fs::{AtFlags, Dir, FallocateFlags, OFlags};
+use rustix::io::{Errno, retry_on_intr};
+
+use crate::disk::Shared;
+use crate::disk::error::{Doing, StoreError, is_damage};
+use crate::disk::positioned::{read_direct, read_range, write_at};
+
+/// How many files are open for writing at most. Labels may go to any segment.
+const MAX_OPEN: usize = 8;
+
+type Outcome<T> = Result<T, FileError<StoreError>>;
+
+/// The folder `segments`.
+pub(super) struct Folder {
+    shared: Arc<Shared>,
+    writable: BTreeMap<FileName, OwnedFd>,
+}
+
+pub(super) struct IndexOf(pub(super) Arc<Shared>);
+
+impl SharedIndex for IndexOf {
+    fn with<T>(&self, work: impl FnOnce(&mut Index) -> T) -> T {
+        work(&mut self.0.packed.index())
+    }
+}
+
+/// What an error of the log means to the users of the store.
+pub(super) fn store_error(shared: &Shared, error: FileError<StoreError>) -> StoreError {
+    match error {
+        FileError::NoSpace => StoreError::NoSpace { path: shared.layout.segments_path() },
+        FileError::BadSector => StoreError::from_errno(Doing::Reading, &shared.layout.segments_path(), Errno::IO),
+        FileError::Other(error) => error,
+    }
+}
+
+fn file_error(error: StoreError) -> FileError<StoreError> {
+    if matches!(error, StoreError::NoSpace { .. }) { FileError::NoSpace } else { FileError::Other(error) }
+}
+
+impl Folder {
+    pub(super) fn new(shared: &Arc<Shared>) -> Self {
+        Self { shared: Arc::clone(shared), writable: BTreeMap::new() }
+    }
+
+    /// Closes the files that are open for writing. They would prevent remounting the file system read-only.
+    pub(super) fn close(&mut self) {
+        self.writable.clear();
+    }
+
+    fn writable(&mut self, file: FileName) -> Result<&OwnedFd, Errno> {
+        if self.writable.len() >= MAX_OPEN && !self.writable.contains_key(&file) {
+            self.writable.pop_first();
+        }
+        Ok(match self.writable.entry(file) {
+            Entry::Occupied(open) => open.into_mut(),
+            Entry::Vacant(closed) => closed.insert(self.shared.open_in_segments(file, OFlags::WRONLY)?),
+        })
+    }
+
+    fn failed(&self, doing: Doing, file: FileName) -> impl Fn(Errno) -> FileError<StoreError> {
+        move |error| file_error(StoreError::from_errno(doing, &self.shared.segment_path(file), error))
+    }
+
+    fn folder_failed(&self, error: Errno) -> FileError<StoreError> {
+        file_error(StoreError::from_errno(Doing::Reading, &self.shared.layout.segments_path(), error))
+    }
+
+    /// The log gives up what is in a bad sector. So a loose cable or a wrong permission must not look like one.
+    fn read_failed(&self, file: FileName, error: Errno) -> FileError<StoreError> {
+        if !is_damage(error) {
+            return self.failed(Doing::Reading, file)(error);
+        }
+        let blamed = self.shared.health.blame_file(Doing::Reading, &self.shared.segment_path(file), error);
+        blamed.map_or_else(FileError::Other, |()| FileError::BadSector)
+    }
+}
+
+impl Files for Folder {
+    type Error = StoreError;
+
+    fn segments(&mut self) -> Outcome<Vec<SegmentId>> {
+        let mut segments = Vec::new();
+        for entry in Dir::read_from(self.shared.layout.segments()).map_err(|error| self.folder_failed(error))? {
+            let entry = entry.map_err(|error| self.folder_failed(error))?;
+            segments.extend(entry.file_name().to_str().ok().and_then(SegmentId::of_name));
+        }
+        Ok(segments)
+    }
+
+    fn length(&mut self, file: FileName) -> Outcome<u64> {
+        self.shared.segment_length(file).map_err(self.failed(Doing::Reading, file))
+    }
+
+    fn free_bytes(&mut self) -> Outcome<u64> {
+        self.shared.layout.space().map(|space| space.free_bytes).map_err(|error| self.folder_failed(error))
+    }
+
+    fn read(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>> {
+        let read = if let FileName::Segment(segment) = file {
+            self.shared.open_segment(segment).map(|opened| read_range(opened.get(), offset, length))
+        } else {
+            self.shared.open_in_segments(file, OFlags::RDONLY).map(|opened| read_range(&opened, offset, length))
+        };
+        read.map_err(self.failed(Doing::Opening, file))?.map_err(|error| self.read_failed(file, error))
+    }
+
+    fn read_durable(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>> {
+        let opened = self.shared.open_in_segments(file, OFlags::RDONLY).map_err(self.failed(Doing::Opening, file))?;
+        // The first sync may report a failure of the last run. The read shows what came of it.
+        let sync = || retry_on_intr(|| rustix::fs::fdatasync(&opened));
+        sync().or_else(|_| sync()).map_err(self.failed(Doing::Syncing, file))?;
+        match rustix::fs::fcntl_setfl(&opened, OFlags::DIRECT).and_then(|()| read_direct(&opened, offset, length)) {
+            // This file system has no direct reads.
+            Err(Errno::INVAL) => self.read(file, offset, length),
+            read => read.map_err(|error| self.read_failed(file, error)),
+        }
+    }
+
+    fn allocate(&mut self, file: FileName, length: u64) -> Outcome<()> {
+        let opened = self.shared.open_in_segments(file, OFlags::WRONLY | OFlags::CREATE);
+        let path = self.shared.segment_path(file);
+        let opened = opened.map_err(|error| file_error(self.shared.layout.not_made(&path, error)))?;
+        if length == 0 {
+            return Ok(());
+        }
+        let allocated = match rustix::fs::fallocate(&opened, FallocateFlags::empty(), 0, length) {
+            // Random bytes, because zeros might be compressed.
+            Err(Errno::OPNOTSUPP) => write_at(&opened, &(0..length).map(|_| fastrand::u8(..)).collect::<Vec<_>>(), 0),
+            allocated => allocated,
+        };
+        allocated.map_err(self.failed(Doing::Writing, file))
+    }
+
+    fn write(&mut self, file: FileName, offset: u64, bytes: &[u8]) -> Outcome<()> {
+        let written = self.writable(file).and_then(|opened| write_at(opened, bytes, offset));
+        written.map_err(self.failed(Doing::Writing, file))
+    }
+
+    fn truncate(&mut self, file: FileName, length: u64) -> Outcome<()> {
+        let cut = self.writable(file).and_then(|opened| rustix::fs::ftruncate(opened, length));
+        cut.map_err(self.failed(Doing::Writing, file))
+    }
+
+    fn sync(&mut self, file: FileName) -> Outcome<()> {
+        let shared = Arc::clone(&self.shared);
+        let synced = self.writable(file).map(|opened| shared.syncer.sync_segment(&shared.layout, opened.as_fd()));
+        synced.map_err(self.failed(Doing::Opening, file))?.map_err(file_error)
+    }
+
+    fn rename(&mut self, from: FileName, to: FileName) -> Outcome<()> {
+        self.writable.remove(&from);
+        let folder = self.shared.layout.segments();
+        rustix::fs::renameat(folder, from.to_string(), folder, to.to_string()).map_err(self.failed(Doing::Renaming, to))
+    }
+
+    fn remove(&mut self, file: FileName) -> Outcome<()> {
+        self.writable.remove(&file);
+        match rustix::fs::unlinkat(self.shared.layout.segments(), file.to_string(), AtFlags::empty()) {
+            Ok(()) | Err(Errno::NOENT) => {}
+            Err(error) => return Err(self.failed(Doing::Removing, file)(error)),
+        }
+        if let FileName::Segment(segment) = file {
+            self.shared.packed.close(segment);
+        }
+        Ok(())
+    }
+
+    fn sync_folder(&mut self) -> Outcome<()> {
+        self.shared.syncer.sync_segments_folder(&self.shared.layout).map_err(file_error)
+    }
+}

@@ -1,0 +1,179 @@
+//! Packs the small files of earlier releases, and makes such files again for the way back.
+//!
+//! In both directions the new form is durable before the old one goes. If a crash leaves both, the packed one counts.
+
+use std::fs;
+use std::os::fd::AsFd as _;
+use std::path::Path;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use lode_core::catalog::BlobId;
+use lode_core::segments::{Change, MAX_PAYLOAD_BYTES};
+
+use super::appender::Orders;
+use super::{MAX_BODY_BYTES, Whole, new_blob};
+use crate::disk::checksums::{RunningChecksums, WantedDigests};
+use crate::disk::error::{Doing, StoreError, passes};
+use crate::disk::format::{Tail, decode_file, encode_tail};
+use crate::disk::layout::{Access, BlobPath, FolderId, Tree};
+use crate::disk::positioned::{read_range, write_at};
+use crate::disk::sync::SystemCalls;
+use crate::disk::{BlobStore, Shared};
+
+/// This file in `segments` says that no small files are left. It saves later starts a look at each large one.
+const DONE: &str = "all-packed";
+
+/// How many files are packed at a time. Deletions wait meanwhile.
+const BATCH: usize = 128;
+
+const RETRY_AFTER: Duration = Duration::from_secs(60);
+
+/// Lists the files of blobs, and packs the small ones. Ends early when the sender of `stop` is dropped.
+pub(super) fn pack_files(shared: &Shared, orders: &Orders, stop: &Receiver<()>) {
+    let goes_on_after = |pause| stop.recv_timeout(pause) == Err(RecvTimeoutError::Timeout);
+    while let Err(error) = pack_all(shared, orders, goes_on_after) {
+        tracing::warn!(%error, "the files of blobs could not be listed or packed; trying again in a minute");
+        if shared.syncer.is_failing() || !goes_on_after(RETRY_AFTER) {
+            return;
+        }
+    }
+}
+
+fn pack_all(shared: &Shared, orders: &Orders, goes_on_after: impl Fn(Duration) -> bool) -> Result<(), StoreError> {
+    while shared.files.list_next_folder(&shared.layout)? {
+        if !goes_on_after(Duration::ZERO) {
+            return Ok(());
+        }
+    }
+    let done = shared.layout.segments_path().join(DONE);
+    if done.exists() {
+        return Ok(());
+    }
+    // In the order of their ids, because that keeps the index small.
+    let (mut after, mut packed) = (None, 0);
+    while let batch @ [.., last] = shared.files.after(after, BATCH).as_slice() {
+        let began = Instant::now();
+        packed += pack_batch(shared, orders, batch)?;
+        after = Some(*last);
+        // Leave the disk to the clients for half of the time.
+        if !goes_on_after(began.elapsed()) {
+            return Ok(());
+        }
+    }
+    if packed > 0 {
+        tracing::info!(packed, root = %shared.layout.root().display(), "packed the small files of an earlier release");
+    }
+    if after.is_some() {
+        fs::write(&done, "").map_err(|error| StoreError::from_io(Doing::Creating, &done, &error))?;
+    }
+    Ok(())
+}
+
+fn pack_batch(shared: &Shared, orders: &Orders, batch: &[BlobId]) -> Result<usize, StoreError> {
+    // This also brings the files into the cache, so that the lock is held only briefly.
+    let mut small = Vec::new();
+    for &blob in batch {
+        if shared.packed.find(blob).is_some() || shared.read_small_file(blob)?.is_some() {
+            small.push(blob);
+        }
+    }
+    if small.is_empty() {
+        return Ok(0);
+    }
+    let _alone = shared.changing_form.write_blocking();
+    // Packing frees more than it takes, so it may use some of the reserve.
+    let leave_bytes = shared.kept_free_bytes.load(Ordering::Relaxed) / 2;
+    let (mut packed, mut commits, mut outcome) = (Vec::new(), Vec::new(), Ok(()));
+    for blob in small {
+        if let Ok(Some(_)) = shared.read_packed_here(blob) {
+            packed.push(blob);
+        } else if let Some((body, tail)) = shared.read_small_file(blob)? {
+            commits.push(Change { blob, new: Some(new_blob(body, &tail, leave_bytes)) });
+        }
+    }
+    let commits: Vec<_> = commits.into_iter().map(|change| (change.blob, orders.commit(change))).collect();
+    for (blob, commit) in commits {
+        outcome = outcome.and(smol::future::block_on(commit).map(|_| packed.push(blob)));
+    }
+    let paths: Vec<_> = packed.iter().copied().map(BlobPath::of_blob).collect();
+    for path in &paths {
+        let removed = shared.remove_blob(path);
+        removed.map_err(|error| StoreError::from_errno(Doing::Removing, &shared.layout.display_path(path), error))?;
+    }
+    let folders = FolderId::of_tree(Tree::Blobs).filter(|folder| paths.iter().any(|path| path.folder == *folder));
+    let folders: Vec<_> = folders.collect();
+    shared.syncer.sync_found(&shared.layout, &folders)?;
+    outcome.map(|()| packed.len())
+}
+
+impl Shared {
+    /// Returns `None` if the blob has no file, or a large or damaged one. A repair replaces the latter. Blocks.
+    pub(in crate::disk) fn read_small_file(&self, blob: BlobId) -> Result<Option<(Vec<u8>, Tail)>, StoreError> {
+        let path = BlobPath::of_blob(blob);
+        let read = self.layout.open_blob(&path, Access::Read).and_then(|file| {
+            let Some(file) = file else { return Ok(None) };
+            let length = usize::try_from(rustix::fs::fstat(&file)?.st_size).ok();
+            length.filter(|length| *length <= MAX_PAYLOAD_BYTES).map(|length| read_range(&file, 0, length)).transpose()
+        });
+        match read {
+            Err(error) if passes(error) => {
+                Err(StoreError::from_errno(Doing::Reading, &self.layout.display_path(&path), error))
+            }
+            Err(_) | Ok(None) => Ok(None),
+            Ok(Some(bytes)) => Ok(decode_file(blob, bytes).filter(|(_, tail)| tail.size_bytes <= MAX_BODY_BYTES)),
+        }
+    }
+
+    /// The file is durable only after its folder, or the whole file system, was synced.
+    fn write_file(&self, blob: BlobId, Whole { tail, mut body, .. }: Whole) -> Result<(), StoreError> {
+        let path = BlobPath::of_blob(blob);
+        let failed = |error| StoreError::from_errno(Doing::Writing, &self.layout.display_path(&path), error);
+        let mut checksums = RunningChecksums::new(WantedDigests::default());
+        checksums.update(&body);
+        body.extend(encode_tail(&tail, &checksums.finish().table));
+        self.syncer.make_folder(&self.layout, path.folder)?;
+        let (temp, name) = self.layout.create_temp().map_err(failed)?;
+        write_at(&temp, &body, 0).map_err(failed)?;
+        if !self.syncer.can_sync_all() {
+            self.syncer.sync_file(&self.layout, temp.as_fd())?;
+        }
+        self.publish(&name, &path).map_err(failed)
+    }
+}
+
+impl BlobStore {
+    /// Gives each packed blob under `root` a file of its own, so that releases without segments can use the folder again
+    /// (version 3 of the layout). Blocks. `each` is called for each blob, with an error if it is damaged and left out.
+    ///
+    /// # Errors
+    /// If there is no store, if a server uses it, or if the disk is full or fails. Nothing is lost then: call this
+    /// again, or open the store.
+    pub fn unpack(root: &Path, mut each: impl FnMut(Result<(), StoreError>)) -> Result<(), StoreError> {
+        let format = root.join("lode.json");
+        fs::metadata(&format).map_err(|error| StoreError::from_io(Doing::Opening, &format, &error))?;
+        let (shared, appender, _) = Self::load(root, Box::new(SystemCalls))?;
+        drop(appender);
+        let (done, layout) = (shared.layout.segments_path().join(DONE), &shared.layout);
+        if done.exists() {
+            fs::remove_file(&done).map_err(|error| StoreError::from_io(Doing::Removing, &done, &error))?;
+            shared.syncer.sync_segments_folder(layout)?;
+        }
+        let next = |after| shared.packed.index().after(after).next().map(|place| place.blob);
+        for blob in std::iter::successors(next(None), |blob| next(Some(*blob))) {
+            match shared.read_packed_here(blob) {
+                Err(error @ StoreError::Corrupt { .. }) => each(Err(error)),
+                read => {
+                    read?.map_or(Ok(()), |whole| shared.write_file(blob, whole))?;
+                    each(Ok(()));
+                }
+            }
+        }
+        if shared.syncer.can_sync_all() {
+            shared.syncer.sync_all(layout)?;
+        }
+        shared.syncer.sync_found(layout, &layout.blob_folders()?)?;
+        layout.drop_segments()
+    }
+}

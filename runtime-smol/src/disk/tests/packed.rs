@@ -1,0 +1,159 @@
+//! Packed blobs on real files. The crashes are in the tests of `lode_core::segments`.
+
+use std::os::fd::BorrowedFd;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+
+use futures::FutureExt as _;
+use futures::future::join_all;
+use rustix::io::Errno;
+use smol::block_on;
+
+use super::*;
+use crate::disk::sync::SyncCalls;
+use crate::disk::{Damage, bad_sectors};
+use crate::small_disk::{run_again_on_a_small_disk, small_disk};
+
+/// Counts the syncs of files. They wait while `error` is locked, and then fail with it.
+#[derive(Default)]
+struct Syncs {
+    count: AtomicUsize,
+    error: Mutex<Option<Errno>>,
+}
+
+impl SyncCalls for Arc<Syncs> {
+    fn sync_file(&self, _file: BorrowedFd<'_>) -> Result<(), Errno> {
+        self.count.fetch_add(1, Ordering::SeqCst);
+        self.error.lock().unwrap().map_or(Ok(()), Err)
+    }
+
+    fn sync_folder(&self, _folder: BorrowedFd<'_>) -> Result<(), Errno> {
+        Ok(())
+    }
+}
+
+fn watched() -> (Fixture, Arc<Syncs>) {
+    let (dir, syncs) = (tempfile::tempdir().unwrap(), Arc::<Syncs>::default());
+    let (store, _) = BlobStore::open_with(dir.path(), Box::new(Arc::clone(&syncs))).unwrap();
+    assert_eq!(inventory(&store), []);
+    (Fixture { dir, store }, syncs)
+}
+
+fn put_all(store: &BlobStore, numbers: std::ops::Range<u128>, body: &[u8]) {
+    let puts = block_on(join_all(numbers.map(|number| put_blob(store, blob(number), body))));
+    assert_eq!(puts.into_iter().find_map(Result::err), None);
+}
+
+/// The segment of a blob, and a position in its body.
+fn place_of(store: &BlobStore, number: u128) -> (PathBuf, u64) {
+    let place = store.shared.packed.find(blob(number)).unwrap();
+    (store.shared.layout.segments_path().join(place.segment.file().to_string()), place.offset + place.length as u64 / 2)
+}
+
+#[test]
+fn puts_and_deletions_share_a_sync_and_block_no_thread_while_it_hangs() {
+    let (Fixture { dir: _dir, store }, syncs) = watched();
+    put_all(&store, 0..200, b"old");
+    let (hanging, before, store) = (syncs.error.lock().unwrap(), syncs.count.load(Ordering::SeqCst), &store);
+    let puts = (200..400).map(|number| put_blob(store, blob(number), b"new").map(|put| put.is_ok()).boxed());
+    let deletions = (0..200).map(|number| async move { store.delete(&blob(number).name()).await.unwrap() }.boxed());
+    let mut changes: Vec<_> = puts.chain(deletions).collect();
+    assert!(changes.iter_mut().all(|change| change.now_or_never().is_none()));
+    assert_eq!(block_on(read_all(store, &blob(0).name())), b"old");
+    assert!(block_on(store.open_blob(&blob(200).name())).unwrap().is_none());
+    drop(hanging);
+    assert_eq!(block_on(join_all(changes)), [true; 400]);
+    assert!(syncs.count.load(Ordering::SeqCst) - before <= 2);
+}
+
+#[test]
+fn what_could_not_be_synced_does_not_come_back() {
+    for error in [Errno::NOSPC, Errno::IO] {
+        let (fixture, syncs) = watched();
+        put_all(&fixture.store, 0..1, b"first");
+        *syncs.error.lock().unwrap() = Some(error);
+        block_on(put_blob(&fixture.store, blob(1), &body(10_000))).unwrap_err();
+        *syncs.error.lock().unwrap() = None;
+        let failure = (error == Errno::IO).then_some(StoreError::Failing);
+        assert_eq!(block_on(put_blob(&fixture.store, blob(0), b"again")).err(), failure);
+        assert_eq!(fixture.store.writable_space().err(), failure);
+        assert_eq!(block_on(fixture.store.check(vec![committed(0)])).unwrap().held, [blob(0)]);
+        assert_eq!(inventory(&fixture.reopened().store), [blob(0)]);
+    }
+}
+
+#[test]
+fn a_blob_is_packed_up_to_64_kib_and_replaces_its_other_form() {
+    let (mut fixture, name) = (Fixture::new(), blob(1).name());
+    for size in [0, 65_537, 65_536, 300_000, 10] {
+        put_all(&fixture.store, 1..2, &body(size));
+        assert_eq!(fixture.blob_file(1).exists(), size > 65_536);
+        fixture = fixture.reopened();
+        assert!(block_on(read_all(&fixture.store, &name)) == body(size));
+        assert_eq!((inventory(&fixture.store).len(), block_on(fixture.store.count()).unwrap().blobs), (1, 1));
+    }
+    for (range, part) in [(2..5, 2..5), (9..99, 9..10), (10..11, 0..0), (20..30, 0..0)] {
+        assert_eq!(block_on(read(&fixture.store, &name, range)), (body(10)[part].to_vec(), None));
+    }
+    assert_eq!([(); 2].map(|()| block_on(fixture.store.delete(&name))), [Ok(true), Ok(false)]);
+    assert_eq!(inventory(&fixture.reopened().store), []);
+}
+
+#[test]
+fn pages_have_both_forms_and_labels_outlast_a_restart() {
+    let fixture = Fixture::new();
+    (0..20).for_each(|at| put_all(&fixture.store, at..at + 1, &body(if at % 3 == 0 { 70_000 } else { 9 })));
+    assert_eq!(block_on(fixture.store.check((0..30).map(committed).collect())).unwrap().held.len(), 20);
+    let Fixture { dir: _dir, store } = fixture.reopened();
+    assert_eq!(inventory(&store), (0..20).map(blob).collect::<Vec<_>>());
+    let full = block_on(store.full_inventory(None, 100)).unwrap().page.blobs;
+    assert!(full.iter().map(|entry| entry.label).eq([Some(committed(0).label()); 20]));
+    let page = |after| Some(block_on(store.find_files(after, 3)).unwrap()).filter(|page| !page.is_empty());
+    assert_eq!(std::iter::successors(page(None), |last| page(last.last().cloned())).flatten().count(), 20);
+}
+
+#[test]
+fn a_bad_sector_costs_only_its_blob() {
+    let fixture = Fixture::new();
+    (0..3).for_each(|number| put_all(&fixture.store, number..number + 1, &body(20_000)));
+    let (segment, at) = place_of(&fixture.store, 1);
+    bad_sectors::add(&segment, at);
+    let (_, error) = block_on(read(&fixture.store, &blob(1).name(), 0..1));
+    assert!(matches!(error, Some(StoreError::Corrupt { damage: Damage::Unreadable { .. }, .. })), "{error:?}");
+    assert_eq!(inventory(&fixture.reopened().store), [blob(0), blob(2)]);
+}
+
+#[test]
+fn a_check_finds_a_segment_that_was_cut_or_removed_and_new_blobs_go_elsewhere() {
+    let fixture = Fixture::new();
+    (0..3).for_each(|number| put_all(&fixture.store, number..number + 1, b"bytes"));
+    let damaged = || block_on(fixture.store.check((0..3).map(committed).collect())).unwrap().damaged;
+    assert_eq!(damaged(), []);
+    let (segment, at) = place_of(&fixture.store, 1);
+    fs::File::options().write(true).open(&segment).unwrap().set_len(at).unwrap();
+    assert_eq!(damaged(), [1, 2].map(blob));
+    fs::remove_file(segment).unwrap();
+    put_all(&fixture.store, 1..2, b"bytes");
+    assert_eq!(damaged(), [0, 2].map(blob));
+    assert_eq!(inventory(&fixture.reopened().store), [blob(1)]);
+}
+
+#[test]
+fn a_full_disk_deletes_and_compacts_while_blobs_are_read() {
+    let Some(disk) = small_disk() else {
+        return run_again_on_a_small_disk("disk::tests::packed::a_full_disk_deletes_and_compacts_while_blobs_are_read");
+    };
+    let (fixture, body) = (Fixture::below(&disk), body(4000));
+    let refused = (0..).find_map(|at| block_on(put_blob(&fixture.store, blob(at), &body)).err().map(|why| (at, why)));
+    let Some((blobs @ 1700.., StoreError::NoSpace { .. })) = refused else { panic!("{refused:?}") };
+    fs::write(disk.join("filler"), vec![1; 1 << 20]).unwrap_err();
+    let Fixture { dir: _dir, store } = fixture.reopened();
+    for number in (0..blobs).step_by(2) {
+        assert_eq!(block_on(store.delete(&blob(number).name())), Ok(true));
+    }
+    wait_until("the space is back", || {
+        (1..blobs).step_by(2).for_each(|number| assert!(block_on(read_all(&store, &blob(number).name())) == body));
+        store.space().unwrap().free_bytes > 3500 << 10 && store.dead_bytes() < 50_000
+    });
+    put_all(&store, blobs..blobs + 700, &body);
+}
