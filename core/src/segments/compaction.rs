@@ -74,12 +74,13 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         self.compaction.waiting = due.into_iter().map(|(_, Reverse(id))| id).collect();
     }
 
-    /// Compacts until so many bytes are free or reserved, if that can be done.
+    /// Compacts until so many bytes are free or reserved. It gives up after two segments, because clients wait.
     pub(super) fn make_room(&mut self, bytes: u64) -> Outcome<(), F> {
         self.choose_victims(u64::MAX, 1);
-        while self.reserved_bytes + self.files.free_bytes()? < bytes {
+        for _ in 0..2 * self.limits.segment_bytes.div_ceil(self.limits.step_bytes - self.limits.record_bytes) {
+            let has_room = self.reserved_bytes + self.files.free_bytes()? >= bytes;
             // A victim that cannot be compacted is dropped, and must not keep anything from being deleted.
-            if let Ok(false) = self.compaction_step() {
+            if has_room || matches!(self.compaction_step(), Ok(false)) {
                 break;
             }
         }

@@ -18,8 +18,10 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         self.reserved_bytes = self.files.length(FileName::Reserve)?;
         let found: Vec<SegmentId> = self.segments.values().map(|segment| segment.id).collect();
         let Saved { from: (first, offset), mut tombstones, table, last_number } = self.usable_checkpoint(&found)?;
-        // The last run may have been killed before it synced a removal.
-        self.files.sync_folder()?;
+        // The last run may have been killed before it synced a removal. Without segments, the first one sees to that.
+        if !found.is_empty() {
+            self.files.sync_folder()?;
+        }
         self.last_number = self.last_number.max(last_number);
         self.index.with(|index| index.table = table);
         for id in found {

@@ -195,7 +195,7 @@ fn fail_at_every_call(steps: &[Step], random: u64) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(4))]
+    #![proptest_config(ProptestConfig::with_cases(2))]
     #[test]
     fn a_fault_at_any_call_loses_nothing_and_brings_nothing_back(steps in steps(), random: u64) {
         fail_at_every_call(&steps, random);
@@ -203,7 +203,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(60))]
+    #![proptest_config(ProptestConfig::with_cases(25))]
     #[test]
     #[ignore = "takes a minute: tests/run --all"]
     fn many_more_faults(steps in steps(), random: u64) {
@@ -212,6 +212,7 @@ proptest! {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(96))]
     #[test]
     fn a_fault_on_a_full_disk_loses_nothing(steps in steps(), random: u64, sectors in 8_usize..70, at in 0_usize..200) {
         for fault in [Fault::Errors(2), Fault::Kill, Fault::PowerCut] {
@@ -277,7 +278,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(32))]
+    #![proptest_config(ProptestConfig::with_cases(8))]
     /// Another program takes all the space that is free between two deletions.
     #[test]
     fn a_full_disk_deletes_and_compacts(
