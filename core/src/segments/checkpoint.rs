@@ -70,10 +70,11 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
     pub(super) fn checkpoint_step(&mut self, leave_bytes: u64) -> Outcome<bool, F> {
         let index_bytes = self.index.with(|index| index.table.bytes());
         let due_bytes = (BACKLOG_FACTOR * index_bytes).max(self.limits.segment_bytes / 2);
+        let room_bytes = leave_bytes.saturating_add(2 * index_bytes + self.limits.segment_bytes);
         let stepped = match self.checkpoints.writing.take() {
             Some(writing) => self.continue_checkpoint(writing),
             None if self.checkpoints.is_put_off || self.checkpoints.backlog_bytes < due_bytes => return Ok(false),
-            None if self.files.free_bytes()? < leave_bytes.saturating_add(2 * index_bytes) => return Ok(false),
+            None if self.files.free_bytes()? < room_bytes => return Ok(false),
             None => self.begin_checkpoint().map(Some),
         };
         if stepped.is_err() {

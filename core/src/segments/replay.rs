@@ -56,6 +56,8 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
     fn replay_segment(&mut self, id: SegmentId, mut start: u64) -> Outcome<(), F> {
         let Limits { step_bytes, sector_bytes, record_bytes, .. } = self.limits;
         let length = self.segment(id.number).length.min(u32::MAX.into());
+        // This syncs it even if there is nothing to read. The last run may have cut a refused batch off only in the cache.
+        salvage(0..0, sector_bytes, |at, length| self.files.read_durable(id.file(), at, length))?;
         while start < length {
             let end = length.min(start + 2 * step_bytes);
             let bytes = salvage(start..end, sector_bytes, |at, length| self.files.read_durable(id.file(), at, length))?;

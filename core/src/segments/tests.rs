@@ -205,7 +205,7 @@ proptest! {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(25))]
     #[test]
-    #[ignore = "takes a minute: tests/run --all"]
+    #[ignore = "takes a minute"]
     fn many_more_faults(steps in steps(), random: u64) {
         fail_at_every_call(&steps, random);
     }
@@ -302,6 +302,13 @@ proptest! {
         prop_assert!(world.disk.borrow().used() < before / 2);
         run.check();
     }
+}
+
+#[test]
+fn a_refused_deletion_that_a_start_has_not_seen_never_takes_effect() {
+    let [put, delete] = [Some(9), None].map(|length| Step::Commit(vec![(1, length)]));
+    let steps = [put, Step::Restart(Fault::Kill), delete, Step::Restart(Fault::Kill)];
+    (0..100).for_each(|random| fail_at_every_call(&steps, random << 8));
 }
 
 #[test]
