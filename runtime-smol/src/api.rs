@@ -72,6 +72,7 @@ use crate::bus::Bus;
 use crate::catalog::Catalog;
 use crate::clock::within;
 use crate::cluster_key::Credentials;
+use crate::data::LocalDisks;
 use crate::engine::Engine;
 use crate::http::client::{ClientLimits, Directory, HttpClient};
 use crate::http::server::{Limits, serve_fairly};
@@ -162,6 +163,7 @@ pub struct ApiServerBuilder {
     encryption: Option<Arc<OperatorKeys>>,
     held_memory_bytes: u64,
     directory: Directory,
+    local: LocalDisks,
     expected_disks: Vec<(DiskId, FolderName)>,
 }
 
@@ -322,6 +324,13 @@ impl ApiServerBuilder {
         self
     }
 
+    /// Stores and reads the blobs of a catalog on these disks by calls within this process. By default it uses HTTP for all.
+    #[must_use]
+    pub fn local_disks(mut self, disks: LocalDisks) -> Self {
+        self.local = disks;
+        self
+    }
+
     /// Adds a disk that belongs to the cluster but may be absent. Until it is heard, it counts as a data server that is gone,
     /// even if the catalog lists nothing on it. `folder` is for people to read.
     #[must_use]
@@ -375,6 +384,7 @@ impl ApiServerBuilder {
         }
         let node = Node {
             client,
+            local: self.local,
             catalog: self.catalog,
             catalog_reads: 0.into(),
             held: HeldMemory::new(self.held_memory_bytes),
@@ -437,6 +447,7 @@ impl ApiServer {
             encryption: None,
             held_memory_bytes: held::DEFAULT_BYTES,
             directory: Directory::default(),
+            local: LocalDisks::default(),
             expected_disks: Vec::new(),
         }
     }

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use http_types::{Method, StatusCode};
+use lode_core::refusal::Refusal;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -127,6 +128,14 @@ impl Served {
     pub(crate) fn note_missing_key(&self, reason: &str) {
         if self.floods.is_new("missing_encryption_key".into(), reason) {
             tracing::warn!(reason, "an encrypted object cannot be read");
+        }
+    }
+
+    /// Records that a request from within this process was refused.
+    pub(crate) fn note_local(&self, refusal: &Refusal) {
+        let (kind, status) = (refusal.code(), refusal.status());
+        if status >= 500 && self.floods.is_new(kind.into(), &refusal.to_string()) {
+            tracing::warn!(%kind, reason = %refusal, status, "a disk has refused a request");
         }
     }
 

@@ -1,14 +1,16 @@
-//! Short HTTP requests to a single data server: check for an object, or delete it.
+//! Short requests to a single data server: check for an object, or delete it.
 
 use std::time::Duration;
 
 use http_types::Method;
 use lode_core::address::ServerAddress;
+use lode_core::data_server::messages::DataOperation;
 use lode_core::locate::Probe;
 use lode_core::name::ObjectName;
 use lode_core::transfer::{DirectAnswer, RemoveOutcome, TransferFailure};
 
 use super::failure::{etag_of, transfer_failure};
+use super::node::Node;
 use crate::http::client::{HttpClient, Request, Response};
 use crate::http::deadline::Deadline;
 
@@ -53,12 +55,19 @@ pub(super) async fn ask_directly(
 
 /// Asks the server to delete its copy.
 pub(super) async fn remove(
-    client: &HttpClient,
+    node: &Node,
     server: &ServerAddress,
     name: &ObjectName,
     patience: Duration,
 ) -> RemoveOutcome {
-    let response = match exchange(client, server, name, Method::Delete, patience).await {
+    if let Some(disk) = node.local.find(server) {
+        return match disk.ask(DataOperation::Delete { name: name.clone() }, patience).await {
+            Ok(_) => RemoveOutcome::Removed,
+            Err(TransferFailure::Refused { status: 404 }) => RemoveOutcome::NotHeld,
+            Err(failure) => RemoveOutcome::Failed(failure),
+        };
+    }
+    let response = match exchange(&node.client, server, name, Method::Delete, patience).await {
         Ok(response) => response,
         Err(failure) => return RemoveOutcome::Failed(failure),
     };

@@ -44,14 +44,17 @@ impl Kind for Node {
                     engine.feed(ApiInput::Challenged { challenge, outcome });
                 })
             }
-            ApiEffect::RouteDisk { disk, endpoint: Some(endpoint) } => engine.own.client.disks().insert(disk, endpoint),
+            ApiEffect::RouteDisk { disk, endpoint: Some(endpoint) } => {
+                engine.own.local.route(disk, &endpoint);
+                engine.own.client.disks().insert(disk, endpoint);
+            }
             ApiEffect::RouteDisk { disk, endpoint: None } => engine.own.client.disks().remove(disk),
             ApiEffect::Remove { removal, server, name, patience } => engine.spawn(move |engine| async move {
-                let outcome = ask::remove(&engine.own.client, &server, &name, patience).await;
+                let outcome = ask::remove(&engine.own, &server, &name, patience).await;
                 engine.feed(ApiInput::Removed { removal, outcome });
             }),
             ApiEffect::Version(VersionEffect::StoreMarker { copies, blob, description, patience }) => {
-                store_marker(engine, copies, &blob.name(), &description, patience);
+                store_marker(engine, copies, &blob.name(), description, patience);
             }
             ApiEffect::Upkeep(effect) => upkeep::carry_out(engine, effect),
             ApiEffect::Version(

@@ -17,6 +17,7 @@ use super::places::Places;
 use crate::audit::AuditLog;
 use crate::catalog::Catalog;
 use crate::clock::within;
+use crate::data::LocalDisks;
 use crate::http::client::HttpClient;
 
 /// Time limit for the check whether the catalog answers.
@@ -25,6 +26,8 @@ const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
 /// What an API server needs besides its state machine, such as the HTTP client for data servers.
 pub(crate) struct Node {
     pub(super) client: HttpClient,
+    /// The data servers for which the client is not needed.
+    pub(super) local: LocalDisks,
     pub(super) catalog: Option<Arc<dyn Catalog>>,
     /// How many requests to the catalog have looked up versions.
     pub(super) catalog_reads: AtomicU64,

@@ -176,9 +176,9 @@ impl<'a> VersionTask<'a> {
                         Box::pin(body.send(client, self.engine, wanted)).await;
                     }
                 }
-                ApiEffect::Upload { upload, server, name, terms, .. } => {
+                ApiEffect::Upload { upload, server, terms, .. } => {
                     if let Some(body) = &self.body {
-                        body.send_again(self.engine, upload, server, &name, terms);
+                        body.send_again(self.engine, upload, server, terms);
                     }
                 }
                 ApiEffect::Version(VersionEffect::Fetch {
@@ -194,7 +194,7 @@ impl<'a> VersionTask<'a> {
                 }) => {
                     let name = blob.name();
                     let wanted = fetch::Wanted { server, name, first, length_bytes, size_bytes, checksum, patience };
-                    self.fetches.ask(&self.engine.own.client, fetch, wanted);
+                    self.fetches.ask(self.engine, fetch, wanted);
                 }
                 ApiEffect::Version(VersionEffect::Relay { relay, head, .. }) => {
                     self.relay(relay, head, &head_of).await;

@@ -183,6 +183,7 @@ fn api_server(
         .trusted_proxies(args.proxies.trusted())
         .cluster_key(settings.credentials.clone())
         .directory(disks.directory().clone())
+        .local_disks(disks.local().clone())
         .require_key()
         .let_clients_wait(CLIENTS_WAIT)
         .s3(s3_endpoint(settings, &ports, &root.key))

@@ -19,6 +19,7 @@ use smol::{Async, Executor};
 pub use self::front::DISKS_TARGET;
 use self::front::Front;
 use super::door::Door;
+use super::local::LocalDisks;
 use super::node::{Node, log_hangs};
 use super::opening::Opening;
 use super::reachable;
@@ -44,6 +45,7 @@ pub struct Disks {
     endpoint: ServerAddress,
     executor: Arc<Executor<'static>>,
     disks: BTreeMap<DiskId, Disk>,
+    local: LocalDisks,
 }
 
 struct Disk {
@@ -112,7 +114,14 @@ impl DisksBuilder {
         if let Some(tls) = &self.tls {
             tls.set_host(endpoint.host());
         }
-        Ok(Disks { settings: self, listener, endpoint, executor: Arc::new(Executor::new()), disks: BTreeMap::new() })
+        Ok(Disks {
+            settings: self,
+            listener,
+            endpoint,
+            executor: Arc::new(Executor::new()),
+            disks: BTreeMap::new(),
+            local: LocalDisks::default(),
+        })
     }
 }
 
@@ -160,6 +169,12 @@ impl Disks {
         &self.endpoint
     }
 
+    /// Returns a handle by which an API server of this process uses the disks while they run.
+    #[must_use]
+    pub fn local(&self) -> LocalDisks {
+        self.local.clone()
+    }
+
     /// Returns a handle that tells the state of a disk. `None` if the disk was not added.
     #[must_use]
     pub fn watch(&self, id: DiskId) -> Option<DiskWatch> {
@@ -173,16 +188,17 @@ impl Disks {
     /// Serves requests until the shutdown. Then it accepts no more connections, finishes the current requests, and leaves
     /// the bus. A request to a disk that hangs holds that up.
     pub async fn run(self, shutdown: Shutdown) {
-        let Self { settings, listener, endpoint, executor, disks } = self;
+        let Self { settings, listener, endpoint, executor, disks, local } = self;
         let DisksBuilder { credentials, tls, limits, workers, .. } = settings;
         let service = |(id, disk): (&DiskId, &Disk)| {
             let own = Workers::start_part(workers.as_deref(), disks.len()).inspect_err(|error| {
                 tracing::warn!(%error, folder = %disk.folder, "a disk gets no threads of its own, so it can stall others");
             });
-            (*id, Service { engine: Arc::clone(&disk.engine), workers: own.ok() })
+            (*id, Arc::new(Service { engine: Arc::clone(&disk.engine), workers: own.ok() }))
         };
         let door = Door::of_disks(credentials, endpoint.clone());
         let front = Arc::new(Front { disks: disks.iter().map(service).collect(), door, served: Served::default() });
+        local.set(endpoint.clone(), &front.disks);
         let (has_ended, end) = Shutdown::new();
         let serving = async {
             let threads = (Arc::clone(&executor), workers);

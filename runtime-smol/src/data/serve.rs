@@ -17,9 +17,8 @@ use lode_core::resource::maintenance::Maintenance;
 use lode_core::select::ObjectHead;
 
 use super::node::{Node, described, report_unlabeled};
-use super::receive::{self, Incoming};
-use super::{catalogs, figures, maintenance, send};
-use crate::disk::{BlobReader, Written};
+use super::{catalogs, figures, maintenance, receive, send};
+use crate::disk::{BlobReader, BlobWriter, WantedDigests, Written};
 use crate::engine::Engine;
 use crate::http::server::{Answered, Exchange, Handler};
 use crate::mailbox::Mailbox;
@@ -47,7 +46,7 @@ impl Handler for Service {
         }
         let understood = self.understand(&mut exchange).await;
         if let Some((exchange, operation)) = request::for_the_machine(exchange, understood).await {
-            self.serve(exchange, operation).await;
+            serve(&self.engine, exchange, operation).await;
         }
     }
 
@@ -97,14 +96,38 @@ impl Service {
             | Resource::Unknown => request::healthz(),
         }
     }
+}
 
-    /// Passes the operation to the machine, and carries out its effects until the request is answered.
-    async fn serve(&self, exchange: Exchange, operation: Box<DataOperation>) {
-        let mailbox = self.engine.mailboxes.open();
-        self.engine.feed(DataInput::Request { request: mailbox.request(), operation });
-        let mut task = RequestTask { engine: &self.engine, mailbox, written: None, opened: None, over: false };
-        task.run(exchange).await;
+/// Who has made a request: a client over HTTP, or a [server of this process](super::local).
+pub(super) trait Caller {
+    async fn write_body(&mut self, writer: BlobWriter, declared_bytes: Option<u64>) -> Result<Written, ReceiveFailure>;
+
+    async fn send_blob(self, blob: BlobReader, head: ObjectHead, head_only: bool) -> Result<(), SendFailure>;
+
+    async fn send_response(self, response: DataResponse);
+}
+
+impl Caller for Exchange {
+    async fn write_body(&mut self, writer: BlobWriter, declared_bytes: Option<u64>) -> Result<Written, ReceiveFailure> {
+        receive::receive(self, writer, declared_bytes).await
     }
+
+    async fn send_blob(self, blob: BlobReader, head: ObjectHead, head_only: bool) -> Result<(), SendFailure> {
+        send::send(self, blob, &head, head_only).await
+    }
+
+    async fn send_response(self, response: DataResponse) {
+        let reply = reply_of(response, maintenance::reads_properties(&self));
+        request::respond(self, reply).await;
+    }
+}
+
+/// Passes the operation to the machine, and carries out its effects until the request is answered.
+pub(super) async fn serve(engine: &Engine<Node>, caller: impl Caller, operation: Box<DataOperation>) {
+    let mailbox = engine.mailboxes.open();
+    engine.feed(DataInput::Request { request: mailbox.request(), operation });
+    let mut task = RequestTask { engine, mailbox, written: None, opened: None, over: false };
+    task.run(caller).await;
 }
 
 /// A request that the machine is working on. If it is dropped before its end, because the client's connection broke or
@@ -118,14 +141,14 @@ struct RequestTask<'a> {
 }
 
 impl RequestTask<'_> {
-    async fn run(&mut self, mut exchange: Exchange) {
+    async fn run(&mut self, mut caller: impl Caller) {
         loop {
             match self.mailbox.next().await {
                 DataEffect::Receive { receive, name, declared_bytes, digests, description, label, .. } => {
                     let notes = Notes { description: description.map(|description| *description), label };
-                    let incoming = Incoming { name, declared_bytes, digests, notes };
+                    let wanted = WantedDigests::from(&digests);
                     // Boxed, so that a read does not reserve the memory that only this needs.
-                    let outcome = Box::pin(self.receive(&mut exchange, incoming)).await;
+                    let outcome = Box::pin(self.receive(&mut caller, &name, declared_bytes, wanted, notes)).await;
                     self.engine.feed(DataInput::Received { receive, outcome });
                 }
                 DataEffect::Commit { commit, .. } => {
@@ -142,7 +165,8 @@ impl RequestTask<'_> {
                     self.engine.feed(DataInput::Opened { open, outcome });
                 }
                 DataEffect::Send { send, head, head_only, .. } => {
-                    let outcome = self.send(exchange, &head, head_only).await;
+                    let blob = self.opened.take().unwrap_or_else(|| unreachable!("only an open blob is sent"));
+                    let outcome = caller.send_blob(blob, head, head_only).await;
                     self.over = true;
                     return self.engine.feed(DataInput::Sent { send, outcome });
                 }
@@ -179,8 +203,7 @@ impl RequestTask<'_> {
                 }
                 DataEffect::Respond { response, .. } => {
                     self.over = true;
-                    let reads_properties = maintenance::reads_properties(&exchange);
-                    return request::respond(exchange, reply_of(response, reads_properties)).await;
+                    return caller.send_response(response).await;
                 }
                 DataEffect::Bus(_)
                 | DataEffect::LookUp { .. }
@@ -195,8 +218,18 @@ impl RequestTask<'_> {
         }
     }
 
-    async fn receive(&mut self, exchange: &mut Exchange, incoming: Incoming) -> Result<ReceivedBody, ReceiveFailure> {
-        let (written, body) = receive::receive(exchange, &self.engine.own.store, incoming).await?;
+    async fn receive(
+        &mut self,
+        caller: &mut impl Caller,
+        name: &ObjectName,
+        declared_bytes: Option<u64>,
+        wanted: WantedDigests,
+        notes: Notes,
+    ) -> Result<ReceivedBody, ReceiveFailure> {
+        let writer = self.engine.own.store.begin_noted(name, declared_bytes, wanted, notes).await;
+        let written = caller.write_body(writer.map_err(receive::disk)?, declared_bytes).await?;
+        let body =
+            ReceivedBody { size_bytes: written.size_bytes(), checksum: written.checksum(), digests: written.digests() };
         self.written = Some(written);
         Ok(body)
     }
@@ -205,13 +238,6 @@ impl RequestTask<'_> {
         match self.written.take() {
             Some(written) => written.commit().await.map(drop).map_err(|error| DiskFailure::from(&error)),
             None => unreachable!("only a received blob is committed"),
-        }
-    }
-
-    async fn send(&mut self, exchange: Exchange, head: &ObjectHead, head_only: bool) -> Result<(), SendFailure> {
-        match self.opened.take() {
-            Some(blob) => send::send(exchange, blob, head, head_only).await,
-            None => unreachable!("only an open blob is sent"),
         }
     }
 }

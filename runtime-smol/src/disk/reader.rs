@@ -260,6 +260,17 @@ impl BlobStream {
         Ok(Some(self.between(from, to)))
     }
 
+    /// Like [`next`](Self::next), but gives the piece away. It is copied only if it is a part of what was read.
+    pub(crate) async fn next_owned(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
+        let from = self.position;
+        if self.blob.held_body.get().is_some() {
+            return Ok(self.next().await?.map(<[u8]>::to_vec));
+        }
+        let Some(length) = self.next().await?.map(<[u8]>::len) else { return Ok(None) };
+        let is_all = length == self.held.len();
+        Ok(Some(if is_all { std::mem::take(&mut self.held) } else { self.between(from, self.position).to_vec() }))
+    }
+
     /// If the kernel can send the next bytes directly from memory, returns their range in [`BlobStream::file`]. That
     /// requires that they were verified recently and have stayed in memory. Otherwise, get them from
     /// [`BlobStream::next`].

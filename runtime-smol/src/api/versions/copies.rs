@@ -15,12 +15,11 @@ use lode_core::name::ObjectName;
 use lode_core::s3::service::{ReceivedBody, Sealing, Stored, describe_body};
 use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
-use super::super::ask::target_of;
 use super::super::client_body::ClientBody;
 use super::super::held::HeldBody;
 use super::super::node::Node;
 use super::super::places::client_of;
-use super::copy::{SaidNotes, Sent, failed, outcome_of, put_of, said};
+use super::copy::{NewBlob, Sent, failed};
 use super::stored_body::StoredBody;
 use super::streams::{StreamTerms, Streams};
 
@@ -32,9 +31,7 @@ use crate::pieces::PieceRoom;
 pub(crate) struct CopiesBody {
     body: ClientBody,
     checksum: blake3::Hasher,
-    /// The headers for each copy. Empty until the first copies are sent.
-    notes: SaidNotes,
-    held: Option<Arc<HeldBody>>,
+    held: Option<(Arc<NewBlob>, Arc<HeldBody>, Sent)>,
 }
 
 /// The copies to send: the data servers, the name and description of the blob, and the conditions.
@@ -71,7 +68,7 @@ impl CopiesBody {
     }
 
     fn of(body: ClientBody) -> Self {
-        Self { body, checksum: blake3::Hasher::new(), notes: Arc::default(), held: None }
+        Self { body, checksum: blake3::Hasher::new(), held: None }
     }
 
     /// The outcome of the PUT that the state machine has answered like this.
@@ -88,24 +85,22 @@ impl CopiesBody {
         wanted: CopiesWanted,
     ) {
         let CopiesWanted { request, copies, name, description, quorum, terms } = wanted;
-        self.notes = said(description.clone());
         let mut beginning = HeldBody::new(Arc::clone(&engine.own.held), exchange.as_deref().map(client_of));
         let held = self.body.hold(exchange.as_deref_mut(), &mut beginning, terms.hold_up_to_bytes).await;
         self.checksum.update(beginning.bytes());
         match held {
             Ok(true) => {
-                self.note(description, &self.describe(engine, request));
-                self.held = Some(Arc::new(beginning));
+                let blob = NewBlob::new(name, extended(description, &self.describe(engine, request)));
+                self.held = Some((blob, Arc::new(beginning), self.sent()));
                 engine.feed(ApiInput::BodyHeld { request });
                 for (upload, server) in copies {
-                    self.send_again(engine, upload, server, &name, terms);
+                    self.send_again(engine, upload, server, terms);
                 }
             }
             Ok(false) => {
                 let room = PieceRoom::of_copies(self.body.declared_bytes());
                 let terms = StreamTerms {
-                    target: target_of(&name),
-                    notes: Arc::clone(&self.notes),
+                    blob: NewBlob::new(name, description),
                     bytes: self.body.declared_bytes(),
                     is_described_behind: self.body.is_summed(),
                     lead_bytes: room.lead_bytes(),
@@ -129,20 +124,17 @@ impl CopiesBody {
         engine: &Engine<Node>,
         upload: OperationId,
         server: ServerAddress,
-        name: &ObjectName,
         terms: UploadTerms,
     ) {
-        let Some(held) = self.held.clone() else {
+        let Some((blob, held, sent)) = self.held.clone() else {
             let failure = TransferFailure::BrokenOff {
                 reason: "the body was already passed on and cannot be sent again".to_owned(),
             };
             return engine.feed(ApiInput::Uploaded { upload, outcome: failed(failure, false) });
         };
-        let (target, notes, sent) = (target_of(name), Arc::clone(&self.notes), self.sent());
         engine.spawn(move |engine| async move {
-            let request = put_of(&target, &notes).body(held.bytes()).head_limit(terms.held_patience);
-            let answered = engine.own.client.send(&server, &request).await;
-            engine.feed(ApiInput::Uploaded { upload, outcome: outcome_of(answered, sent, true).await });
+            let outcome = blob.store(&engine.own, &server, Some(&held), sent, terms.held_patience).await;
+            engine.feed(ApiInput::Uploaded { upload, outcome });
         });
     }
 
@@ -205,17 +197,18 @@ impl CopiesBody {
         properties
     }
 
-    /// Adds these properties to the headers for each copy.
-    fn note(&mut self, description: Description, properties: &Properties) {
-        let mut all = description.properties().clone();
-        // If they are too long, the state machine refuses the request.
-        if !properties.is_empty() && all.extend(properties).is_ok() {
-            self.notes = said(description.with_properties(all));
-        }
-    }
-
     fn sent(&self) -> Sent {
         Sent { size_bytes: self.body.taken_bytes(), checksum: Checksum::new(*self.checksum.finalize().as_bytes()) }
+    }
+}
+
+/// The description with these properties as well. If they are too long, the state machine refuses the request.
+fn extended(description: Description, properties: &Properties) -> Description {
+    let mut all = description.properties().clone();
+    if !properties.is_empty() && all.extend(properties).is_ok() {
+        description.with_properties(all)
+    } else {
+        description
     }
 }
 
@@ -224,17 +217,16 @@ pub(in super::super) fn store_marker(
     engine: &Engine<Node>,
     copies: Vec<(OperationId, ServerAddress)>,
     name: &ObjectName,
-    description: &Description,
+    description: Description,
     patience: Duration,
 ) {
     let sent = Sent { size_bytes: 0, checksum: Checksum::new(*blake3::hash(&[]).as_bytes()) };
-    let notes = said(description.clone());
+    let blob = NewBlob::new(name.clone(), description);
     for (upload, server) in copies {
-        let (target, notes) = (target_of(name), Arc::clone(&notes));
+        let blob = Arc::clone(&blob);
         engine.spawn(move |engine| async move {
-            let request = put_of(&target, &notes).body(&[]).head_limit(patience);
-            let answered = engine.own.client.send(&server, &request).await;
-            engine.feed(ApiInput::Uploaded { upload, outcome: outcome_of(answered, sent, true).await });
+            let outcome = blob.store(&engine.own, &server, None, sent, patience).await;
+            engine.feed(ApiInput::Uploaded { upload, outcome });
         });
     }
 }

@@ -1,19 +1,33 @@
 //! One copy of a new blob: the request that stores it on a data server, and what the answer means.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use http_types::Method;
+use lode_core::address::ServerAddress;
 use lode_core::catalog::Description;
 use lode_core::checksum::Checksum;
+use lode_core::data_server::messages::{DataOperation, DataResponse};
+use lode_core::digest::RequestedDigests;
 use lode_core::inventory::Notes;
+use lode_core::name::ObjectName;
 use lode_core::transfer::{TransferFailure, UploadOutcome};
 
-use super::super::ask::finish;
+use super::super::ask::{finish, target_of};
 use super::super::failure::{etag_of, failure_of_status, transfer_failure};
+use super::super::held::HeldBody;
+use super::super::node::Node;
+use crate::data::local::{Answer, Body};
 use crate::http::client::{ClientError, Request, Response};
 
-/// The headers that describe a blob and are stored with each copy.
-pub(super) type SaidNotes = Arc<[(&'static str, String)]>;
+/// What is stored with each copy of a new blob.
+#[derive(Debug)]
+pub(super) struct NewBlob {
+    name: ObjectName,
+    description: Description,
+    /// The target and the headers, once a copy has needed them.
+    for_http: OnceLock<(String, Vec<(&'static str, String)>)>,
+}
 
 /// The length and checksum of the sent data, which the servers must have stored.
 #[derive(Debug, Clone, Copy)]
@@ -22,14 +36,47 @@ pub(super) struct Sent {
     pub(super) checksum: Checksum,
 }
 
-/// The headers for each copy of a new blob.
-pub(super) fn said(description: Description) -> SaidNotes {
-    Notes { description: Some(description), label: None }.to_headers().collect()
-}
+impl NewBlob {
+    pub(super) fn new(name: ObjectName, description: Description) -> Arc<Self> {
+        Arc::new(Self { name, description, for_http: OnceLock::new() })
+    }
 
-/// The request that stores a copy with these headers.
-pub(super) fn put_of<'a>(target: &'a str, notes: &'a [(&'static str, String)]) -> Request<'a> {
-    notes.iter().fold(Request::new(Method::Put, target), |request, (name, value)| request.header(name, value))
+    /// Stores one copy of a body that is in memory, or of an empty one.
+    pub(super) async fn store(
+        &self,
+        node: &Node,
+        server: &ServerAddress,
+        body: Option<&Arc<HeldBody>>,
+        sent: Sent,
+        timeout: Duration,
+    ) -> UploadOutcome {
+        if let Some(disk) = node.local.find(server) {
+            let body = body.map_or(Body::Empty, |body| Body::Held(Arc::<HeldBody>::downgrade(body)));
+            let request = disk.start(self.operation(Some(sent.size_bytes)), body, Some(sent.size_bytes));
+            return local_outcome(request.answer(timeout).await, sent, true);
+        }
+        // Boxed, so that the task of a local copy stays small.
+        Box::pin(async {
+            let request = self.request().body(body.map_or(&[], |body| body.bytes())).head_limit(timeout);
+            outcome_of(node.client.send(server, &request).await, sent, true).await
+        })
+        .await
+    }
+
+    /// What stores a copy over HTTP.
+    pub(super) fn request(&self) -> Request<'_> {
+        let (target, headers) = self.for_http.get_or_init(|| {
+            let notes = Notes { description: Some(self.description.clone()), label: None };
+            (target_of(&self.name), notes.to_headers().collect())
+        });
+        headers.iter().fold(Request::new(Method::Put, target), |request, (name, value)| request.header(name, value))
+    }
+
+    /// What stores a copy in this process.
+    pub(super) fn operation(&self, declared_bytes: Option<u64>) -> DataOperation {
+        let (name, description) = (self.name.clone(), Some(self.description.clone()));
+        DataOperation::Put { name, declared_bytes, digests: RequestedDigests::default(), description, label: None }
+    }
 }
 
 /// The outcome for a failed copy.
@@ -48,7 +95,20 @@ pub(super) async fn outcome_of(answered: Result<Response, ClientError>, sent: Se
     if status != 200 {
         return failed(failure_of_status(status), resendable);
     }
-    if etag.is_some_and(|etag| etag.checksum() == sent.checksum) {
+    compared(etag.map(|etag| etag.checksum()), sent, resendable)
+}
+
+/// Like [`outcome_of`], for a data server of this process.
+pub(super) fn local_outcome(answer: Result<Answer, TransferFailure>, sent: Sent, resendable: bool) -> UploadOutcome {
+    match answer {
+        Ok(Answer::Response(DataResponse::Stored { checksum, .. })) => compared(Some(checksum), sent, resendable),
+        Ok(_) => unreachable!("a blob is stored or refused"),
+        Err(failure) => failed(failure, resendable),
+    }
+}
+
+fn compared(stored: Option<Checksum>, sent: Sent, resendable: bool) -> UploadOutcome {
+    if stored == Some(sent.checksum) {
         return UploadOutcome::Stored { size_bytes: sent.size_bytes, checksum: Some(sent.checksum) };
     }
     let reason = "it has stored other bytes than were sent".to_owned();

@@ -1,19 +1,25 @@
 //! Fetches a part of a blob from a data server, and passes it on to the client.
 
+use std::io::Write as _;
 use std::time::Duration;
 
 use http_types::Method;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::RelayFailure;
 use lode_core::checksum::Checksum;
+use lode_core::data_server::messages::DataOperation;
 use lode_core::etag::ETag;
 use lode_core::name::ObjectName;
+use lode_core::range::ByteRange;
+use lode_core::select::{Content, ObjectHead, Selection};
 use lode_core::transfer::{FetchOutcome, TransferFailure};
 
 use super::super::ask::target_of;
 use super::super::failure::transfer_failure;
 use super::super::fetch::outcome_of;
+use super::super::node::Node;
 use super::super::relay::{Relay, broken_off};
+use crate::data::local::{Answer, Body, LocalBody, LocalDisk};
 use crate::http::client::{HttpClient, Request, Response};
 use crate::http::server::BodyWriter;
 
@@ -28,8 +34,45 @@ pub(super) struct Wanted {
     pub(super) patience: Duration,
 }
 
-/// Requests the part. The response contains the body for [`pass_on`].
-pub(super) async fn fetch(client: &HttpClient, wanted: Wanted) -> (FetchOutcome, Option<Response>) {
+/// The part, as a data server sends it.
+pub(super) enum Fetched {
+    Remote(Box<Response>),
+    /// With the time for which it may stall.
+    Local(LocalBody, Duration),
+}
+
+/// Requests the part.
+pub(super) async fn fetch(node: &Node, wanted: Wanted) -> (FetchOutcome, Option<Fetched>) {
+    match node.local.find(&wanted.server) {
+        Some(disk) => fetch_locally(disk, wanted).await,
+        // Boxed, so that the future of a local read stays small.
+        None => Box::pin(fetch_over_http(&node.client, wanted)).await,
+    }
+}
+
+async fn fetch_locally(disk: LocalDisk, wanted: Wanted) -> (FetchOutcome, Option<Fetched>) {
+    let range =
+        if wanted.is_whole() { None } else { ByteRange::between(wanted.first, wanted.first + wanted.length_bytes - 1) };
+    let operation = DataOperation::Get { name: wanted.name, selection: Selection { range, ..Selection::default() } };
+    let request = disk.start(operation, Body::Empty, Some(wanted.size_bytes));
+    let (ObjectHead { content, etag }, body) = match request.answer(wanted.patience).await {
+        Ok(Answer::Blob(head, body)) => (head, body),
+        Ok(Answer::Response(_)) => unreachable!("a blob is sent or refused"),
+        Err(TransferFailure::Refused { status: 404 }) => return (FetchOutcome::Missing, None),
+        Err(failure) => return (FetchOutcome::Failed(failure), None),
+    };
+    if (etag, content.body()) != (Some(ETag::new(wanted.checksum)), Some((wanted.first, wanted.length_bytes))) {
+        return (FetchOutcome::PreconditionFailed, None);
+    }
+    let outcome = if let Content::Part { first, last, size_bytes } = content {
+        FetchOutcome::Part { first, last, size_bytes, etag }
+    } else {
+        FetchOutcome::Whole { size_bytes: content.size_bytes(), etag }
+    };
+    (outcome, Some(Fetched::Local(body, wanted.patience)))
+}
+
+async fn fetch_over_http(client: &HttpClient, wanted: Wanted) -> (FetchOutcome, Option<Fetched>) {
     let target = target_of(&wanted.name);
     let request = Request::new(Method::Get, &target).head_limit(wanted.patience);
     let answered = if wanted.is_whole() {
@@ -45,7 +88,7 @@ pub(super) async fn fetch(client: &HttpClient, wanted: Wanted) -> (FetchOutcome,
     };
     let outcome = outcome_of(&response);
     if wanted.is_sent_by(&outcome) {
-        return (outcome, Some(response.stall_limit(wanted.patience)));
+        return (outcome, Some(Fetched::Remote(Box::new(response.stall_limit(wanted.patience)))));
     }
     let outcome = match outcome {
         // There is a different blob with this name. Report it in the same way as the condition of a partial request
@@ -91,19 +134,40 @@ impl Wanted {
     }
 }
 
+impl Fetched {
+    /// Reads the next bytes. Returns 0 at the end.
+    pub(super) async fn read(&mut self, mut into: &mut [u8]) -> Result<usize, TransferFailure> {
+        match self {
+            Self::Remote(response) => response.read_body(into).await.map_err(|error| transfer_failure(&error)),
+            Self::Local(body, timeout) => Ok(into.write(body.next(into.len(), *timeout).await?).unwrap_or(0)),
+        }
+    }
+}
+
 /// Passes on the body until `left_bytes` is zero, and updates it on the way.
 ///
 /// # Errors
 /// If the body breaks off, or if the client disconnects.
 pub(super) async fn pass_on(
-    response: Option<Response>,
+    fetched: Option<Fetched>,
     writer: &mut BodyWriter,
     left_bytes: &mut u64,
 ) -> Result<(), RelayFailure> {
-    let mut response = response.ok_or_else(|| broken_off("nothing was fetched".to_owned()))?;
-    let mut relay = Relay::of(&response);
+    let mut fetched = fetched.ok_or_else(|| broken_off("nothing was fetched".to_owned()))?;
+    let mut relay = None;
     while *left_bytes > 0 {
-        match relay.pass_on(&mut response, writer, Some(*left_bytes)).await? {
+        let count = match &mut fetched {
+            Fetched::Remote(response) => {
+                relay.get_or_insert_with(|| Relay::of(response)).pass_on(response, writer, Some(*left_bytes)).await?
+            }
+            Fetched::Local(body, timeout) => {
+                let most_bytes = usize::try_from(*left_bytes).unwrap_or(usize::MAX);
+                let piece = body.next(most_bytes, *timeout).await.map_err(RelayFailure::Server)?;
+                writer.write_all(piece).await.map_err(|_| RelayFailure::Client)?;
+                piece.len() as u64
+            }
+        };
+        match count {
             0 => return Err(broken_off("its body is shorter than announced".to_owned())),
             count => *left_bytes -= count,
         }

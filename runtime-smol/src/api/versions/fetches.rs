@@ -11,8 +11,9 @@ use lode_core::id::OperationId;
 use lode_core::name::ObjectName;
 use lode_core::transfer::FetchOutcome;
 
-use super::fetch::{Wanted, fetch};
-use crate::http::client::{HttpClient, Response};
+use super::super::node::Node;
+use super::fetch::{Fetched, Wanted, fetch};
+use crate::engine::Engine;
 
 /// The running requests, and the winner's response until it is passed on.
 #[derive(Default)]
@@ -20,14 +21,19 @@ pub(super) struct Fetches<'a> {
     /// Name of the requested blob, and the position of the part in it.
     wanted: Option<(ObjectName, u64)>,
     asked: FuturesUnordered<BoxFuture<'a, Asked>>,
-    sent: Option<Response>,
+    sent: Option<Fetched>,
 }
 
-type Asked = (OperationId, FetchOutcome, Option<Response>);
+type Asked = (OperationId, FetchOutcome, Option<Fetched>);
 
 impl<'a> Fetches<'a> {
     /// Sends another request. Drops earlier requests if they were for a different part.
-    pub(super) fn ask(&mut self, client: impl Borrow<HttpClient> + Send + Sync + 'a, id: OperationId, wanted: Wanted) {
+    pub(super) fn ask(
+        &mut self,
+        engine: impl Borrow<Engine<Node>> + Send + Sync + 'a,
+        id: OperationId,
+        wanted: Wanted,
+    ) {
         let what = (wanted.name.clone(), wanted.first);
         if self.wanted.as_ref() != Some(&what) {
             *self = Self { wanted: Some(what), ..Self::default() };
@@ -35,7 +41,7 @@ impl<'a> Fetches<'a> {
         // If one server has already sent the part, no further request is needed.
         if self.sent.is_none() {
             self.asked.push(
-                async move { fetch(client.borrow(), wanted).await }
+                async move { fetch(&engine.borrow().own, wanted).await }
                     .map(move |(outcome, response)| (id, outcome, response))
                     .boxed(),
             );
@@ -58,7 +64,7 @@ impl<'a> Fetches<'a> {
     }
 
     /// Takes the response that is to be passed on.
-    pub(super) const fn take(&mut self) -> Option<Response> {
+    pub(super) const fn take(&mut self) -> Option<Fetched> {
         self.sent.take()
     }
 }

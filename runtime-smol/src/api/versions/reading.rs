@@ -11,14 +11,12 @@ use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiResponse, RelayFai
 use lode_core::id::OperationId;
 use lode_core::refusal::Refusal;
 
-use super::super::failure::transfer_failure;
 use super::super::node::Node;
 use super::super::relay::broken_off;
 use super::fetch;
 use super::fetches::Fetches;
 use crate::encryption::Damaged;
 use crate::engine::Engine;
-use crate::http::client::Response;
 use crate::mailbox::Mailbox;
 
 /// How often a version is requested while this server or the catalog is too busy.
@@ -33,7 +31,7 @@ pub(super) struct Reading {
     operation: VersionOperation,
     mailbox: Mailbox<ApiEffect>,
     fetches: Fetches<'static>,
-    fetched: Option<Response>,
+    fetched: Option<fetch::Fetched>,
     /// The current transfer, and how many bytes of it were read.
     relay: Option<(OperationId, u64)>,
     left_bytes: u64,
@@ -109,7 +107,7 @@ impl Reading {
             }
             if let (Some(response), Some((_, passed_on_bytes))) = (&mut self.fetched, &mut self.relay) {
                 let most = usize::try_from(self.left_bytes).unwrap_or(usize::MAX).min(into.len());
-                let failure = match response.read_body(into.get_mut(..most).unwrap_or_default()).await {
+                let failure = match response.read(into.get_mut(..most).unwrap_or_default()).await {
                     Ok(0) => broken_off("its body is shorter than it said".to_owned()),
                     Ok(count) => {
                         *passed_on_bytes += count as u64;
@@ -120,7 +118,7 @@ impl Reading {
                         }
                         return Ok(count);
                     }
-                    Err(error) => RelayFailure::Server(transfer_failure(&error)),
+                    Err(failure) => RelayFailure::Server(failure),
                 };
                 // The state machine finds another copy and continues from this position.
                 self.relayed(Some(failure));
@@ -168,7 +166,7 @@ impl Reading {
             }) => {
                 let name = blob.name();
                 let wanted = fetch::Wanted { server, name, first, length_bytes, size_bytes, checksum, patience };
-                self.fetches.ask(self.engine.own.client.clone(), fetch, wanted);
+                self.fetches.ask(Arc::clone(&self.engine), fetch, wanted);
                 Ok(())
             }
             ApiEffect::Version(VersionEffect::Relay { relay, .. }) => {

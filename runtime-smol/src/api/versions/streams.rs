@@ -19,18 +19,17 @@ use smol::channel::{Receiver, Sender};
 use super::super::ask::finish;
 use super::super::failure::{failure_of_status, transfer_failure};
 use super::super::node::Node;
-use super::copy::{SaidNotes, Sent, failed, outcome_of, put_of};
+use super::copy::{NewBlob, Sent, failed, local_outcome, outcome_of};
 use crate::clock::within;
+use crate::data::local::{Body, Chunk, LocalDisk};
 use crate::engine::Engine;
-use crate::http::client::{Response, UploadState};
+use crate::http::client::{ClientLimits, Response, UploadState};
+use crate::http::deadline::Deadline;
 
 /// What to send, and under which conditions.
 #[derive(Debug, Clone)]
 pub(super) struct StreamTerms {
-    /// The path of the blob on each server.
-    pub(super) target: String,
-    /// The headers for each copy.
-    pub(super) notes: SaidNotes,
+    pub(super) blob: Arc<NewBlob>,
     /// The length of the body, if known.
     pub(super) bytes: Option<u64>,
     /// Whether properties of the object follow the body.
@@ -69,14 +68,14 @@ struct Stream {
 struct Counters {
     /// Bytes in the queue, including those being written.
     waiting_bytes: AtomicUsize,
-    /// Bytes that the operating system has accepted.
+    /// Bytes that the operating system or a local disk has accepted.
     sent_bytes: Arc<AtomicU64>,
 }
 
 enum Part {
     Piece(Arc<[u8]>),
-    /// The body is complete, with this length and checksum. The text is a trailer field, or empty.
-    End(Sent, Arc<str>),
+    /// The body is complete, with this length and checksum, and these further properties.
+    End(Sent, Properties),
 }
 
 impl<'a> Streams<'a> {
@@ -114,12 +113,8 @@ impl<'a> Streams<'a> {
     ///
     /// `properties` became known with the end of the body, and are stored with each copy.
     pub(super) fn finish(self, sent: Sent, properties: &Properties) {
-        let trailer: Arc<str> = match properties.is_empty() {
-            true => Arc::default(),
-            false => format!("{}: {properties}", Notes::PROPERTIES).into(),
-        };
         for stream in self.streams {
-            let _taken = stream.parts.try_send(Part::End(sent, Arc::clone(&trailer)));
+            let _taken = stream.parts.try_send(Part::End(sent, properties.clone()));
             stream.task.detach();
         }
     }
@@ -169,7 +164,10 @@ impl Stream {
         let counters = Arc::new(Counters::default());
         let of_the_task = Arc::clone(&counters);
         let task = engine.spawn_owned(move |engine| async move {
-            let outcome = carry(&engine, &server, &terms, coming, &of_the_task, &moves).await;
+            let outcome = match engine.own.local.find(&server) {
+                Some(disk) => carry_locally(disk, &terms, coming, &of_the_task, &moves).await,
+                None => carry(&engine, &server, &terms, coming, &of_the_task, &moves).await,
+            };
             engine.feed(ApiInput::Uploaded { upload, outcome });
             notify(&moves);
         });
@@ -203,7 +201,7 @@ async fn carry(
     counters: &Counters,
     moves: &Sender<()>,
 ) -> UploadOutcome {
-    let mut request = put_of(&terms.target, &terms.notes).head_limit(terms.answer_timeout);
+    let mut request = terms.blob.request().head_limit(terms.answer_timeout);
     let length = terms.bytes.map(|bytes| bytes.to_string());
     if terms.is_described_behind {
         request = length.iter().fold(request, |request, length| request.header(Notes::LENGTH, length));
@@ -216,7 +214,10 @@ async fn carry(
     while let Ok(part) = parts.recv().await {
         let piece = match part {
             Part::Piece(piece) => piece,
-            Part::End(sent, trailer) => return outcome_of(to.finish_with(&trailer).await, sent, false).await,
+            Part::End(sent, properties) => {
+                let trailer = (!properties.is_empty()).then(|| format!("{}: {properties}", Notes::PROPERTIES));
+                return outcome_of(to.finish_with(&trailer.unwrap_or_default()).await, sent, false).await;
+            }
         };
         match to.write(&piece).await {
             Ok(UploadState::Open) => {
@@ -232,6 +233,42 @@ async fn carry(
             Err(error) => return failed(transfer_failure(&error), false),
         }
     }
+    cut_short()
+}
+
+/// Like [`carry`], for a data server of this process.
+async fn carry_locally(
+    disk: LocalDisk,
+    terms: &StreamTerms,
+    parts: Receiver<Part>,
+    counters: &Counters,
+    moves: &Sender<()>,
+) -> UploadOutcome {
+    let (chunks, body) = smol::channel::bounded(1);
+    let request = disk.start(terms.blob.operation(terms.bytes), Body::Streamed(body), terms.bytes);
+    let (mut deadline, stall_timeout) = (Deadline::new(), ClientLimits::default().stall);
+    while let Ok(part) = parts.recv().await {
+        let (bytes, chunk, end) = match part {
+            Part::Piece(piece) => (piece.len(), Chunk::Bytes(piece), None),
+            Part::End(sent, properties) => (0, Chunk::End(properties), Some(sent)),
+        };
+        let Ok(taken) = deadline.within(stall_timeout, chunks.send(chunk)).await else {
+            return failed(TransferFailure::TimedOut, false);
+        };
+        if let Some(sent) = end {
+            return local_outcome(request.answer(terms.answer_timeout).await, sent, false);
+        }
+        if taken.is_err() {
+            return request.await.err().map_or_else(cut_short, |refused| failed(refused, false));
+        }
+        counters.sent_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        counters.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        notify(moves);
+    }
+    cut_short()
+}
+
+fn cut_short() -> UploadOutcome {
     failed(TransferFailure::BrokenOff { reason: "the rest of the body did not arrive".to_owned() }, false)
 }
 

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use lode_core::address::DiskId;
-use lode_smol::data::{DiskWatch, Disks};
+use lode_smol::data::{DiskWatch, Disks, LocalDisks};
 use lode_smol::disk::StoreError;
 use lode_smol::http::client::{ClientLimits, Directory, HttpClient};
 use lode_smol::shutdown::{Shutdown, ShutdownTrigger};
@@ -56,6 +56,7 @@ pub(super) fn bind(args: &ServerArgs, settings: &Settings, process: &Process) ->
 
 pub(super) struct RunningDisks {
     directory: Directory,
+    local: LocalDisks,
     client: HttpClient,
     watches: BTreeMap<DiskId, DiskWatch>,
     stop: ShutdownTrigger,
@@ -99,17 +100,22 @@ impl RunningDisks {
             client = client.tls(trust.clone());
         }
         let ((stop, shutdown), (tell, stopped)) = (Shutdown::new(), mpsc::channel());
+        let local = disks.local();
         let run = move || {
             smol::block_on(disks.run(shutdown));
             drop(tell);
         };
         let started = thread::Builder::new().name("lode-disks".to_owned()).spawn(run);
         started.map_err(|error| Failure::Start(format!("cannot start a thread: {error}")))?;
-        Ok(Self { directory, client: client.proving(settings.credentials.clone()), watches, stop, stopped })
+        Ok(Self { directory, local, client: client.proving(settings.credentials.clone()), watches, stop, stopped })
     }
 
     pub(super) const fn directory(&self) -> &Directory {
         &self.directory
+    }
+
+    pub(super) const fn local(&self) -> &LocalDisks {
+        &self.local
     }
 
     /// A client that these disks serve.

@@ -1,6 +1,7 @@
 //! Passes each request to the disk that its `Host` names.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use http_types::StatusCode;
 use lode_core::address::DiskId;
@@ -18,7 +19,7 @@ pub const DISKS_TARGET: &str = "/disks";
 
 /// Serves the requests to one listener.
 pub(super) struct Front {
-    pub(super) disks: BTreeMap<DiskId, Service>,
+    pub(super) disks: BTreeMap<DiskId, Arc<Service>>,
     /// For requests that name no disk.
     pub(super) door: Door,
     pub(super) served: Served,

@@ -1,0 +1,289 @@
+//! Requests to a data server of this process. They go through its machine like all others, but need no socket and no text.
+//!
+//! Opening or writing a file blocks its thread while the disk hangs, so that is left to the threads of the disk. Small blobs
+//! are packed, and the store never blocks for them. Their requests run in the task of the caller.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use futures::channel::oneshot;
+use futures::future::BoxFuture;
+use lode_core::address::{DiskId, ServerAddress};
+use lode_core::catalog::Properties;
+use lode_core::data_server::messages::{DataOperation, DataResponse, ReceiveFailure, SendFailure};
+use lode_core::data_server::receiving::refusal_of;
+use lode_core::refusal::Refusal;
+use lode_core::select::ObjectHead;
+use lode_core::transfer::TransferFailure;
+use smol::channel::{Receiver, Sender};
+
+use super::node::Node;
+use super::receive::{client, describe, disk};
+use super::send::disk_failure;
+use super::serve::{Caller, Service, serve};
+use crate::disk::{BlobReader, BlobWriter, Written};
+use crate::engine::Engine;
+use crate::http::deadline::within;
+use crate::pieces::PIECE_BYTES;
+use crate::workers::{Lane, Workers, lane, let_others_go_first};
+
+/// Blobs up to this length are packed.
+const SMALL_BYTES: u64 = 64 * 1024;
+
+/// How many requests may wait for the threads of one disk. If these hang, the machine never sees the requests.
+const MOST_WAITING: usize = 16 * 1024;
+
+/// The running [`Disks`](super::Disks) of this process, for [an API server](crate::api::ApiServerBuilder::local_disks).
+/// Cheap to clone. It keeps no folder locked.
+#[derive(Clone, Default)]
+pub struct LocalDisks(Arc<OnceLock<Running>>);
+
+struct Running {
+    endpoint: ServerAddress,
+    disks: BTreeMap<DiskId, Entry>,
+}
+
+struct Entry {
+    service: Weak<Service>,
+    /// The disk was pulled out while its server ran, and another machine has it now.
+    has_moved: AtomicBool,
+}
+
+/// One data server of this process.
+pub(crate) struct LocalDisk {
+    engine: Arc<Engine<Node>>,
+    workers: Arc<Workers>,
+}
+
+/// The body of a request.
+pub(crate) enum Body {
+    Empty,
+    /// The caller keeps it until it stops waiting. So a disk that hangs takes no memory from others.
+    Held(Weak<dyn AsRef<[u8]> + Send + Sync>),
+    Streamed(Receiver<Chunk>),
+}
+
+/// A part of a streamed body.
+pub(crate) enum Chunk {
+    Bytes(Arc<[u8]>),
+    /// The body is complete. These properties are added to the description of its blob.
+    End(Properties),
+}
+
+/// What a data server answers.
+pub(crate) enum Answer {
+    Response(DataResponse),
+    Blob(ObjectHead, LocalBody),
+}
+
+/// The verified bytes of a blob, as its disk reads them.
+pub(crate) struct LocalBody {
+    piece: Vec<u8>,
+    taken_bytes: usize,
+    later: Option<Receiver<Vec<u8>>>,
+}
+
+impl LocalDisks {
+    pub(super) fn set(&self, endpoint: ServerAddress, services: &BTreeMap<DiskId, Arc<Service>>) {
+        let entry = |service| Entry { service: Arc::downgrade(service), has_moved: AtomicBool::new(false) };
+        let disks = services.iter().map(|(id, service)| (*id, entry(service))).collect();
+        self.0.get_or_init(|| Running { endpoint, disks });
+    }
+
+    /// Notes at which endpoint a disk is now.
+    pub(crate) fn route(&self, disk: DiskId, endpoint: &ServerAddress) {
+        if let Some(running) = self.0.get()
+            && let Some(entry) = running.disks.get(&disk)
+        {
+            entry.has_moved.store(*endpoint != running.endpoint, Ordering::Relaxed);
+        }
+    }
+
+    /// `None` if the server has to be asked over HTTP.
+    pub(crate) fn find(&self, server: &ServerAddress) -> Option<LocalDisk> {
+        let entry = self.0.get()?.disks.get(&server.disk()?)?;
+        let service = entry.service.upgrade().filter(|_| !entry.has_moved.load(Ordering::Relaxed))?;
+        Some(LocalDisk { engine: Arc::clone(&service.engine), workers: service.workers.clone()? })
+    }
+}
+
+impl LocalDisk {
+    /// Starts a request. `blob_bytes` is the length of the blob that it stores or reads, if that is known.
+    pub(crate) fn start(self, operation: DataOperation, body: Body, blob_bytes: Option<u64>) -> Request {
+        let is_small = blob_bytes.is_some_and(|bytes| bytes <= SMALL_BYTES) && !matches!(body, Body::Streamed(_));
+        let (Self { engine, workers }, operation) = (self, Box::new(operation));
+        let (answer, answered) = oneshot::channel();
+        // Each request has a handle of the engine.
+        if Arc::strong_count(&engine) > MOST_WAITING || engine.driver.has_failed() {
+            _ = answer.send(Answer::Response(DataResponse::Refused(Refusal::Busy)));
+            return Request { work: None, answered, workers };
+        }
+        let work = async move { serve(&engine, Local { engine: &engine, body, answer }, operation).await };
+        let mut request = Request { work: Some(work.boxed()), answered, workers };
+        if !is_small {
+            request.hand_over();
+        }
+        request
+    }
+
+    /// Makes a request that moves no blob.
+    ///
+    /// # Errors
+    /// If the server refuses it, or does not answer in time.
+    pub(crate) async fn ask(
+        self,
+        operation: DataOperation,
+        timeout: Duration,
+    ) -> Result<DataResponse, TransferFailure> {
+        match self.start(operation, Body::Empty, None).answer(timeout).await? {
+            Answer::Response(response) => Ok(response),
+            Answer::Blob(..) => unreachable!("only a read is answered with a blob"),
+        }
+    }
+}
+
+/// A request in progress. As over HTTP, the data server goes on with it if this is dropped, and so notices a disk that hangs.
+pub(crate) struct Request {
+    /// `None` if it is done, or the threads of the disk do it.
+    work: Option<BoxFuture<'static, ()>>,
+    answered: oneshot::Receiver<Answer>,
+    workers: Arc<Workers>,
+}
+
+impl Request {
+    /// Waits for the answer, which is no refusal.
+    ///
+    /// # Errors
+    /// If the server refuses the request, or does not answer in time.
+    pub(crate) async fn answer(self, timeout: Duration) -> Result<Answer, TransferFailure> {
+        within(timeout, self).await.unwrap_or(Err(TransferFailure::TimedOut))
+    }
+
+    fn hand_over(&mut self) {
+        if let Some(work) = self.work.take()
+            && let Some(executor) = self.workers.next()
+        {
+            lane::spawn(executor, work);
+        }
+    }
+}
+
+impl Future for Request {
+    type Output = Result<Answer, TransferFailure>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        // Taken out, so that work that has panicked is not handed over.
+        if let Some(mut work) = self.work.take()
+            && work.poll_unpin(cx).is_pending()
+        {
+            self.work = Some(work);
+        }
+        // Only the work answers. While we do it, no second wake-up is needed.
+        let answer = match self.work {
+            Some(_) => ready!(self.answered.try_recv().transpose().map_or(Poll::Pending, Poll::Ready)),
+            None => ready!(self.answered.poll_unpin(cx)),
+        };
+        Poll::Ready(match answer {
+            Ok(Answer::Response(DataResponse::Refused(Refusal::NoSpace))) => Err(TransferFailure::Full),
+            Ok(Answer::Response(DataResponse::Refused(refusal))) => {
+                Err(TransferFailure::Refused { status: refusal.status() })
+            }
+            Ok(answer) => Ok(answer),
+            Err(oneshot::Canceled) => Err(TransferFailure::BrokenOff { reason: "it has stopped".to_owned() }),
+        })
+    }
+}
+
+impl Drop for Request {
+    fn drop(&mut self) {
+        self.hand_over();
+    }
+}
+
+impl LocalBody {
+    /// The next bytes, up to `most_bytes`. There are none at the end, and after an error of the disk.
+    ///
+    /// # Errors
+    /// If they do not come in time.
+    pub(crate) async fn next(&mut self, most_bytes: usize, timeout: Duration) -> Result<&[u8], TransferFailure> {
+        if let Some(later) = self.later.as_ref().filter(|_| self.taken_bytes == self.piece.len()) {
+            let piece = within(timeout, later.recv()).await.map_err(|_| TransferFailure::TimedOut)?;
+            (self.piece, self.taken_bytes) = (piece.unwrap_or_default(), 0);
+        }
+        let left = self.piece.get(self.taken_bytes..).unwrap_or_default();
+        let next = left.get(..most_bytes).unwrap_or(left);
+        self.taken_bytes += next.len();
+        Ok(next)
+    }
+}
+
+/// The caller, as the data server sees it.
+struct Local<'a> {
+    engine: &'a Engine<Node>,
+    body: Body,
+    answer: oneshot::Sender<Answer>,
+}
+
+impl Caller for Local<'_> {
+    async fn write_body(&mut self, mut writer: BlobWriter, _: Option<u64>) -> Result<Written, ReceiveFailure> {
+        let given_up = || client("the API server has given up");
+        match &self.body {
+            Body::Empty => {}
+            Body::Held(held) => write(&mut writer, (*held.upgrade().ok_or_else(given_up)?).as_ref()).await?,
+            Body::Streamed(chunks) => loop {
+                match chunks.recv().await.map_err(|_| given_up())? {
+                    Chunk::Bytes(bytes) => write(&mut writer, &bytes).await?,
+                    Chunk::End(properties) => return describe(writer.finish(), &properties),
+                }
+            },
+        }
+        Ok(writer.finish())
+    }
+
+    async fn send_blob(self, blob: BlobReader, head: ObjectHead, head_only: bool) -> Result<(), SendFailure> {
+        let (first, length_bytes) = head.content.body().filter(|_| !head_only).unwrap_or_default();
+        let mut stream = blob.stream(first..first + length_bytes);
+        let piece = match stream.next_owned().await {
+            Ok(piece) => piece.unwrap_or_default(),
+            Err(error) => {
+                let failure = disk_failure(&error);
+                self.send_response(DataResponse::Refused(refusal_of(&failure))).await;
+                return Err(SendFailure::Disk(failure));
+            }
+        };
+        let (pieces, later): (Option<Sender<_>>, _) =
+            (stream.remaining_bytes() > 0).then(|| smol::channel::bounded(1)).unzip();
+        let body = LocalBody { piece, taken_bytes: 0, later };
+        self.answer.send(Answer::Blob(head, body)).map_err(|_| SendFailure::Client)?;
+        let Some(pieces) = pieces else { return Ok(()) };
+        lane::go_to(Lane::Large).await;
+        while let Some(piece) = stream.next_owned().await.map_err(|error| SendFailure::Disk(disk_failure(&error)))? {
+            pieces.send(piece).await.map_err(|_| SendFailure::Client)?;
+            let_others_go_first().await;
+        }
+        Ok(())
+    }
+
+    async fn send_response(self, response: DataResponse) {
+        if let DataResponse::Refused(refusal) = &response {
+            self.engine.served.note_local(refusal);
+        }
+        let _caller_may_be_gone = self.answer.send(Answer::Response(response));
+    }
+}
+
+async fn write(writer: &mut BlobWriter, bytes: &[u8]) -> Result<(), ReceiveFailure> {
+    for piece in bytes.chunks(PIECE_BYTES) {
+        if piece.len() as u64 > SMALL_BYTES {
+            lane::go_to(Lane::Large).await;
+            let_others_go_first().await;
+        }
+        writer.write(piece).await.map_err(disk)?;
+    }
+    Ok(())
+}
