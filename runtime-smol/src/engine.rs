@@ -122,7 +122,8 @@ impl<K: Kind> Engine<K> {
         F: Future<Output = ()> + Send + 'static,
     {
         if let Some(engine) = self.shared() {
-            self.executor_here().spawn(self.liveness().task(task(engine)).map(drop)).detach();
+            // Boxed, because each future around it would copy it.
+            self.executor_here().spawn(self.liveness().task(Box::pin(task(engine))).map(drop)).detach();
         }
     }
 

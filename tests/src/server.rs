@@ -131,11 +131,17 @@ impl OneMachine {
     /// Sends a signed request to S3 with curl.
     #[must_use]
     pub fn send(&self, method: &str, target: &str, body: &str) -> Curl {
+        let body = if method == "PUT" { vec!["--data-raw", body] } else { Vec::new() };
+        self.send_with(target, &[&["-X", method], &body[..]].concat())
+    }
+
+    /// Like [`send`](Self::send), with these arguments for curl.
+    #[must_use]
+    pub fn send_with(&self, target: &str, arguments: &[&str]) -> Curl {
         let (user, url) = (format!("{}:{}", self.key.0, self.key.1), format!("http://{}{target}", self.s3));
         let signed =
             ["--user", &user, "--aws-sigv4", "aws:amz:us-east-1:s3", "-H", "x-amz-content-sha256:UNSIGNED-PAYLOAD"];
-        let body = if method == "PUT" { vec!["--data-raw", body] } else { Vec::new() };
-        Curl::run(&[&signed[..], &["-X", method, &url], &body].concat())
+        Curl::run(&[&signed[..], &[&url], arguments].concat())
     }
 
     /// Reads a page at the console address, with the key.

@@ -275,16 +275,19 @@ impl Service {
         };
         let cx = &mut Context::new(request, exchange, payload, Client(login.as_ref()), permit)?;
         let service = writer.as_ref().unwrap_or(self);
-        // All but reads are boxed, so that the future of a read stays small.
+        // Boxed, so that the futures around this one have little to copy.
         match call {
             S3Call::Object { path, version, call: ObjectCall::Get { head_only, part, overrides } } => {
                 match Wanted::by(request) {
                     Some(wanted) => Box::pin(self.locate(path, wanted)).await,
-                    None => self.get(cx, (path, version), head_only, part, overrides).await,
+                    None => Box::pin(self.get(cx, (path, version), head_only, part, overrides)).await,
                 }
             }
             S3Call::Object { path, call: ObjectCall::Put, .. } => {
                 Box::pin(service.put(cx, path)).await.map(Response::Reply)
+            }
+            S3Call::Object { path, version, call: ObjectCall::Delete } => {
+                Box::pin(service.delete_object(cx, path, version)).await.map(Response::Reply)
             }
             S3Call::Object { path, call: ObjectCall::PutPart { upload, part }, .. } => {
                 Box::pin(service.put_part(cx, path, upload, part)).await.map(Response::Reply)

@@ -67,7 +67,7 @@ pub(super) async fn remove(
             Err(failure) => RemoveOutcome::Failed(failure),
         };
     }
-    let response = match exchange(&node.client, server, name, Method::Delete, patience).await {
+    let response = match Box::pin(exchange(&node.client, server, name, Method::Delete, patience)).await {
         Ok(response) => response,
         Err(failure) => return RemoveOutcome::Failed(failure),
     };

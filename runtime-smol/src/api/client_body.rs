@@ -186,7 +186,7 @@ impl Origin {
 
     async fn take(&mut self, exchange: Option<&mut Exchange>, into: &mut [u8]) -> Result<usize, BodyFault> {
         match (self, exchange) {
-            (Self::Stored(body), _) => body.take(into).await,
+            (Self::Stored(body), _) => Box::pin(body.take(into)).await,
             (Self::Digests(_) | Self::S3(_), None) => {
                 Err(BodyFault::Broken { reason: "the client has closed the connection".to_owned() })
             }

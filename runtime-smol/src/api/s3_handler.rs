@@ -55,9 +55,9 @@ impl Handler for S3Handler {
         }
     }
 
-    async fn handle(&self, exchange: Exchange) {
+    fn handle(&self, exchange: Exchange) -> impl Future<Output = ()> + Send {
         exchange.note_proxies(&self.engine.own.proxies);
-        self.serve(Box::new(exchange), None).await;
+        self.serve(Box::new(exchange), None)
     }
 }
 

@@ -197,7 +197,8 @@ impl<'a> VersionTask<'a> {
                     self.fetches.ask(self.engine, fetch, wanted);
                 }
                 ApiEffect::Version(VersionEffect::Relay { relay, head, .. }) => {
-                    self.relay(relay, head, &head_of).await;
+                    // Boxed, so that the futures of all other operations stay small.
+                    Box::pin(self.relay(relay, head, &head_of)).await;
                 }
                 ApiEffect::Version(VersionEffect::BreakOff { .. }) => self.over = true,
                 ApiEffect::Respond { response, .. } => {

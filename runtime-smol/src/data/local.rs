@@ -230,7 +230,7 @@ struct Local<'a> {
 }
 
 impl Caller for Local<'_> {
-    async fn write_body(&mut self, mut writer: BlobWriter, _: Option<u64>) -> Result<Written, ReceiveFailure> {
+    async fn write_body(&mut self, mut writer: Box<BlobWriter>, _: Option<u64>) -> Result<Written, ReceiveFailure> {
         let given_up = || client("the API server has given up");
         match &self.body {
             Body::Empty => {}

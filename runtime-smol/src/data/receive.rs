@@ -15,7 +15,7 @@ use crate::pieces::PieceRoom;
 /// If the client or the disk failed. Nothing of the body remains then.
 pub(super) async fn receive(
     exchange: &mut Exchange,
-    mut writer: BlobWriter,
+    mut writer: Box<BlobWriter>,
     declared_bytes: Option<u64>,
 ) -> Result<Written, ReceiveFailure> {
     let room = PieceRoom::of_body(declared_bytes);

@@ -100,7 +100,11 @@ impl Service {
 
 /// Who has made a request: a client over HTTP, or a [server of this process](super::local).
 pub(super) trait Caller {
-    async fn write_body(&mut self, writer: BlobWriter, declared_bytes: Option<u64>) -> Result<Written, ReceiveFailure>;
+    async fn write_body(
+        &mut self,
+        writer: Box<BlobWriter>,
+        declared_bytes: Option<u64>,
+    ) -> Result<Written, ReceiveFailure>;
 
     async fn send_blob(self, blob: BlobReader, head: ObjectHead, head_only: bool) -> Result<(), SendFailure>;
 
@@ -108,7 +112,11 @@ pub(super) trait Caller {
 }
 
 impl Caller for Exchange {
-    async fn write_body(&mut self, writer: BlobWriter, declared_bytes: Option<u64>) -> Result<Written, ReceiveFailure> {
+    async fn write_body(
+        &mut self,
+        writer: Box<BlobWriter>,
+        declared_bytes: Option<u64>,
+    ) -> Result<Written, ReceiveFailure> {
         receive::receive(self, writer, declared_bytes).await
     }
 
@@ -135,7 +143,7 @@ pub(super) async fn serve(engine: &Engine<Node>, caller: impl Caller, operation:
 struct RequestTask<'a> {
     engine: &'a Engine<Node>,
     mailbox: Mailbox<DataEffect>,
-    written: Option<Written>,
+    written: Option<Box<Written>>,
     opened: Option<BlobReader>,
     over: bool,
 }
@@ -152,7 +160,7 @@ impl RequestTask<'_> {
                     self.engine.feed(DataInput::Received { receive, outcome });
                 }
                 DataEffect::Commit { commit, .. } => {
-                    let outcome = self.commit().await;
+                    let outcome = Box::pin(self.commit()).await;
                     self.engine.feed(DataInput::Committed { commit, outcome });
                 }
                 DataEffect::Discard { .. } => self.written = None,
@@ -175,7 +183,7 @@ impl RequestTask<'_> {
                     self.engine.feed(DataInput::Removed { removal, outcome });
                 }
                 DataEffect::Check { check, blobs, .. } => {
-                    let checked = self.engine.own.store.check_and_label(blobs).await;
+                    let checked = Box::pin(self.engine.own.store.check_and_label(blobs)).await;
                     let outcome = checked.map_err(|error| DiskFailure::from(&error)).map(|(checked, unlabeled)| {
                         report_unlabeled(self.engine, unlabeled);
                         checked
@@ -226,11 +234,11 @@ impl RequestTask<'_> {
         wanted: WantedDigests,
         notes: Notes,
     ) -> Result<ReceivedBody, ReceiveFailure> {
-        let writer = self.engine.own.store.begin_noted(name, declared_bytes, wanted, notes).await;
+        let writer = self.engine.own.store.begin_noted(name, declared_bytes, wanted, notes).await.map(Box::new);
         let written = caller.write_body(writer.map_err(receive::disk)?, declared_bytes).await?;
         let body =
             ReceivedBody { size_bytes: written.size_bytes(), checksum: written.checksum(), digests: written.digests() };
-        self.written = Some(written);
+        self.written = Some(Box::new(written));
         Ok(body)
     }
 

@@ -1,10 +1,14 @@
 //! Cheap time limits on waiting for a peer. An operation that completes at once never touches a timer. The timer of an
 //! earlier operation on the same connection is reused, and only moved when it fires.
+//!
+//! These are no `async fn`, whose future would hold the operation twice and copy it.
 
 use std::future::Future;
-use std::pin::pin;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
+
+use futures::FutureExt as _;
+use smol::future::or;
 
 use crate::workers::Alarm;
 
@@ -33,33 +37,26 @@ impl Deadline {
     ///
     /// # Errors
     /// [`Elapsed`] if the operation has not completed in time. It is then dropped.
-    pub async fn within<F: Future>(&mut self, limit: Duration, operation: F) -> Result<F::Output, Elapsed> {
-        let mut operation = pin!(operation);
-        let mut end = None;
-        std::future::poll_fn(|cx| {
-            if let Poll::Ready(output) = operation.as_mut().poll(cx) {
-                return Poll::Ready(Ok(output));
-            }
-            // Read the clock only when there really is something to wait for.
-            match *end.get_or_insert_with(|| Instant::now().checked_add(limit)) {
-                Some(end) => self.poll_until(cx, end).map(Err),
-                None => Poll::Pending,
-            }
-        })
-        .await
+    pub fn within<F: Future>(
+        &mut self,
+        limit: Duration,
+        operation: F,
+    ) -> impl Future<Output = Result<F::Output, Elapsed>> {
+        or(operation.map(Ok), self.after(limit))
     }
 
     /// Runs `operation` until `end` at the latest.
     ///
     /// # Errors
     /// [`Elapsed`] if the operation has not completed in time. It is then dropped.
-    pub async fn until<F: Future>(&mut self, end: Instant, operation: F) -> Result<F::Output, Elapsed> {
-        let mut operation = pin!(operation);
-        std::future::poll_fn(|cx| match operation.as_mut().poll(cx) {
-            Poll::Ready(output) => Poll::Ready(Ok(output)),
-            Poll::Pending => self.poll_until(cx, end).map(Err),
-        })
-        .await
+    pub fn until<F: Future>(&mut self, end: Instant, operation: F) -> impl Future<Output = Result<F::Output, Elapsed>> {
+        or(operation.map(Ok), std::future::poll_fn(move |cx| self.poll_until(cx, end).map(Err)))
+    }
+
+    /// Reads the clock only when there really is something to wait for.
+    async fn after<T>(&mut self, limit: Duration) -> Result<T, Elapsed> {
+        let end = Instant::now().checked_add(limit);
+        std::future::poll_fn(|cx| end.map_or(Poll::Pending, |end| self.poll_until(cx, end).map(Err))).await
     }
 
     fn poll_until(&mut self, cx: &mut Context<'_>, end: Instant) -> Poll<Elapsed> {
@@ -87,8 +84,8 @@ impl Default for Deadline {
 ///
 /// # Errors
 /// [`Elapsed`] if the operation has not completed in time. It is then dropped.
-pub async fn within<F: Future>(limit: Duration, operation: F) -> Result<F::Output, Elapsed> {
-    Deadline::new().within(limit, operation).await
+pub fn within<F: Future>(limit: Duration, operation: F) -> impl Future<Output = Result<F::Output, Elapsed>> {
+    or(operation.map(Ok), async move { Deadline::new().after(limit).await })
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 mod disks;
 mod first_start;
+mod in_process;
 mod moving;
 mod recovery;
 mod refusals;

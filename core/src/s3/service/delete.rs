@@ -1,6 +1,7 @@
 //! Deletes one or many objects, or versions of them.
 
 use alloc::borrow::ToOwned as _;
+use alloc::boxed::Box;
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
 
@@ -59,11 +60,11 @@ impl Service {
         if *id == VersionId::NULL && self.settings(&path.bucket).await?.record.rules().mode().is_none() {
             let deleted = self.delete_current(path, conditions).await?;
             if let Some(tombstone) = deleted.tombstone {
-                self.remove_if_only_hidden(path, tombstone, bypasses).await?;
+                Box::pin(self.remove_if_only_hidden(path, tombstone, bypasses)).await?;
             }
             return Ok(Deleted { version: Some(VersionId::NULL), ..deleted });
         }
-        self.remove(path, id, conditions, bypasses).await
+        Box::pin(self.remove(path, id, conditions, bypasses)).await
     }
 
     /// If versioning was enabled before this tombstone was written, that is a delete marker, and the version `null` is still
@@ -255,7 +256,6 @@ fn conditions(if_match: Option<IfMatch>) -> Result<Conditions, S3Error> {
 
 #[cfg(test)]
 mod tests {
-    use alloc::boxed::Box;
     use core::cell::Cell;
     use core::task::Poll;
 

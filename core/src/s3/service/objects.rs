@@ -82,7 +82,7 @@ impl Service {
                     // The object was replaced while its parts were read.
                     Err(error) if error.code() == ErrorCode::NoSuchUpload => continue,
                     Err(error) if permit.version.is_some() => return Err(replaced(error)),
-                    Err(error) => return Err(self.missing(&path, number, error).await),
+                    Err(error) => return Err(Box::pin(self.missing(&path, number, error)).await),
                 }
             }
             if shown.client_key.is_some()
@@ -113,7 +113,7 @@ impl Service {
                             && self.number_of(&path, version.as_ref()).await.is_ok_and(|now| now != number)
                     };
                     if !is_replaced {
-                        return Err(self.missing(&path, number, error).await);
+                        return Err(Box::pin(self.missing(&path, number, error)).await);
                     }
                 }
             }
@@ -132,7 +132,7 @@ impl Service {
         self.check_lock(&new.path.bucket, &new.metadata).await?;
         let needed = need_an_object(&new.conditions).then(|| new.path.clone());
         match (self.receive_object(cx, new, body, &encryption).await, needed) {
-            (Err(error), Some(path)) => Err(self.unless_missing(&path, error).await),
+            (Err(error), Some(path)) => Err(Box::pin(self.unless_missing(&path, error)).await),
             (outcome, _) => outcome,
         }
     }
@@ -193,6 +193,19 @@ impl Service {
         })
     }
 
+    /// Deletes an object, or one of its versions.
+    pub(super) async fn delete_object(
+        &self,
+        cx: &mut Context<'_>,
+        path: ObjectPath,
+        version: Option<VersionId>,
+    ) -> Result<Reply, S3Error> {
+        let conditions = (conditions(&cx.request.head)?, DeleteConditions::read(&cx.request.head)?);
+        let call = S3Call::Object { path: path.clone(), version: version.clone(), call: ObjectCall::Delete };
+        let bypasses = self.bypasses(cx.request, cx.client, &call).await?;
+        Ok(self.delete(&path, version.as_ref(), conditions, bypasses).await?.into_reply())
+    }
+
     /// Handles all other requests for an object.
     pub(super) async fn object_call(
         &self,
@@ -203,12 +216,6 @@ impl Service {
     ) -> Result<Reply, S3Error> {
         let (request, client, mut permit) = (cx.request, cx.client, cx.permit);
         match call {
-            ObjectCall::Delete => {
-                let conditions = (conditions(&request.head)?, DeleteConditions::read(&request.head)?);
-                let call = S3Call::Object { path: path.clone(), version: version.clone(), call };
-                let bypasses = self.bypasses(request, client, &call).await?;
-                Ok(self.delete(&path, version.as_ref(), conditions, bypasses).await?.into_reply())
-            }
             ObjectCall::Attributes { max_parts, part_marker } => {
                 self.attributes(request, &path, version.as_ref(), permit, max_parts, part_marker).await
             }
@@ -249,6 +256,7 @@ impl Service {
             ObjectCall::AbortUpload { upload } => self.abort_upload(&path, &upload).await,
             ObjectCall::Get { .. }
             | ObjectCall::Put
+            | ObjectCall::Delete
             | ObjectCall::Copy(_)
             | ObjectCall::PutPart { .. }
             | ObjectCall::CopyPart { .. }

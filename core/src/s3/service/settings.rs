@@ -4,6 +4,7 @@
 //! setting holds for writes through every server once it is acknowledged. Reads take settings that are remembered for a
 //! moment.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::ToString as _;
 use alloc::sync::Arc;
@@ -184,7 +185,8 @@ impl Service {
     }
 
     async fn fresh_settings(&self, bucket: &Bucket) -> Result<Arc<KnownSettings>, S3Error> {
-        self.learn_settings(bucket)
+        // Boxed, because most callers find what they need in memory.
+        Box::pin(self.learn_settings(bucket))
             .await
             .map_err(|refusal| S3Error::from(&refusal))?
             .ok_or_else(|| no_such_bucket(bucket))

@@ -30,7 +30,8 @@ use crate::pieces::PieceRoom;
 /// The body of one PUT. Contains the complete body if that is buffered.
 pub(crate) struct CopiesBody {
     body: ClientBody,
-    checksum: blake3::Hasher,
+    /// Boxed, because it takes 2 KiB and the body is moved often.
+    checksum: Box<blake3::Hasher>,
     held: Option<(Arc<NewBlob>, Arc<HeldBody>, Sent)>,
 }
 
@@ -68,7 +69,7 @@ impl CopiesBody {
     }
 
     fn of(body: ClientBody) -> Self {
-        Self { body, checksum: blake3::Hasher::new(), held: None }
+        Self { body, checksum: Box::default(), held: None }
     }
 
     /// The outcome of the PUT that the state machine has answered like this.
@@ -108,7 +109,8 @@ impl CopiesBody {
                     answer_timeout: terms.streamed_patience,
                     standstill_timeout: terms.standstill_patience,
                 };
-                self.stream(exchange, beginning, &room, Streams::open(engine, copies, terms), (engine, request)).await;
+                let streams = Streams::open(engine, copies, terms);
+                Box::pin(self.stream(exchange, beginning, &room, streams, (engine, request))).await;
             }
             Err(fault) => {
                 for (upload, _) in copies {

@@ -106,7 +106,7 @@ fn too_large(head: &RequestHead, connection: &Connection) -> Option<Refusal> {
 async fn answer<H: Handler>(handler: &H, exchange: Exchange) {
     let peer = exchange.peer();
     // The panic hook of the process reports the panic message.
-    if AssertUnwindSafe(Box::pin(async { handler.handle(exchange).await })).catch_unwind().await.is_err() {
+    if AssertUnwindSafe(async { Box::pin(handler.handle(exchange)).await }).catch_unwind().await.is_err() {
         tracing::error!(%peer, "the handler of a request panicked; the client gets status 500 or a reset connection");
     }
 }
