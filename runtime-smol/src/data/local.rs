@@ -1,7 +1,7 @@
 //! Requests to a data server of this process. They go through its machine like all others, but need no socket and no text.
 //!
 //! Opening or writing a file blocks its thread while the disk hangs, so that is left to the threads of the disk. Small blobs
-//! are packed, and the store never blocks for them. Their requests run in the task of the caller.
+//! are packed, and the store never blocks for them, nor for a deletion. These requests run in the task of the caller.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -26,14 +26,11 @@ use super::node::Node;
 use super::receive::{client, describe, disk};
 use super::send::disk_failure;
 use super::serve::{Caller, Service, serve};
-use crate::disk::{BlobReader, BlobWriter, Written};
+use crate::disk::{BlobReader, BlobWriter, MAX_PACKED_BYTES, Written};
 use crate::engine::Engine;
 use crate::http::deadline::within;
 use crate::pieces::PIECE_BYTES;
 use crate::workers::{Lane, Workers, lane, let_others_go_first};
-
-/// Blobs up to this length are packed.
-const SMALL_BYTES: u64 = 64 * 1024;
 
 /// How many requests may wait for the threads of one disk. If these hang, the machine never sees the requests.
 const MOST_WAITING: usize = 16 * 1024;
@@ -115,7 +112,8 @@ impl LocalDisks {
 impl LocalDisk {
     /// Starts a request. `blob_bytes` is the length of the blob that it stores or reads, if that is known.
     pub(crate) fn start(self, operation: DataOperation, body: Body, blob_bytes: Option<u64>) -> Request {
-        let is_small = blob_bytes.is_some_and(|bytes| bytes <= SMALL_BYTES) && !matches!(body, Body::Streamed(_));
+        let is_small = blob_bytes.is_some_and(|bytes| bytes <= MAX_PACKED_BYTES) && !matches!(body, Body::Streamed(_));
+        let may_block = !is_small && !matches!(operation, DataOperation::Delete { .. });
         let (Self { engine, workers }, operation) = (self, Box::new(operation));
         let (answer, answered) = oneshot::channel();
         // Each request has a handle of the engine.
@@ -125,7 +123,7 @@ impl LocalDisk {
         }
         let work = async move { serve(&engine, Local { engine: &engine, body, answer }, operation).await };
         let mut request = Request { work: Some(work.boxed()), answered, workers };
-        if !is_small {
+        if may_block {
             request.hand_over();
         }
         request
@@ -279,7 +277,7 @@ impl Caller for Local<'_> {
 
 async fn write(writer: &mut BlobWriter, bytes: &[u8]) -> Result<(), ReceiveFailure> {
     for piece in bytes.chunks(PIECE_BYTES) {
-        if piece.len() as u64 > SMALL_BYTES {
+        if piece.len() as u64 > MAX_PACKED_BYTES {
             lane::go_to(Lane::Large).await;
             let_others_go_first().await;
         }
