@@ -97,7 +97,7 @@ pub use record::{Found, HeldBlob, State, Stored, VersionRecord};
 pub use request::{CatalogRequest, Commit, KEYS_CLEARED_AT_A_TIME};
 pub use settings::{BucketRecord, BucketSettings, MAX_SETTING_BYTES, SettingError, SettingName, SettingValue};
 pub use uploads::table::{
-    CompletedUpload, Upload, UploadParts, UploadQuery, UploadRecord, UploadRecordError, UploadRequest,
+    CompletedUpload, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRecordError, UploadRequest,
 };
 pub use version::{ParseLabelError, ParseVersionError, Version, VersionLabel};
 pub use versioning::{BucketVersioning, VersionRules, Versioning};

@@ -23,7 +23,7 @@ use self::remove::RemoveVersion;
 use super::context::Context;
 use super::messages::versions::VersionOperation;
 use super::requests::ActiveRequest;
-use crate::catalog::{CatalogRequest, UploadRequest};
+use crate::catalog::{BucketLock, CatalogRequest, UploadRequest};
 use crate::id::RequestId;
 use crate::refusal::Refusal;
 
@@ -67,7 +67,7 @@ pub(super) fn begin(request: RequestId, operation: VersionOperation, context: &m
     }
 }
 
-/// Whether the operation creates or removes a version, an upload or a bucket, or changes the lock or the tags of a version.
+/// Whether the operation creates or removes an upload or a bucket, or changes a version or how a bucket keeps versions.
 pub(super) fn is_write(operation: &VersionOperation) -> bool {
     match operation {
         VersionOperation::Put(_)
@@ -84,8 +84,8 @@ pub(super) fn is_write(operation: &VersionOperation) -> bool {
     }
 }
 
-/// Like [`is_write`], for a request to the catalog. Keys and settings are left out: it must always be possible to revoke
-/// access.
+/// Like [`is_write`], for a request to the catalog. Keys and most settings are left out: it must always be possible to revoke
+/// access. What is acknowledged only once it is in the change log belongs here, or it would take effect although it is refused.
 fn changes_objects(what: &CatalogRequest) -> bool {
     matches!(
         what,
@@ -97,8 +97,9 @@ fn changes_objects(what: &CatalogRequest) -> bool {
             | CatalogRequest::DeleteBucket { .. }
             | CatalogRequest::Lock(_)
             | CatalogRequest::Upload(UploadRequest::Begin(_) | UploadRequest::End { .. })
-            | CatalogRequest::ChangeProperty { name: crate::s3::kept::TAGGING, .. }
-    )
+            | CatalogRequest::ChangeProperty { .. }
+            | CatalogRequest::SetVersioning { .. }
+    ) || matches!(what, CatalogRequest::SetBucketSetting { name, .. } if BucketLock::is_setting(name))
 }
 
 fn write(request: RequestId, write: Write, context: &mut Context<'_>) -> ActiveRequest {

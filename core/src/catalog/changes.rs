@@ -17,8 +17,12 @@
 //! An entry is a state and not an operation. So the order of the batches does not matter, nor that two servers store the same
 //! entry: of each subject, the highest revision counts. The batches are the versions of [one object](path), so they are
 //! repaired and moved like all others.
+//!
+//! Each field of a bucket or a version is a subject of its own. A catalog that was set back may take a change before anybody
+//! notices, and its entry must not undo the changes of other fields that it lacks.
 
 mod entry;
+mod field;
 mod text;
 
 #[cfg(test)]
@@ -33,12 +37,13 @@ use core::time::Duration;
 
 pub use self::entry::{Batch, Entry, Fact, LoggedKey};
 pub(crate) use self::entry::{Source, entries_of, fetch};
+pub use self::field::{BucketField, VersionField};
 pub(crate) use self::text::{record_of, record_to_json};
 use super::pieces::Pieces;
 use super::versioning::NOTES;
 use super::{
     BlobId, Bucket, BucketRecord, CatalogAnswer, CatalogRequest, Commit, KeyAnswer, KeyRequest, LifecycleRequest,
-    LockRequest, ObjectPath, State, Version,
+    LockChange, LockRequest, ObjectPath, Retention, SettingName, State, Version, VersionRecord,
 };
 use crate::access_key::KeyId;
 use crate::catalog::uploads::id::UploadId;
@@ -61,8 +66,13 @@ pub enum Subject {
     /// A checkpoint is due, because a migration or a recovery has added subjects without a mark. Clients would have to wait for
     /// all of these otherwise. This subject is never marked and has no entry, and its text is the first.
     All,
-    /// The bucket of this name, with its settings.
+    /// Which bucket has this name, and the fields of it that have no subjects of their own.
     Bucket(Bucket),
+    /// Its entry has the whole bucket, but counts only for this field.
+    BucketField {
+        bucket: Bucket,
+        field: BucketField,
+    },
     /// The deletion of the bucket that was created at this time. Its name may be in use again.
     Deletion {
         bucket: Bucket,
@@ -75,11 +85,20 @@ pub enum Subject {
         path: ObjectPath,
         version: Version,
     },
+    /// Its entry has the whole version, but counts only for this field.
+    VersionField {
+        path: ObjectPath,
+        version: Version,
+        field: VersionField,
+    },
     /// The removal of a version for good.
     Removal {
         path: ObjectPath,
         version: Version,
         blob: BlobId,
+        /// The time of the version. A catalog that was set back gives a number twice, and this tells the two apart. The blob
+        /// does not, because sharing replaces it. `None` in catalogs of schema 7.
+        written: Option<WallTime>,
     },
     /// A multipart upload. The catalog marks it when its row is added, and when it ends.
     Upload(UploadId),
@@ -94,10 +113,18 @@ pub enum Subject {
 }
 
 impl Subject {
-    /// Whether this is a bucket or an access key. There are few of these.
+    /// This field of a version, or all of it.
+    pub(crate) const fn of_version(path: ObjectPath, version: Version, field: Option<VersionField>) -> Self {
+        match field {
+            Some(field) => Self::VersionField { path, version, field },
+            None => Self::Version { path, version },
+        }
+    }
+
+    /// Whether this is about a bucket or an access key. There are few of these.
     #[must_use]
     pub const fn is_setting(&self) -> bool {
-        matches!(self, Self::Bucket(_) | Self::Key(_))
+        matches!(self, Self::Bucket(_) | Self::BucketField { .. } | Self::Key(_))
     }
 }
 
@@ -169,10 +196,12 @@ pub struct Watched<'a>(Target<'a>);
 #[derive(Debug, Clone, Copy)]
 enum Target<'a> {
     Bucket(&'a Bucket),
-    Retention(&'a Bucket, super::Retention),
+    Retention(&'a Bucket, Retention),
+    Versioning(&'a Bucket),
+    Setting(&'a Bucket, &'a SettingName),
     Deletion(&'a Bucket),
     Key(&'a KeyId),
-    Version(&'a ObjectPath, Version),
+    Version(&'a ObjectPath, Version, Option<VersionField>),
     Removal(&'a ObjectPath, Version),
     Sharing(&'a Commit, Version),
 }
@@ -182,18 +211,26 @@ impl<'a> Watched<'a> {
     #[must_use]
     pub fn of(request: &'a CatalogRequest) -> Option<Self> {
         let (bucket, target) = match request {
-            CatalogRequest::CreateBucket { bucket }
-            | CatalogRequest::RestoreBucket { bucket, .. }
-            | CatalogRequest::SetBucketSetting { bucket, .. }
-            | CatalogRequest::SetVersioning { bucket, .. }
-            | CatalogRequest::RestoreVersioning { bucket, .. } => (bucket, Target::Bucket(bucket)),
+            CatalogRequest::CreateBucket { bucket } | CatalogRequest::RestoreBucket { bucket, .. } => {
+                (bucket, Target::Bucket(bucket))
+            }
+            CatalogRequest::SetBucketSetting { bucket, name, .. } => (bucket, Target::Setting(bucket, name)),
+            CatalogRequest::SetVersioning { bucket, .. } | CatalogRequest::RestoreVersioning { bucket, .. } => {
+                (bucket, Target::Versioning(bucket))
+            }
             CatalogRequest::SetBucket { bucket, retention } | CatalogRequest::SetRetention { bucket, retention } => {
                 (bucket, Target::Retention(bucket, *retention))
             }
             CatalogRequest::DeleteBucket { bucket } => (bucket, Target::Deletion(bucket)),
-            CatalogRequest::ChangeProperty { path, version, .. }
-            | CatalogRequest::Lock(LockRequest::Change { path, version, .. }) => {
-                (&path.bucket, Target::Version(path, *version))
+            CatalogRequest::ChangeProperty { path, version, name, .. } => {
+                (&path.bucket, Target::Version(path, *version, VersionField::of_property(name)))
+            }
+            CatalogRequest::Lock(LockRequest::Change { path, version, change, .. }) => {
+                let field = match change {
+                    LockChange::Retention(_) => VersionField::Retention,
+                    LockChange::LegalHold(_) => VersionField::LegalHold,
+                };
+                (&path.bucket, Target::Version(path, *version, Some(field)))
             }
             CatalogRequest::RemoveVersion { path, version }
             | CatalogRequest::Lock(LockRequest::Remove { path, version })
@@ -258,16 +295,33 @@ impl<'a> Watched<'a> {
     #[must_use]
     pub const fn bucket_to_read(self) -> Option<&'a Bucket> {
         match self.0 {
-            Target::Retention(bucket, _) | Target::Deletion(bucket) => Some(bucket),
-            Target::Bucket(_) | Target::Key(_) | Target::Version(..) | Target::Removal(..) | Target::Sharing(..) => {
-                None
-            }
+            Target::Retention(bucket, _) | Target::Versioning(bucket) | Target::Deletion(bucket) => Some(bucket),
+            Target::Bucket(_)
+            | Target::Setting(..)
+            | Target::Key(_)
+            | Target::Version(..)
+            | Target::Removal(..)
+            | Target::Sharing(..) => None,
         }
     }
 
-    /// What the request has changed, if this is its answer. `before` is the record of the [bucket](Self::bucket_to_read).
+    /// The version whose record the catalog must read before it carries out the request.
     #[must_use]
-    pub fn subjects(self, before: Option<&BucketRecord>, answer: &CatalogAnswer) -> Vec<Subject> {
+    pub const fn version_to_read(self) -> Option<(&'a ObjectPath, Version)> {
+        if let Target::Removal(path, version) = self.0 { Some((path, version)) } else { None }
+    }
+
+    /// What the request has changed, if this is its answer. `before` is the record of the [bucket](Self::bucket_to_read), and
+    /// `removed` that of the [version](Self::version_to_read).
+    #[must_use]
+    pub fn subjects(
+        self,
+        before: Option<&BucketRecord>,
+        removed: Option<&VersionRecord>,
+        answer: &CatalogAnswer,
+    ) -> Vec<Subject> {
+        let of_bucket = |bucket: &Bucket, field| Subject::BucketField { bucket: bucket.clone(), field };
+        let kept = before.map(|before| before.retention);
         let is_done = matches!(
             answer,
             CatalogAnswer::Done
@@ -284,21 +338,35 @@ impl<'a> Watched<'a> {
             }
             Target::Removal(path, version) => {
                 let CatalogAnswer::Removed(Some(garbage)) = answer else { return Vec::new() };
-                alloc::vec![Subject::Removal { path: path.clone(), version, blob: garbage.blob }]
+                let written = removed.map(|record| record.written);
+                alloc::vec![Subject::Removal { path: path.clone(), version, blob: garbage.blob, written }]
             }
-            Target::Bucket(_) | Target::Retention(..) | Target::Deletion(_) | Target::Key(_) | Target::Version(..)
+            Target::Bucket(_)
+            | Target::Retention(..)
+            | Target::Versioning(_)
+            | Target::Setting(..)
+            | Target::Deletion(_)
+            | Target::Key(_)
+            | Target::Version(..)
                 if !is_done =>
             {
                 Vec::new()
             }
-            Target::Retention(_, retention) if before.is_some_and(|before| before.retention == retention) => Vec::new(),
+            Target::Retention(_, retention) if kept == Some(retention) => Vec::new(),
+            Target::Retention(bucket, _) if kept.is_some() => alloc::vec![of_bucket(bucket, BucketField::Retention)],
+            // With versioning, a bucket begins to keep old versions.
+            Target::Versioning(bucket) if kept == Some(Retention::Old(0)) => {
+                alloc::vec![of_bucket(bucket, BucketField::Retention), of_bucket(bucket, BucketField::Versioning)]
+            }
+            Target::Versioning(bucket) => alloc::vec![of_bucket(bucket, BucketField::Versioning)],
+            Target::Setting(bucket, name) => alloc::vec![of_bucket(bucket, BucketField::Setting(name.clone()))],
             Target::Bucket(bucket) | Target::Retention(bucket, _) => alloc::vec![Subject::Bucket(bucket.clone())],
             Target::Deletion(bucket) => alloc::vec![
                 Subject::Bucket(bucket.clone()),
                 Subject::Deletion { bucket: bucket.clone(), created: before.and_then(|before| before.created) },
             ],
             Target::Key(id) => alloc::vec![Subject::Key(id.clone())],
-            Target::Version(path, version) => alloc::vec![Subject::Version { path: path.clone(), version }],
+            Target::Version(path, version, field) => alloc::vec![Subject::of_version(path.clone(), version, field)],
         }
     }
 }
@@ -309,6 +377,7 @@ impl fmt::Display for Subject {
         match self {
             Self::All => f.write_str("all subjects"),
             Self::Bucket(bucket) => write!(f, "bucket {bucket}"),
+            Self::BucketField { bucket, field } => write!(f, "bucket {bucket} {field}"),
             Self::Deletion { bucket, created: None } => write!(f, "deletion {bucket}"),
             Self::Deletion { bucket, created: Some(created) } => write!(f, "deletion {bucket} {}", created.as_millis()),
             Self::Key(id) => write!(f, "key {id}"),
@@ -318,8 +387,13 @@ impl fmt::Display for Subject {
                 write!(f, "sharing {manifest} {pieces} {} {version} {}", path.bucket, path.key.as_str())
             }
             Self::Version { path, version } => write!(f, "version {} {version} {}", path.bucket, path.key.as_str()),
-            Self::Removal { path, version, blob } => {
-                write!(f, "removal {blob} {} {version} {}", path.bucket, path.key.as_str())
+            Self::VersionField { path, version, field } => {
+                write!(f, "property {} {} {version} {}", field.property(), path.bucket, path.key.as_str())
+            }
+            Self::Removal { path, version, blob, written } => {
+                write!(f, "removal {blob}")?;
+                written.map_or(Ok(()), |written| write!(f, "@{}", written.as_millis()))?;
+                write!(f, " {} {version} {}", path.bucket, path.key.as_str())
             }
         }
     }
@@ -342,7 +416,12 @@ fn read_subject(text: &str) -> Option<Subject> {
     let (kind, rest) = text.split_once(' ')?;
     Some(match kind {
         "all" if rest == "subjects" => Subject::All,
-        "bucket" => Subject::Bucket(rest.parse().ok()?),
+        "bucket" => match rest.split_once(' ') {
+            Some((bucket, field)) => {
+                Subject::BucketField { bucket: bucket.parse().ok()?, field: BucketField::read(field)? }
+            }
+            None => Subject::Bucket(rest.parse().ok()?),
+        },
         "deletion" => match rest.split_once(' ') {
             Some((bucket, created)) => {
                 let created = WallTime::from_millis(decimal::read(created)?);
@@ -362,10 +441,19 @@ fn read_subject(text: &str) -> Option<Subject> {
             let (path, version) = version_in(rest)?;
             Subject::Version { path, version }
         }
+        "property" => {
+            let (name, rest) = rest.split_once(' ')?;
+            let (path, version) = version_in(rest)?;
+            Subject::VersionField { path, version, field: VersionField::of_property(name)? }
+        }
         "removal" => {
             let (blob, rest) = rest.split_once(' ')?;
             let (path, version) = version_in(rest)?;
-            Subject::Removal { path, version, blob: blob.parse().ok()? }
+            let (blob, written) = match blob.split_once('@') {
+                Some((blob, written)) => (blob, Some(WallTime::from_millis(decimal::read(written)?))),
+                None => (blob, None),
+            };
+            Subject::Removal { path, version, blob: blob.parse().ok()?, written }
         }
         _ => return None,
     })

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use super::finding::Finding;
 use super::survey::{Log, Origin};
 use super::{Choices, Event, SettingsSource, Survey};
-use crate::catalog::changes::{Entry, Fact};
+use crate::catalog::changes::{BucketField, Entry, Fact};
 use crate::catalog::lock::{self, BucketLock};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::catalog::versioning::NOTES;
@@ -44,10 +44,6 @@ impl Evidence {
                 *note = Some((time, properties.clone().filter(|_| finding.held.is_none())));
             }
         }
-        // A bucket may have no object yet, and its uploads would end without it.
-        if let Some(upload) = properties.as_ref().and_then(BucketOfUpload::read).filter(|_| finding.held.is_none()) {
-            all.entry(upload.name().clone()).or_default().objects.entry(Some(upload.created())).or_insert((0, time));
-        }
         // What only the catalog has may be long gone.
         if finding.copies.is_empty() {
             return;
@@ -68,6 +64,18 @@ impl Evidence {
         }
     }
 
+    /// Notes the bucket of an upload that an earlier release has begun. It may have no object yet, and its uploads would end
+    /// without it.
+    pub(super) fn add_marker(all: &mut BTreeMap<Bucket, Self>, path: &ObjectPath, finding: &Finding) {
+        if path.bucket.is_hidden()
+            && finding.held.is_none()
+            && let Some(upload) = finding.properties().as_ref().and_then(BucketOfUpload::read)
+        {
+            let objects = &mut all.entry(upload.name().clone()).or_default().objects;
+            objects.entry(Some(upload.created())).or_insert((0, finding.time()));
+        }
+    }
+
     /// When the newest bucket was created, as far as objects tell.
     pub(super) fn created(&self) -> Option<WallTime> {
         self.objects.keys().max().copied().flatten()
@@ -81,6 +89,28 @@ impl Evidence {
 }
 
 impl Log {
+    /// A logged bucket with the latest value of each field, and the revision of its last change.
+    fn with_fields(&self, logged: &BucketSettings, mut revision: u64) -> (BucketSettings, u64) {
+        let (mut settings, mut is_closed) = (logged.clone(), false);
+        let fields = self.fields.get(&(logged.record.bucket.clone(), logged.record.created));
+        let mut fields: Vec<_> = fields.into_iter().flatten().collect();
+        fields.sort_by_key(|(_, (entry, origin))| (entry.change.revision, core::cmp::Reverse(*origin)));
+        for (field, (Entry { change, fact }, origin)) in fields {
+            let Fact::Bucket(source) = fact else { continue };
+            (settings, revision) = (field.copy(source, settings), revision.max(change.revision));
+            // Who closes a bucket in a stale catalog cannot see all that has opened it.
+            let is_policy =
+                matches!(field, BucketField::Setting(name) if name.as_str() == BucketSetting::Policy.name());
+            is_closed = *origin == Origin::Unlogged && (is_closed || is_policy) && !is_public(source);
+        }
+        // A catalog that lacked the locks has allowed what they forbid.
+        if settings.record.lock.is_some() && !lock::keeps_versions(settings.record.rules()) {
+            let rules = settings.record.rules().with_mode(Versioning::Enabled, WallTime::EPOCH);
+            (settings.record.retention, settings.record.versioning) = (rules.retention, rules.versioning);
+        }
+        (if is_closed && is_public(&settings) { closed(settings) } else { settings }, revision)
+    }
+
     /// Whether the log says that the bucket was deleted to which this blob was written.
     pub(super) fn is_of_deleted_bucket(&self, bucket: &Bucket, finding: &Finding) -> bool {
         let Some(deletions) = self.deletions.get(bucket) else { return false };
@@ -158,7 +188,7 @@ impl Survey<'_> {
         }
         let entry = self.log.buckets.get(name).map(|(entry, _)| entry).filter(|entry| !self.is_foreign(entry, copied));
         if let Some(Entry { change, fact: Fact::Bucket(logged) }) = entry {
-            let mut wanted = logged.clone();
+            let (mut wanted, revision) = self.log.with_fields(logged, change.revision);
             wanted.record.created = wanted.record.created.max(evidence.created());
             if matches!(self.source, SettingsSource::None) {
                 wanted.values.retain(|name, _| BucketLock::is_setting(name));
@@ -166,7 +196,7 @@ impl Survey<'_> {
                 wanted.values.extend(others.filter(|(name, _)| !BucketLock::is_setting(name)));
             }
             (plan.wanted, plan.certainty) = (Some(wanted), Certainty::Logged);
-            plan.locks_since = Some(WallTime::from_millis(change.revision));
+            plan.locks_since = Some(WallTime::from_millis(revision));
             return;
         }
         let has_copy = matches!(self.source, SettingsSource::Copy { .. });
@@ -227,20 +257,14 @@ impl Survey<'_> {
     }
 }
 
-/// The settings of a bucket that was changed in a catalog which could not write the log. That catalog may lack changes that were
-/// acknowledged, so the log counts. But a stale catalog lets an operator close a bucket, and keep more of its old versions.
-pub(super) fn merged(logged: &BucketSettings, unlogged: &BucketSettings) -> BucketSettings {
-    let (mut record, mut values) = (logged.record.clone(), logged.values.clone());
-    record.retention = record.retention.max(unlogged.record.retention);
-    if is_public(logged) && !is_public(unlogged) {
-        for (setting, text) in
-            settings_for_public(logged, false).unwrap_or_else(|_| alloc::vec![(BucketSetting::Policy, None)])
-        {
-            values.retain(|name, _| name.as_str() != setting.name());
-            values.extend(setting.name().parse().ok().zip(text.and_then(|text| text.parse().ok())));
-        }
+/// The same bucket, in which clients without a key can do nothing.
+fn closed(mut settings: BucketSettings) -> BucketSettings {
+    let changes = settings_for_public(&settings, false).unwrap_or_else(|_| alloc::vec![(BucketSetting::Policy, None)]);
+    for (setting, text) in changes {
+        settings.values.retain(|name, _| name.as_str() != setting.name());
+        settings.values.extend(setting.name().parse().ok().zip(text.and_then(|text| text.parse().ok())));
     }
-    BucketSettings::new(record, values)
+    settings
 }
 
 /// Adds the versioning and the locks that notes and objects show. What only objects show replaces nothing.

@@ -1,5 +1,6 @@
 //! What the data servers, the catalog and the log say about one blob, and the lines in which it waits to be sorted.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -7,11 +8,12 @@ use alloc::vec::Vec;
 use serde_json::{Value, json};
 
 use crate::address::ServerAddress;
-use crate::catalog::changes::{Entry, Fact, Subject, record_of, record_to_json};
+use crate::catalog::changes::{Entry, Fact, Subject, VersionField, record_of, record_to_json};
 use crate::catalog::rebuild::FoundCopy;
 use crate::catalog::share::SHARES;
 use crate::catalog::{
-    BlobId, Described, HeldBlob, ObjectPath, Properties, State, VersionLabel, VersionRecord, lock, tagging,
+    BlobId, Described, HeldBlob, Lock, LockChange, ObjectPath, Properties, State, VersionLabel, VersionRecord, lock,
+    tagging,
 };
 use crate::inventory::{FullEntry, FullPage};
 use crate::s3::kept::{ACL, ACL_IS_LOGGED, TAGGING};
@@ -30,10 +32,8 @@ pub(super) enum Clue {
     Part(HeldBlob),
     /// It is the manifest that took the place of a shared blob in this version.
     Manifest(VersionLabel),
-    /// An entry about its version, or about the removal of that.
+    /// An entry about its version, or about a field of that.
     Logged(Entry),
-    /// An entry about its version that only the catalog has.
-    Unlogged(Entry),
     /// Its version was removed.
     Gone,
     /// Releases before the log stored a changed lock, or changed tags, as an empty object with these properties.
@@ -62,7 +62,6 @@ impl Clue {
                 format!("{kind} {}", json!([path.to_string(), record_to_json(record), holders]))
             }
             Self::Logged(entry) => format!("logged {entry}"),
-            Self::Unlogged(entry) => format!("unlogged {entry}"),
             Self::Manifest(VersionLabel { version, written }) => format!("manifest {version} {}", written.as_millis()),
             Self::Gone => "gone ".into(),
             Self::Note(properties) => format!("note {properties}"),
@@ -86,7 +85,6 @@ impl Clue {
                 if kind == "held" { Self::Held(held) } else { Self::Part(held) }
             }
             "logged" => Self::Logged(rest.parse().ok()?),
-            "unlogged" => Self::Unlogged(rest.parse().ok()?),
             "manifest" => {
                 let (version, written) = rest.split_once(' ')?;
                 Self::Manifest(VersionLabel {
@@ -112,8 +110,12 @@ pub(super) fn path_of(text: &str) -> Option<ObjectPath> {
 pub(super) struct Finding {
     pub(super) copies: Vec<FoundCopy>,
     pub(super) held: Option<HeldBlob>,
-    /// The latest entry about its version: the revision, and the version.
-    pub(super) logged: Option<(u64, ObjectPath, VersionRecord)>,
+    /// Its version by the latest entry.
+    logged: Option<(ObjectPath, VersionRecord)>,
+    /// The latest revision of each field that has entries; under `None`, that of the whole version.
+    pub(super) revisions: BTreeMap<Option<VersionField>, u64>,
+    /// The properties in the entries that count for these fields; under `None`, for all others.
+    fields: BTreeMap<Option<VersionField>, Properties>,
     pub(super) is_gone: bool,
     part: Option<HeldBlob>,
     manifest_of: Option<VersionLabel>,
@@ -133,29 +135,35 @@ impl Finding {
                 Clue::Manifest(label) => finding.manifest_of = Some(label),
                 Clue::Gone => finding.is_gone = true,
                 Clue::Note(note) => finding.notes.push(note),
-                Clue::Logged(entry) => finding.add_entry(entry, false)?,
-                Clue::Unlogged(entry) => finding.add_entry(entry, true)?,
+                Clue::Logged(entry) => finding.add_entry(entry)?,
             }
         }
         // These entries are about the version that the blob has left.
-        finding.logged.take_if(|_| finding.part.is_some());
+        if finding.part.is_some() {
+            (finding.logged, finding.revisions, finding.fields) = Default::default();
+        }
         Some(finding)
     }
 
     /// Entries come in the order of their revisions. `None` if this one is not about a version.
-    fn add_entry(&mut self, Entry { change, fact }: Entry, is_unlogged: bool) -> Option<()> {
-        let (Subject::Version { path, .. }, Fact::Version(mut record)) = (change.subject, fact) else { return None };
-        // A stale catalog takes only changes of the ACL, and may lack the latest tags and locks.
-        if let Some((_, _, VersionRecord { state: State::Object(logged), .. })) =
-            self.logged.as_ref().filter(|_| is_unlogged)
-            && let State::Object(stored) = &mut record.state
-        {
-            let mut properties = logged.metadata.properties().clone();
-            if properties.change(ACL, stored.metadata.properties().get(ACL)).is_ok() {
-                stored.metadata = logged.metadata.clone().with_properties(properties);
+    fn add_entry(&mut self, Entry { change, fact }: Entry) -> Option<()> {
+        let field = if let Subject::VersionField { field, .. } = change.subject { Some(field) } else { None };
+        let (Subject::Version { path, .. } | Subject::VersionField { path, .. }) = change.subject else { return None };
+        let Fact::Version(record) = fact else { return None };
+        if let State::Object(stored) = &record.state {
+            let new = stored.metadata.properties();
+            // A catalog that lacked a retention in compliance mode has allowed what that forbids.
+            let earlier = self.fields.get(&field).filter(|_| field == Some(VersionField::Retention));
+            let (wanted, now) =
+                (LockChange::Retention(Lock::of(new).retention), WallTime::from_millis(change.revision));
+            if earlier.is_none_or(|earlier| Lock::of(earlier).allows(wanted, record.written, now, true)) {
+                self.fields.retain(|_, _| field.is_some());
+                self.fields.insert(field, new.clone());
+                self.fields.entry(None).or_insert_with(|| new.clone());
             }
         }
-        self.logged = Some((change.revision, path, record));
+        self.revisions.insert(field, change.revision);
+        self.logged = Some((path, record));
         Some(())
     }
 
@@ -172,7 +180,7 @@ impl Finding {
 
     /// The version as the log or the catalog has it. That counts more than what data servers were told.
     fn known(&self) -> Option<(&ObjectPath, &VersionRecord)> {
-        let logged = self.logged.as_ref().map(|(_, path, record)| (path, record));
+        let logged = self.logged.as_ref().map(|(path, record)| (path, record));
         logged.or_else(|| self.part.as_ref().or(self.held.as_ref()).map(|held| (&held.path, &held.record)))
     }
 
@@ -205,12 +213,15 @@ impl Finding {
 
     /// The latest properties of its object. `None` for a tombstone.
     pub(super) fn properties(&self) -> Option<Properties> {
+        if let Some(base) = self.fields.get(&None) {
+            return Some(VersionField::combine(base, |field| self.fields.get(&Some(field)).unwrap_or(base)));
+        }
         let mut properties = match self.known() {
             Some((_, VersionRecord { state: State::Tombstone, .. })) => return None,
             Some((_, VersionRecord { state: State::Object(stored), .. })) => stored.metadata.properties().clone(),
             None => self.described()?,
         };
-        for note in self.notes.iter().filter(|_| self.logged.is_none()) {
+        for note in &self.notes {
             let _has_room = if tagging::is_marked(note) {
                 tagging::change(&mut properties, TAGGING, note.get(TAGGING))
             } else {

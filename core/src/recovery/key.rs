@@ -37,6 +37,8 @@ pub(super) struct Findings {
     removals: Vec<Entry>,
     /// The gaps below removed versions, in the order of these.
     gaps: Vec<Gap>,
+    /// When the removed versions of each number were written.
+    removed_times: BTreeMap<Version, Vec<WallTime>>,
 }
 
 /// The versions of a key that were gone when one was removed.
@@ -73,7 +75,8 @@ pub(super) struct KeyPlan {
 impl Findings {
     /// `None` if these are not the lines of a key.
     pub(super) fn of_lines(path: ObjectPath, lines: &[String]) -> Option<Self> {
-        let mut findings = Self { path, blobs: Vec::new(), removals: Vec::new(), gaps: Vec::new() };
+        let mut findings =
+            Self { path, blobs: Vec::new(), removals: Vec::new(), gaps: Vec::new(), removed_times: BTreeMap::new() };
         for line in lines {
             if line.starts_with('{') {
                 findings.removals.push(line.parse().ok()?);
@@ -82,6 +85,9 @@ impl Findings {
             }
         }
         for Entry { change, fact } in &findings.removals {
+            if let Subject::Removal { version, written: Some(written), .. } = change.subject {
+                findings.removed_times.entry(version).or_default().push(written);
+            }
             if let (&Subject::Removal { version: removed, .. }, &Fact::GoneAfter(after)) = (&change.subject, fact) {
                 findings.gaps.push(Gap { after, removed, revision: change.revision, reach: after });
             }
@@ -100,6 +106,10 @@ impl Findings {
     /// Whether a write had displaced this version when a later one was removed.
     fn was_displaced(&self, finding: &Finding) -> bool {
         let Some(label) = finding.label() else { return false };
+        // A catalog that was set back has given this number again, so its gaps say nothing about this version.
+        if self.removed_times.get(&label.version).is_some_and(|times| !times.contains(&label.written)) {
+            return false;
+        }
         let later = &self.gaps[self.gaps.partition_point(|gap| gap.removed < label.version)..];
         let mut reaching = later.iter().take_while(|gap| gap.reach < Some(label.version));
         reaching.any(|gap| gap.after < Some(label.version) && label.written.as_millis() <= gap.revision)
@@ -121,6 +131,7 @@ impl Survey<'_> {
             left_out: Vec::new(),
             versions: 0,
         };
+        plan.logged.sort_by(|one, other| one.subject.cmp(&other.subject));
         plan.logged.dedup_by(|one, other| one.subject == other.subject);
         let mut living = BTreeMap::new();
         for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
@@ -164,9 +175,8 @@ impl Survey<'_> {
             }
             held.record =
                 VersionRecord { version: number, state: latest_state(finding, &held.record, bucket), ..held.record };
-            if let Some((revision, ..)) = finding.logged {
-                plan.logged
-                    .push(Change { subject: Subject::Version { path: path.clone(), version: number }, revision });
+            for (&field, &revision) in &finding.revisions {
+                plan.logged.push(Change { subject: Subject::of_version(path.clone(), number, field), revision });
             }
             (plan.versions, highest) = (plan.versions + 1, highest.max(Some(number)));
             if finding.held.is_none() {

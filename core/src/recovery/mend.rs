@@ -66,12 +66,14 @@ impl Survey<'_> {
         let planned = buckets.clone();
         self.compare(&mut buckets, choices, async |plans| each(plans, |plan| outside.remove(plan)).await).await?;
 
+        // A key may have been revoked, or a bucket closed, while the data servers were read.
+        self.log.read_settings(outside).await?;
+        buckets
+            .extend(self.buckets(choices).await?.into_iter().filter(|(_, plan)| plan.certainty == Certainty::Logged));
         self.report_buckets(&buckets);
         for (name, plan) in &buckets {
             outside.set_bucket(name, plan).await?;
         }
-        // A key may have been revoked while the data servers were read.
-        self.log.read_keys(outside).await?;
         for request in self.changes_of_keys().await? {
             outside.write(CatalogRequest::AccessKeys(request)).await?;
         }
@@ -110,12 +112,15 @@ impl Survey<'_> {
     pub async fn accept(self, id: CatalogId) -> Result<(), RecoveryError> {
         let (outside, choices) = (self.outside, Choices::default());
         let (buckets, mut keys) = (self.buckets(choices).await?, outside.groups("key"));
-        let settings = self.log.buckets.values().chain(self.log.keys.values());
-        outside.adopt(settings.map(|(entry, _)| entry.change.clone()).collect(), 1).await?;
+        let settings =
+            self.log.revisions_of_buckets().into_iter().map(|(subject, revision)| Change { subject, revision });
+        outside
+            .adopt(settings.chain(self.log.keys.values().map(|(entry, _)| entry.change.clone())).collect(), 1)
+            .await?;
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
             let logged = plans.iter().flat_map(|plan| plan.logged.clone());
             outside
-                .adopt(logged.filter(|change| matches!(change.subject, Subject::Version { .. })).collect(), 1)
+                .adopt(logged.filter(|change| !matches!(change.subject, Subject::Removal { .. })).collect(), 1)
                 .await?;
         }
         outside.adopt_states("upload", 1).await?;
@@ -231,9 +236,8 @@ impl Survey<'_> {
     async fn logged_settings(&self) -> Result<Vec<Change>, RecoveryError> {
         let present = self.outside.keys().await?;
         let keys = self.log.keys.iter().filter(|(id, (entry, _))| entry.fact == Fact::Gone || present.contains_key(id));
-        let entries = self.log.buckets.values().chain(keys.map(|(_, entry)| entry));
-        let mut revisions: BTreeMap<_, _> =
-            entries.map(|(entry, _)| (entry.change.subject.clone(), entry.change.revision)).collect();
+        let mut revisions = self.log.revisions_of_buckets();
+        revisions.extend(keys.map(|(_, (entry, _))| (entry.change.subject.clone(), entry.change.revision)));
         for (bucket, deletions) in &self.log.deletions {
             for &(created, deleted) in deletions {
                 revisions.insert(Subject::Deletion { bucket: bucket.clone(), created }, deleted.as_millis());
@@ -287,6 +291,8 @@ impl Outside<'_> {
             let Subject::Upload(id) = &change.subject else { return None };
             Some(if let Fact::Upload(record) = fact {
                 UploadRequest::Restore(record.clone())
+            } else if let Fact::Completion(completion) = fact {
+                UploadRequest::RestoreCompletion(completion.clone())
             } else {
                 UploadRequest::End { id: id.clone() }
             })
@@ -312,16 +318,16 @@ impl Outside<'_> {
         }
         let Some(BucketSettings { record, values, .. }) = &plan.wanted else { return Ok(()) };
         self.write(CatalogRequest::RestoreBucket { bucket: bucket(), created: record.created }).await?;
-        if let Some(versioning) = record.versioning {
+        let Some(present) = self.fetch(query::bucket_configuration(bucket())).await? else { return Ok(()) };
+        // This may change the retention for a moment. The next attempt would believe that, unless the log has a later one.
+        if let Some(versioning) = record.versioning.filter(|_| record.versioning != present.record.versioning) {
             self.write(CatalogRequest::RestoreVersioning { bucket: bucket(), versioning }).await?;
             self.write(CatalogRequest::SetVersioning { bucket: bucket(), versioning: versioning.mode }).await?;
         }
         self.write(CatalogRequest::SetRetention { bucket: bucket(), retention: record.retention }).await?;
-        let present =
-            self.fetch(query::bucket_configuration(bucket())).await?.map(|present| present.values).unwrap_or_default();
-        for setting in present.keys().chain(values.keys()).collect::<BTreeSet<_>>() {
+        for setting in present.values.keys().chain(values.keys()).collect::<BTreeSet<_>>() {
             let value = values.get(setting).cloned();
-            if present.get(setting) != value.as_ref() {
+            if present.values.get(setting) != value.as_ref() {
                 self.write(CatalogRequest::SetBucketSetting { bucket: bucket(), name: setting.clone(), value }).await?;
             }
         }

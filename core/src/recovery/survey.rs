@@ -7,10 +7,12 @@ use alloc::vec::Vec;
 
 use futures_util::future::join_all;
 
-use super::buckets::{Evidence, merged};
+use super::buckets::Evidence;
 use super::finding::{Clue, Finding, SEPARATOR};
 use super::{Event, Groups, Options, Outside, PAGE, Pass, Recovery, RecoveryError, SettingsSource, garbled};
-use crate::catalog::changes::{Batch, Change, Entry, Fact, MIGRATED, Subject, entries_of, is_log};
+use crate::catalog::changes::{
+    Batch, BucketField, Change, Entry, Fact, MIGRATED, Subject, VersionField, entries_of, is_log,
+};
 use crate::catalog::settings_copy::Series;
 use crate::catalog::{BlobId, Bucket, query};
 use crate::id::Incarnation;
@@ -37,20 +39,36 @@ pub(super) struct Log {
     /// When the deleted buckets of each name were created, and when they were deleted.
     pub(super) deletions: BTreeMap<Bucket, BTreeSet<(Option<WallTime>, WallTime)>>,
     pub(super) has_batches: bool,
-    /// The latest entries about buckets on the data servers.
-    stored_buckets: BTreeMap<Bucket, (Entry, Origin)>,
+    /// Whether a damaged batch was skipped.
+    lacks_batches: bool,
+    /// By the name and the creation time of their bucket.
+    pub(super) fields: BTreeMap<(Bucket, Option<WallTime>), Fields>,
 }
 
+pub(super) type Fields = BTreeMap<BucketField, (Entry, Origin)>;
+
 impl Log {
-    /// The catalog may be later than the log: it takes changes of keys, settings and ACLs while it is stale.
+    /// The catalog may be later than the log: it takes changes of keys and settings while it is stale.
     pub(super) async fn read_catalog(&mut self, outside: Outside<'_>) -> Result<(), RecoveryError> {
         self.read_subjects(outside, Origin::Catalog, |_| true).await?;
         self.read_subjects(outside, Origin::Unlogged, |_| true).await
     }
 
-    /// Reads again which keys were changed in the catalog.
-    pub(super) async fn read_keys(&mut self, outside: Outside<'_>) -> Result<(), RecoveryError> {
-        self.read_subjects(outside, Origin::Unlogged, |subject| matches!(subject, Subject::Key(_))).await
+    /// Reads again which keys and settings were changed in the catalog.
+    pub(super) async fn read_settings(&mut self, outside: Outside<'_>) -> Result<(), RecoveryError> {
+        self.read_subjects(outside, Origin::Unlogged, Subject::is_setting).await?;
+        self.settle_buckets();
+        Ok(())
+    }
+
+    /// The latest revision of each subject about a bucket or a field of one.
+    pub(super) fn revisions_of_buckets(&self) -> BTreeMap<Subject, u64> {
+        let mut revisions = BTreeMap::new();
+        for (Entry { change, .. }, _) in self.buckets.values().chain(self.fields.values().flat_map(Fields::values)) {
+            let latest = revisions.entry(change.subject.clone()).or_default();
+            *latest = change.revision.max(*latest);
+        }
+        revisions
     }
 
     async fn read_subjects(
@@ -73,41 +91,41 @@ impl Log {
 
     /// Decides between entries about the same bucket that contradict each other.
     fn settle_buckets(&mut self) {
-        for (name, (entry, origin)) in &mut self.buckets {
-            let Fact::Bucket(latest) = &mut entry.fact else { continue };
+        // The log does not have the creation of `objects`, nor of a bucket that was recovered without a log.
+        for ((name, _), fields) in self.fields.iter().rev() {
+            if let Some(latest) = fields.values().max_by_key(|(entry, _)| entry.change.revision) {
+                self.buckets.entry(name.clone()).or_insert_with(|| latest.clone());
+            }
+        }
+        for (name, (entry, _)) in &self.buckets {
+            let Fact::Bucket(latest) = &entry.fact else { continue };
             // An operator has accepted a catalog from before this deletion.
             if let Some(deletions) = self.deletions.get_mut(name) {
                 deletions.retain(|(created, deleted)| {
                     *created != latest.record.created || entry.change.revision <= deleted.as_millis()
                 });
             }
-            if *origin == Origin::Unlogged
-                && let Some((Entry { change, fact: Fact::Bucket(stored) }, _)) = self.stored_buckets.get(name)
-                && change.revision < entry.change.revision
-                && stored.record.created == latest.record.created
-            {
-                *latest = merged(stored, latest);
-            }
         }
     }
 
     fn add(&mut self, outside: Outside<'_>, entry: Entry, origin: Origin) -> Result<(), RecoveryError> {
         fn keep_later<N: Ord>(latest: &mut BTreeMap<N, (Entry, Origin)>, name: N, entry: Entry, origin: Origin) {
-            if latest
-                .get(&name)
-                .is_none_or(|(known, of)| (known.change.revision, *of) < (entry.change.revision, origin))
-            {
+            // A recovery may give a bucket a later creation time, and keeps its revision.
+            let rank = |entry: &Entry, origin| {
+                let created = if let Fact::Bucket(bucket) = &entry.fact { bucket.record.created } else { None };
+                (entry.change.revision, origin, created)
+            };
+            if latest.get(&name).is_none_or(|(known, of)| rank(known, *of) < rank(&entry, origin)) {
                 latest.insert(name, (entry, origin));
             }
         }
         let revision = entry.change.revision;
         match entry.change.subject.clone() {
             Subject::All => {}
-            Subject::Bucket(bucket) => {
-                if origin == Origin::DataServers {
-                    keep_later(&mut self.stored_buckets, bucket.clone(), entry.clone(), origin);
-                }
-                keep_later(&mut self.buckets, bucket, entry, origin);
+            Subject::Bucket(bucket) => keep_later(&mut self.buckets, bucket, entry, origin),
+            Subject::BucketField { bucket, field } => {
+                let Fact::Bucket(settings) = &entry.fact else { return Ok(()) };
+                keep_later(self.fields.entry((bucket, settings.record.created)).or_default(), field, entry, origin);
             }
             Subject::Key(id) => keep_later(&mut self.keys, id, entry, origin),
             Subject::Deletion { bucket, created } => {
@@ -115,13 +133,8 @@ impl Log {
             }
             Subject::Upload(_) => outside.keep_state("upload", &entry, origin)?,
             Subject::Sharing { .. } => outside.keep_state("sharing", &entry, origin)?,
-            Subject::Version { .. } => {
-                let Fact::Version(record) = &entry.fact else { return Ok(()) };
-                // The catalog tells of a marked subject twice, and the second line replaces the first.
-                let name = format!("logged {revision:020} {}", origin.min(Origin::Catalog) as u8);
-                let clue = if origin == Origin::Unlogged { Clue::Unlogged } else { Clue::Logged };
-                outside.file(record.blob, &name, &clue(entry))?;
-            }
+            Subject::Version { .. } => outside.file_version(entry, None, origin)?,
+            Subject::VersionField { field, .. } => outside.file_version(entry, Some(field), origin)?,
             Subject::Removal { path, blob, .. } => {
                 outside.file(blob, "gone", &Clue::Gone)?;
                 // One that tells more does not replace one that tells less, nor the other way round.
@@ -134,10 +147,18 @@ impl Log {
 }
 
 impl Outside<'_> {
+    /// Keeps an entry with the others about the blob of its version, in the order in which they apply.
+    fn file_version(self, entry: Entry, field: Option<VersionField>, origin: Origin) -> Result<(), RecoveryError> {
+        let Fact::Version(record) = &entry.fact else { return Ok(()) };
+        let (revision, field) = (entry.change.revision, field.map_or(0, |field| 1 + field as u8));
+        self.file(record.blob, &format!("logged {revision:020} {field} {}", origin as u8), &Clue::Logged(entry))
+    }
+
     /// Keeps an entry under this word, with the others about its subject. The one that counts comes last.
     fn keep_state(self, word: &str, entry: &Entry, origin: Origin) -> Result<(), RecoveryError> {
-        let (Change { subject, revision }, is_gone) = (&entry.change, u8::from(entry.fact == Fact::Gone));
-        self.keep(&format!("{word} {subject}\0{revision:020} {} {is_gone}", origin as u8), &entry.to_string())
+        let Change { subject, revision } = &entry.change;
+        let has_ended = u8::from(matches!(entry.fact, Fact::Gone | Fact::Completion(_)));
+        self.keep(&format!("{word} {subject}\0{revision:020} {} {has_ended}", origin as u8), &entry.to_string())
     }
 }
 
@@ -176,7 +197,7 @@ impl<'a> Recovery<'a> {
     /// # Errors
     /// If a batch cannot be read, or if the driver fails.
     pub async fn survey(self, source: SettingsSource) -> Result<Survey<'a>, RecoveryError> {
-        let Self { outside, options, is_lost, log, settings: (_, known), ends } = self;
+        let Self { outside, options, is_lost, log, settings: (found, known), ends } = self;
         let series = match &source {
             SettingsSource::Copy { series, .. } => Some(*series),
             SettingsSource::Log | SettingsSource::None => known.as_ref().and_then(Series::of_version),
@@ -186,7 +207,9 @@ impl<'a> Recovery<'a> {
         survey.read_log().await?;
         survey.log.settle_buckets();
         survey.follow_sharings().await?;
-        survey.sort_by_key()?;
+        let is_chosen = matches!(survey.source, SettingsSource::Copy { .. });
+        let copy = found.settings().into_iter().find(|copy| is_chosen && Some(copy.series) == series);
+        survey.sort_by_key(copy.map(|copy| copy.written))?;
         Ok(survey)
     }
 }
@@ -227,7 +250,10 @@ impl Survey<'_> {
                 let batch = content.and_then(|content| parse(content).map_err(|error| error.to_string()));
                 match batch {
                     Ok(batch) => self.add_batch(batch)?,
-                    Err(_) if self.options.skips_damaged_log => outside.0.report(Event::BatchUnreadable(blob)),
+                    Err(_) if self.options.skips_damaged_log => {
+                        self.log.lacks_batches = true;
+                        outside.0.report(Event::BatchUnreadable(blob));
+                    }
                     Err(reason) => return Err(RecoveryError::Log { blob, reason }),
                 }
             }
@@ -241,7 +267,9 @@ impl Survey<'_> {
         entries.into_iter().filter(counts).try_for_each(|entry| self.log.add(self.outside, entry, Origin::DataServers))
     }
 
-    fn sort_by_key(&mut self) -> Result<(), RecoveryError> {
+    /// `copied` is the time of the chosen copy of the settings.
+    fn sort_by_key(&mut self, copied: Option<WallTime>) -> Result<(), RecoveryError> {
+        let is_log_whole = self.log.has_batches && !self.log.lacks_batches && !self.options.lacks_servers;
         let mut blobs = self.outside.groups("blob");
         while let Some((blob, lines)) = blobs.next()? {
             let finding = Finding::of_lines(lines.iter().map(String::as_str)).ok_or_else(garbled)?;
@@ -250,6 +278,10 @@ impl Survey<'_> {
             self.outside.0.report(Event::Progress { pass: Pass::Sorting, blobs: 1 });
             if !finding.is_gone && !self.log.is_of_deleted_bucket(&path.bucket, &finding) {
                 Evidence::add(&mut self.evidence, path, &finding);
+                // The marker of an upload outlives its bucket, so any later list of the buckets knows better.
+                if !is_log_whole && copied <= Some(finding.time()) {
+                    Evidence::add_marker(&mut self.evidence, path, &finding);
+                }
             }
             self.outside.keep(&format!("key {path}\0blob {blob}"), &lines.join(SEPARATOR))?;
         }

@@ -6,11 +6,15 @@ use core::ops::Bound;
 use core::task::{Context, Poll, Waker};
 use std::sync::Mutex;
 
+use proptest::prelude::*;
+
 use super::*;
 use crate::catalog::changes::Batch;
 use crate::catalog::model::Catalog;
+use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{
-    Commit, Described, Description, KeyAnswer, KeyRequest, Metadata, State, Stored, VersionLabel, Versioning,
+    Commit, Described, Description, KeyAnswer, KeyRequest, Lock, LockChange, LockRequest, Metadata, State, Stored,
+    UploadRecord, UploadRequest, VersionLabel, Versioning,
 };
 use crate::checksum::Checksum;
 use crate::conditions::Conditions;
@@ -60,13 +64,18 @@ impl Store {
     }
 
     fn put(&self, path: ObjectPath, content: String) -> Version {
+        self.put_with(path, content, "")
+    }
+
+    /// Each of the properties begins with a space.
+    fn put_with(&self, path: ObjectPath, content: String, properties: &str) -> Version {
         let (mut blobs, mut ids) = (self.blobs.lock().unwrap(), OperationIds::new(Incarnation::new(7)));
         let blob = core::iter::repeat_with(|| BlobId::of_upload(ids.fresh())).nth(blobs.len()).unwrap();
         let properties = self
             .settings(path.bucket.clone())
             .record
             .created
-            .map(|created| alloc::format!("bucket-created={}", created.as_millis()).parse().unwrap());
+            .map(|created| alloc::format!("bucket-created={}{properties}", created.as_millis()).parse().unwrap());
         let metadata = Metadata::default().with_properties(properties.unwrap());
         let (size_bytes, checksum) = (content.len() as u64, Checksum::new([1; 32]));
         let state = State::Object(Stored { size_bytes, checksum, content_type: None, metadata: metadata.clone() });
@@ -98,6 +107,10 @@ impl Store {
         let backup = self.catalog.lock().unwrap().0.clone();
         later();
         self.catalog.lock().unwrap().0 = backup;
+    }
+
+    fn lose_catalog(&self) {
+        self.catalog.lock().unwrap().0 = Catalog::new();
     }
 
     fn survey(&self, skips_damaged_log: bool) -> Result<Survey<'_>, RecoveryError> {
@@ -220,4 +233,170 @@ fn a_damaged_batch_stops_a_recovery_until_the_operator_gives_it_up() {
     assert!(matches!(store.survey(false), Err(RecoveryError::Log { .. })));
     mend(store.survey(true).unwrap());
     assert_eq!(store.object().size_bytes, 4);
+}
+
+fn set(name: &str, value: Option<&str>) -> CatalogRequest {
+    let (name, value) = (name.parse().unwrap(), value.map(|value| value.parse().unwrap()));
+    CatalogRequest::SetBucketSetting { bucket: bucket(), name, value }
+}
+
+fn lock(change: LockChange) -> CatalogRequest {
+    CatalogRequest::Lock(LockRequest::Change { path: path(), version: Version::FIRST, change, bypasses: true })
+}
+
+fn retention(mode: &str, year: u32) -> LockChange {
+    let until = format!("<RetainUntilDate>{year}-01-01T00:00:00Z</RetainUntilDate>");
+    LockChange::read_retention(format!("<Retention><Mode>{mode}</Mode>{until}</Retention>").as_bytes()).unwrap()
+}
+
+fn any_changes() -> impl Strategy<Value = Vec<CatalogRequest>> {
+    use proptest::sample::select;
+    let value = select(vec![None, Some("a=1"), Some("a=2")]);
+    let change = prop_oneof![
+        (select(vec!["cors", "tagging", "lifecycle"]), value.clone()).prop_map(|(name, value)| set(name, value)),
+        (select(vec![ACL, TAGGING]), value).prop_map(|(name, value)| {
+            CatalogRequest::ChangeProperty { path: path(), version: Version::FIRST, name, value: value.map(Into::into) }
+        }),
+        any::<bool>().prop_map(|holds| lock(LockChange::LegalHold(holds))),
+        (2030..2033_u32).prop_map(|year| lock(retention("GOVERNANCE", year))),
+    ];
+    proptest::collection::vec(change, 0..4)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    /// A catalog that is known to be stale cannot write the log. Before that, it does.
+    #[test]
+    fn changes_before_and_after_a_restore_hold_as_if_there_had_been_none(
+        (first, lost, later) in (any_changes(), any_changes(), any_changes()),
+        is_known_to_be_stale: bool,
+    ) {
+        let [store, undisturbed] = [(); 2].map(|()| Store::with_bucket());
+        let state = |store: &Store| (store.settings(bucket()), store.object());
+        let log = |store: &Store, changes: &[CatalogRequest]| changes.iter().for_each(|one| store.logged(one.clone()));
+        undisturbed.put(path(), "body".into());
+        log(&undisturbed, &[&first[..], &lost, &later].concat());
+
+        store.put(path(), "body".into());
+        log(&store, &first);
+        store.set_back(|| log(&store, &lost));
+        if is_known_to_be_stale {
+            later.into_iter().for_each(|change| _ = store.answer(change));
+        } else {
+            log(&store, &later);
+        }
+        store.recover();
+        prop_assert_eq!(state(&store), state(&undisturbed));
+
+        store.logged(CatalogRequest::Buckets);
+        store.lose_catalog();
+        store.recover();
+        prop_assert_eq!(state(&store), state(&undisturbed));
+    }
+}
+
+#[test]
+fn a_restored_catalog_cannot_weaken_the_locks_that_it_lacks() {
+    let store = Store::with_bucket();
+    let versioning = |versioning| CatalogRequest::SetVersioning { bucket: bucket(), versioning };
+    store.logged(versioning(Versioning::Enabled));
+    store.put(path(), "body".into());
+    store.set_back(|| {
+        store.logged(set("object-lock", Some("<ObjectLockConfiguration/>")));
+        store.logged(lock(retention("COMPLIANCE", 2040)));
+    });
+    store.logged(lock(retention("GOVERNANCE", 2030)));
+    store.logged(versioning(Versioning::Suspended));
+    store.recover();
+    let record = store.settings(bucket()).record;
+    assert_eq!((record.lock.is_some(), record.rules().mode()), (true, Some(Versioning::Enabled)));
+    assert_eq!(Lock::of(store.object().metadata.properties()), retention("COMPLIANCE", 2040).new_lock());
+}
+
+#[test]
+fn a_setting_of_a_deleted_bucket_does_not_reach_the_next_one_of_its_name() {
+    let store = Store::with_bucket();
+    store.set_back(|| {
+        store.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+        store.logged(CatalogRequest::CreateBucket { bucket: bucket() });
+        store.logged(set("tagging", Some("new")));
+    });
+    store.logged(set("tagging", Some("old")));
+    store.recover();
+    assert_eq!(store.settings(bucket()).get("tagging"), Some("new"));
+}
+
+#[test]
+fn a_policy_that_is_removed_during_a_recovery_stays_removed() {
+    let store = Store::with_bucket();
+    store.logged(set("policy", Some(&BucketPolicy::public_read(&bucket()))));
+    let survey = store.survey(false).unwrap();
+    store.answer(set("policy", None));
+    mend(survey);
+    assert!(!is_public(&store.settings(bucket())));
+}
+
+#[test]
+fn a_bucket_that_is_closed_in_a_stale_catalog_is_not_opened_by_an_acl_that_it_lacks() {
+    use crate::s3::acl::{Acl, CannedAcl, Ownership, User};
+    let store = Store::with_bucket();
+    store.set_back(|| {
+        store.logged(set(BucketSetting::OwnershipControls.name(), Some(&Ownership::ObjectWriter.to_xml())));
+        store.logged(set("acl", Some(&Acl::canned(CannedAcl::PublicRead, User::BucketOwner).to_string())));
+        assert!(is_public(&store.settings(bucket())));
+    });
+    store.answer(set("policy", None));
+    store.recover();
+    assert!(!is_public(&store.settings(bucket())));
+}
+
+#[test]
+fn the_removal_of_a_version_spares_an_earlier_one_that_had_its_number() {
+    let store = Store::with_bucket();
+    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.set_back(|| (0..2).for_each(|_| _ = store.put(path(), "original".into())));
+    for version in [(); 2].map(|()| store.put(path(), "again".into())) {
+        store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+    }
+    for _ in 0..2 {
+        store.recover();
+        let versions = at_once(Outside(&store).fetch(query::versions(path(), None, 9))).unwrap();
+        assert_eq!((versions.len(), store.object().size_bytes), (2, 8));
+        store.lose_catalog();
+    }
+}
+
+#[test]
+fn the_upload_of_an_earlier_release_brings_its_bucket_back_only_if_nothing_else_tells_the_buckets() {
+    for has_log in [true, false] {
+        let store = if has_log { Store::with_bucket() } else { Store::default() };
+        store.answer(CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
+        let marker = ObjectPath { bucket: Bucket::uploads(), key: "1".repeat(48).parse().unwrap() };
+        store.put_with(marker, "films/a".into(), " s3-upload-bucket=7:films");
+        store.lose_catalog();
+        store.recover();
+        let films = at_once(Outside(&store).fetch(query::bucket_records("films".parse().ok()))).unwrap();
+        assert_eq!(films.is_empty(), has_log);
+    }
+}
+
+#[test]
+fn the_answer_to_a_completed_upload_outlives_its_version_and_the_catalog() {
+    let (store, id) = (Store::with_bucket(), UploadId::new(&"1".repeat(48)).unwrap());
+    let (begun, metadata) = (WallTime::EPOCH, Metadata::default());
+    let record =
+        UploadRecord { id: id.clone(), path: path(), begun, bucket_created: None, content_type: None, metadata };
+    let (row, mut completed) = (|| at_once(Outside(&store).fetch(query::upload(id.clone()))).unwrap(), None);
+    store.logged(UploadRequest::Begin(record.into()).into());
+    store.set_back(|| {
+        let version = store.put_with(path(), "body".into(), &format!(" s3-completed={}", id.as_str()));
+        store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+        completed = row().filter(|row| row.completed.is_some());
+    });
+    for _ in 0..2 {
+        store.recover();
+        assert_eq!(&row().unwrap(), completed.as_ref().unwrap());
+        store.lose_catalog();
+    }
 }

@@ -138,11 +138,13 @@ impl World<'_> {
         let sets = |call: &Call| call.is_acknowledged() && matches!(call.asked, Asked::Set { .. });
         is_answered
             && match subject {
-                Subject::Bucket(bucket) => *bucket != Bucket::objects() && log.calls.iter().any(sets),
+                Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } => {
+                    *bucket != Bucket::objects() && log.calls.iter().any(sets)
+                }
                 Subject::Removal { path, .. } => path.bucket != Bucket::objects() && !sets_rules,
                 // Nor for the mark of a commit that a change of these settings has overtaken.
                 Subject::Version { .. } => !log.calls.iter().any(changes_commits),
-                Subject::Deletion { .. } | Subject::Key(_) => true,
+                Subject::VersionField { .. } | Subject::Deletion { .. } | Subject::Key(_) => true,
                 // A completed upload is not waited for, nor is a sharing whose copy has failed.
                 Subject::Upload(_) | Subject::Sharing { .. } => false,
                 other @ (Subject::All | _) => unreachable!("nobody has marked {other}"),

@@ -11,8 +11,8 @@ use crate::access_key::AccessKey;
 use crate::catalog::query::{self, Query};
 use crate::catalog::settings_copy::Series;
 use crate::catalog::{
-    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Found, Upload, UploadRecord, Version, VersionRecord,
-    share,
+    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Completion, Found, Upload, UploadRecord, Version,
+    VersionRecord, share,
 };
 use crate::time::WallTime;
 
@@ -54,6 +54,8 @@ pub enum Fact {
     Version(VersionRecord),
     /// The upload is open.
     Upload(Box<UploadRecord>),
+    /// The upload was completed, and a client may still repeat that.
+    Completion(Box<Completion>),
 }
 
 /// An access key in the log.
@@ -70,11 +72,13 @@ impl Entry {
     pub(crate) fn has_expired(&self, now: WallTime) -> bool {
         match (&self.fact, &self.change.subject) {
             // Whatever has displaced the version tells that it is gone.
-            (Fact::Gone, Subject::Version { .. } | Subject::Sharing { .. }) => true,
+            (Fact::Gone, Subject::Version { .. } | Subject::VersionField { .. } | Subject::Sharing { .. }) => true,
+            // The entry about the whole bucket tells that.
+            (Fact::Gone, Subject::BucketField { .. }) => true,
             // No backup may bring back a key that was revoked.
             (Fact::Gone, Subject::Key(_)) => false,
             (Fact::Gone | Fact::GoneAfter(_), _) => WallTime::from_millis(self.change.revision) + KEPT_FOR <= now,
-            (Fact::Bucket(_) | Fact::Key(_) | Fact::Version(_) | Fact::Upload(_), _) => false,
+            (Fact::Bucket(_) | Fact::Key(_) | Fact::Version(_) | Fact::Upload(_) | Fact::Completion(_), _) => false,
         }
     }
 }
@@ -109,16 +113,23 @@ async fn fact_of(subject: &Subject, is_partial: bool, source: &impl Source) -> R
             let earlier = fetch(source, query::versions(path, Some(version), 1)).await?;
             Some(Fact::GoneAfter(earlier.first().map(|record| record.version)))
         }
-        Subject::Bucket(bucket) => fetch(source, query::bucket_configuration(bucket)).await?.map(Fact::Bucket),
+        Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } => {
+            fetch(source, query::bucket_configuration(bucket)).await?.map(Fact::Bucket)
+        }
         Subject::Key(id) => match fetch(source, query::access_keys(Some(id))).await?.pop() {
             Some(key) => Some(Fact::Key(LoggedKey { is_enabled: key.is_enabled, sealed: source.seal(key).await })),
             None => None,
         },
-        Subject::Version { path, version: number } => version(fetch(source, query::version(path, Some(number))).await?),
-        Subject::Upload(id) => {
-            let open = fetch(source, query::upload(id)).await?.filter(Upload::is_open);
-            open.map(|upload| Fact::Upload(upload.record.into()))
+        Subject::Version { path, version: number } | Subject::VersionField { path, version: number, .. } => {
+            version(fetch(source, query::version(path, Some(number))).await?)
         }
+        Subject::Upload(id) => match fetch(source, query::upload(id)).await? {
+            Some(Upload { record, ended: None, .. }) => Some(Fact::Upload(record.into())),
+            Some(Upload { record, ended: Some(ended), completed, .. }) => {
+                completed.map(|made| Fact::Completion(Box::new(Completion { record, ended, made })))
+            }
+            None => None,
+        },
         Subject::Sharing { pieces, .. } => match share::part_in(&pieces) {
             Some(path) => version(fetch(source, query::version(path, None)).await?),
             None => None,

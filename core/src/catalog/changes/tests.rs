@@ -23,13 +23,19 @@ fn a_batch_of_the_first_format_is_read_and_written_to_the_byte() {
 }
 
 #[test]
+fn fields_and_completions_are_read_and_written_to_the_byte() {
+    let text = include_str!("../../../../fuzz/corpus/blob_texts/changes-of-fields");
+    assert_eq!(text.parse::<Batch>().unwrap().to_string(), text);
+}
+
+#[test]
 fn a_subject_that_changes_while_its_entry_is_stored_stays_marked() {
     let (mut catalog, now) = (Catalog::new(), WallTime::from_millis(5000));
     let bucket: Bucket = "photos".parse().unwrap();
     catalog.answer(now, &CatalogRequest::CreateBucket { bucket: bucket.clone() });
     let first = listed(&mut catalog, true);
-    let retention = crate::catalog::Retention::Old(3);
-    catalog.answer(WallTime::from_millis(1000), &CatalogRequest::SetRetention { bucket: bucket.clone(), retention });
+    catalog
+        .answer(WallTime::from_millis(1000), &CatalogRequest::RestoreBucket { bucket: bucket.clone(), created: None });
     catalog.answer(now, &CatalogRequest::Changes(ChangeRequest::Logged(first)));
     let second = listed(&mut catalog, true);
     assert_eq!(second, [Change { subject: Subject::Bucket(bucket), revision: 5001 }], "the clock was set back");
@@ -43,7 +49,7 @@ proptest! {
         let key: String = key;
         let Ok(key) = key.parse() else { return Ok(()) };
         let (path, version) = (ObjectPath { bucket: Bucket::objects(), key }, Version::new(number).unwrap());
-        let subject = Subject::Removal { path, version, blob: BlobId::from_bytes([7; 16]) };
+        let subject = Subject::Removal { path, version, blob: BlobId::from_bytes([7; 16]), written: Some(WallTime::from_millis(number)) };
         let entry = Entry { change: Change { subject, revision: number }, fact: Fact::GoneAfter(Version::new(number - 1)) };
         let batch = Batch { series: None, entries: alloc::vec![entry] };
         prop_assert_eq!(batch.to_string().parse::<Batch>(), Ok(batch));

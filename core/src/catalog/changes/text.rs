@@ -7,7 +7,10 @@ use core::str::FromStr;
 use serde_json::{Map, Value, json};
 
 use super::{Batch, Change, Entry, Fact, LoggedKey, ParseChangeError, Subject};
-use crate::catalog::{BucketRecord, BucketSettings, Metadata, State, Stored, UploadRecord, Version, VersionRecord};
+use crate::catalog::{
+    BucketRecord, BucketSettings, CompletedUpload, Completion, Metadata, State, Stored, UploadRecord, Version,
+    VersionRecord,
+};
 use crate::time::WallTime;
 
 const FIRST_LINE: &str = "lode-changes 1";
@@ -45,6 +48,7 @@ impl fmt::Display for Entry {
             Fact::Key(key) => Some(("key", json!({ "enabled": key.is_enabled, "sealed": key.sealed }))),
             Fact::Version(record) => Some(("version", record_to_json(record))),
             Fact::Upload(record) => Some(("upload", json!(record.to_string()))),
+            Fact::Completion(completion) => Some(("completion", completion_to_json(completion))),
         };
         let change = [("subject", json!(self.change.subject.to_string())), ("revision", json!(self.change.revision))];
         let members = change.into_iter().chain(fact).map(|(name, value)| (String::from(name), value));
@@ -66,6 +70,8 @@ fn entry_of(entry: &Value) -> Option<Entry> {
     let revision = entry.get("revision")?.as_u64().filter(|revision| *revision < 1 << 62)?;
     let fact = match &subject {
         Subject::Bucket(_)
+        | Subject::BucketField { .. }
+        | Subject::VersionField { .. }
         | Subject::Deletion { .. }
         | Subject::Key(_)
         | Subject::Version { .. }
@@ -78,7 +84,7 @@ fn entry_of(entry: &Value) -> Option<Entry> {
         }
         Subject::All | Subject::Deletion { .. } => return None,
         Subject::Removal { .. } => Fact::GoneAfter(Version::new(entry.get("after")?.as_u64()?)),
-        Subject::Bucket(bucket) => {
+        Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } => {
             let value = entry.get("bucket")?;
             let created = optional(value, "created", time)?;
             let record = BucketRecord::new(bucket.clone(), parsed(value.get("old_versions")?)?, created);
@@ -92,9 +98,13 @@ fn entry_of(entry: &Value) -> Option<Entry> {
             Fact::Key(LoggedKey { is_enabled: value.get("enabled")?.as_bool()?, sealed })
         }
         Subject::Upload(id) => {
-            Fact::Upload(parsed::<UploadRecord>(entry.get("upload")?).filter(|record| record.id == *id)?.into())
+            let record = |value: &Value| parsed::<UploadRecord>(value.get("upload")?).filter(|record| record.id == *id);
+            match entry.get("completion") {
+                Some(value) => Fact::Completion(completion_of(record(value)?, value)?.into()),
+                None => Fact::Upload(record(entry)?.into()),
+            }
         }
-        Subject::Version { version, .. } | Subject::Sharing { version, .. } => {
+        Subject::Version { version, .. } | Subject::VersionField { version, .. } | Subject::Sharing { version, .. } => {
             Fact::Version(record_of(entry.get("version")?).filter(|record| record.version == *version)?)
         }
     };
@@ -109,6 +119,27 @@ fn bucket_to_json(BucketSettings { record, values, .. }: &BucketSettings) -> Val
         "versioning": record.versioning.map(|versioning| versioning.to_string()),
         "settings": values.collect::<Map<_, _>>(),
     })
+}
+
+fn completion_to_json(Completion { record, ended, made }: &Completion) -> Value {
+    json!({
+        "upload": record.to_string(),
+        "ended": ended.as_millis(),
+        "number": made.version.number(),
+        "has_id": made.has_id,
+        "size": made.size_bytes,
+        "properties": made.properties.to_string(),
+    })
+}
+
+fn completion_of(record: UploadRecord, value: &Value) -> Option<Completion> {
+    let made = CompletedUpload {
+        version: Version::new(value.get("number")?.as_u64()?)?,
+        has_id: value.get("has_id")?.as_bool()?,
+        size_bytes: value.get("size")?.as_i64()?.try_into().ok()?,
+        properties: parsed(value.get("properties")?)?,
+    };
+    Some(Completion { record, ended: time(value.get("ended")?)?, made })
 }
 
 pub(crate) fn record_to_json(VersionRecord { version, blob, state, written }: &VersionRecord) -> Value {

@@ -31,8 +31,10 @@ impl Catalog {
     pub fn answer(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
         let Some(watched) = Watched::of(request) else { return self.carry_out(now, request) };
         let before = watched.bucket_to_read().and_then(|bucket| self.buckets.settings(bucket));
+        let removed = watched.version_to_read().and_then(|(path, version)| self.read(path, Some(version)));
+        let (before, removed) = (before.map(|before| before.record), removed.map(|found| found.record));
         let answer = self.carry_out(now, request);
-        for subject in watched.subjects(before.as_ref().map(|before| &before.record), &answer) {
+        for subject in watched.subjects(before.as_ref(), removed.as_ref(), &answer) {
             self.changes.changed(now, subject);
         }
         answer

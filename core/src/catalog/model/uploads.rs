@@ -8,8 +8,8 @@ use crate::catalog::changes::Subject;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::table::{Progress, range_of_parts};
 use crate::catalog::{
-    Bucket, CatalogAnswer, Commit, Key, ObjectPath, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest,
-    VersionRecord,
+    Bucket, CatalogAnswer, Commit, Completion, Key, ObjectPath, Upload, UploadParts, UploadQuery, UploadRecord,
+    UploadRequest, VersionRecord,
 };
 use crate::time::WallTime;
 
@@ -18,6 +18,7 @@ impl Catalog {
         match request {
             UploadRequest::Begin(record) => self.restore_upload(UploadRecord { begun: now, ..(**record).clone() }),
             UploadRequest::Restore(record) => self.restore_upload((**record).clone()),
+            UploadRequest::RestoreCompletion(completion) => self.restore_completion(completion),
             UploadRequest::Read { id } => self.uploads.get(id).cloned().into(),
             UploadRequest::Parts { id, path, after, limit } => CatalogAnswer::UploadParts(Box::new(UploadParts {
                 upload: self.uploads.get(id).cloned(),
@@ -40,6 +41,15 @@ impl Catalog {
             self.changes.upload_added(&id);
         }
         self.uploads.get(&id).cloned().into()
+    }
+
+    fn restore_completion(&mut self, Completion { record, ended, made }: &Completion) -> CatalogAnswer {
+        let open = Upload { record: record.clone(), bytes: 0, ended: None, completed: None };
+        self.uploads.entry(record.id.clone()).or_insert(open);
+        if let Some(upload) = self.end_upload(*ended, &record.id) {
+            upload.completed = Some(made.clone());
+        }
+        CatalogAnswer::Done
     }
 
     fn parts(&self, id: &UploadId, after: &str, limit: usize) -> Vec<(Key, VersionRecord)> {

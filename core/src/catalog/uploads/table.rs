@@ -76,6 +76,14 @@ pub struct CompletedUpload {
     pub properties: Properties,
 }
 
+/// The row of an upload that was completed. It answers a client that repeats its request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Completion {
+    pub record: UploadRecord,
+    pub ended: WallTime,
+    pub made: CompletedUpload,
+}
+
 /// A request about multipart uploads. Like [`CatalogRequest`], it is matched in full, so that no catalog misses a new kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UploadRequest {
@@ -85,6 +93,8 @@ pub enum UploadRequest {
     /// counted again. One stays ended if its row says so, if an object refers to its parts, or if its bucket is gone.
     /// Answered by `Upload`, with the row that there is afterwards.
     Restore(Box<UploadRecord>),
+    /// Puts the row of a completed upload back, unless the catalog has it as ended. Answered by `Done`.
+    RestoreCompletion(Box<Completion>),
     /// Reads the row of an upload. Answered by `Upload`.
     Read { id: UploadId },
     /// Reads the row of an upload, its parts, and the current version of its object. Answered by `UploadParts`.
@@ -214,7 +224,7 @@ impl UploadRequest {
     #[must_use]
     pub const fn writes(&self) -> bool {
         match self {
-            Self::Begin(_) | Self::Restore(_) | Self::End { .. } => true,
+            Self::Begin(_) | Self::Restore(_) | Self::RestoreCompletion(_) | Self::End { .. } => true,
             Self::Read { .. } | Self::Parts { .. } | Self::List(_) => false,
         }
     }

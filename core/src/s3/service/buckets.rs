@@ -243,7 +243,8 @@ impl Service {
                 self.set_setting(bucket, setting, kept.as_deref()).await?;
                 return Ok(with_headers_of(setting, answer::empty(200)));
             }
-            (_, SettingAction::Delete) if settings.get(setting.name()).is_some() => {
+            // Also if it is not set: the catalog may be stale, and a recovery would bring the setting back.
+            (_, SettingAction::Delete) if setting.can_be_deleted() || settings.get(setting.name()).is_some() => {
                 self.set_setting(bucket, setting, None).await?;
             }
             (_, SettingAction::Delete | SettingAction::PutAcl(_)) => {}

@@ -10,7 +10,7 @@ use super::ask::carry_out_unmarked;
 use super::row::each;
 use super::session::Session;
 use super::trouble::Trouble;
-use super::{bind, bucket};
+use super::{bind, bucket, read};
 
 const MARK: &str = "
     INSERT INTO lode.changes AS c (subject, revision, is_marked)
@@ -78,8 +78,12 @@ async fn carry_out_and_mark(
             before = records.pop();
         }
     }
+    let removed = match watched.version_to_read() {
+        Some((path, version)) => read::found(session, path, Some(version)).await?.map(|found| found.record),
+        None => None,
+    };
     let answer = carry_out_unmarked(session, request, locked).await?;
-    mark(session, &watched.subjects(before.as_ref(), &answer)).await?;
+    mark(session, &watched.subjects(before.as_ref(), removed.as_ref(), &answer)).await?;
     Ok(answer)
 }
 

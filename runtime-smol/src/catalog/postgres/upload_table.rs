@@ -4,8 +4,8 @@
 
 use lode_core::catalog::uploads::table::{Progress, range_of_parts};
 use lode_core::catalog::{
-    Bucket, CatalogAnswer, Commit, CompletedUpload, Key, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest,
-    VersionRecord,
+    Bucket, CatalogAnswer, Commit, CompletedUpload, Completion, Key, Upload, UploadParts, UploadQuery, UploadRecord,
+    UploadRequest, VersionRecord,
 };
 use lode_core::s3::call::UploadId;
 use lode_core::time::WallTime;
@@ -37,7 +37,7 @@ const BUCKET: &str = "
 
 const STORE: &str = "
     INSERT INTO lode.uploads (id, bucket, key, record, bytes) VALUES ($1, $2, $3, $4, $5)
-    ON CONFLICT (id) DO UPDATE SET bytes = excluded.bytes";
+    ON CONFLICT (id) DO UPDATE SET bytes = excluded.bytes WHERE uploads.ended IS NULL";
 
 const ADD: &str =
     "UPDATE lode.uploads SET bytes = bytes + least($2, 9223372036854775807 - bytes) WHERE id = $1 AND ended IS NULL";
@@ -77,6 +77,14 @@ pub(super) async fn answer(session: &mut Session, request: &UploadRequest) -> Re
     match request {
         UploadRequest::Begin(record) => restore(session, (**record).clone(), true).await,
         UploadRequest::Restore(record) => restore(session, (**record).clone(), false).await,
+        UploadRequest::RestoreCompletion(completion) => {
+            let Completion { record, ended, made } = &**completion;
+            uploads::begin_alone(session, &record.id).await?;
+            lock(session, &record.path.bucket, &record.id).await?;
+            store(session, record, 0).await?;
+            end(session, &record.id, Some((*ended, made))).await?;
+            session.commit().await.map(|()| CatalogAnswer::Done)
+        }
         UploadRequest::Read { id } => find(session, id).await.map(Into::into),
         UploadRequest::Parts { id, path, after, limit } => {
             session.begin_reading().await?;
@@ -133,12 +141,17 @@ async fn restore(session: &mut Session, mut record: UploadRecord, is_new: bool) 
     let (there, parts) = (find(session, &id).await?, parts(session, &id, "", usize::MAX).await?);
     let restored = Upload::restored(record, there.as_ref(), is_possible, &parts);
     if let Some(Upload { record, bytes, .. }) = &restored {
-        let store =
-            sqlx::query(STORE).bind(id.as_str()).bind(record.path.bucket.as_str()).bind(record.path.key.as_str());
-        session.rows(store.bind(record.to_string()).bind(bind::number(*bytes))).await?;
+        store(session, record, *bytes).await?;
     }
     session.commit().await?;
     Ok(restored.or(there).into())
+}
+
+/// Adds an open upload, or sets its bytes.
+async fn store(session: &mut Session, record: &UploadRecord, bytes: u64) -> Result<(), Trouble> {
+    let UploadRecord { id, path, .. } = record;
+    let store = sqlx::query(STORE).bind(id.as_str()).bind(path.bucket.as_str()).bind(path.key.as_str());
+    session.rows(store.bind(record.to_string()).bind(bind::number(bytes))).await.map(drop)
 }
 
 /// Keeps the upload as it is until the transaction ends, which writes to this bucket. A deletion of that bucket holds it

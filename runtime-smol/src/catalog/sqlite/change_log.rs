@@ -6,7 +6,7 @@ use lode_core::time::WallTime;
 use rusqlite::{Connection, params};
 
 use super::request::carry_out_unmarked;
-use super::{bucket, row};
+use super::{bucket, read, row};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
@@ -28,8 +28,12 @@ const LIST_MARKED: &str = "
 pub(super) fn carry_out(connection: &Connection, now: WallTime, request: &CatalogRequest) -> Result<CatalogAnswer> {
     let Some(watched) = Watched::of(request) else { return carry_out_unmarked(connection, now, request) };
     let before = watched.bucket_to_read().map(|name| bucket::record(connection, name)).transpose()?.flatten();
+    let removed = match watched.version_to_read() {
+        Some((path, version)) => read::found(connection, path, Some(version))?.map(|found| found.record),
+        None => None,
+    };
     let answer = carry_out_unmarked(connection, now, request)?;
-    for subject in watched.subjects(before.as_ref(), &answer) {
+    for subject in watched.subjects(before.as_ref(), removed.as_ref(), &answer) {
         mark(connection, now, &subject)?;
     }
     Ok(answer)

@@ -3,8 +3,8 @@
 use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::uploads::table::{Progress, range_of_parts};
 use lode_core::catalog::{
-    Bucket, CatalogAnswer, Commit, CompletedUpload, Key, ObjectPath, Upload, UploadParts, UploadQuery, UploadRecord,
-    UploadRequest, Version, VersionRecord,
+    Bucket, CatalogAnswer, Commit, CompletedUpload, Completion, Key, ObjectPath, Upload, UploadParts, UploadQuery,
+    UploadRecord, UploadRequest, Version, VersionRecord,
 };
 use lode_core::s3::call::UploadId;
 use lode_core::time::WallTime;
@@ -30,6 +30,11 @@ pub(super) fn answer(connection: &Connection, now: WallTime, request: &UploadReq
     match request {
         UploadRequest::Begin(record) => restore(connection, UploadRecord { begun: now, ..(**record).clone() }),
         UploadRequest::Restore(record) => restore(connection, (**record).clone()),
+        UploadRequest::RestoreCompletion(completion) => {
+            let Completion { record, ended, made } = &**completion;
+            store(connection, record, 0)?;
+            end(connection, *ended, &record.id, Some(made)).map(|_| CatalogAnswer::Done)
+        }
         UploadRequest::Read { id } => find(connection, id).map(Into::into),
         UploadRequest::Parts { id, path, after, limit } => {
             let snapshot = connection.unchecked_transaction()?;
@@ -86,14 +91,19 @@ fn restore(connection: &Connection, record: UploadRecord) -> Result<CatalogAnswe
     let there = find(connection, &id)?;
     let restored = Upload::restored(record, there.as_ref(), is_possible, &parts(connection, &id, "", usize::MAX)?);
     if let Some(Upload { record, bytes, .. }) = &restored {
-        let mut insert = connection.prepare_cached(
-            "INSERT INTO uploads (id, bucket, key, record, bytes) VALUES (?1, ?2, ?3, ?4, ?5)
-             ON CONFLICT DO UPDATE SET bytes = excluded.bytes",
-        )?;
-        let (bucket, key) = (record.path.bucket.as_str(), record.path.key.as_str());
-        insert.execute(params![id.as_str(), bucket, key, record.to_string(), row::number(*bytes)?])?;
+        store(connection, record, *bytes)?;
     }
     Ok(restored.or(there).into())
+}
+
+/// Adds an open upload, or sets its bytes.
+fn store(connection: &Connection, record: &UploadRecord, bytes: u64) -> Result<()> {
+    let mut insert = connection.prepare_cached(
+        "INSERT INTO uploads (id, bucket, key, record, bytes) VALUES (?1, ?2, ?3, ?4, ?5)
+         ON CONFLICT DO UPDATE SET bytes = excluded.bytes WHERE ended IS NULL",
+    )?;
+    let (bucket, key) = (record.path.bucket.as_str(), record.path.key.as_str());
+    insert.execute(params![record.id.as_str(), bucket, key, record.to_string(), row::number(bytes)?]).map(drop)
 }
 
 /// Returns whether the upload was open.

@@ -253,11 +253,14 @@ impl Content {
         let mut uploads = BTreeSet::new();
         for subject in self.marked.iter().cloned() {
             match subject {
-                Subject::Bucket(bucket) | Subject::Deletion { bucket, .. } => _ = buckets.insert(bucket),
-                Subject::Upload(id) => _ = uploads.insert(id),
-                Subject::Version { path, .. } | Subject::Removal { path, .. } | Subject::Sharing { path, .. } => {
-                    _ = paths.insert(path)
+                Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } | Subject::Deletion { bucket, .. } => {
+                    _ = buckets.insert(bucket)
                 }
+                Subject::Upload(id) => _ = uploads.insert(id),
+                Subject::Version { path, .. }
+                | Subject::VersionField { path, .. }
+                | Subject::Removal { path, .. }
+                | Subject::Sharing { path, .. } => _ = paths.insert(path),
                 Subject::Key(id) => _ = keys.insert(id.to_string()),
                 other @ (Subject::All | _) => unreachable!("nobody has marked {other}"),
             }

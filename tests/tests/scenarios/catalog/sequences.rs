@@ -212,8 +212,10 @@ fn forget_creations(answer: &mut CatalogAnswer) {
         page.is_partial &= !page.changes.is_empty();
         for change in &mut page.changes {
             change.revision = 0;
-            if let Subject::Deletion { created: Some(created), .. } = &mut change.subject {
-                *created = WallTime::EPOCH;
+            if let Subject::Deletion { created: Some(at), .. } | Subject::Removal { written: Some(at), .. } =
+                &mut change.subject
+            {
+                *at = WallTime::EPOCH;
             }
         }
         // The model's clock stands still, so buckets of one name may have been created at the same time.

@@ -6,8 +6,8 @@ use lode_core::catalog::pieces::{Pieces, parts_prefix, upload_path};
 use lode_core::catalog::stale::HeldVersion;
 use lode_core::catalog::uploads::single::single_upload;
 use lode_core::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, Commit, HeldBlob, Metadata, ObjectPath, Properties, Retention, State,
-    Stored, UploadQuery, UploadRecord, UploadRequest, Version, VersionRecord,
+    Bucket, CatalogAnswer, CatalogRequest, Commit, CompletedUpload, Completion, HeldBlob, Metadata, ObjectPath,
+    Properties, Retention, State, Stored, UploadQuery, UploadRecord, UploadRequest, Version, VersionRecord,
 };
 use lode_core::checksum::Checksum;
 use lode_core::conditions::Conditions;
@@ -133,6 +133,11 @@ fn row_request() -> impl Strategy<Value = CatalogRequest> {
     let behind = select(vec![None, Some(upload(1)), UploadId::read("0\0").ok()]);
     let request = prop_oneof![
     3 => record.clone().prop_map(UploadRequest::Begin),
+    1 => record.clone().prop_map(|record| {
+    let properties = record.metadata.properties().clone();
+    let made = CompletedUpload { version: Version::FIRST, has_id: true, size_bytes: 5, properties };
+    UploadRequest::RestoreCompletion(Box::new(Completion { ended: record.begun, record: *record, made }))
+    }),
     3 => record.prop_map(UploadRequest::Restore),
     1 => id.clone().prop_map(|id| UploadRequest::End { id }),
     1 => id.clone().prop_map(|id| UploadRequest::Read { id }),

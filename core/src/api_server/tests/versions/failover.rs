@@ -11,10 +11,11 @@ use crate::catalog::listing::ListQuery;
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::CatalogId;
 use crate::catalog::version_listing::WhichVersion;
-use crate::catalog::{Bucket, CatalogRequest, Version};
+use crate::catalog::{Bucket, CatalogRequest, Version, Versioning, lock};
 use crate::id::Incarnation;
 use crate::locate::Collect;
 use crate::refusal::Refusal;
+use crate::s3::kept::ACL;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -60,6 +61,22 @@ fn the_first_request_after_a_failover_is_not_told_that_an_own_commit_does_not_ex
         cluster.fails_over_to(standby);
         cluster.request(question.clone());
         assert_eq!(cluster.last_refusal(), &Refusal::StaleCatalog, "{question:?}");
+    }
+}
+
+/// A client gets 503 for these unless they reach the change log.
+#[test]
+fn a_stale_catalog_takes_no_change_that_needs_the_log() {
+    let (bucket, value) = (Bucket::objects, "<ObjectLockConfiguration/>".parse().ok());
+    for change in [
+        CatalogRequest::ChangeProperty { path: path("old"), version: Version::FIRST, name: ACL, value: None },
+        CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled },
+        CatalogRequest::SetBucketSetting { bucket: bucket(), name: lock::SETTING.parse().unwrap(), value },
+    ] {
+        let (mut cluster, standby) = with_lagging_standby();
+        cluster.fails_over_to(standby);
+        cluster.request(VersionOperation::AskCatalog(change.clone()));
+        assert_eq!(cluster.last_refusal(), &Refusal::StaleCatalog, "{change:?}");
     }
 }
 

@@ -204,6 +204,32 @@ fn a_catalog_is_migrated_only_after_its_backup() {
     std::fs::remove_dir(&backup).unwrap();
 
     std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
-    assert_eq!((schema_of(&file), schema_of(&backup)), (7, 5));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (8, 5));
     assert!(is_there(&open(&backup), "a"));
+}
+
+#[test]
+fn schema_8_is_undone_and_done_again_and_nothing_is_lost() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog");
+    let catalog = open(&file);
+    for request in [
+        commit("a b", 1, 5),
+        commit("c@1", 2, 7),
+        CatalogRequest::ChangeProperty { path: path("a b"), version: version(1), name: "s3-acl", value: None },
+        CatalogRequest::RemoveVersion { path: path("c@1"), version: version(1) },
+        CatalogRequest::SetBucketSetting { bucket: Bucket::objects(), name: "cors".parse().unwrap(), value: None },
+    ] {
+        ask(&catalog, request).unwrap();
+    }
+    let held = CatalogRequest::Blobs { on: "10.0.0.1:1".parse().ok(), after: None, limit: 10 };
+    let state = |catalog| [held.clone(), CatalogRequest::BucketSizes].map(|request| ask(&catalog, request).unwrap());
+    let before = state(catalog);
+
+    let connection = rusqlite::Connection::open(&file).unwrap();
+    connection.execute_batch(include_str!("../schema_8_undo.sql")).unwrap();
+    let subjects = connection.query_row("SELECT group_concat(subject) FROM changes", (), |row| row.get(0));
+    let expected = format!("all subjects,bucket objects,removal {} objects 1 c@1,version objects 1 a b", blob(2));
+    assert_eq!((schema_of(&file), subjects), (7, Ok(expected)));
+    assert_eq!(state(open(&file)), before);
 }

@@ -1,0 +1,2 @@
+-- Schema 8: the change log has subjects for single fields of buckets and versions, and removals name the time of their version.
+-- Earlier releases cannot read these. schema_8_undo.sql is the way back.
