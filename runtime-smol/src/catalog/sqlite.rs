@@ -26,6 +26,7 @@ mod error;
 mod export;
 mod failure;
 mod garbage;
+mod held;
 mod identity;
 mod journal;
 mod lifecycle;
@@ -70,6 +71,10 @@ use self::request::{Way, way_of};
 use self::writer::{MOST_WAITING, Order, Outcome, Writer};
 use super::{Catalog, CatalogUrl};
 
+/// There is a connection for reading for each processor, within these limits. Each has a cache of its own.
+const FEWEST_READERS: usize = 4;
+const MOST_READERS: usize = 32;
+
 /// A catalog in a file. The writer thread ends once this is dropped and all queued requests are done.
 pub struct SqliteCatalog {
     /// As it was given. It may be a symbolic link.
@@ -103,7 +108,7 @@ impl SqliteCatalog {
 
         let file = FileId::at(&real);
         let writer = Writer::new(connection, path, &real, file);
-        let readers = std::thread::available_parallelism().map_or(1, usize::from).max(4);
+        let readers = std::thread::available_parallelism().map_or(1, usize::from).clamp(FEWEST_READERS, MOST_READERS);
         let readers = Arc::new(Readers::open(real, readers)?);
         let (orders, waiting) = smol::channel::bounded(MOST_WAITING);
         let thread = std::thread::Builder::new().name("catalog".to_owned());

@@ -7,7 +7,7 @@ use lode_core::catalog::clearing::{Budget, Queue, Standing, Step, Tables, clear_
 use lode_core::catalog::uploads::single::is_single;
 use lode_core::catalog::uploads::table::range_of_parts;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload};
-use lode_core::catalog::{Bucket, CatalogAnswer, Key, ObjectPath, State, Version, VersionRecord};
+use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, Key, ObjectPath, State, Version, VersionRecord};
 use lode_core::s3::call::UploadId;
 use lode_core::time::WallTime;
 use rusqlite::{Connection, OptionalExtension as _, Params, params};
@@ -32,6 +32,22 @@ pub(super) fn added(connection: &Connection, record: &VersionRecord) -> Result<(
 /// Records that a version was restored whose upload may have ended before.
 pub(super) fn restored(connection: &Connection, path: &ObjectPath) -> Result<()> {
     let Some(OfUpload::Itself(upload) | OfUpload::Part(upload)) = OfUpload::at(path) else { return Ok(()) };
+    suspect(connection, &upload)
+}
+
+/// Forgets the uploads that a removed version has referred to. They may be dead now.
+pub(super) fn release(connection: &Connection, blob: BlobId) -> Result<()> {
+    for statement in [
+        "INSERT OR IGNORE INTO uploads_to_clear (upload) SELECT upload FROM piece_references WHERE blob = ?1",
+        "DELETE FROM piece_references WHERE blob = ?1",
+    ] {
+        connection.prepare_cached(statement)?.execute([blob.to_bytes()])?;
+    }
+    Ok(())
+}
+
+/// Records that this upload may be dead.
+pub(super) fn suspect(connection: &Connection, upload: &UploadId) -> Result<()> {
     let mut insert = connection.prepare_cached("INSERT OR IGNORE INTO uploads_to_clear (upload) VALUES (?1)")?;
     insert.execute([upload.as_str()]).map(drop)
 }

@@ -1,67 +1,127 @@
 //! Commits and removes versions. Each function runs inside a transaction.
+//!
+//! Every PUT and DELETE comes through here, so each statement counts. `RETURNING`, triggers and sorting make SQLite set
+//! up a temporary table or journal, which costs more than a second statement.
+
+use std::collections::BTreeSet;
 
 use lode_core::address::ServerAddress;
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::uploads::table::Progress;
-use lode_core::catalog::uploads::{NeededUpload, retention_of};
+use lode_core::catalog::uploads::{NeededUpload, OfUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
 use lode_core::catalog::{
-    BlobId, CatalogAnswer, Commit, Garbage, ObjectPath, Properties, Retention, State, Version, VersionRecord, Written,
-    lock,
+    BlobId, Bucket, CatalogAnswer, Commit, Fate, Garbage, ObjectPath, Properties, Retention, State, Version,
+    VersionRecord, Written, lock,
 };
 use lode_core::s3::kept::STORAGE_CLASS;
 use lode_core::time::WallTime;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
+use super::held::{self, IdRange};
 use super::read::{self, BucketRow};
 use super::row::{self, Holders, value};
-use super::{change_log, clearing, copies, garbage, locks, uploads, versioning};
+use super::{change_log, clearing, garbage, locks, sizes, uploads, versioning};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
-/// With `marks`, a tombstone is written even if there is no object, provided that the bucket keeps versions.
+/// Commits to one bucket that follow each other in a transaction. They read its row once, which no commit changes, and write
+/// once what they add up to. [`finish`](Self::finish) must come before any other request.
+pub(super) struct Commits<'a> {
+    connection: &'a Connection,
+    bucket: Option<BucketRow>,
+    totals: Totals<'a>,
+}
+
+/// What new versions add to the size of their bucket, and to the index by server.
+#[derive(Default)]
+struct Totals<'a> {
+    objects: i64,
+    bytes: i128,
+    held: BTreeSet<(IdRange, &'a ServerAddress)>,
+}
+
+impl<'a> Commits<'a> {
+    pub(super) fn begin(connection: &'a Connection, bucket: &Bucket) -> Result<Self> {
+        Ok(Self { connection, bucket: read::bucket(connection, bucket)?, totals: Totals::default() })
+    }
+
+    pub(super) fn finish(self) -> Result<()> {
+        self.bucket.map_or(Ok(()), |bucket| self.totals.write(self.connection, bucket))
+    }
+
+    /// With `marks`, a tombstone is written even if there is no object, provided that the bucket keeps versions.
+    pub(super) fn add(&mut self, now: WallTime, commit: &'a Commit, marks: bool) -> Result<CatalogAnswer> {
+        let connection = self.connection;
+        let Some(bucket) = self.bucket.filter(|found| write::is_meant_for(commit, found.created)) else {
+            let blob = read::fate_of_upload(connection, commit.blob)?;
+            let nothing = Before { bucket: None, last: None, current: None, blob };
+            return Ok(write::decide(commit, nothing).err().unwrap_or(NotWritten::NoSuchBucket).into());
+        };
+        let current = read::current(connection, bucket, &commit.path.key)?;
+        let (blob, last_removed) = history(connection, bucket, commit)?;
+        let last_current = current.as_ref().map(|record| record.version);
+        let before = Before {
+            bucket: Some(bucket.retention),
+            last: last_removed.max(last_current).max(bucket.floor),
+            current: current.as_ref(),
+            blob,
+        };
+        let rules = bucket.rules();
+        let decide = if marks && rules.mode().is_some() { write::decide_marker } else { write::decide };
+        let version = match decide(commit, before) {
+            Ok(version) => version,
+            Err(why) => return Ok(why.into()),
+        };
+        let needed = NeededUpload::of(&commit.path, &commit.state);
+        if !clearing::are_met(connection, &needed)? {
+            return Ok(CatalogAnswer::NoSuchUpload);
+        }
+        clearing::note_unfinished(connection, &needed)?;
+        // Versions stay ordered by time even if the clock was set back.
+        let not_before = current.map(|current| current.written).max(bucket.created).max(rules.not_before());
+        let written = not_before.map_or(now, |not_before| now.max(not_before));
+        let state = lock::with_default(commit.state.marked(rules.mark()), bucket.lock).into_owned();
+        if state != commit.state {
+            change_log::mark(connection, now, &Subject::Version { path: commit.path.clone(), version })?;
+        }
+        let record = VersionRecord { version, blob: commit.blob, state, written };
+        insert_row(connection, bucket, &commit.path, &record, &commit.holders)?;
+        self.totals.add(&record, &commit.holders);
+        list(connection, bucket, &commit.path, Some(&record))?;
+        let mut garbage = versioning::replace_null(connection, now, bucket, &commit.path, &record)?;
+        if last_current.is_some() {
+            garbage.extend(fall_to(connection, now, bucket, &commit.path)?);
+        }
+        if let Some(progress) = Progress::of(commit, version, rules) {
+            uploads::advance(connection, written, commit, &progress)?;
+        }
+        Ok(CatalogAnswer::Written(Written { version, written: Some(written), garbage }))
+    }
+}
+
+impl<'a> Totals<'a> {
+    fn add(&mut self, record: &VersionRecord, holders: &'a [ServerAddress]) {
+        if let State::Object(stored) = &record.state {
+            self.objects += 1;
+            self.bytes += i128::from(stored.size_bytes);
+        }
+        self.held.extend(holders.iter().map(|server| (IdRange::of(record.blob), server)));
+    }
+
+    fn write(self, connection: &Connection, bucket: BucketRow) -> Result<()> {
+        if self.objects > 0 {
+            sizes::add(connection, bucket, self.objects, self.bytes)?;
+        }
+        self.held.into_iter().try_for_each(|(range, server)| held::add(connection, server, range))
+    }
+}
+
+/// A single one of [`Commits`].
 pub(super) fn commit(connection: &Connection, now: WallTime, commit: &Commit, marks: bool) -> Result<CatalogAnswer> {
-    let blob = read::fate_of_upload(connection, commit.blob)?;
-    let found = read::bucket(connection, &commit.path.bucket)?;
-    let Some(bucket) = found.filter(|found| write::is_meant_for(commit, found.created)) else {
-        let nothing = Before { bucket: None, last: None, current: None, blob };
-        return Ok(write::decide(commit, nothing).err().unwrap_or(NotWritten::NoSuchBucket).into());
-    };
-    let current = read::found(connection, &commit.path, None)?.map(|found| found.record);
-    let last_current = current.as_ref().map(|record| record.version);
-    let before = Before {
-        bucket: Some(bucket.retention),
-        last: last_removed(connection, bucket, &commit.path)?.max(last_current).max(bucket.floor),
-        current: current.as_ref(),
-        blob,
-    };
-    let rules = bucket.rules();
-    let decide = if marks && rules.mode().is_some() { write::decide_marker } else { write::decide };
-    let version = match decide(commit, before) {
-        Ok(version) => version,
-        Err(why) => return Ok(why.into()),
-    };
-    let needed = NeededUpload::of(&commit.path, &commit.state);
-    if !clearing::are_met(connection, &needed)? {
-        return Ok(CatalogAnswer::NoSuchUpload);
-    }
-    clearing::note_unfinished(connection, &needed)?;
-    // Versions stay ordered by time even if the clock was set back.
-    let not_before = current.map(|current| current.written).max(bucket.created).max(rules.not_before());
-    let written = not_before.map_or(now, |not_before| now.max(not_before));
-    let state = lock::with_default(commit.state.marked(rules.mark()), bucket.lock).into_owned();
-    if state != commit.state {
-        change_log::mark(connection, now, &Subject::Version { path: commit.path.clone(), version })?;
-    }
-    let record = VersionRecord { version, blob: commit.blob, state, written };
-    insert(connection, bucket, &commit.path, &record, &commit.holders)?;
-    list(connection, bucket, &commit.path, Some(&record))?;
-    let mut garbage = versioning::replace_null(connection, now, bucket, &commit.path, &record)?;
-    garbage.extend(fall_to(connection, now, bucket, &commit.path)?);
-    if let Some(progress) = Progress::of(commit, version, rules) {
-        uploads::advance(connection, written, commit, &progress)?;
-    }
-    Ok(CatalogAnswer::Written(Written { version, written: Some(written), garbage }))
+    let mut commits = Commits::begin(connection, &commit.path.bucket)?;
+    let answer = commits.add(now, commit, marks)?;
+    commits.finish().map(|()| answer)
 }
 
 pub(super) fn remove_version(
@@ -78,20 +138,41 @@ pub(super) fn remove_version(
              ON CONFLICT DO UPDATE SET version = max(version, excluded.version)",
         )?;
         insert.execute(params![bucket.id, path.key.as_str(), row::version(version)?])?;
-        let current = read::found(connection, path, None)?;
-        list(connection, bucket, path, current.as_ref().map(|found| &found.record))?;
+        let current = read::current(connection, bucket, &path.key)?;
+        list(connection, bucket, path, current.as_ref())?;
     }
     Ok(CatalogAnswer::Removed(garbage))
 }
 
-/// The highest version number of this key that was permanently removed.
-fn last_removed(connection: &Connection, bucket: BucketRow, path: &ObjectPath) -> Result<Option<Version>> {
-    let mut select = connection.prepare_cached("SELECT version FROM removed WHERE bucket = ?1 AND key = ?2")?;
-    select.query_row(params![bucket.id, path.key.as_str()], |row| value(row, 0)).optional()
+/// What has become of the blob, and the highest version number of the key that was removed for good. As a rule there is neither,
+/// and one statement tells that.
+fn history(connection: &Connection, bucket: BucketRow, commit: &Commit) -> Result<(Option<Fate>, Option<Version>)> {
+    let mut select = connection.prepare_cached(
+        "SELECT EXISTS (SELECT 1 FROM versions WHERE blob = ?1) OR EXISTS (SELECT 1 FROM garbage WHERE blob = ?1)
+             OR EXISTS (SELECT 1 FROM forgotten WHERE uploader = substr(?1, 1, 8) AND last >= ?1),
+         (SELECT version FROM removed WHERE bucket = ?2 AND key = ?3)",
+    )?;
+    let values = params![commit.blob.to_bytes(), bucket.id, commit.path.key.as_str()];
+    let (is_known, last_removed) = select.query_row(values, |row| Ok((row.get(0)?, row::optional(row, 1)?)))?;
+    Ok((if is_known { read::fate_of_upload(connection, commit.blob)? } else { None }, last_removed))
 }
 
 /// Inserts the version, and records that these servers hold copies of its blob.
 pub(super) fn insert(
+    connection: &Connection,
+    bucket: BucketRow,
+    path: &ObjectPath,
+    record: &VersionRecord,
+    holders: &[ServerAddress],
+) -> Result<()> {
+    insert_row(connection, bucket, path, record, holders)?;
+    let mut totals = Totals::default();
+    totals.add(record, holders);
+    totals.write(connection, bucket)
+}
+
+/// Like [`insert`], without the [`Totals`].
+fn insert_row(
     connection: &Connection,
     bucket: BucketRow,
     path: &ObjectPath,
@@ -123,8 +204,7 @@ pub(super) fn insert(
         row::holders(&holders),
     ])?;
     clearing::added(connection, record)?;
-    locks::added(connection, path, record)?;
-    copies::hold(connection, record.blob, &holders)
+    locks::added(connection, path, record)
 }
 
 /// Updates the row from which listings show this key. `current` is the key's new current version.
@@ -167,8 +247,8 @@ pub(super) fn renumber(
         "UPDATE OR IGNORE versions SET version = ?4 WHERE bucket = ?1 AND key = ?2 AND version = ?3",
         params![bucket.id, path.key.as_str(), row::version(version)?, row::version(number)?],
     )?;
-    let current = read::found(connection, path, None)?;
-    list(connection, bucket, path, current.as_ref().map(|found| &found.record))?;
+    let current = read::current(connection, bucket, &path.key)?;
+    list(connection, bucket, path, current.as_ref())?;
     Ok(CatalogAnswer::Done)
 }
 
@@ -192,14 +272,13 @@ pub(super) fn surplus(
         return Ok(Vec::new());
     }
     let mut select = connection.prepare_cached(
-        "SELECT version FROM (
-             SELECT version, blob FROM versions WHERE bucket = ?1 AND key = ?2 ORDER BY version DESC LIMIT -1 OFFSET ?3
-         ) v WHERE NOT EXISTS (SELECT 1 FROM locks l WHERE l.blob = v.blob AND l.until > ?5)
-         ORDER BY version DESC LIMIT ?4",
+        "SELECT version, (SELECT until FROM locks l WHERE l.blob = v.blob) FROM versions v
+         WHERE bucket = ?1 AND key = ?2 ORDER BY version DESC LIMIT -1 OFFSET ?3",
     )?;
-    let kept = i64::from(old) + 1;
-    let values = params![bucket.id, path.key.as_str(), kept, row::limit(limit), row::time(now)?];
-    select.query_map(values, |row| value(row, 0))?.collect()
+    let rows = select.query_map(params![bucket.id, path.key.as_str(), i64::from(old) + 1], |row| {
+        Ok((row::optional(row, 1)? <= Some(now)).then_some(value(row, 0)?))
+    })?;
+    rows.filter_map(Result::transpose).take(limit).collect()
 }
 
 pub(super) fn becomes_garbage(
@@ -209,17 +288,30 @@ pub(super) fn becomes_garbage(
     path: &ObjectPath,
     version: Version,
 ) -> Result<Option<Garbage>> {
-    let mut delete = connection.prepare_cached(
-        "DELETE FROM versions WHERE bucket = ?1 AND key = ?2 AND version = ?3
-         RETURNING blob, holders, retired, properties",
-    )?;
-    let deleted = delete.query_row(params![bucket.id, path.key.as_str(), row::version(version)?], |row| {
-        let (mut holders, mut retired): (Holders, Holders) = (value(row, 1)?, value(row, 2)?);
-        holders.append(&mut retired);
-        let may_be_noted = row.get_ref(3)?.as_str_or_null()?.is_some_and(locks::may_be_noted);
-        Ok((value::<BlobId>(row, 0)?, holders, may_be_noted))
+    let place = params![bucket.id, path.key.as_str(), row::version(version)?];
+    let select =
+        "SELECT blob, holders, retired, properties, size FROM versions WHERE bucket = ?1 AND key = ?2 AND version = ?3";
+    let found = connection.prepare_cached(select)?.query_row(place, |row| {
+        let (mut holders, retired): (Holders, Holders) = (value(row, 1)?, value(row, 2)?);
+        holders.extend(retired);
+        let properties = row.get_ref(3)?.as_str_or_null()?.unwrap_or_default();
+        let (may_be_noted, may_have_pieces) =
+            (locks::may_be_noted(properties), properties.contains(Properties::PIECES));
+        Ok((value::<BlobId>(row, 0)?, holders, row::optional::<u64>(row, 4)?, may_be_noted, may_have_pieces))
     });
-    let Some((blob, holders, may_be_noted)) = deleted.optional()? else { return Ok(None) };
+    let Some((blob, holders, size_bytes, may_be_noted, may_have_pieces)) = found.optional()? else { return Ok(None) };
+    connection
+        .prepare_cached("DELETE FROM versions WHERE bucket = ?1 AND key = ?2 AND version = ?3")?
+        .execute(place)?;
+    if let Some(size_bytes) = size_bytes {
+        sizes::add(connection, bucket, -1, -i128::from(size_bytes))?;
+    }
+    if may_have_pieces {
+        clearing::release(connection, blob)?;
+    }
+    if let Some(OfUpload::Itself(upload)) = OfUpload::at(path) {
+        clearing::suspect(connection, &upload)?;
+    }
     if may_be_noted {
         locks::forget(connection, now, blob)?;
     }

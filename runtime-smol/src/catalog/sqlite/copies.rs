@@ -1,8 +1,9 @@
 //! Records which servers hold copies, and who may repair them. Each function runs inside a transaction.
 //!
 //! A version has two columns: one for the copies that count and one for retired copies. Garbage has a single column for
-//! all of its copies. The table `held` repeats both columns of a version, so that copies can be looked up by server.
+//! all of its copies. [`held`] has the index by server.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lode_core::address::ServerAddress;
@@ -11,6 +12,7 @@ use lode_core::id::Incarnation;
 use lode_core::time::WallTime;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
+use super::held::{self, IdRange};
 use super::row::{self, Holders, value};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
@@ -62,12 +64,17 @@ pub(super) fn retire(
 }
 
 pub(super) fn note_removed(connection: &Connection, server: &ServerAddress, blobs: &[BlobId]) -> Result<CatalogAnswer> {
-    for blob in blobs {
-        let Some(before) = of_garbage(connection, *blob)? else { continue };
-        let mut after = before.clone();
-        after.remove(server);
-        note_garbage(connection, *blob, &before, &after)?;
+    let mut update = connection.prepare_cached(
+        "UPDATE garbage SET holders = trim(replace(concat(' ', holders, ' '), ?2, ' '))
+         WHERE blob = ?1 AND instr(concat(' ', holders, ' '), ?2)",
+    )?;
+    let (word, mut ranges) = (format!(" {} ", server.as_str()), BTreeMap::new());
+    for &blob in blobs {
+        if update.execute(params![blob.to_bytes(), word])? > 0 {
+            ranges.insert(IdRange::of(blob), blob);
+        }
     }
+    ranges.into_values().try_for_each(|blob| held::prune(connection, server, blob))?;
     Ok(CatalogAnswer::Done)
 }
 
@@ -105,27 +112,6 @@ pub(super) fn release(connection: &Connection, blob: BlobId, by: Incarnation) ->
     Ok(CatalogAnswer::Done)
 }
 
-/// Adds copies of a blob that is in use to the index by server.
-pub(super) fn hold<'a>(
-    connection: &Connection,
-    blob: BlobId,
-    servers: impl IntoIterator<Item = &'a ServerAddress>,
-) -> Result<()> {
-    let mut insert =
-        connection.prepare_cached("INSERT INTO held (server, blob) VALUES (?1, ?2) ON CONFLICT DO NOTHING")?;
-    servers.into_iter().try_for_each(|server| insert.execute(params![server.as_str(), blob.to_bytes()]).map(drop))
-}
-
-/// Removes copies from the index by server.
-fn hold_no_more<'a>(
-    connection: &Connection,
-    blob: BlobId,
-    servers: impl IntoIterator<Item = &'a ServerAddress>,
-) -> Result<()> {
-    let mut delete = connection.prepare_cached("DELETE FROM held WHERE server = ?1 AND blob = ?2")?;
-    servers.into_iter().try_for_each(|server| delete.execute(params![server.as_str(), blob.to_bytes()]).map(drop))
-}
-
 pub(super) fn of_kept(connection: &Connection, blob: BlobId) -> Result<Option<Copies>> {
     let mut select = connection.prepare_cached("SELECT holders, retired FROM versions WHERE blob = ?1")?;
     let copies = |row: &rusqlite::Row<'_>| Ok(Copies { holders: value(row, 0)?, retired: value(row, 1)? });
@@ -145,8 +131,8 @@ fn note_kept(connection: &Connection, blob: BlobId, before: &Copies, after: &Cop
     let mut update = connection.prepare_cached("UPDATE versions SET holders = ?2, retired = ?3 WHERE blob = ?1")?;
     update.execute(params![blob.to_bytes(), row::holders(&after.holders), row::holders(&after.retired)])?;
     let (before, after) = (before.all(), after.all());
-    hold(connection, blob, after.difference(&before))?;
-    hold_no_more(connection, blob, before.difference(&after))
+    after.difference(&before).try_for_each(|server| held::add(connection, server, IdRange::of(blob)))?;
+    before.difference(&after).try_for_each(|server| held::prune(connection, server, blob))
 }
 
 fn note_garbage(connection: &Connection, blob: BlobId, before: &Holders, after: &Holders) -> Result<()> {
@@ -155,7 +141,7 @@ fn note_garbage(connection: &Connection, blob: BlobId, before: &Holders, after: 
     }
     let mut update = connection.prepare_cached("UPDATE garbage SET holders = ?2 WHERE blob = ?1")?;
     update.execute(params![blob.to_bytes(), row::holders(after)])?;
-    hold_no_more(connection, blob, before.difference(after))
+    before.difference(after).try_for_each(|server| held::prune(connection, server, blob))
 }
 
 impl Copies {

@@ -1,5 +1,6 @@
 //! Records which blobs are garbage, and since when. Each function runs inside a transaction.
 
+use std::collections::BTreeMap;
 use std::slice;
 use std::time::Duration;
 
@@ -33,7 +34,7 @@ fn settle_one(connection: &Connection, now: WallTime, blob: BlobId, held_on: Opt
     match known {
         Some(fate @ (Fate::Kept(_) | Fate::Gone(_))) => Ok(fate),
         Some(Fate::Condemned | Fate::Forgotten) | None => {
-            let was_perhaps_kept = read::is_up_to_the_last(connection, "forgotten_versions", blob)?;
+            let was_perhaps_kept = read::may_be_forgotten_version(connection, blob)?;
             Ok(if was_perhaps_kept { Fate::Forgotten } else { Fate::Condemned })
         }
     }
@@ -72,8 +73,13 @@ pub(super) fn forget(
         Ok((row::value::<BlobId>(row, 0)?, row.get::<_, bool>(1)?))
     })?;
     let forgotten: Vec<_> = rows.collect::<Result<_>>()?;
-    for (blob, was_condemned) in &forgotten {
-        note_last(connection, if *was_condemned { "forgotten" } else { "forgotten_versions" }, *blob)?;
+    let mut latest = BTreeMap::new();
+    for &(blob, was_condemned) in &forgotten {
+        let last = latest.entry((blob.uploader(), was_condemned)).or_insert(blob);
+        *last = blob.max(*last);
+    }
+    for ((_, was_condemned), blob) in latest {
+        note_last(connection, if was_condemned { "forgotten" } else { "forgotten_versions" }, blob)?;
     }
     Ok(CatalogAnswer::Forgotten(forgotten.len()))
 }

@@ -89,9 +89,7 @@ fn compared(
 fn was_committed(connection: &Connection, blob: BlobId) -> Result<bool> {
     match read::fate(connection, blob)? {
         Some(Fate::Kept(_) | Fate::Gone(_)) => Ok(true),
-        Some(Fate::Condemned | Fate::Forgotten) | None => {
-            read::is_up_to_the_last(connection, "forgotten_versions", blob)
-        }
+        Some(Fate::Condemned | Fate::Forgotten) | None => read::may_be_forgotten_version(connection, blob),
     }
 }
 

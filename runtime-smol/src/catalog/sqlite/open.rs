@@ -41,12 +41,14 @@ const LATE_COLUMNS: [(&str, &str); 3] = [("versions", "properties"), ("listed", 
 /// How long to wait for another process that may be migrating the catalog.
 const MIGRATION_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Page cache per connection, in KiB. This is enough for the upper levels of all indexes with some ten million names.
-const WRITER_CACHE_KIB: i64 = 64 << 10;
-const READER_CACHE_KIB: i64 = 8 << 10;
+/// Page cache of the writer, in KiB. This is enough for the upper levels of all indexes with some ten million names.
+const WRITER_CACHE_KIB: i64 = 32 << 10;
+
+/// Page cache of each reader, in KiB. SQLite empties it after every write, so more would rarely be used.
+const READER_CACHE_KIB: i64 = 2 << 10;
 
 /// Capacity of the cache of prepared statements. All statements fit into it.
-const STATEMENTS: usize = 128;
+const STATEMENTS: usize = 192;
 
 /// What kind of file this is, according to its contents.
 enum Kind {
@@ -164,6 +166,12 @@ fn keep_statements(connection: &Connection) -> Result<(), rusqlite::Error> {
 /// # Errors
 /// A message if the schema has changed or cannot be read.
 pub(super) fn check_schema(connection: &Connection) -> Result<(), String> {
+    // Each transaction checks this, and `kind_of` has SQLite compile two statements.
+    let schema =
+        connection.prepare_cached("PRAGMA user_version").and_then(|mut read| read.query_row((), |row| row.get(0)));
+    if schema == Ok(known_schema()) {
+        return Ok(());
+    }
     match kind_of(connection) {
         Ok(Kind::Catalog { schema }) if schema == known_schema() => Ok(()),
         Ok(Kind::Catalog { schema }) => Err(format!(

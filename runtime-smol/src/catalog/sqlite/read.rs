@@ -2,11 +2,10 @@
 
 use std::ops::Bound;
 
-use lode_core::address::ServerAddress;
 use lode_core::catalog::listing::{ListQuery, Listed, Listing, Page, Scan, TaggedPage, TaggedRow};
 use lode_core::catalog::{
-    BlobId, Bucket, BucketLock, BucketVersioning, CatalogAnswer, Fate, Found, HeldBlob, Key, ObjectPath, Retention,
-    Version, VersionRules,
+    BlobId, Bucket, BucketLock, BucketVersioning, CatalogAnswer, Fate, Found, Key, ObjectPath, Retention, Version,
+    VersionRecord, VersionRules,
 };
 use lode_core::s3::upload::storage_class_named;
 use lode_core::time::WallTime;
@@ -71,14 +70,23 @@ pub(super) fn fate_of_upload(connection: &Connection, blob: BlobId) -> Result<Op
     if let Some(fate) = fate(connection, blob)? {
         return Ok(Some(fate));
     }
-    Ok(is_up_to_the_last(connection, "forgotten", blob)?.then_some(Fate::Condemned))
+    let select = "SELECT 1 FROM forgotten WHERE uploader = substr(?1, 1, 8) AND last >= ?1";
+    Ok(connection.prepare_cached(select)?.exists([blob.to_bytes()])?.then_some(Fate::Condemned))
 }
 
-/// Whether the blob is the last one that this table records for its uploader, or an earlier one.
-pub(super) fn is_up_to_the_last(connection: &Connection, table: &str, blob: BlobId) -> Result<bool> {
-    let mut select = connection
-        .prepare_cached(&format!("SELECT 1 FROM {table} WHERE uploader = substr(?1, 1, 8) AND last >= ?1"))?;
-    select.exists([blob.to_bytes()])
+/// Whether the blob may have belonged to a version that the catalog has forgotten.
+pub(super) fn may_be_forgotten_version(connection: &Connection, blob: BlobId) -> Result<bool> {
+    let select = "SELECT 1 FROM forgotten_versions WHERE uploader = substr(?1, 1, 8) AND last >= ?1";
+    connection.prepare_cached(select)?.exists([blob.to_bytes()])
+}
+
+/// The current version of a key.
+pub(super) fn current(connection: &Connection, bucket: BucketRow, key: &Key) -> Result<Option<VersionRecord>> {
+    let mut select = connection.prepare_cached(
+        "SELECT version, blob, written, size, checksum, content_type, metadata, properties FROM versions
+         WHERE bucket = ?1 AND key = ?2 ORDER BY version DESC LIMIT 1",
+    )?;
+    select.query_row(params![bucket.id, key.as_str()], row::record).optional()
 }
 
 pub(super) fn found(connection: &Connection, path: &ObjectPath, version: Option<Version>) -> Result<Option<Found>> {
@@ -207,34 +215,4 @@ fn listed(row: &Row<'_>) -> Result<Listed> {
         checksum: value(row, 3)?,
         written: value(row, 4)?,
     })
-}
-
-pub(super) fn blobs(
-    connection: &Connection,
-    on: Option<&ServerAddress>,
-    after: Option<BlobId>,
-    limit: usize,
-) -> Result<CatalogAnswer> {
-    let (after, limit) = (row::behind(after), row::limit(limit));
-    let told = |row: &Row<'_>| {
-        let path = ObjectPath { bucket: value(row, 10)?, key: value(row, 11)? };
-        let (holders, retired): (Holders, Holders) = (value(row, 8)?, value(row, 9)?);
-        let (holders, retired) = (holders.into_iter().collect(), retired.into_iter().collect());
-        Ok(HeldBlob { path, record: row::record(row)?, holders, retired })
-    };
-    let Some(on) = on else {
-        let mut select = connection.prepare_cached(
-            "SELECT version, blob, written, size, checksum, content_type, metadata, properties, holders, retired, name, key
-             FROM versions INDEXED BY versions_by_blob CROSS JOIN buckets ON buckets.id = versions.bucket
-             WHERE blob > ?1 ORDER BY blob LIMIT ?2",
-        )?;
-        return select.query_map(params![after, limit], told)?.collect::<Result<_>>().map(CatalogAnswer::Blobs);
-    };
-    let mut select = connection.prepare_cached(
-        "SELECT version, versions.blob, written, size, checksum, content_type, metadata, properties, holders, retired, name, key
-         FROM held CROSS JOIN versions ON versions.blob = held.blob CROSS JOIN buckets ON buckets.id = versions.bucket
-         WHERE held.server = ?3 AND held.blob > ?1 ORDER BY held.blob LIMIT ?2",
-    )?;
-    let rows = select.query_map(params![after, limit, on.as_str()], told)?;
-    rows.collect::<Result<_>>().map(CatalogAnswer::Blobs)
 }

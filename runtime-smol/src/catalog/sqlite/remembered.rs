@@ -44,7 +44,12 @@ impl Remembered {
         request: &CatalogRequest,
         read: impl FnOnce() -> Result<CatalogAnswer, E>,
     ) -> Result<CatalogAnswer, E> {
-        if !matches!(request, CatalogRequest::Read { version: None, .. } | CatalogRequest::BucketConfiguration { .. }) {
+        if !matches!(
+            request,
+            CatalogRequest::Read { version: None, .. }
+                | CatalogRequest::DescribeBuckets { bucket: Some(_) }
+                | CatalogRequest::BucketConfiguration { .. }
+        ) {
             return read();
         }
         let before = self.changes.now();
@@ -52,8 +57,8 @@ impl Remembered {
             return Ok(answer);
         }
         let answer = read()?;
-        // If the state is the same before and after the read, the answer belongs to that state.
-        if let Some(now) = before.filter(|_| before == self.changes.now()) {
+        // If there was a write meanwhile, no later request finds the catalog in this state again.
+        if let Some(now) = before {
             self.answers().note(now, request, &answer);
         }
         Ok(answer)
@@ -71,6 +76,10 @@ impl Answers {
         }
         if let CatalogRequest::Read { path, .. } = request {
             return self.by_key.get(path).cloned().map(CatalogAnswer::Found);
+        }
+        if let CatalogRequest::DescribeBuckets { bucket: Some(bucket) } = request {
+            let records = self.by_bucket.get(bucket)?.iter().map(|settings| settings.record.clone());
+            return Some(CatalogAnswer::BucketRecords(records.collect()));
         }
         let CatalogRequest::BucketConfiguration { bucket } = request else { return None };
         self.by_bucket.get(bucket).cloned().map(CatalogAnswer::BucketSettings)

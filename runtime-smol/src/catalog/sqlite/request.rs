@@ -10,8 +10,8 @@ use rusqlite::Connection;
 
 use super::records::run;
 use super::{
-    bucket, change_log, clearing, commit, copies, garbage, identity, lifecycle, locks, read, restore, settings, share,
-    sizes, tombstones, uploads, versioning,
+    bucket, change_log, clearing, commit, copies, garbage, held, identity, lifecycle, locks, read, restore, settings,
+    share, sizes, tombstones, uploads, versioning,
 };
 
 /// Where a request is run.
@@ -40,7 +40,7 @@ pub(super) const fn way_of(request: &CatalogRequest) -> Way {
         | CatalogRequest::Blobs { on: None, limit, .. }
         | CatalogRequest::ListUploads { limit, .. }
         | CatalogRequest::Garbage { limit, .. } => page_of(*limit),
-        // Skips garbage on that server, which may take a while.
+        // Skips the blobs of other servers, which may take a while.
         CatalogRequest::Blobs { on: Some(_), .. } => Way::Apart,
         // With a delimiter, the listing skips from one common prefix to the next with a query for each.
         CatalogRequest::List(query) | CatalogRequest::ListTagged(query) if query.delimiter.is_some() => Way::Apart,
@@ -203,7 +203,7 @@ pub(super) fn carry_out_unmarked(
         CatalogRequest::Settle { blobs, held_on } => garbage::settle(connection, now, blobs, held_on.as_ref()),
         CatalogRequest::Register { uploader } => identity::register(connection, *uploader),
         CatalogRequest::NoteHolders { blob, held, gone } => copies::note_holders(connection, *blob, held, gone),
-        CatalogRequest::Blobs { on, after, limit } => read::blobs(connection, on.as_ref(), *after, *limit),
+        CatalogRequest::Blobs { on, after, limit } => held::page(connection, on.as_ref(), *after, *limit),
         CatalogRequest::Retire { blob, by, server, keep } => copies::retire(connection, *blob, *by, server, keep),
         CatalogRequest::Garbage { after, limit } => garbage::page(connection, *after, *limit),
         CatalogRequest::NoteRemoved { server, blobs } => copies::note_removed(connection, server, blobs),

@@ -5,6 +5,7 @@ use lode_core::catalog::write::NotWritten;
 use lode_core::catalog::{CatalogAnswer, Commit, State, Version, Written};
 use rusqlite::{Connection, params};
 
+use super::held::{self, IdRange};
 use super::row::{self, Holders};
 use super::{clearing, commit, copies, read};
 
@@ -38,7 +39,7 @@ pub(super) fn share_blob(
     )?;
     connection.execute("UPDATE locks SET blob = ?2 WHERE blob = ?1", [old, new])?;
     clearing::added(connection, &source)?;
-    copies::hold(connection, source.blob, &holders)?;
+    holders.iter().try_for_each(|server| held::add(connection, server, IdRange::of(source.blob)))?;
 
     commit::insert(connection, bucket, &path, &part, &Vec::from_iter(moved.holders))?;
     connection

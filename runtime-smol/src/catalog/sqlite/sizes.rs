@@ -1,11 +1,24 @@
-//! How much each bucket holds. Triggers keep the figures.
+//! How much each bucket holds. Triggers add the parts of open uploads.
 
 use lode_core::catalog::{Bucket, BucketSize, CatalogAnswer};
-use rusqlite::{Connection, OptionalExtension as _, Row};
+use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
+use super::read::BucketRow;
 use super::row::value;
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
+
+/// Adds to the size of a bucket. The figures are negative for what is removed. Runs inside a transaction.
+pub(super) fn add(connection: &Connection, bucket: BucketRow, objects: i64, bytes: i128) -> Result<()> {
+    let column =
+        |part: i128| i64::try_from(part).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()));
+    let values = params![bucket.id, objects, column(bytes % (1 << 32))?, column(bytes / (1 << 32))?];
+    let update = "UPDATE bucket_sizes SET objects = objects + ?2, low = low + ?3, high = high + ?4 WHERE bucket = ?1";
+    if connection.prepare_cached(update)?.execute(values)? == 0 {
+        connection.execute("INSERT INTO bucket_sizes (bucket, objects, low, high) VALUES (?1, ?2, ?3, ?4)", values)?;
+    }
+    Ok(())
+}
 
 /// The sizes of all buckets.
 pub(super) fn sizes(connection: &Connection) -> Result<CatalogAnswer> {

@@ -1,6 +1,7 @@
 //! Tests of what is specific to SQLite. The suites in `tests/tests/catalog` check the answers of all catalogs.
 
 mod full_disk;
+mod groups;
 mod growing;
 mod links;
 
@@ -86,7 +87,9 @@ fn nothing_is_left_of_a_blob_that_is_forgotten() {
         ask(&catalog, request).unwrap();
     }
     let connection = rusqlite::Connection::open(&file).unwrap();
-    for (table, rows) in [("versions", 0), ("listed", 0), ("held", 0), ("garbage", 0), ("claims", 0), ("removed", 1)] {
+    for (table, rows) in
+        [("versions", 0), ("listed", 0), ("held_ranges", 0), ("garbage", 0), ("claims", 0), ("removed", 1)]
+    {
         let count = connection.query_row(&format!("SELECT count(*) FROM {table}"), (), |row| row.get(0));
         assert_eq!(count, Ok(rows), "{table}");
     }

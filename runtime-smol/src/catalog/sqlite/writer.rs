@@ -1,14 +1,16 @@
 //! The writer thread: takes all waiting writes and commits them together.
 
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use futures::channel::oneshot;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Commit};
 use rusqlite::{Connection, TransactionBehavior};
 use smol::channel::Receiver;
 
 use super::change_log::carry_out;
 use super::checkpoint::Checkpoints;
+use super::commit::Commits;
 use super::failure::{is_full, reason};
 use super::journal::has_surely_forgotten;
 use super::open::check_schema;
@@ -27,6 +29,13 @@ const NO_ROOM: &str =
 /// A transaction accepts no more writes once it has this many rows.
 const ROWS_TOGETHER: usize = 512;
 
+/// A transaction with its sync costs as much processor time as some ten writes. So after one with this many writes, the next one
+/// waits for more, unless it is as large already. Fewer clients than that never wait.
+const BUSY_WRITES: usize = 8;
+
+/// It waits as long as the last transaction took, and at most this long.
+const MAX_COMMIT_DELAY: Duration = Duration::from_millis(1);
+
 /// The result that the caller receives.
 pub(super) type Outcome = Result<CatalogAnswer, CatalogFailure>;
 
@@ -34,6 +43,16 @@ pub(super) type Outcome = Result<CatalogAnswer, CatalogFailure>;
 pub(super) struct Order {
     pub(super) request: CatalogRequest,
     pub(super) outcome: oneshot::Sender<Outcome>,
+}
+
+impl Order {
+    /// The commit, and whether it is that of a delete marker.
+    const fn as_commit(&self) -> Option<(&Commit, bool)> {
+        let (CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit)) = &self.request else {
+            return None;
+        };
+        Some((commit, matches!(self.request, CatalogRequest::CommitMarker(_))))
+    }
 }
 
 /// Runs writes until the queue is closed.
@@ -74,7 +93,11 @@ impl Writer {
 
     /// Blocks until all senders are gone.
     pub(super) fn run(mut self, orders: &Receiver<Order>) {
+        let (mut last_writes, mut last_took) = (0, Duration::ZERO);
         while let Ok(first) = orders.recv_blocking() {
+            if last_writes >= BUSY_WRITES && 1 + orders.len() < last_writes {
+                std::thread::sleep(last_took.min(MAX_COMMIT_DELAY));
+            }
             let mut rows = rows_of(&first.request);
             let mut together = vec![first];
             while rows < ROWS_TOGETHER
@@ -86,7 +109,9 @@ impl Writer {
             // Skip writes whose callers have gone away: they have not been started.
             together.retain(|order| !order.outcome.is_canceled());
             if !together.is_empty() {
+                let (begun, writes) = (Instant::now(), together.len());
                 self.carry_out(together);
+                (last_writes, last_took) = (writes, begun.elapsed());
                 if self.reserve.is_there() {
                     self.checkpoints.after_commit(&self.connection);
                 } else {
@@ -154,9 +179,8 @@ impl Writer {
         let begun = self.connection.transaction_with_behavior(TransactionBehavior::Immediate);
         let transaction = begun.map_err(|error| Broken::undone(&error, Broken::NotBegun))?;
         check_schema(&transaction).map_err(Broken::NotBegun)?;
-        let answers = orders.iter().map(|order| carry_out(&transaction, time_of_day(), &order.request));
         // Dropping the transaction without a commit rolls it back.
-        let answers = answers.collect::<Result<_, _>>().map_err(|error| Broken::undone(&error, Broken::Undone))?;
+        let answers = answer_all(&transaction, orders).map_err(|error| Broken::undone(&error, Broken::Undone))?;
         match transaction.commit() {
             // The file may have been replaced just before the commit.
             Ok(()) => self.check_file().map_err(Broken::Open).map(|()| answers),
@@ -174,6 +198,27 @@ impl Broken {
         let reason = reason(error);
         if is_full(error) { Self::NoRoom(reason) } else { otherwise(reason) }
     }
+}
+
+/// Carries out the writes in their order.
+fn answer_all(connection: &Connection, orders: &[Order]) -> Result<Vec<CatalogAnswer>, rusqlite::Error> {
+    let (mut answers, mut orders) = (Vec::with_capacity(orders.len()), orders.iter().peekable());
+    while let Some(order) = orders.next() {
+        let now = time_of_day();
+        let Some((first, marks)) = order.as_commit() else {
+            answers.push(carry_out(connection, now, &order.request)?);
+            continue;
+        };
+        let mut commits = Commits::begin(connection, &first.path.bucket)?;
+        answers.push(commits.add(now, first, marks)?);
+        let has_same_bucket =
+            |next: &&Order| next.as_commit().is_some_and(|(next, _)| next.path.bucket == first.path.bucket);
+        while let Some((next, marks)) = orders.next_if(has_same_bucket).and_then(Order::as_commit) {
+            answers.push(commits.add(now, next, marks)?);
+        }
+        commits.finish()?;
+    }
+    Ok(answers)
 }
 
 fn tell_all(orders: Vec<Order>, failure: &CatalogFailure) {

@@ -214,7 +214,7 @@ fn schema_8_is_undone_and_done_again_and_nothing_is_lost() {
     let file = folder.path().join("catalog");
     let catalog = open(&file);
     for request in [
-        commit("a b", 1, 5),
+        commit("a b", 0x12345, 5),
         commit("c@1", 2, 7),
         CatalogRequest::ChangeProperty { path: path("a b"), version: version(1), name: "s3-acl", value: None },
         CatalogRequest::RemoveVersion { path: path("c@1"), version: version(1) },

@@ -1,0 +1,116 @@
+//! Lists the blobs of versions, and keeps the index by which those of one server are found.
+//!
+//! The index is sparse: it has the *ranges* of ids in which a server may hold something. An API server counts its ids up, so some
+//! hundred commits share a row. A row for each copy would take a third of the file, and each transaction would write a page for
+//! each server. In return, a listing passes over the blobs of other servers in its ranges.
+//!
+//! A row stays until the last copy in it is noted as gone, so a commit that makes garbage need not look at the index.
+
+use lode_core::address::ServerAddress;
+use lode_core::catalog::{BlobId, CatalogAnswer, HeldBlob, ObjectPath};
+use rusqlite::{Connection, Row, params};
+
+use super::row::{self, Holders, value};
+
+type Result<T> = std::result::Result<T, rusqlite::Error>;
+
+/// The ids of a range differ only in these bits. This is part of the schema.
+const WITHIN_RANGE: u128 = 0xfff;
+
+/// The condition that the server `?1` has a copy of a version.
+macro_rules! is_on_server {
+    () => {
+        "instr(concat(' ', holders, ' ', retired, ' '), concat(' ', ?1, ' '))"
+    };
+}
+
+/// Selects what [`held_blob`] reads.
+macro_rules! select_blobs {
+    () => {
+        "SELECT version, blob, written, size, checksum, content_type, metadata, properties, holders, retired, name, key
+         FROM versions INDEXED BY versions_by_blob CROSS JOIN buckets ON buckets.id = versions.bucket WHERE "
+    };
+}
+
+/// A range of ids.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct IdRange(u128);
+
+impl IdRange {
+    pub(super) const fn of(blob: BlobId) -> Self {
+        Self(u128::from_be_bytes(blob.to_bytes()) & !WITHIN_RANGE)
+    }
+
+    const fn first(self) -> [u8; 16] {
+        self.0.to_be_bytes()
+    }
+
+    const fn last(self) -> [u8; 16] {
+        (self.0 | WITHIN_RANGE).to_be_bytes()
+    }
+}
+
+/// Records that the server holds a blob in this range. Runs inside a transaction.
+pub(super) fn add(connection: &Connection, server: &ServerAddress, range: IdRange) -> Result<()> {
+    let mut insert = connection.prepare_cached("INSERT OR IGNORE INTO held_ranges (server, first) VALUES (?1, ?2)")?;
+    insert.execute(params![server.as_str(), range.first()]).map(drop)
+}
+
+/// Forgets the range of a blob that the server no longer holds, unless it has others there. Runs inside a transaction.
+pub(super) fn prune(connection: &Connection, server: &ServerAddress, blob: BlobId) -> Result<()> {
+    let (server, range) = (server.as_str(), IdRange::of(blob));
+    let mut any = connection
+        .prepare_cached(concat!("SELECT 1 FROM versions WHERE blob BETWEEN ?2 AND ?3 AND ", is_on_server!()))?;
+    // A server is drained in the order of the ids, so its next blob is close behind this one.
+    if any.exists(params![server, blob.to_bytes(), range.last()])?
+        || any.exists(params![server, range.first(), blob.to_bytes()])?
+    {
+        return Ok(());
+    }
+    let mut delete = connection.prepare_cached("DELETE FROM held_ranges WHERE server = ?1 AND first = ?2")?;
+    delete.execute(params![server, range.first()]).map(drop)
+}
+
+/// A page of all blobs, or of those on one server.
+pub(super) fn page(
+    connection: &Connection,
+    on: Option<&ServerAddress>,
+    after: Option<BlobId>,
+    limit: usize,
+) -> Result<CatalogAnswer> {
+    let Some(server) = on.map(ServerAddress::as_str) else {
+        let mut select = connection.prepare_cached(concat!(select_blobs!(), "blob > ?1 ORDER BY blob"))?;
+        return select
+            .query_map([row::behind(after)], held_blob)?
+            .take(limit)
+            .collect::<Result<_>>()
+            .map(CatalogAnswer::Blobs);
+    };
+    let mut ranges =
+        connection.prepare_cached("SELECT first FROM held_ranges WHERE server = ?1 AND first >= ?2 ORDER BY first")?;
+    let mut select = connection.prepare_cached(concat!(
+        select_blobs!(),
+        is_on_server!(),
+        " AND blob > ?2 AND blob <= ?3 ORDER BY blob"
+    ))?;
+    // While this statement is open, the others read the same state.
+    let mut ranges = ranges.query(params![server, after.map_or([0; 16], |after| IdRange::of(after).first())])?;
+    let mut page = Vec::new();
+    while page.len() < limit
+        && let Some(range) = ranges.next()?
+    {
+        let first: BlobId = value(range, 0)?;
+        let bounds = params![server, row::behind(after.max(first.before())), IdRange::of(first).last()];
+        for held in select.query_map(bounds, held_blob)?.take(limit - page.len()) {
+            page.push(held?);
+        }
+    }
+    Ok(CatalogAnswer::Blobs(page))
+}
+
+fn held_blob(row: &Row<'_>) -> Result<HeldBlob> {
+    let path = ObjectPath { bucket: value(row, 10)?, key: value(row, 11)? };
+    let (holders, retired): (Holders, Holders) = (value(row, 8)?, value(row, 9)?);
+    let (holders, retired) = (holders.into_iter().collect(), retired.into_iter().collect());
+    Ok(HeldBlob { path, record: row::record(row)?, holders, retired })
+}
