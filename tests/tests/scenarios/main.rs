@@ -40,6 +40,7 @@ mod rebuild;
 mod s3_browsers;
 mod s3_clients;
 mod s3_commands;
+mod s3_costs;
 mod s3_encryption;
 mod s3_lifecycle;
 mod s3_members;
