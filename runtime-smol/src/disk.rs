@@ -76,6 +76,7 @@ use smol::lock::RwLock;
 pub use self::checksums::WantedDigests;
 pub use self::error::{Damage, Doing, StoreError};
 pub use self::layout::{OpenReport, missing_mount};
+pub(crate) use self::packed::MAX_BODY_BYTES as MAX_PACKED_BYTES;
 pub use self::reader::{BlobReader, BlobStream};
 pub use self::sync::FolderSyncCounts;
 pub use self::writer::{BlobWriter, Written};

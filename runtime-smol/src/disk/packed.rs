@@ -32,7 +32,7 @@ use super::positioned::{read_if_cached, read_range};
 use super::{Shared, locked};
 
 /// The longest body that is packed. With the longest description, it is well below the limit of a record.
-pub(super) const MAX_BODY_BYTES: u64 = 64 << 10;
+pub(crate) const MAX_BODY_BYTES: u64 = 64 << 10;
 
 /// What readers share with the thread that writes the segments. No lock is held during a system call.
 pub(super) struct Packed {

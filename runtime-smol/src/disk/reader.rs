@@ -335,6 +335,23 @@ impl BlobStream {
         }
     }
 
+    /// Like [`next`](Self::next), but gives the piece away. It is copied only if it is a part of what was read.
+    pub(crate) async fn next_owned(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
+        match &mut self.0 {
+            Form::Small(small) if small.left == (0..small.body.len() as u64) && !small.left.is_empty() => {
+                small.left = 0..0;
+                Ok(Some(std::mem::take(&mut small.body)))
+            }
+            Form::File(stream) if stream.blob.held_body.get().is_none() => {
+                let from = stream.position;
+                let Some(length) = stream.next().await?.map(<[u8]>::len) else { return Ok(None) };
+                let part = (length < stream.held.len()).then(|| stream.between(from, stream.position).to_vec());
+                Ok(Some(part.unwrap_or_else(|| std::mem::take(&mut stream.held))))
+            }
+            Form::Small(_) | Form::File(_) => Ok(self.next().await?.map(<[u8]>::to_vec)),
+        }
+    }
+
     /// If the kernel can send the next bytes directly from memory, returns their range in [`BlobStream::file`]. That
     /// requires that they were verified recently and have stayed in memory. Otherwise, get them from
     /// [`BlobStream::next`].

@@ -11,10 +11,10 @@
 //! completed and answered, and no client is told that something failed which was done.
 
 use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::task::{Context, Poll};
 
+use futures::FutureExt as _;
 use futures::task::AtomicWaker;
 
 use crate::http::body::BodyError;
@@ -89,16 +89,12 @@ impl Interrupt {
     }
 
     /// Runs `io`, unless it has to wait while the request is interrupted.
-    pub(super) async fn unless_raised<T>(&self, io: impl Future<Output = T>) -> Result<T, Cause> {
-        let mut io = pin!(io);
-        poll_fn(|cx| match io.as_mut().poll(cx) {
-            Poll::Ready(done) => Poll::Ready(Ok(done)),
-            Poll::Pending => {
-                self.task.register(cx.waker());
-                self.cause().map_or(Poll::Pending, |cause| Poll::Ready(Err(cause)))
-            }
-        })
-        .await
+    pub(super) fn unless_raised<T>(&self, io: impl Future<Output = T>) -> impl Future<Output = Result<T, Cause>> {
+        let raised = poll_fn(|cx| {
+            self.task.register(cx.waker());
+            self.cause().map_or(Poll::Pending, |cause| Poll::Ready(Err(cause)))
+        });
+        smol::future::or(io.map(Ok), raised)
     }
 
     /// Whether the connection is closed. If not, the task is woken when it is.
