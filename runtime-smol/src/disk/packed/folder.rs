@@ -22,6 +22,8 @@ type Outcome<T> = Result<T, FileError<StoreError>>;
 pub(super) struct Folder {
     shared: Arc<Shared>,
     writable: BTreeMap<FileName, OwnedFd>,
+    /// The file that the start is reading. One sync is enough for all of its parts.
+    replayed: Option<FileName>,
 }
 
 pub(super) struct IndexOf(pub(super) Arc<Shared>);
@@ -47,7 +49,7 @@ fn file_error(error: StoreError) -> FileError<StoreError> {
 
 impl Folder {
     pub(super) fn new(shared: &Arc<Shared>) -> Self {
-        Self { shared: Arc::clone(shared), writable: BTreeMap::new() }
+        Self { shared: Arc::clone(shared), writable: BTreeMap::new(), replayed: None }
     }
 
     /// Closes the files that are open for writing. They would prevent remounting the file system read-only.
@@ -116,7 +118,9 @@ impl Files for Folder {
         let opened = self.shared.open_in_segments(file, OFlags::RDONLY).map_err(self.failed(Doing::Opening, file))?;
         // The first sync may report a failure of the last run. The read shows what came of it.
         let sync = || retry_on_intr(|| rustix::fs::fdatasync(&opened));
-        sync().or_else(|_| sync()).map_err(self.failed(Doing::Syncing, file))?;
+        if self.replayed.replace(file) != Some(file) {
+            sync().or_else(|_| sync()).map_err(self.failed(Doing::Syncing, file))?;
+        }
         match rustix::fs::fcntl_setfl(&opened, OFlags::DIRECT).and_then(|()| read_direct(&opened, offset, length)) {
             // This file system has no direct reads.
             Err(Errno::INVAL) => self.read(file, offset, length),
