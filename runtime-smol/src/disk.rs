@@ -132,7 +132,7 @@ struct Shared {
 
 impl BlobStore {
     /// Opens the store under `root`, or creates one if there is none. Removes files that unfinished uploads left
-    /// behind. This blocks while the index is loaded, which takes about a second for ten million blobs, and for five
+    /// behind. This blocks while the index is loaded and the last records are replayed, and for five
     /// seconds if another server uses the folder.
     ///
     /// # Errors

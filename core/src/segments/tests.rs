@@ -312,6 +312,20 @@ fn a_refused_deletion_that_a_start_has_not_seen_never_takes_effect() {
 }
 
 #[test]
+fn a_moved_blob_stays_deleted_if_a_power_cut_has_brought_its_first_record_back() {
+    let all = |numbers: core::ops::Range<u16>, length| Step::Commit(numbers.map(|number| (number, length)).collect());
+    for random in 0..10 {
+        let world = World::new(random, None);
+        // The idle store moves the last blobs. The busy one then compacts only their new segments.
+        let mut run = world.run(&[all(0..40, Some(100)), all(0..3, None), Step::Maintain(1), Step::Maintain(1)]);
+        assert_eq!(world.index.borrow().find(blob(39)).unwrap().segment.number, 2);
+        [Step::Restart(Fault::PowerCut), all(37..40, None), Step::Maintain(9)].iter().for_each(|step| run.step(step));
+        [all(50..51, Some(9)), Step::Maintain(9)].iter().for_each(|step| run.step(step));
+        run.check();
+    }
+}
+
+#[test]
 fn a_batch_shares_one_sync_and_each_blob_leaves_its_own_reserve() {
     let world = World::default();
     world.disk.borrow_mut().capacity = Some(6400);
