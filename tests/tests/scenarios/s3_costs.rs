@@ -9,6 +9,7 @@ use lode_smol::bus::EmbeddedBus;
 use lode_smol::catalog::{Catalog, MemoryCatalog};
 use lode_smol::data::DataServer;
 use lode_smol::s3::{RootKey, S3Endpoint};
+use lode_smol::settings::SettingsKey;
 use lode_smol::shutdown::Shutdown;
 use lode_tests::http::{self, DEFAULT_LIMIT, Request};
 use lode_tests::scratch::Scratch;
@@ -46,8 +47,9 @@ fn a_put_of_any_size_asks_the_catalog_twice_and_a_completion_three_times() {
     }
     let any_port = "127.0.0.1:0".parse().expect("an address");
     let endpoint = S3Endpoint::new(any_port, RootKey::random().expect("a key"));
-    let api =
-        ApiServer::builder(any_port, bus.clone()).catalog(catalog.clone()).s3(endpoint).build().expect("it starts");
+    let api = ApiServer::builder(any_port, bus.clone()).catalog(catalog.clone()).s3(endpoint);
+    // To derive this key from the root key would take a debug build very long.
+    let api = api.settings_key(SettingsKey([7; 32])).build().expect("it starts");
     let (s3, readiness) = (api.s3_address().expect("it serves S3"), api.readiness());
     let (trigger, shutdown) = Shutdown::new();
     let datas = ["1", "2", "3"]
