@@ -25,6 +25,7 @@ use lode_core::api_server::messages::versions::{VersionEffect, VersionInput};
 use lode_core::api_server::messages::{ApiEffect, ApiInput};
 use lode_core::bus::{BusEvent, BusMessage};
 use lode_core::catalog::stale::{CatalogId, CatalogStanding};
+use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{
     BlobId, Bucket, CatalogAnswer, CatalogRequest, Fate, HeldBlob, Metadata, NotedCopies, ObjectPath, State, Stored,
     Version, VersionRecord,
@@ -169,7 +170,13 @@ impl Cluster {
             CatalogRequest::FormerIds => CatalogAnswer::FormerIds(Vec::new()),
             CatalogRequest::Garbage { .. } => CatalogAnswer::Garbage(Vec::new()),
             CatalogRequest::ForgetGarbage { .. } => CatalogAnswer::Forgotten(0),
-            CatalogRequest::ReleaseRepair { .. } => CatalogAnswer::Done,
+            CatalogRequest::Upkeep(UpkeepRequest::Repairs { by, steps }) => {
+                let answers = steps.into_iter().map(|(blob, step)| self.ask(step.request(blob, by)));
+                CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers.collect()))
+            }
+            CatalogRequest::ReleaseRepair { .. } | CatalogRequest::Upkeep(UpkeepRequest::Lease(_)) => {
+                CatalogAnswer::Done
+            }
             CatalogRequest::Clear { .. } | CatalogRequest::ClearLater { .. } => CatalogAnswer::Cleared(false),
             CatalogRequest::Lifecycle(_) => CatalogAnswer::LifecycleTurn(None),
             other => unreachable!("{other:?}"),
@@ -207,6 +214,10 @@ fn answer(effect: UpkeepEffect) -> UpkeepInput {
             UpkeepInput::ListedVersions { ask, outcome: Ok(FullPage { blobs: Vec::new(), next: None }) }
         }
         UpkeepEffect::Copy { copy, .. } => UpkeepInput::Copied { copy, outcome: CopyOutcome::Copied },
+        UpkeepEffect::CopyMany { copy, blobs, .. } => {
+            UpkeepInput::CopiedMany { copy, outcomes: vec![CopyOutcome::Copied; blobs.len()] }
+        }
+        UpkeepEffect::RemoveMany { .. } => unreachable!("no copy is superfluous"),
         UpkeepEffect::Verify { verify, .. } => UpkeepInput::Verified { verify, outcome: Ok(true) },
         UpkeepEffect::ExchangeCommits { exchange, .. } => UpkeepInput::Commits { exchange, outcome: Ok(Vec::new()) },
         UpkeepEffect::Request { .. } | UpkeepEffect::ReadUpload { .. } => unreachable!("no bucket has lifecycle rules"),

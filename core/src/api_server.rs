@@ -56,7 +56,7 @@ use self::probe::probe;
 use self::put::Put;
 pub use self::redundancy::{Shortfall, Survival};
 use self::requests::{ActiveRequest, Completion};
-use self::upkeep::report::{ForeignCopies, UpkeepReport};
+use self::upkeep::report::{ForeignCopies, Rebalancing, UpkeepReport};
 use self::upkeep::{Tasks, Upkeep, UpkeepContext};
 use crate::catalog::stale::CatalogStanding;
 use crate::catalog::{CatalogAnswer, CatalogFailure, Properties};
@@ -217,6 +217,12 @@ impl ApiServer {
         self.upkeep.as_ref().map(|upkeep| upkeep.report(&self.config))
     }
 
+    /// How evenly the disks are filled, and what is being moved. `None` without a catalog, and in the first seconds.
+    #[must_use]
+    pub fn rebalancing(&self) -> Option<Rebalancing> {
+        self.upkeep.as_ref()?.rebalancing()
+    }
+
     /// Copies on the data servers that were stored with another catalog. `None` if this server has found none, or has
     /// no catalog itself.
     #[must_use]
@@ -271,6 +277,10 @@ impl ApiServer {
             ApiOperation::Version(operation) => versions::begin(request, operation, &mut context),
         };
         if !context.answered {
+            // What only asks the catalog takes far less time, and would hide the latency of the others.
+            if let Some(upkeep) = self.upkeep.as_mut().filter(|_| !matches!(active, ActiveRequest::AskCatalog(_))) {
+                upkeep.request_begins(now, request);
+            }
             self.requests.insert(request, Box::new(active));
         }
     }
@@ -285,7 +295,7 @@ impl ApiServer {
                 copy.ended(&outcome, &mut self.context(now, effects));
             }
             (Some(Owner::Upkeep(task)), Completion::Removed(outcome)) => {
-                self.keep_up(now, effects, |upkeep, context| upkeep.removed(task, id, &outcome, context));
+                self.keep_up(now, effects, |upkeep, context| upkeep.removed(task, id, [outcome].into(), context));
             }
             (Some(Owner::Upkeep(task)), Completion::Catalogued(outcome)) => {
                 self.keep_up(now, effects, |upkeep, context| upkeep.catalogued(task, id, outcome, context));
@@ -308,6 +318,9 @@ impl ApiServer {
             && step(active, self.context(now, effects))
         {
             requests.remove(&request);
+            if let Some(upkeep) = &mut self.upkeep {
+                upkeep.request_ends(now, request);
+            }
         }
         self.requests = requests;
     }

@@ -64,6 +64,7 @@ pub mod share;
 pub mod stale;
 pub mod tagging;
 pub mod tombstones;
+pub mod upkeep;
 pub mod uploads;
 mod version;
 pub mod version_listing;

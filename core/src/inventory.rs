@@ -1,5 +1,6 @@
 //! What API servers ask data servers about their blobs, many at a time.
 
+pub mod bundle;
 mod full;
 mod notes;
 pub mod text;

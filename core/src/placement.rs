@@ -14,6 +14,7 @@
 //! by [`hardware`]. If the catalog records which servers hold a blob, its place need not be computed again. Then
 //! [`sampler`] picks the servers at random, in proportion to their free space.
 
+pub(crate) mod balance;
 pub(crate) mod domains;
 pub mod hardware;
 pub(crate) mod position;

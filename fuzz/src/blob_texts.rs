@@ -3,7 +3,7 @@
 use lode_core::catalog::changes::Batch;
 use lode_core::catalog::{Description, MAX_PROPERTIES_BYTES, Properties, UploadRecord, VersionLabel};
 use lode_core::inventory::text::{committed_from_text, committed_to_text, held_from_text, held_to_text};
-use lode_core::inventory::{FullPage, InventoryPage, MAX_BLOBS_AT_A_TIME};
+use lode_core::inventory::{FullPage, InventoryPage, MAX_BLOBS_AT_A_TIME, bundle};
 use lode_core::resource::data::DataResource;
 
 /// Every text that is accepted is written back byte for byte, and is limited in size.
@@ -43,6 +43,15 @@ pub fn blob_texts(data: &[u8]) {
         assert!(page.blobs.len() <= MAX_BLOBS_AT_A_TIME);
         assert_eq!(page.to_text_with_properties().as_bytes(), data);
         assert!(FullPage::from_text(page.to_text().as_bytes()).is_ok(), "the release before can read it");
+    }
+    // Numbers and headers have several spellings.
+    for entry in bundle::parse(data).unwrap_or_default() {
+        let mut written = Vec::new();
+        match &entry {
+            Ok(blob) => blob.append_to(&mut written),
+            Err(outcome) => written.extend(bundle::outcome_to_line(outcome).bytes()),
+        }
+        assert_eq!(bundle::parse(&written), Some(vec![entry]));
     }
     target(data);
 }

@@ -56,7 +56,7 @@ use lode_core::wire::FolderName;
 use smol::{Async, Executor};
 
 pub use self::console::ConsoleEndpoint;
-pub(crate) use self::upkeep::{exchange_former, exchange_memory};
+pub(crate) use self::upkeep::{Source, exchange_former, exchange_memory, is_out_of_reach, read_bundle};
 
 use self::auth::Auth;
 use self::bucket_figures::BucketFigures;

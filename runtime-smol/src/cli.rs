@@ -35,6 +35,7 @@ mod output;
 mod profile;
 mod progress;
 mod put;
+mod rebalance;
 mod rebuild;
 mod remove;
 mod root_key;
@@ -100,6 +101,7 @@ fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
         Command::EncryptionKey => encryption_key::print_new(),
         Command::Scrub(args) => smol::block_on(scrub::run(&args, output)),
         Command::Drain(args) => smol::block_on(drain::run(&args, output)),
+        Command::Rebalance(args) => smol::block_on(rebalance::run(&args, output)),
         Command::Forget(args) => smol::block_on(forget::run(&args, output)),
         Command::Unpack(args) => unpack::run(&args, output),
         Command::Catalog(args) => catalog::run(&args, output),
@@ -122,6 +124,7 @@ fn output_args(command: &Command) -> OutputArgs {
         Command::Status(args) => args.output,
         Command::Scrub(args) => args.output,
         Command::Drain(args) => args.output,
+        Command::Rebalance(args) => args.output,
         Command::Forget(args) => args.output,
         Command::Unpack(args) => args.output,
         Command::Catalog(args) => args.output(),

@@ -1,6 +1,7 @@
 //! The data server. It stores files on a disk, serves them over HTTP, and sends heartbeats and answers over the bus.
 //! The state machine of the core connects these parts.
 
+mod batches;
 mod catalogs;
 mod disks;
 mod door;
@@ -40,7 +41,7 @@ use crate::http::server::{Limits, serve_tls};
 use crate::liveness::Liveness;
 use crate::shutdown::Shutdown;
 use crate::start::{StartError, listen};
-use crate::tls::ServerTls;
+use crate::tls::{ServerTls, Trust};
 use crate::workers::Workers;
 
 /// A data server that is bound to its address and has locked its folder, but is not running yet.
@@ -81,6 +82,7 @@ pub struct DataServerBuilder {
     disk: Option<HardwareName>,
     credentials: Option<Credentials>,
     tls: Option<ServerTls>,
+    trust: Option<Trust>,
     config: DataConfig,
     limits: Limits,
     executor: Arc<Executor<'static>>,
@@ -121,6 +123,14 @@ impl DataServerBuilder {
     #[must_use]
     pub fn tls(mut self, tls: ServerTls) -> Self {
         self.tls = Some(tls);
+        self
+    }
+
+    /// Whom to trust to be another data server, when copies are fetched from it over TLS. By default, the copies of a server
+    /// that speaks TLS come through an API server.
+    #[must_use]
+    pub fn trust(mut self, trust: Trust) -> Self {
+        self.trust = Some(trust);
         self
     }
 
@@ -166,6 +176,7 @@ impl DataServerBuilder {
         if let Some(tls) = &self.tls {
             tls.set_host(advertised.host());
         }
+        let client = batches::pulling_client(self.credentials.as_ref(), self.tls.is_some(), self.trust.as_ref());
         let door = self.credentials.map(|credentials| Door::new(credentials, advertised.clone()));
         let folder = FolderName::new(self.root.as_os_str().as_encoded_bytes());
         let opening = Opening {
@@ -175,6 +186,7 @@ impl DataServerBuilder {
             machine: self.machine,
             disk: self.disk,
             door,
+            client,
             config: self.config,
         };
         let (engine, bus_work) = opening.open(&self.executor, &*self.bus)?;
@@ -205,6 +217,7 @@ impl DataServer {
             disk: None,
             credentials: None,
             tls: None,
+            trust: None,
             config: DataConfig::default(),
             limits: Limits::default(),
             executor: Arc::new(Executor::new()),

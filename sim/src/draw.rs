@@ -22,6 +22,7 @@ mod stage;
 mod strength;
 #[cfg(test)]
 mod tests;
+mod uneven;
 mod workload;
 
 use std::ops::Range;
@@ -46,8 +47,9 @@ pub const LASTING_SEEDS: Range<u64> = 1_000_000_000_000..2_000_000_000_000;
 pub fn from_seed(seed: u64) -> Plan {
     let mut streams_seed = seed;
     loop {
-        let plan = draw(seed, &mut SeedStreams::new(streams_seed));
+        let mut plan = draw(seed, &mut SeedStreams::new(streams_seed));
         if !LASTING_SEEDS.contains(&seed) || plan.faults.iter().any(Fault::is_lasting) {
+            uneven::add_to(&mut plan, &mut SeedStreams::new(streams_seed).stream("uneven", 0));
             return plan;
         }
         // The step is as long as the range, so no two seeds meet.

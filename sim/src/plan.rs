@@ -170,6 +170,14 @@ pub enum Action {
     Scrub,
     /// Something through S3. Needs a catalog.
     S3(S3Action),
+    /// An operator changes the size of a data server's disk. Needs a catalog with upkeep, as do the next two.
+    ResizeDisk {
+        total_bytes: u64,
+    },
+    /// An operator pauses rebalancing in the whole cluster. The operation may name any data server.
+    PauseRebalancing,
+    /// An operator ends that pause.
+    ResumeRebalancing,
 }
 
 impl Action {
@@ -187,7 +195,10 @@ impl Action {
             | Self::List { .. }
             | Self::Drain
             | Self::CancelDrain
-            | Self::Scrub => 0,
+            | Self::Scrub
+            | Self::ResizeDisk { .. }
+            | Self::PauseRebalancing
+            | Self::ResumeRebalancing => 0,
         }
     }
 
@@ -195,7 +206,12 @@ impl Action {
     #[must_use]
     pub const fn is_of_an_operator(&self) -> bool {
         match self {
-            Self::Drain | Self::CancelDrain | Self::Scrub => true,
+            Self::Drain
+            | Self::CancelDrain
+            | Self::Scrub
+            | Self::ResizeDisk { .. }
+            | Self::PauseRebalancing
+            | Self::ResumeRebalancing => true,
             Self::Put { .. }
             | Self::Get { .. }
             | Self::Head

@@ -39,6 +39,7 @@ mod hardware;
 mod lasting;
 mod membership;
 mod mixed;
+mod rebalancing;
 mod s3;
 mod seen;
 mod story;
@@ -178,6 +179,9 @@ pub const ALL: &[Scenario] = &[
     hardware::LAST_ASLEEP,
     hardware::ASLEEP_WITHOUT_CATALOG,
     hardware::MACHINES,
+    rebalancing::NEW_DISK,
+    rebalancing::PAUSED,
+    rebalancing::INTERRUPTED,
     lasting::DISK_HANGS,
     lasting::NO_QUORUM,
     lasting::HALF_OPEN,

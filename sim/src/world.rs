@@ -103,6 +103,8 @@ pub(crate) struct World<'a> {
     last_call: Option<usize>,
     /// The time since which there are no more faults and every blob should get its copies.
     kept_up_since: Option<Instant>,
+    /// When the disks were last found uneven after that.
+    uneven_at: Instant,
     /// When a blob was last seen to lack a copy in the healthy core.
     lacked_copies_at: Option<Instant>,
     /// The client of the last calls. Its number is one higher than any in the plan.
@@ -184,6 +186,7 @@ impl<'a> World<'a> {
             last_calls_left: Vec::new(),
             last_call: None,
             kept_up_since: None,
+            uneven_at: Instant::START,
             lacked_copies_at: None,
             last_reader: last_reader(plan),
             longest_body,

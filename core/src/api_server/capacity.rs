@@ -9,9 +9,18 @@ use crate::time::Instant;
 
 /// Data servers with the same value share their space.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Sharing<'a> {
+pub(super) enum Sharing<'a> {
     FileSystem { machine: &'a HardwareName, name: Option<&'a HardwareName> },
     Unknown(&'a ServerAddress),
+}
+
+impl<'a> Sharing<'a> {
+    pub(super) fn of(address: &'a ServerAddress, member: &'a Member) -> Self {
+        member.hardware().map_or(Self::Unknown(address), |hardware| Self::FileSystem {
+            machine: &hardware.machine,
+            name: hardware.file_system().or(hardware.disk.as_ref()),
+        })
+    }
 }
 
 impl ApiServer {
@@ -23,11 +32,7 @@ impl ApiServer {
         let folders = self.membership.members().filter(|(_, member)| counts(member)).filter_map(|(address, member)| {
             let space = member.details()?.space;
             let free_bytes = if member.accepts_writes() { space.free_bytes } else { 0 };
-            let sharing = member.hardware().map_or(Sharing::Unknown(address), |hardware| Sharing::FileSystem {
-                machine: &hardware.machine,
-                name: hardware.file_system().or(hardware.disk.as_ref()),
-            });
-            Some((sharing, Space { free_bytes, ..space }))
+            Some((Sharing::of(address, member), Space { free_bytes, ..space }))
         });
         // Without a catalog there is no upkeep, and each object has one copy.
         Capacity::of(folders, if self.upkeep.is_some() { self.config.copies.most() } else { 1 })

@@ -19,7 +19,7 @@ use crate::id::{OperationId, RequestId};
 use crate::inventory::CommittedBlob;
 use crate::membership::Membership;
 use crate::time::Instant;
-use crate::transfer::{TransferFailure, Verdict};
+use crate::transfer::{RemoveOutcome, TransferFailure, Verdict};
 
 /// The minimum pause between two checks for slow work.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(100);
@@ -188,14 +188,14 @@ impl Pending {
             // These were no work for a certain data server.
             UpkeepInput::Answered { ask: id, .. } | UpkeepInput::UploadRead { read: id, .. } => (*id, None),
             UpkeepInput::Verified { verify, outcome } => (*verify, verdict(outcome)),
-            UpkeepInput::Copied { copy, outcome } => match outcome {
-                CopyOutcome::Copied => (*copy, Some(Ok(()))),
-                // The upkeep handles full disks itself, because it knows the size of the blob.
-                CopyOutcome::TargetFailed(TransferFailure::Full) => (*copy, None),
-                CopyOutcome::TargetFailed(failure) => (*copy, Some(Err(failure))),
-                // The source failed, not the target that is tracked here. The source is judged by other reads.
-                CopyOutcome::SourceMissing | CopyOutcome::SourceFailed(_) => (*copy, None),
-            },
+            UpkeepInput::Copied { copy, outcome } => (*copy, outcome.verdict()),
+            // A server that has done a part of the work is not failing.
+            UpkeepInput::CopiedMany { copy, outcomes } => {
+                (*copy, outcomes.iter().filter_map(CopyOutcome::verdict).min_by_key(Result::is_err))
+            }
+            UpkeepInput::RemovedMany { removal, outcomes } => {
+                (*removal, outcomes.iter().filter_map(RemoveOutcome::verdict).min_by_key(Result::is_err))
+            }
         };
         self.ends(now, id, verdict, membership)
     }
@@ -235,7 +235,10 @@ impl Pending {
                     gives(exchange, server, Work::Read, Some(now))
                 }
                 UpkeepEffect::Verify { verify, server, .. } => gives(verify, server, Work::Read, None),
-                UpkeepEffect::Copy { copy, to, .. } => gives(copy, to, Work::Write, None),
+                UpkeepEffect::RemoveMany { removal, server, .. } => gives(removal, server, Work::Write, None),
+                UpkeepEffect::Copy { copy, to, .. } | UpkeepEffect::CopyMany { copy, to, .. } => {
+                    gives(copy, to, Work::Write, None)
+                }
                 UpkeepEffect::Request { .. } | UpkeepEffect::ReadUpload { .. } => {}
             },
             ApiEffect::Bus(_)

@@ -4,7 +4,8 @@
 //!   them.
 //! * `repairs` is the queue of blobs to repair. Blobs with the fewest undamaged copies come first.
 //! * A `repair` gives one blob the copies that it should have ([`need`]), at a limited bandwidth ([`pace`]). It avoids
-//!   servers on which copies time out (`backoff`).
+//!   servers on which copies time out (`backoff`). Small blobs are repaired in a `batch`.
+//! * `rebalance` moves copies from full disks to empty ones.
 //! * A `sweep` pages through the blobs on the data servers and finds those that no version uses. Those of another
 //!   catalog are only counted (`foreign`).
 //! * A `collection` removes the garbage that the catalog lists.
@@ -15,30 +16,34 @@
 //!   commits. While it has, no garbage is collected.
 //! * `catalog_check` finds that out at once when the catalog may have been replaced, and also whether it is lost.
 //!
-//! Every API server that has a catalog does all of this, and they do not coordinate with each other. A blob is claimed
-//! in the catalog before it is repaired, and so are the lifecycle rules. All other work can safely be done twice. [`absence`] decides how long to wait
+//! The `throttle` makes these tasks rest, so that clients come first. Every API server that has a catalog schedules all of them,
+//! and `leases` keep it from repeating the long passes of others. A blob is claimed in the catalog before it is repaired, and
+//! so are the lifecycle rules. All other work can safely be done twice. [`absence`] decides how long to wait
 //! for the copies of a silent server. `sickness` decides when a server that is running but does not work is treated as
 //! gone, and `agreement` asks the other API servers whether it works for them.
 //!
 //! Upkeep shares the table of pending work with the requests, but has its own context. Requests call into upkeep as a
 //! whole, so their context borrows it. A task of upkeep runs inside that borrow, and may only read the members.
 //!
-//! Each call does a limited amount of work: a page, a step of a few repairs, or one answer.
+//! Each call does a limited amount of work: a page, a step of a few batches, or one answer.
 
 pub mod absence;
 mod agreement;
 mod audit;
 mod backoff;
+mod batch;
 mod catalog_check;
 mod clearing;
 mod collection;
 mod context;
 mod foreign;
 mod labels;
+mod leases;
 mod lifecycle;
 mod members;
 pub mod need;
 pub mod pace;
+mod rebalance;
 mod repair;
 mod repairs;
 pub mod report;
@@ -46,33 +51,39 @@ mod sickness;
 mod staleness;
 mod sweep;
 mod telling;
+mod throttle;
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
 
 use self::absence::Absences;
 use self::agreement::Agreement;
 use self::audit::Audit;
 use self::backoff::Backoff;
+use self::batch::{Answer, Ended, Outbox};
 use self::catalog_check::{CatalogCheck, Verdict};
 use self::clearing::Clearing;
 use self::collection::Collection;
 pub(super) use self::context::{UpkeepContext, UpkeepState};
 use self::labels::Labels;
+use self::leases::{Duty, Leases};
 use self::lifecycle::Lifecycles;
 use self::pace::Pace;
-use self::repair::{Next, Progress, Repair};
-use self::repairs::Repairs;
-use self::report::{Backlog, ForeignCopies, UpkeepCounters, UpkeepReport};
+use self::rebalance::Rebalance;
+use self::repair::Next;
+use self::repairs::{BatchId, Repairs};
+use self::report::{Backlog, ForeignCopies, Rebalancing, UpkeepCounters, UpkeepReport};
 use self::sickness::SickServers;
 use self::staleness::{LastCommits, Staleness};
 use self::sweep::Sweep;
 use self::telling::Telling;
+use self::throttle::Throttle;
 use super::messages::upkeep::UpkeepInput;
 use crate::address::ServerAddress;
 use crate::catalog::stale::CatalogStanding;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure};
 use crate::config::{ApiConfig, UpkeepConfig};
-use crate::id::{Incarnation, OperationId};
+use crate::id::{Incarnation, OperationId, RequestId};
 use crate::inventory::CommittedBlob;
 use crate::membership::Membership;
 use crate::placement::domains::Domains;
@@ -94,6 +105,7 @@ pub(super) struct Upkeep {
 pub(super) struct Tasks {
     audit: Audit,
     repairs: Repairs,
+    rebalance: Rebalance,
     sweep: Sweep,
     collection: Collection,
     clearing: Clearing,
@@ -110,11 +122,15 @@ pub(super) struct Tasks {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Task {
     Audit,
+    AuditWrite,
     Sweep,
     Collection,
     Clearing,
     Lifecycle,
-    Repair(BlobId),
+    Repair(BatchId),
+    Rebalance,
+    RebalanceLease,
+    Leases,
     Labels,
     Staleness,
     CatalogCheck,
@@ -131,6 +147,7 @@ impl Upkeep {
         let tasks = Tasks {
             audit: Audit::new(first_at),
             repairs: Repairs::default(),
+            rebalance: Rebalance::new(first_at),
             sweep: Sweep::new(first_at + upkeep.page_pause),
             collection: Collection::new(first_at),
             clearing: Clearing::new(first_at),
@@ -151,6 +168,10 @@ impl Upkeep {
             absent_holders: BTreeSet::new(),
             short_writes: 0,
             pace: Pace::new(upkeep.repair_bytes_per_second),
+            throttle: Throttle::default(),
+            leases: Leases::default(),
+            outbox: Outbox::default(),
+            audit_writes: 0,
             backoff: Backoff::default(),
             counters: UpkeepCounters::default(),
             config: upkeep.clone(),
@@ -175,6 +196,23 @@ impl Upkeep {
             set_aside: sweep.set_aside(),
             lifecycle: lifecycles.last(),
         }
+    }
+
+    pub(super) fn rebalancing(&self) -> Option<Rebalancing> {
+        self.tasks.rebalance.report()
+    }
+
+    /// A client begins to read or write an object.
+    pub(super) fn request_begins(&mut self, now: Instant, request: RequestId) {
+        let Tasks { audit, repairs, rebalance, sweep, collection, .. } = &self.tasks;
+        self.state.throttle.request_begins(now, request, || {
+            let is_collecting = sweep.next_deadline().is_none() || collection.next_deadline().is_none();
+            audit.is_working() || repairs.is_working() || rebalance.is_working() || is_collecting
+        });
+    }
+
+    pub(super) fn request_ends(&mut self, now: Instant, request: RequestId) {
+        self.state.throttle.request_ends(now, request);
     }
 
     /// What the repairs have yet to do.
@@ -272,16 +310,33 @@ impl Upkeep {
     /// When to wake the upkeep next.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let Tasks {
-            audit, repairs, sweep, collection, clearing, lifecycles, labels, telling, staleness, check, ..
+            audit,
+            repairs,
+            rebalance,
+            sweep,
+            collection,
+            clearing,
+            lifecycles,
+            labels,
+            telling,
+            staleness,
+            check,
+            ..
         } = &self.tasks;
         let collects = self.tasks.allows_collection();
+        let pages = [
+            audit.next_deadline(repairs.have_room(&self.state.config)).filter(|_| self.state.audit_writes == 0),
+            rebalance.next_page(repairs, self.state.config.page),
+            sweep.next_deadline().filter(|_| collects),
+            collection.next_deadline().filter(|_| collects),
+        ];
         let deadlines = [
             self.state.absences.next_deadline(),
             self.state.agreement.next_deadline(),
-            audit.next_deadline(repairs.have_room(&self.state.config)),
-            repairs.next_deadline(self.state.pace.free_at()),
-            sweep.next_deadline().filter(|_| collects),
-            collection.next_deadline().filter(|_| collects),
+            self.state.leases.next_deadline(),
+            pages.into_iter().flatten().min().map(|at| at.max(self.state.throttle.free_at())),
+            repairs.next_deadline(&self.state),
+            rebalance.next_poll(),
             clearing.next_deadline().filter(|_| collects),
             lifecycles.next_deadline().filter(|_| collects),
             labels.next_deadline(),
@@ -323,22 +378,34 @@ impl Tasks {
             self.audit.look_at(server);
         }
         context.report_sick();
-        self.audit.wake(self.repairs.have_room(&context.state.config), context);
+        context.renew_leases();
         self.telling.wake(context);
         self.staleness.wake(context);
         self.check.wake(context);
         if self.allows_collection() {
-            self.sweep.wake(context);
-            self.collection.wake(context);
             self.clearing.wake(context);
             self.audit.expire_tombstones(context);
             self.lifecycles.wake(context);
         }
         self.labels.wake(context);
-        while let Some(blob) = self.repairs.due(context.now, context.state.pace.free_at()) {
-            self.repair(blob, context, Repair::wake);
+        self.advance_repairs(context);
+        self.rebalance.poll(self.allows_collection(), &mut self.repairs, context);
+        if context.state.throttle.free_at() <= context.now {
+            self.begin_steps(context);
         }
+    }
+
+    /// Begins the batches and pages that are due. Batches come first, because they make room for what pages find.
+    fn begin_steps(&mut self, context: &mut UpkeepContext<'_>) {
         self.repairs.begin(context);
+        self.rebalance.wake(&self.repairs, context);
+        if context.state.audit_writes == 0 {
+            self.audit.wake(self.repairs.have_room(&context.state.config), context);
+        }
+        if self.allows_collection() {
+            self.sweep.wake(context);
+            self.collection.wake(context);
+        }
     }
 
     /// Passes an answer of a data server to the task that waits for it.
@@ -346,20 +413,25 @@ impl Tasks {
         match (task, input) {
             (Task::Audit, UpkeepInput::Held { ask, outcome }) => {
                 self.audit.held(ask, outcome, &mut self.repairs, context);
-                self.repairs.begin(context);
             }
-            (Task::Repair(blob), UpkeepInput::Held { ask, outcome }) => {
-                self.repair(blob, context, |repair, context| repair.asked(ask, outcome, context));
+            (Task::Repair(batch), UpkeepInput::Held { ask, outcome }) => {
+                self.answer(batch, ask, Answer::Held(outcome), context)
             }
-            (Task::Repair(blob), UpkeepInput::Transferred { bytes, .. }) => {
-                self.repair(blob, context, |repair, _| repair.transferred(bytes));
+            (Task::Repair(batch), UpkeepInput::Transferred { transfer, bytes }) => {
+                if let Some(batch) = self.repairs.batch(batch) {
+                    batch.transferred(transfer, bytes);
+                }
             }
-            (Task::Repair(blob), UpkeepInput::Copied { outcome, .. }) => {
-                self.repair(blob, context, |repair, context| repair.copied(outcome, context));
+            (Task::Repair(batch), UpkeepInput::Copied { copy, outcome }) => {
+                self.answer(batch, copy, Answer::Copied([outcome].into()), context)
             }
-            (Task::Repair(blob), UpkeepInput::Verified { outcome, .. }) => {
-                self.repair(blob, context, |repair, context| repair.verified(outcome, context));
+            (Task::Repair(batch), UpkeepInput::CopiedMany { copy, outcomes }) => {
+                self.answer(batch, copy, Answer::Copied(outcomes), context)
             }
+            (Task::Repair(batch), UpkeepInput::Verified { verify, outcome }) => {
+                self.answer(batch, verify, Answer::Verified(outcome), context)
+            }
+            (task, UpkeepInput::RemovedMany { removal, outcomes }) => self.removed(task, removal, outcomes, context),
             (Task::Sweep, UpkeepInput::Listed { outcome, .. }) => self.sweep.listed(outcome, context),
             (Task::Staleness, UpkeepInput::Commits { outcome, .. }) => self.staleness.told(outcome, context),
             (Task::Staleness, UpkeepInput::ListedVersions { outcome, .. }) => self.staleness.listed(outcome, context),
@@ -380,6 +452,10 @@ impl Tasks {
             (Task::Labels, UpkeepInput::Held { .. }) => {}
             (
                 Task::Audit
+                | Task::AuditWrite
+                | Task::Rebalance
+                | Task::RebalanceLease
+                | Task::Leases
                 | Task::Sweep
                 | Task::Collection
                 | Task::Clearing
@@ -412,16 +488,22 @@ impl Tasks {
             Task::CatalogCheck => self.check.catalogued(ask, outcome, context),
             Task::Audit => {
                 self.audit.listed(outcome, &mut self.repairs, context);
-                self.repairs.begin(context);
             }
             Task::Sweep => self.sweep.catalogued(outcome, context),
             Task::Collection => self.collection.catalogued(outcome, context),
             Task::Clearing => self.clearing.catalogued(&outcome, context),
             Task::Lifecycle => self.lifecycles.catalogued(ask, outcome, context),
             Task::Staleness => self.staleness.catalogued(outcome, context),
-            Task::Repair(blob) => {
-                self.repair(blob, context, |repair, context| repair.catalogued(outcome, context));
-            }
+            Task::Repair(batch) => self.answer(batch, ask, Answer::Catalogued(outcome), context),
+            Task::AuditWrite => context.state.audit_writes -= 1,
+            Task::Rebalance => self.rebalance.listed(outcome, &mut self.repairs, context),
+            Task::RebalanceLease => self.rebalance.polled(&outcome, &mut self.repairs, context),
+            Task::Leases => match context.leased(ask, outcome) {
+                Some((Duty::Audit(on), turn)) => self.audit.turn(on, turn),
+                Some((Duty::Sweep(server), turn)) => self.sweep.turn(server, turn),
+                Some((Duty::Collection, _)) => self.collection.give_way(),
+                None => {}
+            },
             Task::Agreement => context.sick_reported(outcome),
             Task::Labels | Task::Commits => unreachable!("these effects only inform data servers"),
         }
@@ -439,13 +521,17 @@ impl Tasks {
         &mut self,
         task: Task,
         removal: OperationId,
-        outcome: &RemoveOutcome,
+        outcomes: Vec<RemoveOutcome>,
         context: &mut UpkeepContext<'_>,
     ) {
         match task {
-            Task::Collection => self.collection.removed(removal, outcome, context),
-            Task::Repair(blob) => self.repair(blob, context, |repair, context| repair.removed(outcome, context)),
+            Task::Collection => self.collection.removed(removal, &outcomes, context),
+            Task::Repair(batch) => self.answer(batch, removal, Answer::Removed(outcomes), context),
             Task::Audit
+            | Task::AuditWrite
+            | Task::Rebalance
+            | Task::RebalanceLease
+            | Task::Leases
             | Task::Sweep
             | Task::Clearing
             | Task::Lifecycle
@@ -459,33 +545,36 @@ impl Tasks {
         }
     }
 
-    /// Runs a step of the repair of this blob. If that ends the repair, others may start.
-    fn repair(
-        &mut self,
-        blob: BlobId,
-        context: &mut UpkeepContext<'_>,
-        step: impl FnOnce(&mut Repair, &mut UpkeepContext<'_>) -> Progress,
-    ) {
+    /// Hands an answer to its batch, whose deadline then says when it goes on.
+    fn answer(&mut self, batch: BatchId, id: OperationId, answer: Answer, context: &UpkeepContext<'_>) {
+        if let Some(batch) = self.repairs.batch(batch) {
+            batch.answered(context.now, id, answer);
+        }
+    }
+
+    /// Lets the running repairs go on, and schedules what follows those that end.
+    fn advance_repairs(&mut self, context: &mut UpkeepContext<'_>) {
         let changed = |counters: &UpkeepCounters| (counters.copies_made, counters.copies_retired);
         let before = changed(&context.state.counters);
-        let over = self.repairs.step(blob, context, step);
+        let ended = self.repairs.wake(context);
         if changed(&context.state.counters) != before {
             self.audit.figures_change(context.now);
         }
         let config = &context.state.config;
-        // A repair that has failed must not start again so soon.
-        if over.is_some_and(|next| next != Next::TryAgain) {
-            self.audit.repair_has_ended(blob, context.now, config.max_waiting);
+        for Ended { blob, next, moved_bytes } in ended {
+            if let Some(bytes) = moved_bytes {
+                self.rebalance.moved(bytes);
+            }
+            // A repair that has failed must not start again so soon.
+            if next != Next::TryAgain {
+                self.audit.repair_has_ended(blob, context.now, config.max_waiting);
+            }
+            let pause = match next {
+                Next::Nothing => continue,
+                Next::SeeWhetherOthersDid => config.claim_lasts,
+                Next::TryAgain => config.repair_after,
+            };
+            self.audit.look_at_blob_at(context.now + pause, blob, config.max_waiting);
         }
-        let again_at = match over {
-            None => return,
-            Some(Next::Nothing) => None,
-            Some(Next::SeeWhetherOthersDid) => Some(context.now + config.claim_lasts),
-            Some(Next::TryAgain) => Some(context.now + config.repair_after),
-        };
-        if let Some(at) = again_at {
-            self.audit.look_at_blob_at(at, blob, config.max_waiting);
-        }
-        self.repairs.begin(context);
     }
 }

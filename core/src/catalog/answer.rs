@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use super::changes::ChangePage;
 use super::listing::{Page, TaggedPage};
 use super::stale::{CatalogId, CatalogStanding, Reading};
+use super::upkeep::UpkeepAnswer;
 use super::version_listing::{ListedVersion, VersionPage};
 use super::{
     BlobId, Bucket, BucketRecord, BucketSettings, BucketSize, Found, HeldBlob, KeyAnswer, LifecycleTurn, Retention,
@@ -109,6 +110,8 @@ pub enum CatalogAnswer {
     TooLong,
     /// The reports that still count, ordered by the run.
     SickReports(Vec<SickReport>),
+    /// The answer to a request of the upkeep.
+    Upkeep(UpkeepAnswer),
     /// The turn at carrying out lifecycle rules; `None` if another run of an API server has it.
     LifecycleTurn(Option<LifecycleTurn>),
     /// A [lock](super::lock) forbids this. Nothing was changed.

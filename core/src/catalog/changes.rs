@@ -282,6 +282,7 @@ impl<'a> Watched<'a> {
             | CatalogRequest::BucketSizes
             | CatalogRequest::BucketSettings { .. }
             | CatalogRequest::BucketConfiguration { .. }
+            | CatalogRequest::Upkeep(_)
             | CatalogRequest::ReportSick { .. }
             | CatalogRequest::Clear { .. }
             | CatalogRequest::ClearLater { .. }

@@ -10,6 +10,7 @@ mod records;
 mod restore;
 mod share;
 mod tombstones;
+mod upkeep;
 mod uploads;
 mod versions;
 
@@ -169,6 +170,7 @@ impl Catalog {
             CatalogRequest::Uploaders => CatalogAnswer::Uploaders(self.uploaders.iter().copied().collect()),
             CatalogRequest::Renumber { path, version, number } => self.renumber(path, *version, *number),
             CatalogRequest::Buckets => self.buckets.tell(),
+            CatalogRequest::Upkeep(request) => self.upkeep(now, request),
             CatalogRequest::ReportSick { by, servers, lasting } => self.run(now, report_sick(*by, servers, *lasting)),
             CatalogRequest::Changes(request) => self.about_changes(now, request),
             CatalogRequest::AccessKeys(request) => self.run(now, access_keys(request)),

@@ -8,10 +8,12 @@
 //! | `access key`  | its id                   | `secret`, `name`, `access`, `is_enabled`, `created`     |
 //! | `sick report` | the run of an API server | `servers`, `until`                                      |
 //! | `lease`       | the task                 | `holder`, `until`                                       |
+//! | `upkeep`      | the task                 | `lease`, the last `result`, `is_paused`                 |
 //! | `recovery`    | `last`                   | `servers` that were read, `at` which time, `former_ids` |
 //!
 //! Times are milliseconds since 1970 by the catalog's clock.
 
+mod leases;
 #[cfg(test)]
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test names the one answer that it expects")]
 mod tests;
@@ -25,6 +27,7 @@ use core::time::Duration;
 
 use serde_json::{Value, json};
 
+pub use self::leases::leases;
 use super::stale::{CatalogId, Reading};
 use super::{CatalogAnswer, KeyAnswer, KeyRequest, SickReport};
 use crate::access_key::{AccessKey, SecretKey};

@@ -8,6 +8,7 @@ use core::time::Duration;
 use super::changes::ChangeRequest;
 use super::listing::ListQuery;
 use super::stale::{CatalogId, HeldVersion};
+use super::upkeep::UpkeepRequest;
 use super::version_listing::{VersionQuery, WhichVersion};
 use super::versioning::{BucketVersioning, Versioning};
 use super::{
@@ -262,6 +263,8 @@ pub enum CatalogRequest {
         /// How long the report counts, by the clock of the catalog.
         lasting: Duration,
     },
+    /// A request of the [upkeep](super::upkeep).
+    Upkeep(UpkeepRequest),
     /// A request about the [change log](super::changes).
     Changes(ChangeRequest),
     /// Reads or changes the access keys of S3 clients. Answered by `AccessKeys`.

@@ -20,7 +20,7 @@ pub struct UpkeepConfig {
     pub repair_after: Duration,
     /// Limit for the repair traffic, on average over time.
     pub repair_bytes_per_second: u64,
-    /// Limit for blobs repaired at the same time.
+    /// Limit for repairs at the same time. A batch of small blobs counts as one.
     pub max_repairs: usize,
     /// Limit for blobs that wait for repair. Half of the places are reserved for blobs with a single copy left.
     pub max_waiting: usize,
@@ -35,9 +35,10 @@ pub struct UpkeepConfig {
     pub set_aside_for: Duration,
     /// The pause between two collections of known garbage.
     pub garbage_every: Duration,
-    /// The pause of the audit, the sweep and the garbage collection after each page, so that other work gets its turn.
+    /// The longest pause of the audit, the sweep and the garbage collection after a page, unless clients need more. The pause
+    /// depends on how long the page took.
     pub page_pause: Duration,
-    /// The number of blobs in a page.
+    /// The number of blobs in a page, and the most in a batch of repairs.
     pub page: usize,
     /// How long other API servers leave a blob alone while this server repairs it. This is normally longer than a
     /// repair takes. If it is not, a blob may be copied twice, and one of the copies is removed later.

@@ -9,6 +9,9 @@ use crate::name::escape::{escape_except, unescape};
 
 const PREFIX: &str = "/cluster/";
 
+/// A POST to this path of an API server pauses rebalancing, and a DELETE resumes it.
+pub const REBALANCING_PAUSE_TARGET: &str = "/rebalancing/pause";
+
 /// Work that an operator starts on a data server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Maintenance {

@@ -85,6 +85,7 @@ pub enum Handler {
     Rights,
     Link,
     Traffic,
+    Rebalancing,
 }
 
 /// What a server must have to offer a route.

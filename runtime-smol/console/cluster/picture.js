@@ -34,18 +34,16 @@ export class Picture {
     return [parts(cluster), h("div", { class: "machines" }, drawn), this.repair(cluster)];
   }
 
-  /** The progress of the repair, if one is running or waiting. @param {Cluster} cluster */
+  /** The progress of the repair, if one is running or waiting, or else of rebalancing. @param {Cluster} cluster */
   repair({ upkeep, api }) {
     const left = upkeep?.repair.blobs_left ?? 0;
     if (!left || left > (this.#firstSeen?.[1] ?? 0)) this.#firstSeen = null;
     this.#mostToRepair = left && Math.max(this.#mostToRepair, left, upkeep?.counted?.short ?? 0);
     const awaited = upkeep?.counted?.awaited;
+    if (!left && !awaited) return rebalancing(upkeep);
     if (!upkeep || !left) {
       const waiting = `${counted(awaited ?? 0, "piece lacks", "pieces lack")} a copy. The repair waits, because the disks may come back.`;
-      return (
-        Boolean(awaited) &&
-        h("div", { class: "repair" }, h("p", {}, h("strong", {}, "Repair"), h("span", { class: "muted" }, waiting)))
-      );
+      return h("div", { class: "repair" }, h("p", {}, h("strong", {}, "Repair"), h("span", { class: "muted" }, waiting)));
     }
     const { bytes_to_copy, time_left_ms, time_is_known } = upkeep.repair;
     // The server knows the time only when all that is left fits into its queue.
@@ -148,4 +146,14 @@ function parts({ api, bus, catalog }) {
     part("API server", !api.obstacle, api.obstacle ? "refuses writes" : `up ${duration(api.uptime_ms)}`),
     part("Message bus", bus.state === "up", bus.state),
   );
+}
+
+/** The progress of the moves to emptier disks, if they are running or paused. @param {Cluster["upkeep"]} upkeep */
+function rebalancing(upkeep) {
+  if (!upkeep?.rebalancing) return false;
+  const { state, moved_bytes, left_bytes } = upkeep.rebalancing;
+  if (!left_bytes || !["moving", "paused"].includes(state)) return false;
+  const told = `${size(moved_bytes)} moved · about ${size(left_bytes)} to go${state === "paused" ? " · paused" : ""}`;
+  const line = h("p", {}, h("strong", {}, "Rebalancing"), h("span", { class: "muted" }, told));
+  return h("div", { class: "repair" }, line, bar(moved_bytes / (moved_bytes + left_bytes), "Progress of rebalancing"));
 }

@@ -67,7 +67,16 @@ pub(super) async fn remove(
             Err(failure) => RemoveOutcome::Failed(failure),
         };
     }
-    let response = match Box::pin(exchange(&node.client, server, name, Method::Delete, patience)).await {
+    Box::pin(remove_over_http(&node.client, server, name, patience)).await
+}
+
+pub(super) async fn remove_over_http(
+    client: &HttpClient,
+    server: &ServerAddress,
+    name: &ObjectName,
+    patience: Duration,
+) -> RemoveOutcome {
+    let response = match exchange(client, server, name, Method::Delete, patience).await {
         Ok(response) => response,
         Err(failure) => return RemoveOutcome::Failed(failure),
     };

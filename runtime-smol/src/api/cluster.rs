@@ -194,7 +194,10 @@ impl Cluster {
                 obstacle: machine.obstacle(now).map(|obstacle| obstacle.to_string()),
             },
             space: machine.capacity(now).into(),
-            upkeep: machine.upkeep().zip(machine.backlog()).map(|(report, backlog)| Upkeep::of(&report, backlog, now)),
+            upkeep: machine
+                .upkeep()
+                .zip(machine.backlog())
+                .map(|(report, backlog)| Upkeep::of(&report, backlog, machine.rebalancing(), now)),
             catalog: catalog.map(|view| Catalog {
                 place: view.place,
                 state: if view.trouble.is_none() { "up" } else { "down" },

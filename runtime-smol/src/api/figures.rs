@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use lode_core::address::ServerAddress;
-use lode_core::api_server::upkeep::report::UpkeepReport;
+use lode_core::api_server::upkeep::report::{Rebalancing, RebalancingState, UpkeepReport};
 use lode_core::api_server::{ApiServer as Machine, Strangers};
 use lode_core::health::Symptom;
 use lode_core::membership::{Membership, Trust};
@@ -101,6 +101,17 @@ pub(super) fn of(engine: &Engine<Node>, is_ready: bool, catalog: Option<&Catalog
         Some(audit) => {
             figures.counter("lode_audit_lines_lost", "Requests that are not in the audit log.", audit.lost_lines())
         }
+        None => figures,
+    };
+    let figures = match engine.driver.look(|machine, _| machine.rebalancing()) {
+        Some(Rebalancing { state, progress, own_moved_bytes, .. }) => figures
+            .gauge(
+                "lode_rebalance_paused",
+                "Whether rebalancing is paused.",
+                (state == RebalancingState::Paused).into(),
+            )
+            .gauge("lode_rebalance_left_bytes", "Bytes to move until all disks are equally full.", progress.left_bytes)
+            .counter("lode_rebalance_moved_bytes", "Bytes moved to emptier disks by this server.", own_moved_bytes),
         None => figures,
     };
     match engine.driver.look(|machine, _| machine.upkeep()) {

@@ -1,10 +1,12 @@
 //! Passes `drain` and `scrub` on to data servers, so that operators need neither the cluster key nor a way through the
-//! firewall.
+//! firewall. Also pauses rebalancing.
 
 use std::time::Duration;
 
 use http_types::{Method, StatusCode};
 use lode_core::address::ServerAddress;
+use lode_core::catalog::upkeep::LeaseRequest;
+use lode_core::refusal::Refusal;
 use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
 use serde_json::Value;
 
@@ -46,6 +48,24 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
             let message = format!("the request to the data server {server} failed: {reason}");
             Reply::error(StatusCode::BadGateway, "data_server_failed", &message)
         }
+    })
+}
+
+/// Begins or ends the pause of rebalancing. All API servers read it from the catalog.
+///
+/// # Errors
+/// If the request has conditions.
+pub(super) async fn pause_rebalancing(engine: &Engine<Node>, exchange: &Exchange) -> Result<Reply, Misunderstood> {
+    if exchange.target().query().is_some() {
+        return Ok(Reply::error(StatusCode::BadRequest, "bad_target", "this path has no parameters"));
+    }
+    let is_paused = request::command_method(exchange)? == CommandMethod::Begin;
+    Ok(match engine.own.ask_catalog(LeaseRequest::PauseRebalancing(is_paused).into()).await {
+        Ok(_) => {
+            tracing::info!("an operator has {} rebalancing", if is_paused { "paused" } else { "resumed" });
+            Reply::empty(StatusCode::NoContent)
+        }
+        Err(failure) => Reply::refusal(&Refusal::CatalogUnavailable { reason: failure.into_reason() }),
     })
 }
 

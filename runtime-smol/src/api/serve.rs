@@ -194,6 +194,7 @@ impl Service {
             Routing::OpenApi => Reply::text(StatusCode::Ok, "application/json", openapi()),
             Routing::Cluster => self.cluster().await,
             Routing::Maintenance => maintenance::answer(engine, exchange).await?,
+            Routing::Rebalancing => maintenance::pause_rebalancing(engine, exchange).await?,
             Routing::Buckets => self.logged(exchange, buckets::answer(engine, exchange).await?).await,
             Routing::Keys => self.logged(exchange, keys::answer(engine, exchange).await?).await,
             Routing::Access => match AccessResource::parse(exchange.target().as_bytes()) {

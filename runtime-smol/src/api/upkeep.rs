@@ -1,5 +1,6 @@
 //! Requests to data servers that ensure that every blob has its copies and that nothing else is kept.
 
+mod batches;
 mod copy;
 mod questions;
 mod uploads;
@@ -10,7 +11,10 @@ mod tests;
 use lode_core::api_server::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepInput};
 use lode_core::catalog::stale::Memory;
 
-use self::copy::{copy_blob, verify_blob};
+use self::batches::{Transfer, remove_many};
+pub(crate) use self::batches::{is_out_of_reach, read_bundle};
+pub(crate) use self::copy::Source;
+use self::copy::verify_blob;
 pub(super) use self::questions::ask_held;
 pub(crate) use self::questions::{exchange_former, exchange_memory};
 use self::questions::{list_blobs, list_versions};
@@ -31,11 +35,18 @@ pub(super) fn carry_out(engine: &Engine<Node>, effect: UpkeepEffect) {
                 UpkeepInput::Listed { ask, outcome: list_blobs(client, &server, after, limit, patience).await }
             }
             UpkeepEffect::Copy { copy, blob, from, to, patience } => {
-                let outcome = copy_blob(client, &blob, &from, &to, patience, &mut bytes).await;
+                let outcome = Transfer { client, from: &from, to: &to, patience }.one(blob, &mut bytes).await;
                 if outcome != CopyOutcome::Copied {
                     engine.feed(UpkeepInput::Transferred { transfer: copy, bytes }.into());
                 }
                 UpkeepInput::Copied { copy, outcome }
+            }
+            UpkeepEffect::CopyMany { copy, blobs, from, to, patience } => {
+                let outcomes = Transfer { client, from: &from, to: &to, patience }.many(&blobs).await;
+                UpkeepInput::CopiedMany { copy, outcomes }
+            }
+            UpkeepEffect::RemoveMany { removal, server, blobs, patience } => {
+                UpkeepInput::RemovedMany { removal, outcomes: remove_many(client, &server, &blobs, patience).await }
             }
             UpkeepEffect::Verify { verify, blob, server, patience } => {
                 let outcome = verify_blob(client, &blob, &server, patience, &mut bytes).await;

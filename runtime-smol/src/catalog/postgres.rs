@@ -58,6 +58,7 @@ mod tls;
 mod tombstones;
 mod trouble;
 mod turns;
+mod upkeep;
 mod upload_table;
 mod uploads;
 mod url;

@@ -47,6 +47,7 @@ mod share;
 mod sizes;
 mod tombstones;
 mod unfinished;
+mod upkeep;
 mod uploads;
 mod versioning;
 mod writer;

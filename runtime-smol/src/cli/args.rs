@@ -42,7 +42,9 @@ pub(super) use self::encryption_key::EncryptionKeyArgs;
 pub(super) use self::health::HealthArgs;
 pub(super) use self::key::{CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
 pub(super) use self::list::{ListArgs, VersionsArgs};
-pub(super) use self::operate::{DrainArgs, ForgetArgs, RouteArgs, ScrubArgs, UnpackArgs};
+pub(super) use self::operate::{
+    DrainArgs, ForgetArgs, RebalanceAction, RebalanceArgs, RouteArgs, ScrubArgs, UnpackArgs,
+};
 pub(super) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
 pub(super) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
 pub(super) use self::tls::{CommandTlsArgs, Interfaces};
@@ -108,6 +110,7 @@ pub(super) enum Command {
     Health(HealthArgs),
     Drain(DrainArgs),
     Forget(ForgetArgs),
+    Rebalance(RebalanceArgs),
     Scrub(ScrubArgs),
     Unpack(UnpackArgs),
     Catalog(CatalogArgs),

@@ -38,6 +38,9 @@ pub(super) fn run(args: &DataArgs) -> Result<(), Failure> {
     if let Some(tls) = &tls {
         server = server.tls(tls.clone());
     }
+    if let Some(trust) = &args.tls.ca {
+        server = server.trust(trust.clone());
+    }
     let server = server.build().map_err(start_failed)?;
     tracing::info!(address = %server.local_address(), root = %root.display(), bus = %url, "starting a data server");
     cluster_key::log(&args.cluster_key, credentials.as_ref());

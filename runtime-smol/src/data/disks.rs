@@ -18,6 +18,7 @@ use smol::{Async, Executor};
 
 pub use self::front::DISKS_TARGET;
 use self::front::Front;
+use super::batches::pulling_client;
 use super::door::Door;
 use super::local::LocalDisks;
 use super::node::{Node, log_hangs};
@@ -32,7 +33,7 @@ use crate::http::server::{Limits, serve_tls};
 use crate::served::Served;
 use crate::shutdown::Shutdown;
 use crate::start::{StartError, listen};
-use crate::tls::ServerTls;
+use crate::tls::{ServerTls, Trust};
 use crate::workers::Workers;
 
 /// The data servers of one machine, behind one address. A request names its disk in the header `Host`. Without the cluster
@@ -61,6 +62,7 @@ pub struct DisksBuilder {
     credentials: Credentials,
     advertise: Option<ServerAddress>,
     tls: Option<ServerTls>,
+    trust: Option<Trust>,
     machine: Option<HardwareName>,
     limits: Limits,
     workers: Option<Arc<Workers>>,
@@ -78,6 +80,14 @@ impl DisksBuilder {
     #[must_use]
     pub fn tls(mut self, tls: ServerTls) -> Self {
         self.tls = Some(tls);
+        self
+    }
+
+    /// Whom to trust to be another data server, when copies are fetched from it over TLS. By default, the copies of a server
+    /// that speaks TLS come through an API server.
+    #[must_use]
+    pub fn trust(mut self, trust: Trust) -> Self {
+        self.trust = Some(trust);
         self
     }
 
@@ -130,7 +140,17 @@ impl Disks {
     #[must_use]
     pub fn builder(listen: SocketAddr, bus: Arc<dyn Bus>, credentials: Credentials) -> DisksBuilder {
         let limits = Limits::default();
-        DisksBuilder { listen, bus, credentials, advertise: None, tls: None, machine: None, limits, workers: None }
+        DisksBuilder {
+            listen,
+            bus,
+            credentials,
+            advertise: None,
+            tls: None,
+            trust: None,
+            machine: None,
+            limits,
+            workers: None,
+        }
     }
 
     /// Adds a data server that stores its objects under `root`. This locks that folder, and removes unfinished uploads of an
@@ -156,6 +176,11 @@ impl Disks {
             machine: self.settings.machine.clone(),
             disk: None,
             door: Some(Door::of_disks(self.settings.credentials.clone(), id.into())),
+            client: pulling_client(
+                Some(&self.settings.credentials),
+                self.settings.tls.is_some(),
+                self.settings.trust.as_ref(),
+            ),
             config,
         };
         let (engine, bus_work) = opening.open(&self.executor, &*self.settings.bus)?;

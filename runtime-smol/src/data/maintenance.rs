@@ -15,7 +15,7 @@ use crate::reply::{Misunderstood, Reply};
 use crate::request::{self, CommandMethod};
 
 /// Maximum length of a request body, in bytes: one line of less than 100 bytes for each of 1,000 blobs.
-const QUESTION_BYTES: u64 = 128 * 1024;
+pub(super) const QUESTION_BYTES: u64 = 128 * 1024;
 
 /// Parses the request.
 ///

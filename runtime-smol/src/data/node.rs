@@ -11,6 +11,7 @@ use lode_core::data_server::scrub::SCRUB_PAGE;
 use lode_core::inventory::CommittedBlob;
 use lode_core::wire::{DiskTrouble, FolderName};
 
+use super::batches::Batches;
 use super::door::Door;
 use super::errands::Errands;
 use crate::bus::Role;
@@ -21,6 +22,7 @@ use crate::engine::{Engine, Kind};
 pub(super) struct Node {
     pub(super) store: BlobStore,
     pub(super) errands: Errands,
+    pub(super) batches: Batches,
     /// `None` without a cluster key.
     pub(super) door: Option<Door>,
 }

@@ -11,6 +11,7 @@ use lode_core::placement::hardware::{Hardware, HardwareName};
 use lode_core::wire::Whereabouts;
 use smol::Executor;
 
+use super::batches::Batches;
 use super::door::Door;
 use super::errands::Errands;
 use super::hardware;
@@ -18,6 +19,7 @@ use super::node::Node;
 use crate::bus::Bus;
 use crate::disk::{BlobStore, Doing, StoreError};
 use crate::engine::Engine;
+use crate::http::client::HttpClient;
 use crate::start::{StartError, fresh_incarnation};
 
 /// What a data server needs, whether or not it has a listener of its own.
@@ -32,6 +34,8 @@ pub(super) struct Opening {
     pub(super) disk: Option<HardwareName>,
     /// `None` without a cluster key.
     pub(super) door: Option<Door>,
+    /// For fetching copies from other data servers, if this one may.
+    pub(super) client: Option<HttpClient>,
     pub(super) config: DataConfig,
 }
 
@@ -58,6 +62,7 @@ impl Opening {
         // Keep only three quarters of the reserve free. The machine checks the reserve only now and then. This way,
         // uploads can use some of it, and the machine then notices that the disk is full.
         store.keep_free(self.config.reserve_bytes / 4 * 3);
+        let batches = Batches::new(self.client, self.config.max_requests);
         let machine = Machine::new(self.config, self.address, fresh_incarnation(), space)?;
         let mut machine = machine.draining(store.is_draining()).scrubbed(store.scrub_record()).measuring_from_start();
         match self.machine.or_else(hardware::machine) {
@@ -74,6 +79,6 @@ impl Opening {
             machine = machine.guarded(door.guard().clone());
         }
         let errands = Errands::start().map_err(|error| StoreError::from_io(Doing::Opening, &self.root, &error))?;
-        Ok(Engine::new(machine, Node { store, errands, door: self.door }, Arc::clone(executor), bus))
+        Ok(Engine::new(machine, Node { store, errands, batches, door: self.door }, Arc::clone(executor), bus))
     }
 }

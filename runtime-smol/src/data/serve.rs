@@ -16,6 +16,7 @@ use lode_core::resource::data::DataResource;
 use lode_core::resource::maintenance::Maintenance;
 use lode_core::select::ObjectHead;
 
+use super::batches::Batch;
 use super::node::{Node, described, report_unlabeled};
 use super::{catalogs, figures, maintenance, receive, send};
 use crate::disk::{BlobReader, BlobWriter, WantedDigests, Written};
@@ -43,6 +44,10 @@ impl Handler for Service {
             && exchange.target().path() != HEARTBEAT_TARGET.as_bytes()
         {
             lane::go_over_to(workers).await;
+        }
+        if let Some(batch) = Batch::of_path(exchange.target().path()) {
+            // Boxed, so that other requests do not reserve its memory.
+            return Box::pin(batch.serve(&self.engine, exchange)).await;
         }
         let understood = self.understand(&mut exchange).await;
         if let Some((exchange, operation)) = request::for_the_machine(exchange, understood).await {

@@ -33,6 +33,12 @@ impl Server {
         Self::start_in(tempfile::tempdir().unwrap())
     }
 
+    pub(crate) fn start_with(set_up: impl FnOnce(super::DataServerBuilder) -> super::DataServerBuilder) -> Self {
+        let (any_port, root) = ("127.0.0.1:0".parse().unwrap(), tempfile::tempdir().unwrap());
+        let builder = DataServer::builder(any_port, root.path().into(), Arc::new(EmbeddedBus::new()));
+        Self::run(set_up(builder).build().unwrap(), root)
+    }
+
     fn start_in(root: tempfile::TempDir) -> Self {
         let any_port = "127.0.0.1:0".parse().unwrap();
         let server = DataServer::builder(any_port, root.path().into(), Arc::new(EmbeddedBus::new())).build().unwrap();

@@ -153,6 +153,7 @@ fn words(action: &Action) -> Vec<String> {
         Action::Drain => vec!["drain"],
         Action::CancelDrain => vec!["cancel-drain"],
         Action::Scrub => vec!["scrub"],
+        Action::ResizeDisk { .. } | Action::PauseRebalancing | Action::ResumeRebalancing => vec!["rebalancing"],
         Action::S3(_) => vec!["s3"],
     };
     words.into_iter().map(str::to_owned).collect()

@@ -88,6 +88,9 @@ fn action(operation: &Operation) -> String {
         }
         Action::Drain => "DRAIN: drains the server".to_owned(),
         Action::CancelDrain => "CANCEL DRAIN: stops draining the server".to_owned(),
+        Action::ResizeDisk { total_bytes } => format!("RESIZE: the disk now has {total_bytes} bytes"),
+        Action::PauseRebalancing => "PAUSE: pauses rebalancing".to_owned(),
+        Action::ResumeRebalancing => "RESUME: resumes rebalancing".to_owned(),
         Action::Scrub => "SCRUB: starts a scrub of the server".to_owned(),
         Action::S3(action) => format!("S3: {action} object {name}"),
     }
@@ -114,6 +117,9 @@ pub(super) const fn verb(action: &Action) -> &'static str {
         Action::List { .. } => "LIST",
         Action::Drain => "DRAIN",
         Action::CancelDrain => "CANCEL DRAIN",
+        Action::ResizeDisk { .. } => "RESIZE",
+        Action::PauseRebalancing => "PAUSE",
+        Action::ResumeRebalancing => "RESUME",
         Action::Scrub => "SCRUB",
         Action::S3(_) => "S3",
     }

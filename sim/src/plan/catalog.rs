@@ -73,7 +73,7 @@ pub struct UpkeepSetup {
     pub repair_after_us: u64,
     /// Maximum copy rate of one API server, in bytes per second.
     pub repair_bytes_per_second: u64,
-    /// Maximum number of blobs that one API server repairs at the same time.
+    /// Maximum number of batches that one API server repairs at the same time.
     pub max_repairs: u32,
     /// Interval between audits, which count all copies.
     pub audit_every_us: u64,
@@ -83,7 +83,7 @@ pub struct UpkeepSetup {
     pub garbage_every_us: u64,
     /// How long an API server's claim on a blob keeps other API servers from repairing it.
     pub claim_lasts_us: u64,
-    /// Pause after each page of blobs.
+    /// Longest pause after a page of blobs.
     pub page_pause_us: u64,
     /// Number of blobs per page.
     pub page: u32,

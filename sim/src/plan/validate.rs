@@ -200,7 +200,13 @@ fn check_versions(has_catalog: bool, operation: &Operation) -> Result<(), Operat
         Action::Put { .. } => (true, false, false),
         Action::Delete => (version.is_none(), true, false),
         Action::Get { .. } | Action::Head => (false, true, false),
-        Action::Locate { .. } | Action::Drain | Action::CancelDrain | Action::Scrub => (false, false, false),
+        Action::Locate { .. }
+        | Action::Drain
+        | Action::CancelDrain
+        | Action::Scrub
+        | Action::ResizeDisk { .. }
+        | Action::PauseRebalancing
+        | Action::ResumeRebalancing => (false, false, false),
         Action::Versions | Action::List { .. } | Action::S3(_) => (false, false, true),
     };
     if only_if.is_some() && !takes_condition {
@@ -236,6 +242,9 @@ fn check_action(action: &Action, server: Node) -> Result<(), OperationError> {
         | Action::Drain
         | Action::CancelDrain
         | Action::Scrub
+        | Action::ResizeDisk { .. }
+        | Action::PauseRebalancing
+        | Action::ResumeRebalancing
         | Action::S3(_) => Ok(()),
     }
 }

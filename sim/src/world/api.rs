@@ -1,6 +1,7 @@
 //! A Lode API server: its state machine, and the code that carries out the machine's effects. This code does what
 //! `runtime-smol/src/api` does, but on simulated exchanges instead of sockets.
 
+mod batches;
 mod outcomes;
 mod relay;
 mod upkeep;
@@ -41,6 +42,7 @@ pub(crate) struct ApiNode {
     tasks: Window<Task>,
     /// The blobs that are being copied from one data server to another.
     copying: BTreeMap<OperationId, Copying>,
+    batches: batches::Batches,
 }
 
 /// The task that serves one request.
@@ -130,6 +132,8 @@ impl World<'_> {
 
     /// Feeds an input to the state machine and starts its effects.
     pub(crate) fn feed_api(&mut self, node: Node, input: ApiInput) {
+        let slot = self.slot(node);
+        let Some(input) = self.apis.get_mut(slot).and_then(|api| api.batches.gather(input)) else { return };
         let noticed = Noticed::before_api(&input);
         self.feed_api_noticing(node, input, noticed);
     }

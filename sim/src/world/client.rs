@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use lode_core::catalog::upkeep::LeaseRequest;
 use lode_core::catalog::{CatalogAnswer, State};
 use lode_core::data_server::messages::{DataOperation, DrainCommand, ScrubCommand};
 use lode_core::locate::Collect;
@@ -232,6 +233,7 @@ impl World<'_> {
             | CatalogAnswer::Compared(_)
             | CatalogAnswer::Reading(_)
             | CatalogAnswer::SickReports(_)
+            | CatalogAnswer::Upkeep(_)
             | CatalogAnswer::FormerIds(_)
             | CatalogAnswer::ListedTagged(_)
             | CatalogAnswer::BucketCreated
@@ -287,7 +289,13 @@ fn asked(name: NameId, content: ContentId, action: &Action) -> (Asked, Ask) {
             let behind = after.then_some(name);
             (Asked::List { limit, after }, Ask::Versioned(VersionedAsk::List { behind, limit }))
         }
-        Action::Drain | Action::CancelDrain | Action::Scrub | Action::S3(_) => {
+        Action::Drain
+        | Action::CancelDrain
+        | Action::Scrub
+        | Action::ResizeDisk { .. }
+        | Action::PauseRebalancing
+        | Action::ResumeRebalancing
+        | Action::S3(_) => {
             unreachable!("operators ask for no object, and S3 clients make calls of their own")
         }
     }
@@ -347,6 +355,16 @@ impl World<'_> {
             Action::Drain => (Point::OperatorDrains, DataOperation::Drain(DrainCommand::Begin)),
             Action::CancelDrain => (Point::OperatorCancelsDrain, DataOperation::Drain(DrainCommand::Cancel)),
             Action::Scrub => (Point::OperatorScrubs, DataOperation::Scrub(ScrubCommand::Begin)),
+            Action::ResizeDisk { total_bytes } => {
+                return self
+                    .data_mut(operation.server)
+                    .into_iter()
+                    .for_each(|data| data.disk.total_bytes = total_bytes);
+            }
+            action @ (Action::PauseRebalancing | Action::ResumeRebalancing) => {
+                self.look_into_catalog(&LeaseRequest::PauseRebalancing(action == Action::PauseRebalancing).into());
+                return;
+            }
             Action::Put { .. }
             | Action::Get { .. }
             | Action::Head

@@ -15,6 +15,9 @@ use crate::history::Outcome;
 
 impl World<'_> {
     pub(crate) fn cover_api_input(&mut self, input: &ApiInput) {
+        if let ApiInput::Upkeep(UpkeepInput::CopiedMany { outcomes, .. }) = input {
+            outcomes.iter().for_each(|outcome| self.hit(copied(outcome)));
+        }
         self.hit(match input {
             ApiInput::DeadlineReached => Point::ApiDeadline,
             ApiInput::Version(input) => version_input(input),
@@ -219,12 +222,9 @@ const fn upkeep_input(input: &UpkeepInput) -> Point {
         UpkeepInput::Held { outcome: Err(_), .. } => Point::UpkeepHeldFailed,
         UpkeepInput::Listed { outcome: Ok(_), .. } => Point::UpkeepListed,
         UpkeepInput::Listed { outcome: Err(_), .. } => Point::UpkeepListFailed,
-        UpkeepInput::Copied { outcome, .. } => match outcome {
-            CopyOutcome::Copied => Point::UpkeepCopied,
-            CopyOutcome::SourceMissing => Point::UpkeepSourceMissing,
-            CopyOutcome::SourceFailed(_) => Point::UpkeepSourceFailed,
-            CopyOutcome::TargetFailed(_) => Point::UpkeepTargetFailed,
-        },
+        UpkeepInput::Copied { outcome, .. } => copied(outcome),
+        UpkeepInput::CopiedMany { .. } => Point::UpkeepCopiesMany,
+        UpkeepInput::RemovedMany { .. } => Point::UpkeepRemovesMany,
         UpkeepInput::Transferred { .. } => Point::UpkeepTransferred,
         UpkeepInput::ListedVersions { outcome: Ok(_), .. } => Point::UpkeepListed,
         UpkeepInput::ListedVersions { outcome: Err(_), .. } => Point::UpkeepListFailed,
@@ -239,6 +239,15 @@ const fn upkeep_input(input: &UpkeepInput) -> Point {
     }
 }
 
+const fn copied(outcome: &CopyOutcome) -> Point {
+    match outcome {
+        CopyOutcome::Copied => Point::UpkeepCopied,
+        CopyOutcome::SourceMissing => Point::UpkeepSourceMissing,
+        CopyOutcome::SourceFailed(_) => Point::UpkeepSourceFailed,
+        CopyOutcome::TargetFailed(_) => Point::UpkeepTargetFailed,
+    }
+}
+
 const fn upkeep_effect(effect: &UpkeepEffect) -> Point {
     match effect {
         UpkeepEffect::AskHeld { .. } | UpkeepEffect::ExchangeCommits { .. } => Point::UpkeepAsksHeld,
@@ -247,6 +256,8 @@ const fn upkeep_effect(effect: &UpkeepEffect) -> Point {
         | UpkeepEffect::Request { .. }
         | UpkeepEffect::ReadUpload { .. } => Point::UpkeepLists,
         UpkeepEffect::Copy { .. } => Point::UpkeepCopies,
+        UpkeepEffect::CopyMany { .. } => Point::UpkeepCopiesMany,
+        UpkeepEffect::RemoveMany { .. } => Point::UpkeepRemovesMany,
         UpkeepEffect::Verify { .. } => Point::UpkeepVerifies,
     }
 }

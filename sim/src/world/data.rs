@@ -114,7 +114,7 @@ impl World<'_> {
     }
 
     /// In a zone, two servers share a machine. Servers without zones do not tell theirs, like those of earlier releases.
-    fn hardware_of(&self, node: Node) -> Option<Hardware> {
+    pub(crate) fn hardware_of(&self, node: Node) -> Option<Hardware> {
         let (zones, number) = self.zones_and_number(node);
         let machine = format!("machine-{}-{}", number.checked_rem(zones)?, number / zones / 2);
         Some(Hardware::new(machine.parse().ok()?, format!("disk-{number}").parse().ok()))

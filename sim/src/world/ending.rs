@@ -1,5 +1,6 @@
 //! The end of a run: each name is read once more, and nothing may be left over.
 
+mod balance;
 mod core;
 pub(super) mod recovered;
 mod upkeep;
@@ -193,7 +194,12 @@ impl World<'_> {
         let reads = u32::try_from(self.last_calls().len()).unwrap_or(u32::MAX);
         let usual = 2 * self.longest_body + self.api_config.timing.locate_deadline();
         let read = if self.history.outside.is_empty() { usual } else { self.longest_request };
-        2 * self.longest_request + self.longest_upkeep() + self.longest_s3_ending() + reads * (read + SETTLING)
+        let rebalancing = if self.is_kept_up() { balance::LONGEST_REBALANCING } else { Duration::ZERO };
+        2 * self.longest_request
+            + self.longest_upkeep()
+            + rebalancing
+            + self.longest_s3_ending()
+            + reads * (read + SETTLING)
     }
 
     /// Whether the upkeep is busy all the time. This happens if members keep expiring, because each data server is

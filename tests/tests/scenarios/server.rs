@@ -5,6 +5,7 @@ mod first_start;
 mod in_process;
 mod moving;
 mod packed;
+mod rebalancing;
 mod recovery;
 mod refusals;
 

@@ -17,7 +17,7 @@ use crate::catalog::stale::CatalogId;
 use crate::catalog::{BlobId, ObjectPath, Version};
 use crate::id::OperationId;
 use crate::inventory::{CommittedBlob, FullPage, InventoryPage};
-use crate::transfer::TransferFailure;
+use crate::transfer::{RemoveOutcome, TransferFailure, Verdict};
 
 /// An event for the upkeep.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,6 +40,10 @@ pub enum UpkeepInput {
         copy: OperationId,
         outcome: CopyOutcome,
     },
+    /// Completes [`UpkeepEffect::CopyMany`], with exactly one outcome for each blob, in their order.
+    CopiedMany { copy: OperationId, outcomes: Vec<CopyOutcome> },
+    /// Completes [`UpkeepEffect::RemoveMany`], with exactly one outcome for each blob, in their order.
+    RemovedMany { removal: OperationId, outcomes: Vec<RemoveOutcome> },
     /// Completes [`UpkeepEffect::Verify`].
     Verified {
         verify: OperationId,
@@ -121,6 +125,22 @@ pub enum UpkeepEffect {
         /// How long either server may stall.
         patience: Duration,
     },
+    /// Like [`Copy`](Self::Copy), for up to a page of small blobs. Completed by [`UpkeepInput::CopiedMany`].
+    CopyMany {
+        copy: OperationId,
+        blobs: Vec<CommittedBlob>,
+        from: ServerAddress,
+        to: ServerAddress,
+        patience: Duration,
+    },
+    /// Remove up to a page of copies from a data server. Completed by [`UpkeepInput::RemovedMany`].
+    RemoveMany {
+        removal: OperationId,
+        server: ServerAddress,
+        blobs: Vec<BlobId>,
+        /// The timeout for the answer.
+        patience: Duration,
+    },
     /// Read a copy completely to check that it is undamaged. Completed by [`UpkeepInput::Verified`].
     Verify {
         verify: OperationId,
@@ -163,4 +183,18 @@ pub enum CopyOutcome {
     SourceFailed(TransferFailure),
     /// The target failed.
     TargetFailed(TransferFailure),
+}
+
+impl CopyOutcome {
+    /// What this says about the target.
+    pub(crate) const fn verdict(&self) -> Verdict<'_> {
+        match self {
+            Self::Copied => Some(Ok(())),
+            // The upkeep handles full disks itself, because it knows the size of the blob.
+            Self::TargetFailed(TransferFailure::Full) => None,
+            Self::TargetFailed(failure) => Some(Err(failure)),
+            // The source is judged by other reads.
+            Self::SourceMissing | Self::SourceFailed(_) => None,
+        }
+    }
 }

@@ -13,6 +13,9 @@
 //! needs nothing this takes a few comparisons. All other blobs are queued for repair. If the queue is full, the audit
 //! continues anyway, so that it soon finds blobs with only one copy left, and comes back to the others later.
 //!
+//! One API server counts, or checks a data server, for all of them (`leases`). It gives that up when holders are silent or much
+//! must be repaired. Then each server looks for itself, and they divide the repairs by their claims.
+//!
 //! A count of all blobs meets every tombstone, so it also offers these to the catalog, which lets old ones expire.
 
 mod agenda;
@@ -24,13 +27,17 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use serde_json::Value;
+
 use self::agenda::{Agenda, Scope};
 use self::census::Census;
 use self::page::Page;
 use super::Task;
 use super::context::UpkeepContext;
+use super::leases::{Duty, Turn};
 use super::repairs::Repairs;
 use super::report::Audited;
+use super::throttle::{Priority, least_period};
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath};
 use crate::id::OperationId;
@@ -57,6 +64,11 @@ pub(super) struct Audit {
     silent: Option<(BTreeSet<ServerAddress>, Instant)>,
     /// The keys with tombstones on the page that was counted last.
     tombstones: Vec<ObjectPath>,
+    page_began: Instant,
+    /// When the figures last became outdated.
+    changed_at: Instant,
+    /// What the leases have said during the present page.
+    turns: Vec<(Option<ServerAddress>, Turn)>,
 }
 
 #[derive(Debug, Clone)]
@@ -86,6 +98,9 @@ impl Audit {
             last: None,
             silent: None,
             tombstones: Vec::new(),
+            page_began: first_at,
+            changed_at: Instant::START,
+            turns: Vec::new(),
         }
     }
 
@@ -109,6 +124,7 @@ impl Audit {
     /// Marks the figures as outdated and schedules a new count, because data servers came or went, or copies were made
     /// or removed.
     pub(super) fn figures_change(&mut self, now: Instant) {
+        self.changed_at = now;
         self.silent = None;
         if let Some(count) = &mut self.count {
             count.is_outdated = true;
@@ -157,7 +173,7 @@ impl Audit {
     /// The result of the last full count.
     pub(super) fn last(&self) -> Option<Audited> {
         let (Count { began, census, is_outdated, .. }, at) = self.last.as_ref()?;
-        Some(Audited { at: *at, took: *at - *began, tally: census.tally().clone(), is_outdated: *is_outdated })
+        Some(Audited { at: *at, took: *at - *began, tally: census.tally(), is_outdated: *is_outdated })
     }
 
     /// See [`Census::least_spread`]. `None` before the first count has ended.
@@ -193,9 +209,45 @@ impl Audit {
         self.last.is_some() && !is_at_server && !self.agenda.has_servers()
     }
 
+    pub(super) const fn is_working(&self) -> bool {
+        !matches!(self.step, Step::Resting { .. })
+    }
+
+    /// The lease on the check of this server, or on the full count, says what to do. That is done between two pages.
+    pub(super) fn turn(&mut self, on: Option<ServerAddress>, turn: Turn) {
+        self.turns.push((on, turn));
+    }
+
+    fn take_turns(&mut self, context: &mut UpkeepContext<'_>) {
+        for (on, turn) in core::mem::take(&mut self.turns) {
+            self.agenda.suspend(on.clone(), matches!(turn, Turn::Wait));
+            let Turn::Adopt { findings, at, took } = turn else { continue };
+            if let Some(server) = on {
+                self.agenda.end_check(&server);
+            } else if let Some(count) = &mut self.count
+                && let Some(census) = Census::adopt(&findings, context)
+            {
+                // The other server may die before it has repaired them.
+                census.suspects.iter().for_each(|blob| self.agenda.add_blob(*blob, context.state.config.max_waiting));
+                (count.census, count.began) = (census, Instant::START + (at - Instant::START).saturating_sub(took));
+                self.counted(at, context);
+            }
+        }
+    }
+
+    /// Ends the lease on a check, so that nothing waits for it any more.
+    fn release(&mut self, on: Option<ServerAddress>, findings: Option<Value>, context: &mut UpkeepContext<'_>) {
+        self.turns.retain(|(other, _)| *other != on);
+        self.agenda.suspend(on.clone(), false);
+        context.pass_ends(&Duty::Audit(on), findings);
+    }
+
     /// When to wake the audit next. `has_room` says whether the repair queue has room.
     pub(super) fn next_deadline(&self, has_room: bool) -> Option<Instant> {
         let Step::Resting { until } = self.step else { return None };
+        if !self.turns.is_empty() {
+            return Some(until);
+        }
         let silent_until = self.silent.as_ref().map(|(_, until)| *until);
         earliest(self.agenda.next_at(self.count.is_some(), has_room), silent_until).map(|at| until.max(at))
     }
@@ -208,12 +260,19 @@ impl Audit {
         if self.next_deadline(has_room).is_none_or(|at| at > context.now) {
             return;
         }
+        self.take_turns(context);
         let Some(scope) = self.agenda.next(context.now, self.count.is_some(), has_room) else { return };
         if scope == Scope::All(None) && self.count.is_none() {
             self.silent = None;
             self.count =
                 Some(Count { began: context.now, census: Census::default(), repairs_before: None, is_outdated: false });
+            let max_age = (context.now - self.changed_at).min(context.state.config.audit_every / 2);
+            context.pass_begins(Duty::Audit(None), max_age);
+        } else if let Scope::On(server, None) = &scope {
+            // API servers hear the same heartbeat at slightly different times.
+            context.pass_begins(Duty::Audit(Some(server.clone())), RECOUNT_AFTER);
         }
+        self.page_began = context.now;
         let (on, after) = scope.place();
         let limit = context.state.config.page;
         context.ask_catalog(Task::Audit, CatalogRequest::Blobs { on, after, limit });
@@ -224,7 +283,7 @@ impl Audit {
     pub(super) fn expire_tombstones(&mut self, context: &mut UpkeepContext<'_>) {
         if !self.tombstones.is_empty() {
             let (paths, age) = (core::mem::take(&mut self.tombstones), context.state.config.tombstone_age());
-            context.tell_catalog(CatalogRequest::ExpireTombstones { paths, age });
+            context.write_for_audit(CatalogRequest::ExpireTombstones { paths, age });
         }
     }
 
@@ -235,11 +294,15 @@ impl Audit {
         repairs: &mut Repairs,
         context: &mut UpkeepContext<'_>,
     ) {
-        let until = context.rested(outcome.is_err());
+        let until =
+            if outcome.is_ok() { context.rest_after(self.page_began, Priority::Normal) } else { context.rested(true) };
         let Step::Listing(scope) = core::mem::replace(&mut self.step, Step::Resting { until }) else { return };
         let Ok(CatalogAnswer::Blobs(mut blobs)) = outcome else { return self.agenda.failed(scope) };
         context.state.uploaders.extend(blobs.iter().map(|held| held.record.blob.uploader()));
         let is_last = blobs.len() < context.state.config.page;
+        if !is_last && matches!(scope, Scope::All(_) | Scope::On(..)) {
+            context.pass_advances(&Duty::Audit(scope.place().0));
+        }
         for deleted in self.agenda.turned(&scope, &mut blobs, is_last) {
             self.censuses().for_each(|census| census.correct(deleted, None));
         }
@@ -248,7 +311,12 @@ impl Audit {
             self.step = Step::Asking(scope, Box::new(page));
             self.count_when_all_have_answered(repairs, context);
         } else if scope.is_all() {
-            self.counted(context);
+            let findings =
+                self.count.as_ref().filter(|count| !count.is_outdated).map(|count| count.census.findings(context));
+            self.release(None, findings, context);
+            self.counted(context.now, context);
+        } else if let Scope::On(server, _) = scope {
+            self.release(Some(server), Some(Value::Null), context);
         }
     }
 
@@ -266,11 +334,19 @@ impl Audit {
     }
 
     fn count_when_all_have_answered(&mut self, repairs: &mut Repairs, context: &mut UpkeepContext<'_>) {
-        let Step::Asking(_, page) = &mut self.step else { return };
+        let Step::Asking(scope, page) = &mut self.step else { return };
+        let is_for_retries = matches!(scope, Scope::Blobs(_));
         if !page.all_have_answered(context) {
             return;
         }
-        let until = context.now + context.state.config.page_pause;
+        // Repairs must not run out of work.
+        let is_awaited = !repairs.is_idle() && repairs.have_room(&context.state.config);
+        let priority = match (is_awaited, is_for_retries) {
+            (true, false) => Priority::High,
+            (false, false) => Priority::Normal,
+            (_, true) => Priority::Low,
+        };
+        let until = context.rest_after(self.page_began, priority);
         let Step::Asking(scope, page) = core::mem::replace(&mut self.step, Step::Resting { until }) else { return };
         if scope.is_all() {
             self.tombstones = page.tombstones();
@@ -279,12 +355,16 @@ impl Audit {
         for (blob, seen) in &sightings {
             self.censuses().for_each(|census| census.correct(*blob, Some(*seen)));
         }
+        let mut can_be_shared = jobs.is_empty();
         if let Some(Count { census, repairs_before, .. }) = self.count.as_mut().filter(|_| scope.is_all()) {
             repairs_before.get_or_insert(repairs.ended());
             sightings.into_iter().for_each(|(blob, seen)| census.count(blob, seen));
             page.note_servers(census, context);
-            census.to_repair += jobs.len() as u64;
-            census.bytes_to_repair += jobs.iter().map(|job| job.size_bytes).sum::<u64>();
+            jobs.iter().for_each(|job| census.needs_repair(job.blob.blob, job.size_bytes));
+            can_be_shared = census.can_be_shared();
+        }
+        if matches!(scope, Scope::All(_) | Scope::On(..)) && !(can_be_shared && page.is_conclusive()) {
+            self.release(scope.place().0, None, context);
         }
         let retry_at = context.now + context.state.config.claim_lasts;
         for job in jobs {
@@ -295,12 +375,12 @@ impl Audit {
         }
     }
 
-    /// All blobs have been checked.
-    fn counted(&mut self, context: &UpkeepContext<'_>) {
+    /// All blobs were checked by this time.
+    fn counted(&mut self, at: Instant, context: &UpkeepContext<'_>) {
         let Some(count) = self.count.take() else { return };
         let is_outdated = count.is_outdated;
-        self.last = Some((count, context.now));
-        self.agenda.all_by(context.now + context.state.config.audit_every);
+        self.agenda.all_by(at + context.state.config.audit_every.max(least_period(count.census.tally().blobs)));
+        self.last = Some((count, at));
         if is_outdated {
             self.figures_change(context.now);
         }

@@ -11,7 +11,7 @@
 //! | removing   | the last removal has ended            | removals are recorded in the catalog; resting   |
 //! | forgetting | a full batch, or fewer, was forgotten | resting; after a full batch, forgetting goes on |
 //!
-//! If the catalog fails, the collection rests and starts again from the beginning.
+//! If the catalog fails, or another API server has the lease, the collection rests and starts again from the beginning.
 //!
 //! Right before copies are removed, the latest commits are compared with the catalog once more. A catalog that was just
 //! reset to an older state may list blobs as garbage only because it has forgotten their versions.
@@ -21,9 +21,12 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::Task;
 use super::context::UpkeepContext;
+use super::leases::Duty;
+use super::throttle::Priority;
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Garbage};
 use crate::id::OperationId;
@@ -39,6 +42,7 @@ pub(super) struct Collection {
     step: Step,
     after: Option<BlobId>,
     goes_on: Goes,
+    page_began: Instant,
 }
 
 /// What to do after resting.
@@ -46,21 +50,30 @@ pub(super) struct Collection {
 enum Goes {
     Listing,
     Forgetting,
+    /// Another API server is collecting.
+    Yielding,
 }
 
 #[derive(Debug, Clone)]
 enum Step {
-    Resting { until: Instant },
+    Resting {
+        until: Instant,
+    },
     Listing,
-    Confirming { page: Vec<Garbage> },
-    Removing { removals: BTreeMap<OperationId, (ServerAddress, BlobId)>, gone: BTreeMap<ServerAddress, Vec<BlobId>> },
+    Confirming {
+        page: Vec<Garbage>,
+    },
+    Removing {
+        removals: BTreeMap<OperationId, (ServerAddress, Vec<BlobId>)>,
+        gone: BTreeMap<ServerAddress, Vec<BlobId>>,
+    },
     Forgetting,
 }
 
 impl Collection {
     /// Creates the task. The first collection starts at this time.
     pub(super) const fn new(first_at: Instant) -> Self {
-        Self { step: Step::Resting { until: first_at }, after: None, goes_on: Goes::Listing }
+        Self { step: Step::Resting { until: first_at }, after: None, goes_on: Goes::Listing, page_began: first_at }
     }
 
     /// When to wake this task next.
@@ -76,14 +89,24 @@ impl Collection {
         if self.next_deadline().is_none_or(|at| at > context.now) {
             return;
         }
+        self.page_began = context.now;
         match self.goes_on {
+            Goes::Yielding => self.over(context),
             Goes::Listing => {
+                if self.after.is_none() {
+                    context.pass_begins(Duty::Collection, Duration::ZERO);
+                }
                 let (after, limit) = (self.after, context.state.config.page);
                 context.ask_catalog(Task::Collection, CatalogRequest::Garbage { after, limit });
                 self.step = Step::Listing;
             }
             Goes::Forgetting => self.forget(context),
         }
+    }
+
+    /// Another API server has the lease, so this collection ends after its page.
+    pub(super) const fn give_way(&mut self) {
+        self.goes_on = Goes::Yielding;
     }
 
     /// The catalog has answered.
@@ -95,6 +118,9 @@ impl Collection {
         match outcome {
             Ok(CatalogAnswer::Garbage(page)) if page.is_empty() => self.forget(context),
             Ok(CatalogAnswer::Garbage(page)) => {
+                if page.len() >= context.state.config.page {
+                    context.pass_advances(&Duty::Collection);
+                }
                 let what = context.state.last_commits.to_compare();
                 context.ask_catalog(Task::Collection, what);
                 self.step = Step::Confirming { page };
@@ -107,43 +133,52 @@ impl Collection {
             }
             Ok(CatalogAnswer::Forgotten(forgotten)) if forgotten >= FORGOTTEN_AT_A_TIME => {
                 self.goes_on = Goes::Forgetting;
-                self.step = Step::Resting { until: context.now + context.state.config.page_pause };
+                self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Normal) };
             }
             Ok(_) | Err(_) => self.over(context),
         }
     }
 
-    /// A removal has ended.
-    pub(super) fn removed(&mut self, removal: OperationId, outcome: &RemoveOutcome, context: &mut UpkeepContext<'_>) {
+    /// The removals on one server have ended.
+    pub(super) fn removed(
+        &mut self,
+        removal: OperationId,
+        outcomes: &[RemoveOutcome],
+        context: &mut UpkeepContext<'_>,
+    ) {
         let Step::Removing { removals, gone } = &mut self.step else { return };
-        let Some((server, blob)) = removals.remove(&removal) else { return };
-        match outcome {
-            RemoveOutcome::Removed => {
-                context.state.counters.garbage_removed += 1;
-                gone.entry(server).or_default().push(blob);
+        let Some((server, blobs)) = removals.remove(&removal) else { return };
+        for (blob, outcome) in blobs.into_iter().zip(outcomes) {
+            context.state.counters.garbage_removed += u64::from(*outcome == RemoveOutcome::Removed);
+            match outcome {
+                RemoveOutcome::Removed | RemoveOutcome::NotHeld => gone.entry(server.clone()).or_default().push(blob),
+                RemoveOutcome::CannotDelete => {}
+                // It may work for another API server.
+                RemoveOutcome::Failed(_) => context.pass_ends(&Duty::Collection, None),
             }
-            RemoveOutcome::NotHeld => gone.entry(server).or_default().push(blob),
-            RemoveOutcome::CannotDelete | RemoveOutcome::Failed(_) => {}
         }
         self.note_when_all_are_removed(context);
     }
 
     fn remove(&mut self, page: Vec<Garbage>, context: &mut UpkeepContext<'_>) {
         self.after = page.last().map(|garbage| garbage.blob);
-        let mut removals = BTreeMap::new();
+        let mut held: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
         let mut gone: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
         for Garbage { blob, holders } in page {
             for holder in holders {
                 if context.state.last_commits.awaits(&holder) {
                     // This server may know that the catalog is stale. Its copy stays listed until the next collection.
                 } else if context.is_asked(&holder) {
-                    removals.insert(context.remove(Task::Collection, holder.clone(), blob), (holder, blob));
+                    held.entry(holder).or_default().push(blob);
                 } else if !context.awaits(&holder) {
                     gone.entry(holder).or_default().push(blob);
                 }
             }
         }
-        self.step = Step::Removing { removals, gone };
+        let removals = held
+            .into_iter()
+            .map(|(server, blobs)| (context.remove(Task::Collection, server.clone(), blobs.clone()), (server, blobs)));
+        self.step = Step::Removing { removals: removals.collect(), gone };
         self.note_when_all_are_removed(context);
     }
 
@@ -153,7 +188,7 @@ impl Collection {
             for (server, blobs) in core::mem::take(gone) {
                 context.tell_catalog(CatalogRequest::NoteRemoved { server, blobs });
             }
-            self.step = Step::Resting { until: context.now + context.state.config.page_pause };
+            self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Normal) };
         }
     }
 
@@ -163,7 +198,8 @@ impl Collection {
         self.step = Step::Forgetting;
     }
 
-    fn over(&mut self, context: &UpkeepContext<'_>) {
+    fn over(&mut self, context: &mut UpkeepContext<'_>) {
+        context.pass_ends(&Duty::Collection, None);
         self.after = None;
         self.goes_on = Goes::Listing;
         self.step = Step::Resting { until: context.now + context.state.config.garbage_every };

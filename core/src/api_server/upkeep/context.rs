@@ -2,15 +2,19 @@
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::Task;
 use super::absence::Absences;
 use super::agreement::{Agreement, Word};
 use super::backoff::Backoff;
+use super::batch::Outbox;
+use super::leases::Leases;
 use super::pace::Pace;
 use super::report::UpkeepCounters;
 use super::sickness::SickServers;
 use super::staleness::LastCommits;
+use super::throttle::{Priority, Throttle};
 use crate::address::ServerAddress;
 use crate::api_server::messages::ApiEffect;
 use crate::api_server::messages::upkeep::UpkeepEffect;
@@ -53,17 +57,36 @@ pub(in crate::api_server) struct UpkeepState {
     /// How many versions were written with fewer copies than usual.
     pub(in crate::api_server) short_writes: u64,
     pub(super) pace: Pace,
+    pub(super) throttle: Throttle,
+    pub(super) leases: Leases,
+    pub(super) outbox: Outbox,
+    /// How many writes of the audit the catalog has yet to answer. The next page waits for them, so that they do not pile up.
+    pub(super) audit_writes: usize,
     pub(super) backoff: Backoff,
     pub(super) counters: UpkeepCounters,
 }
 
 /// A catalog that has failed is asked again after this many pauses. Asking more often would not help it recover.
 const PAUSES_AFTER_FAILURE: u32 = 20;
+/// The next page never begins in the same instant.
+const SHORTEST_REST: Duration = Duration::from_micros(100);
 
 impl<'a> UpkeepContext<'a> {
     /// When a task continues after an answer or a failure of the catalog.
     pub(super) fn rested(&self, catalog_has_failed: bool) -> Instant {
         self.now + self.state.config.page_pause * if catalog_has_failed { PAUSES_AFTER_FAILURE } else { 1 }
+    }
+
+    /// When a task continues after a page that it began at this time.
+    pub(super) fn rest_after(&mut self, began: Instant, priority: Priority) -> Instant {
+        let rest = self.state.throttle.step_ends(self.now, self.now - began, priority);
+        self.now + rest.clamp(SHORTEST_REST, self.state.config.page_pause)
+    }
+
+    /// Sends a write of the audit to the catalog. If it fails, the next audit repeats it.
+    pub(super) fn write_for_audit(&mut self, what: CatalogRequest) {
+        self.state.audit_writes += 1;
+        self.ask_catalog(Task::AuditWrite, what);
     }
 
     /// Sends a request to the catalog, for which `task` waits.
@@ -119,16 +142,27 @@ impl<'a> UpkeepContext<'a> {
         ask
     }
 
-    /// Starts copying a blob.
-    pub(super) fn copy(&mut self, task: Task, blob: CommittedBlob, from: ServerAddress, to: ServerAddress) {
+    /// Starts copying one blob, or several small ones.
+    pub(super) fn copy(
+        &mut self,
+        task: Task,
+        blobs: Vec<CommittedBlob>,
+        from: ServerAddress,
+        to: ServerAddress,
+    ) -> OperationId {
         let (copy, patience) = (self.await_for(task), self.config.long_patience);
-        self.effects.push(UpkeepEffect::Copy { copy, blob, from, to, patience }.into());
+        self.effects.push(match blobs[..] {
+            [blob] => UpkeepEffect::Copy { copy, blob, from, to, patience }.into(),
+            _ => UpkeepEffect::CopyMany { copy, blobs, from, to, patience }.into(),
+        });
+        copy
     }
 
     /// Starts reading a whole copy to verify it.
-    pub(super) fn verify(&mut self, task: Task, blob: CommittedBlob, server: ServerAddress) {
+    pub(super) fn verify(&mut self, task: Task, blob: CommittedBlob, server: ServerAddress) -> OperationId {
         let (verify, patience) = (self.await_for(task), self.config.long_patience);
         self.effects.push(UpkeepEffect::Verify { verify, blob, server, patience }.into());
+        verify
     }
 
     /// Asks a data server for the size of its copy.
@@ -160,10 +194,13 @@ impl<'a> UpkeepContext<'a> {
         exchange
     }
 
-    /// Starts removing a copy.
-    pub(super) fn remove(&mut self, task: Task, server: ServerAddress, blob: BlobId) -> OperationId {
+    /// Starts removing copies.
+    pub(super) fn remove(&mut self, task: Task, server: ServerAddress, blobs: Vec<BlobId>) -> OperationId {
         let (removal, patience) = (self.await_for(task), self.config.short_patience);
-        self.effects.push(ApiEffect::Remove { removal, server, name: blob.name(), patience });
+        self.effects.push(match blobs[..] {
+            [blob] => ApiEffect::Remove { removal, server, name: blob.name(), patience },
+            _ => UpkeepEffect::RemoveMany { removal, server, blobs, patience }.into(),
+        });
         removal
     }
 

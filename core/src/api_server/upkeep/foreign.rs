@@ -37,6 +37,16 @@ impl Foreign {
         count.last = count.running;
     }
 
+    /// The result of the last complete count on this server.
+    pub(super) fn on(&self, server: &ServerAddress) -> u64 {
+        self.0.get(server).map_or(0, |count| count.last)
+    }
+
+    /// Another API server has counted on this server.
+    pub(super) fn adopt(&mut self, server: ServerAddress, copies: u64) {
+        self.0.insert(server, Count { last: copies, running: 0 });
+    }
+
     /// Forgets the servers for which `is_there` is false.
     pub(super) fn retain(&mut self, is_there: impl Fn(&ServerAddress) -> bool) {
         self.0.retain(|server, _| is_there(server));

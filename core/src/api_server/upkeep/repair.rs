@@ -21,7 +21,7 @@
 //! records what is known about the holders before any decision is based on it.
 //!
 //! A blob whose copies are closer together than they need to be gets one more copy. Then the worst placed one is
-//! superfluous.
+//! superfluous. Rebalancing works in the same way, but names both servers.
 //!
 //! If only one copy will remain, it may have damage that was not discovered yet. So no other copy is given up before
 //! the remaining one was read completely or has just been written: → pacing.
@@ -38,19 +38,20 @@
 mod known;
 mod places;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use self::known::{Known, News};
+pub(super) use self::places::is_spare;
 use self::places::{better_place, places};
-use super::Task;
 use super::context::UpkeepContext;
 use super::need::{BlobCopies, Need};
 use super::repairs::RepairJob;
 use crate::address::ServerAddress;
 use crate::api_server::messages::upkeep::CopyOutcome;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
-use crate::id::OperationId;
+use crate::catalog::upkeep::RepairStep;
+use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure};
+use crate::placement::balance::Move;
 use crate::time::Instant;
 use crate::transfer::{RemoveOutcome, TransferFailure};
 
@@ -58,7 +59,6 @@ use crate::transfer::{RemoveOutcome, TransferFailure};
 #[derive(Debug, Clone)]
 pub(super) struct Repair {
     what: RepairJob,
-    began: Instant,
     step: Step,
     /// When to renew the claim, if it is still needed then.
     renew_at: Instant,
@@ -69,12 +69,14 @@ pub(super) struct Repair {
     failures: usize,
     /// How many bytes the current transfer has read, if the driver reported it.
     transferred_bytes: Option<u64>,
+    /// Whether the copy that was to move has left its server.
+    has_moved: bool,
 }
 
 #[derive(Debug, Clone)]
 enum Step {
     Claiming,
-    Asking { asked: BTreeMap<OperationId, ServerAddress> },
+    Asking { asked: BTreeSet<ServerAddress> },
     Noting,
     Pacing { transfer: Transfer },
     Copying { from: ServerAddress, to: ServerAddress },
@@ -123,7 +125,6 @@ impl Repair {
     pub(super) fn begin(what: RepairJob, context: &mut UpkeepContext<'_>) -> Self {
         let mut repair = Self {
             what,
-            began: context.now,
             step: Step::Claiming,
             renew_at: context.now,
             known: Known::default(),
@@ -131,13 +132,15 @@ impl Repair {
             is_stale: false,
             failures: 0,
             transferred_bytes: None,
+            has_moved: false,
         };
         repair.claim(context);
         repair
     }
 
-    pub(super) const fn began(&self) -> Instant {
-        self.began
+    /// The size of the blob, if a copy was to move and has.
+    pub(super) fn moved_bytes(&self) -> Option<u64> {
+        self.has_moved.then_some(self.what.size_bytes)
     }
 
     /// The size of the blob, as far as it is known.
@@ -145,12 +148,15 @@ impl Repair {
         self.what.size_bytes
     }
 
-    /// When to wake the repair: for its turn to transfer, or to renew its claim. `free_at` is when the next transfer
-    /// may start.
-    pub(super) fn next_deadline(&self, free_at: Instant) -> Option<Instant> {
+    /// Whether a transfer waits for its turn.
+    pub(super) const fn needs_bandwidth(&self) -> bool {
+        matches!(self.step, Step::Pacing { .. })
+    }
+
+    /// When to wake the repair to renew its claim.
+    pub(super) const fn renew_at(&self) -> Option<Instant> {
         match &self.step {
-            Step::Pacing { .. } => Some(self.renew_at.min(free_at)),
-            Step::Copying { .. } | Step::Verifying { .. } => Some(self.renew_at),
+            Step::Pacing { .. } | Step::Copying { .. } | Step::Verifying { .. } => Some(self.renew_at),
             Step::Claiming | Step::Asking { .. } | Step::Noting | Step::Retiring { .. } | Step::Removing { .. } => None,
         }
     }
@@ -158,15 +164,15 @@ impl Repair {
     /// Renews the claim if that is due, and starts the transfer if its turn has come. If the target no longer accepts
     /// the blob, the repair chooses a new one.
     pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
-        if self.next_deadline(Instant::MAX).is_some() && self.renew_at <= context.now {
+        if self.renew_at().is_some_and(|at| at <= context.now) {
             let renewal = self.next_claim(context);
-            context.tell_catalog(renewal);
+            context.state.outbox.told.push(renewal);
         }
         let Step::Pacing { transfer } = &self.step else { return Progress::GoesOn };
-        if context.state.pace.free_at() > context.now {
+        if !context.state.outbox.may_transfer {
             return Progress::GoesOn;
         }
-        let (task, blob, size_bytes) = (Task::Repair(self.blob()), self.what.blob, self.what.size_bytes);
+        let (blob, size_bytes) = (self.what.blob, self.what.size_bytes);
         let transfer = transfer.clone();
         if matches!(&transfer, Transfer::Copy { to, .. } if !context.takes(to, size_bytes)) {
             return self.go_on(context);
@@ -175,11 +181,11 @@ impl Repair {
         self.transferred_bytes = None;
         self.step = match transfer {
             Transfer::Copy { from, to } => {
-                context.copy(task, blob, from.clone(), to.clone());
+                context.state.outbox.copies.entry((from.clone(), to.clone())).or_default().push(blob);
                 Step::Copying { from, to }
             }
             Transfer::Verify { server } => {
-                context.verify(task, blob, server.clone());
+                context.state.outbox.verifications.push((server.clone(), blob));
                 Step::Verifying { server }
             }
         };
@@ -187,9 +193,8 @@ impl Repair {
     }
 
     /// A transfer has read this many bytes. The driver reports its failure next.
-    pub(super) const fn transferred(&mut self, bytes: u64) -> Progress {
+    pub(super) const fn transferred(&mut self, bytes: u64) {
         self.transferred_bytes = Some(bytes);
-        Progress::GoesOn
     }
 
     /// The catalog has answered.
@@ -227,19 +232,16 @@ impl Repair {
         }
     }
 
-    /// A data server has reported whether it holds the blob.
+    /// A data server has reported whether it holds the blob. `None`: it has failed to.
     pub(super) fn asked(
         &mut self,
-        ask: OperationId,
-        outcome: Result<Vec<BlobId>, TransferFailure>,
+        server: &ServerAddress,
+        holds: Option<bool>,
         context: &mut UpkeepContext<'_>,
     ) -> Progress {
-        let blob = self.blob();
         let Step::Asking { asked } = &mut self.step else { return Progress::GoesOn };
-        if let (Some(server), Ok(blobs)) = (asked.remove(&ask), outcome) {
-            let all_have_answered = asked.is_empty();
-            self.known.answers(server, blobs.contains(&blob));
-            return if all_have_answered { self.note(context) } else { Progress::GoesOn };
+        if let Some((server, holds)) = asked.take(server).zip(holds) {
+            self.known.answers(server, holds);
         }
         if asked.is_empty() { self.note(context) } else { Progress::GoesOn }
     }
@@ -308,6 +310,7 @@ impl Repair {
         match outcome {
             RemoveOutcome::Removed | RemoveOutcome::NotHeld => {
                 context.state.counters.copies_retired += u64::from(self.known.retired().contains(&server));
+                self.has_moved |= self.what.wanted_move.take_if(|wanted| wanted.from == server).is_some();
                 self.known.is_removed(server);
                 self.note(context)
             }
@@ -321,14 +324,14 @@ impl Repair {
 
     fn claim(&mut self, context: &mut UpkeepContext<'_>) {
         let claim = self.next_claim(context);
-        context.ask_catalog(Task::Repair(self.blob()), claim);
+        context.state.outbox.asked.push(claim);
         self.step = Step::Claiming;
     }
 
-    fn next_claim(&mut self, context: &UpkeepContext<'_>) -> CatalogRequest {
-        let (blob, by, lasting) = (self.blob(), context.ids.incarnation(), context.state.config.claim_lasts);
+    fn next_claim(&mut self, context: &UpkeepContext<'_>) -> (BlobId, RepairStep) {
+        let lasting = context.state.config.claim_lasts;
         self.renew_at = context.now + lasting / 2;
-        CatalogRequest::ClaimRepair { blob, by, lasting }
+        (self.blob(), RepairStep::Claim { lasting })
     }
 
     fn fails(&mut self, context: &mut UpkeepContext<'_>) {
@@ -343,10 +346,10 @@ impl Repair {
         context.state.pace.give_back(self.what.size_bytes.saturating_sub(used_bytes));
     }
 
-    fn ask(&mut self, servers: BTreeSet<ServerAddress>, context: &mut UpkeepContext<'_>) -> Progress {
-        let (task, blob) = (Task::Repair(self.blob()), self.what.blob);
-        let ask = |server: ServerAddress| (context.ask_held(task, server.clone(), alloc::vec![blob]), server);
-        let asked: BTreeMap<_, _> = servers.into_iter().map(ask).collect();
+    fn ask(&mut self, asked: BTreeSet<ServerAddress>, context: &mut UpkeepContext<'_>) -> Progress {
+        for server in &asked {
+            context.state.outbox.questions.entry(server.clone()).or_default().push(self.what.blob);
+        }
         if asked.is_empty() {
             return self.go_on(context);
         }
@@ -358,7 +361,7 @@ impl Repair {
     fn note(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
         self.known.leave_out(|server| context.is_lost(server));
         let Some(News { held, gone }) = self.known.take_news() else { return self.go_on(context) };
-        context.ask_catalog(Task::Repair(self.blob()), CatalogRequest::NoteHolders { blob: self.blob(), held, gone });
+        context.state.outbox.asked.push((self.blob(), RepairStep::Note { held, gone }));
         self.step = Step::Noting;
         Progress::GoesOn
     }
@@ -381,6 +384,7 @@ impl Repair {
         {
             need = Need::Copy { from: self.known.held().iter().cloned().collect(), to };
         }
+        let need = self.need_of_move(&need, &refused, context).unwrap_or(need);
         if self.is_stale && self.is_to_do(&need) {
             self.is_stale = false;
             self.claim(context);
@@ -409,6 +413,26 @@ impl Repair {
         }
     }
 
+    /// The next step of the move that rebalancing wants, unless the blob needs something else or the move no longer fits.
+    fn need_of_move(
+        &self,
+        need: &Need,
+        refused: &BTreeSet<ServerAddress>,
+        context: &UpkeepContext<'_>,
+    ) -> Option<Need> {
+        let held = self.known.held();
+        let Move { from, to } = self.what.wanted_move.as_ref().filter(|wanted| held.contains(&wanted.from))?;
+        if held.contains(to) {
+            let keep = held.iter().filter(|holder| *holder != from).cloned().collect();
+            let fits = matches!(need, Need::Retire { .. }) && is_spare(from, held, context);
+            return fits.then(|| Need::Retire { server: from.clone(), keep });
+        }
+        let is_silent = self.known.silent().any(|silent| silent == to);
+        let takes = !is_silent && !refused.contains(to) && context.takes(to, self.what.size_bytes);
+        let fits = *need == Need::Nothing && takes && is_spare(from, held.iter().chain([to]), context);
+        fits.then(|| Need::Copy { from: [from.clone()].into(), to: to.clone() })
+    }
+
     /// Whether a copy must be made, retired or removed.
     fn is_to_do(&self, need: &Need) -> bool {
         match need {
@@ -435,25 +459,24 @@ impl Repair {
         if let Some(server) = self.known.unread_last_one(&keep) {
             return self.wait_for_turn(Transfer::Verify { server }, context);
         }
-        let (blob, by) = (self.blob(), context.ids.incarnation());
-        context.ask_catalog(Task::Repair(blob), CatalogRequest::Retire { blob, by, server: server.clone(), keep });
+        context.state.outbox.asked.push((self.blob(), RepairStep::Retire { server: server.clone(), keep }));
         self.step = Step::Retiring { server };
         Progress::GoesOn
     }
 
     fn remove(&mut self, server: ServerAddress, context: &mut UpkeepContext<'_>) -> Progress {
-        context.remove(Task::Repair(self.blob()), server.clone(), self.blob());
+        context.state.outbox.removals.entry(server.clone()).or_default().push(self.blob());
         self.step = Step::Removing { server };
         Progress::GoesOn
     }
 
     fn ends(&self, progress: Progress, context: &mut UpkeepContext<'_>) -> Progress {
-        let (blob, by) = (self.blob(), context.ids.incarnation());
+        let told = &mut context.state.outbox.told;
         if !self.known.spoilt().is_empty() {
             let gone = self.known.spoilt().iter().cloned().collect();
-            context.tell_catalog(CatalogRequest::NoteHolders { blob, held: Vec::new(), gone });
+            told.push((self.blob(), RepairStep::Note { held: Vec::new(), gone }));
         }
-        context.tell_catalog(CatalogRequest::ReleaseRepair { blob, by });
+        told.push((self.blob(), RepairStep::Release));
         progress
     }
 }

@@ -2,19 +2,32 @@
 //!
 //! The queue has a fixed capacity. Half of it is reserved for blobs with only one copy left, so that these still fit
 //! when an audit finds very many others. The audit comes back for blobs that did not fit.
+//!
+//! The moves of rebalancing have a queue of their own, which is served while the other one is empty.
 
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::context::UpkeepContext;
-use super::repair::{Next, Progress, Repair};
+use super::Task;
+use super::batch::{Batch, Ended};
+use super::context::{UpkeepContext, UpkeepState};
+use super::repair::Repair;
+use super::throttle::Priority;
 use crate::catalog::{BlobId, HeldBlob, State, VersionRecord};
 use crate::config::UpkeepConfig;
 use crate::inventory::CommittedBlob;
+use crate::inventory::bundle::{MAX_BLOB_BYTES, MAX_BUNDLE_BYTES};
+use crate::placement::balance::Move;
 use crate::time::Instant;
 
-/// About how many of the latest repairs say how long a repair takes.
-const AVERAGE_OF: u32 = 256;
+/// About how many of the latest batches say how long a repair takes.
+const AVERAGE_OF: u32 = 64;
+/// A batch has at most the bytes that the bandwidth allows in this part of a second.
+const BURSTS_PER_SECOND: u64 = 10;
+/// If a batch of this size fails as a whole, there may be millions more that cannot be repaired, so the next one waits.
+const FUTILE_SIZE: usize = 50;
+const FUTILE_PAUSE: Duration = Duration::from_millis(500);
 
 /// A blob that may lack copies.
 #[derive(Debug, Clone)]
@@ -23,21 +36,32 @@ pub(super) struct RepairJob {
     pub(super) size_bytes: u64,
     /// How many servers have confirmed that they hold it.
     pub(super) copies: usize,
+    /// What rebalancing wants, if the blob needs nothing else.
+    pub(super) wanted_move: Option<Move>,
 }
 
 /// The running repairs, and the blobs waiting for repair.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Repairs {
-    under_way: BTreeMap<BlobId, Repair>,
+    batches: BTreeMap<BatchId, Batch>,
+    batches_begun: u64,
+    /// No batch begins before this time.
+    resting_until: Instant,
+    moves: BTreeMap<BlobId, RepairJob>,
     waiting: BTreeMap<Turn, RepairJob>,
     /// The position of each waiting blob in the queue.
     turns: BTreeMap<BlobId, Turn>,
     added: u64,
     /// How many repairs have ended.
     ended: u64,
-    /// How long a repair takes: a moving average.
+    /// How many batches of them have ended.
+    batches_ended: u32,
+    /// How long a batch takes for each of its blobs: a moving average.
     usual: Option<Duration>,
 }
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::api_server) struct BatchId(u64);
 
 /// The order of the repairs: most urgent first, and among equally urgent ones first come, first served.
 type Turn = (Urgency, u64);
@@ -54,7 +78,7 @@ enum Urgency {
 
 impl RepairJob {
     pub(super) fn of(held: &HeldBlob, copies: usize) -> Self {
-        Self { blob: committed(&held.record), size_bytes: size_of(held), copies }
+        Self { blob: committed(&held.record), size_bytes: size_of(held), copies, wanted_move: None }
     }
 
     const fn urgency(&self) -> Urgency {
@@ -81,7 +105,46 @@ pub(super) const fn committed(record: &VersionRecord) -> CommittedBlob {
 
 impl Repairs {
     pub(super) fn under_way(&self) -> usize {
-        self.under_way.len()
+        self.running(false).count()
+    }
+
+    fn running(&self, of_moves: bool) -> impl Iterator<Item = &Repair> {
+        self.batches
+            .values()
+            .filter(move |batch| batch.is_of_moves == of_moves)
+            .flat_map(|batch| batch.repairs.values())
+    }
+
+    fn is_running(&self, blob: BlobId) -> bool {
+        self.batches.values().any(|batch| batch.repairs.contains_key(&blob))
+    }
+
+    /// Whether anything is being repaired or moved.
+    pub(super) fn is_working(&self) -> bool {
+        !self.batches.is_empty()
+    }
+
+    pub(super) fn has_moves(&self) -> bool {
+        !self.moves.is_empty() || self.running(true).next().is_some()
+    }
+
+    pub(super) fn waiting_moves(&self) -> usize {
+        self.moves.len()
+    }
+
+    pub(super) fn bytes_to_move(&self) -> u64 {
+        self.moves.values().map(|job| job.size_bytes).chain(self.running(true).map(Repair::size_bytes)).sum()
+    }
+
+    /// Adds a move, unless its blob is being repaired or waits for that.
+    pub(super) fn add_move(&mut self, job: RepairJob) {
+        if !self.is_running(job.blob.blob) && !self.turns.contains_key(&job.blob.blob) {
+            self.moves.insert(job.blob.blob, job);
+        }
+    }
+
+    pub(super) fn drop_waiting_moves(&mut self) {
+        self.moves.clear();
     }
 
     pub(super) fn waiting(&self) -> usize {
@@ -89,13 +152,13 @@ impl Repairs {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.under_way.is_empty() && self.waiting.is_empty()
+        self.running(false).next().is_none() && self.waiting.is_empty()
     }
 
     /// How many bytes have yet to be copied, as far as is known.
     pub(super) fn bytes_to_copy(&self) -> u64 {
         let waiting = self.waiting.values().map(|job| job.size_bytes);
-        waiting.chain(self.under_way.values().map(Repair::size_bytes)).sum()
+        waiting.chain(self.running(false).map(Repair::size_bytes)).sum()
     }
 
     pub(super) const fn ended(&self) -> u64 {
@@ -116,7 +179,7 @@ impl Repairs {
     /// Adds a blob to the queue, unless it is already there or being repaired. Returns false if the queue is full.
     pub(super) fn add(&mut self, job: RepairJob, config: &UpkeepConfig) -> bool {
         let (blob, urgency) = (job.blob.blob, job.urgency());
-        if self.under_way.contains_key(&blob) {
+        if self.is_running(blob) {
             return true;
         }
         match self.turns.get(&blob) {
@@ -125,53 +188,86 @@ impl Repairs {
             None if self.waiting.len() >= most_of(urgency, config) => return false,
             None => {}
         }
+        self.moves.remove(&blob);
         self.added += 1;
         self.turns.insert(blob, (urgency, self.added));
         self.waiting.insert((urgency, self.added), job);
         true
     }
 
-    /// Starts the most urgent repairs, up to the limit for parallel repairs.
+    pub(super) fn batch(&mut self, id: BatchId) -> Option<&mut Batch> {
+        self.batches.get_mut(&id)
+    }
+
+    /// Moves leave one place free, if there are several, so that a repair need not wait for large ones.
+    fn can_begin(&self, config: &UpkeepConfig) -> bool {
+        if self.waiting.is_empty() {
+            return !self.moves.is_empty() && self.batches.len() < (config.max_repairs - 1).max(1);
+        }
+        self.batches.len() < config.max_repairs
+    }
+
+    /// Starts the most urgent repairs, up to the limit for parallel ones.
     pub(super) fn begin(&mut self, context: &mut UpkeepContext<'_>) {
-        while self.under_way.len() < context.state.config.max_repairs
-            && let Some((_, job)) = self.waiting.pop_first()
-        {
-            let blob = job.blob.blob;
-            self.turns.remove(&blob);
-            self.under_way.insert(blob, Repair::begin(job, context));
+        while self.resting_until <= context.now && self.can_begin(&context.state.config) {
+            let config = &context.state.config;
+            let jobs = if self.waiting.is_empty() {
+                take_batch(&mut self.moves, config)
+            } else {
+                take_batch(&mut self.waiting, config)
+            };
+            jobs.iter().for_each(|job| _ = self.turns.remove(&job.blob.blob));
+            self.batches_begun += 1;
+            let id = BatchId(self.batches_begun);
+            self.batches.insert(id, Batch::begin(Task::Repair(id), jobs, context));
         }
     }
 
-    /// Runs a step of the repair of this blob. If that ends the repair, returns what to do next.
-    pub(super) fn step(
-        &mut self,
-        blob: BlobId,
-        context: &mut UpkeepContext<'_>,
-        step: impl FnOnce(&mut Repair, &mut UpkeepContext<'_>) -> Progress,
-    ) -> Option<Next> {
-        match step(self.under_way.get_mut(&blob)?, context) {
-            Progress::GoesOn => None,
-            Progress::Over(next) => {
-                let took = context.now - self.under_way.remove(&blob)?.began();
-                self.ended += 1;
-                // The plain average at first, so that the very first repair does not count for too much.
-                let of = u32::try_from(self.ended).unwrap_or(u32::MAX).min(AVERAGE_OF);
+    /// Lets the batches go on that are due. Returns the repairs that have ended.
+    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) -> Vec<Ended> {
+        let (now, mut ended) = (context.now, Vec::new());
+        let is_due = |batch: &Batch, free_at| batch.next_deadline(free_at).is_some_and(|at| at <= now);
+        while let Some(batch) = self.batches.values_mut().find(|batch| is_due(batch, context.state.pace.free_at())) {
+            batch.wake(&mut ended, context);
+        }
+        for (_, batch) in self.batches.extract_if(.., |_, batch| batch.repairs.is_empty()) {
+            context.state.throttle.step_ends(now, now - batch.began, Priority::High);
+            if batch.failed >= batch.size.max(FUTILE_SIZE) {
+                self.resting_until = now + FUTILE_PAUSE;
+            }
+            if !batch.is_of_moves {
+                let with_rest = context.state.throttle.free_at().max(now) - batch.began;
+                let took = with_rest / u32::try_from(batch.size).unwrap_or(u32::MAX);
+                self.ended += batch.size as u64;
+                self.batches_ended = self.batches_ended.saturating_add(1);
+                // The plain average at first, so that the very first batch does not count for too much.
+                let of = self.batches_ended.min(AVERAGE_OF);
                 self.usual = Some(self.usual.map_or(took, |usual| usual - usual / of + took / of));
-                Some(next)
             }
         }
+        ended
     }
 
-    /// Returns the first blob whose repair is due.
-    pub(super) fn due(&self, now: Instant, free_at: Instant) -> Option<BlobId> {
-        let is_due = |repair: &Repair| repair.next_deadline(free_at).is_some_and(|at| at <= now);
-        self.under_way.iter().find(|(_, repair)| is_due(repair)).map(|(blob, _)| *blob)
+    /// When a batch goes on, or a new one begins.
+    pub(super) fn next_deadline(&self, state: &UpkeepState) -> Option<Instant> {
+        let running = self.batches.values().filter_map(|batch| batch.next_deadline(state.pace.free_at()));
+        running.chain(self.can_begin(&state.config).then(|| state.throttle.free_at().max(self.resting_until))).min()
     }
+}
 
-    /// When to wake the next repair. `free_at` is when the next transfer may start.
-    pub(super) fn next_deadline(&self, free_at: Instant) -> Option<Instant> {
-        self.under_way.values().filter_map(|repair| repair.next_deadline(free_at)).min()
-    }
+/// Takes the first job of a queue. If its blob is small, other small ones that are as urgent come with it.
+fn take_batch<K: Ord>(queue: &mut BTreeMap<K, RepairJob>, config: &UpkeepConfig) -> Vec<RepairJob> {
+    let Some((_, first)) = queue.pop_first() else { return Vec::new() };
+    // The other half of a bundle is for names and metadata.
+    let most_bytes = (config.repair_bytes_per_second / BURSTS_PER_SECOND).min(MAX_BUNDLE_BYTES as u64 / 2);
+    let (urgency, mut bytes) = (first.urgency(), first.size_bytes);
+    let more = if bytes <= MAX_BLOB_BYTES { config.page - 1 } else { 0 };
+    let others = queue.extract_if(.., |_, job| {
+        let fits = job.urgency() == urgency && job.size_bytes <= MAX_BLOB_BYTES && bytes + job.size_bytes <= most_bytes;
+        bytes += if fits { job.size_bytes } else { 0 };
+        fits
+    });
+    core::iter::once(first).chain(others.take(more).map(|(_, job)| job)).collect()
 }
 
 /// How many blobs may wait before the queue is full for this urgency.
@@ -191,7 +287,7 @@ mod tests {
     fn job(number: u8, copies: usize) -> RepairJob {
         let blob = BlobId::from_bytes([number; 16]);
         let blob = CommittedBlob { blob, version: Version::FIRST, written: WallTime::EPOCH };
-        RepairJob { blob, size_bytes: 10, copies }
+        RepairJob { blob, size_bytes: 10, copies, wanted_move: None }
     }
 
     fn order(repairs: &Repairs) -> alloc::vec::Vec<u8> {

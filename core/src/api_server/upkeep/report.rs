@@ -5,6 +5,7 @@ use core::fmt;
 use core::num::NonZeroU64;
 use core::time::Duration;
 
+use crate::catalog::upkeep::MoveProgress;
 use crate::time::Instant;
 
 /// The copies of the blobs of all versions.
@@ -71,6 +72,51 @@ pub struct Backlog {
     /// About how long that takes. `None` before a repair has ended, and while there are more blobs that nobody has
     /// counted.
     pub time: Option<Duration>,
+}
+
+/// How evenly the disks of the cluster are filled. The figures are a few seconds old.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Rebalancing {
+    pub state: RebalancingState,
+    /// How full the emptiest file system is, with all that is on it.
+    pub emptiest_percent: u64,
+    /// The same for the fullest one.
+    pub fullest_percent: u64,
+    /// The progress of whichever API server moves the copies.
+    pub progress: MoveProgress,
+    /// The bytes that this API server has moved since its start.
+    pub own_moved_bytes: u64,
+}
+
+/// What rebalancing does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RebalancingState {
+    /// The disks are about equally full.
+    Even,
+    /// Copies are being moved, or their space has yet to come back.
+    Moving,
+    /// The disks are uneven, but repairs come first, or the catalog cannot be relied on.
+    Waiting,
+    /// The disks are uneven, but no copy can move.
+    Limited,
+    /// An operator has paused it.
+    Paused,
+}
+
+impl RebalancingState {
+    /// The name in lower case.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Even => "even",
+            Self::Moving => "moving",
+            Self::Waiting => "waiting",
+            Self::Limited => "limited",
+            Self::Paused => "paused",
+        }
+    }
 }
 
 /// Copies of blobs that the catalog has never known as a version. They are kept for some time, because the catalog may
@@ -155,26 +201,4 @@ pub struct LifecyclePass {
     pub failed: u64,
     /// Whether everything that was due was removed.
     pub is_complete: bool,
-}
-
-impl Tally {
-    /// Takes back what [`count`](Self::count) has added for these values.
-    pub(super) fn uncount(&mut self, copies: usize, wanted: usize, awaits_others: bool) {
-        self.blobs -= 1;
-        self.by_copies.entry(copies).and_modify(|blobs| *blobs -= 1);
-        self.by_copies.retain(|_, blobs| *blobs > 0);
-        self.short -= u64::from(copies < wanted);
-        self.without_copy -= u64::from(copies == 0);
-        self.awaited -= u64::from(copies < wanted && awaits_others);
-    }
-
-    /// Counts a blob with `copies` copies on live servers, out of `wanted`. `awaits_others` says whether silent servers
-    /// may have more.
-    pub(super) fn count(&mut self, copies: usize, wanted: usize, awaits_others: bool) {
-        self.blobs += 1;
-        *self.by_copies.entry(copies).or_default() += 1;
-        self.short += u64::from(copies < wanted);
-        self.without_copy += u64::from(copies == 0);
-        self.awaited += u64::from(copies < wanted && awaits_others);
-    }
 }

@@ -13,6 +13,8 @@
 //! | settling    | the catalog has settled the blobs        | resting                                              |
 //! | any         | the catalog fails                        | resting                                              |
 //!
+//! Each data server has a lease of its own, so several API servers sweep different ones.
+//!
 //! To settle a blob means that the catalog makes it garbage unless a version uses it. It can then no longer be
 //! committed. Only blobs of this catalog are settled, that is, blobs whose uploader is registered in it; this server
 //! registers before each sweep. If a blob was a version once and is garbage now, the catalog records its holder, and
@@ -34,10 +36,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use serde_json::json;
+
 use super::Task;
 use super::context::UpkeepContext;
 use super::foreign::Foreign;
+use super::leases::{Duty, Turn};
 use super::report::{ForeignCopies, SetAside};
+use super::throttle::{Priority, least_period};
 use crate::address::ServerAddress;
 use crate::catalog::stale::CatalogId;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate};
@@ -60,8 +66,17 @@ pub(super) struct Sweep {
     /// The server being swept, and the blob after which to continue.
     at: Option<(ServerAddress, Option<BlobId>)>,
     servers: BTreeSet<ServerAddress>,
+    /// The server whose last page was listed, until its findings are complete.
+    ending: Option<ServerAddress>,
+    /// What the leases have said during the present page.
+    turns: Vec<(ServerAddress, Turn)>,
     /// When the next sweep of all servers starts. It waits for a running one to finish.
     all_at: Instant,
+    /// When the last one started.
+    all_began: Instant,
+    page_began: Instant,
+    /// How many blobs the last or running sweep has met on each server.
+    listed: BTreeMap<ServerAddress, u64>,
     /// The blobs that were set aside on each server.
     set_aside: BTreeMap<ServerAddress, SetAside>,
     foreign: Foreign,
@@ -100,6 +115,11 @@ impl Sweep {
             at: None,
             servers: BTreeSet::new(),
             all_at: first_at,
+            all_began: first_at,
+            page_began: first_at,
+            ending: None,
+            turns: Vec::new(),
+            listed: BTreeMap::new(),
             set_aside: BTreeMap::new(),
             foreign: Foreign::default(),
             measured: BTreeMap::new(),
@@ -114,8 +134,46 @@ impl Sweep {
     /// When to wake this task next.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let Step::Resting { until } = self.step else { return None };
-        let is_asked_for = self.at.is_some() || !self.servers.is_empty();
-        Some(if is_asked_for { until } else { until.max(self.all_at) })
+        let is_asked_for =
+            self.at.is_some() || !self.servers.is_empty() || self.ending.is_some() || !self.turns.is_empty();
+        // The questions for sizes must not pile up.
+        self.measured.is_empty().then(|| if is_asked_for { until } else { until.max(self.all_at) })
+    }
+
+    /// The lease on the sweep of this server says what to do. That is done between two pages.
+    pub(super) fn turn(&mut self, server: ServerAddress, turn: Turn) {
+        self.turns.push((server, turn));
+    }
+
+    /// Leaves the findings of a finished sweep for other API servers, and takes over theirs.
+    fn share(&mut self, context: &mut UpkeepContext<'_>) {
+        if self.ending.is_none() && self.turns.is_empty() {
+            return;
+        }
+        if let Some(server) = self.ending.take() {
+            let SetAside { copies, bytes } = self.set_aside.get(&server).copied().unwrap_or_default();
+            let findings = json!([self.listed.get(&server), copies, bytes, self.foreign.on(&server)]);
+            context.pass_ends(&Duty::Sweep(server), Some(findings));
+        }
+        for (server, turn) in core::mem::take(&mut self.turns) {
+            self.at.take_if(|(at, _)| *at == server);
+            match turn {
+                Turn::Wait => {}
+                Turn::Resume => self.look_at(server),
+                Turn::Adopt { findings, .. } => {
+                    let [listed, copies, bytes, foreign] = serde_json::from_value(findings).unwrap_or([0; 4]);
+                    self.listed.insert(server.clone(), listed);
+                    self.set_aside.insert(server.clone(), SetAside { copies, bytes });
+                    self.foreign.adopt(server, foreign);
+                }
+            }
+        }
+        self.all_at = self.all_at.max(self.all_began + self.period(context));
+    }
+
+    /// The time from one sweep of all servers to the next.
+    fn period(&self, context: &UpkeepContext<'_>) -> Duration {
+        context.state.config.garbage_age.max(least_period(self.listed.values().sum()))
     }
 
     /// Continues if the deadline has passed.
@@ -123,11 +181,15 @@ impl Sweep {
         if self.next_deadline().is_none_or(|at| at > context.now) {
             return;
         }
+        self.share(context);
+        self.page_began = context.now;
         // A new sweep starts only after the running one has covered all servers, however long that takes.
         if self.all_at <= context.now && self.at.is_none() && self.servers.is_empty() {
             self.servers.extend(context.servers().map(|(server, _)| server.clone()));
             self.set_aside.retain(|server, _| context.live(server).is_some());
             self.foreign.retain(|server| context.live(server).is_some());
+            self.listed.retain(|server, _| context.live(server).is_some());
+            self.all_began = context.now;
             self.all_at = context.now + context.state.config.garbage_age;
             self.uploaders = None;
         }
@@ -155,6 +217,9 @@ impl Sweep {
                 self.rest(context);
             }
             Some((server, after)) if context.is_asked(&server) => {
+                if after.is_none() {
+                    context.pass_begins(Duty::Sweep(server.clone()), self.period(context) / 2);
+                }
                 context.list_blobs(Task::Sweep, server.clone(), after);
                 self.at = Some((server, after));
                 self.step = Step::Listing;
@@ -166,16 +231,24 @@ impl Sweep {
     /// The data server has returned a page of its blobs.
     pub(super) fn listed(&mut self, outcome: Result<InventoryPage, TransferFailure>, context: &mut UpkeepContext<'_>) {
         let Some((server, after)) = self.at.take() else { return self.rest(context) };
-        let Ok(page) = outcome else { return self.rest(context) };
+        let Ok(page) = outcome else {
+            context.pass_ends(&Duty::Sweep(server), None);
+            return self.rest(context);
+        };
         if after.is_none() {
             self.set_aside.remove(&server);
+            self.listed.remove(&server);
             self.foreign.begin(&server);
         }
         let foreign = page.blobs.iter().filter(|entry| self.is_foreign(entry, context)).count();
         self.foreign.add(&server, foreign);
-        match page.next {
-            Some(next) => self.at = Some((server.clone(), Some(next))),
-            None => self.foreign.end(&server),
+        *self.listed.entry(server.clone()).or_default() += page.blobs.len() as u64;
+        if page.next.is_some() {
+            self.at = Some((server.clone(), page.next));
+            context.pass_advances(&Duty::Sweep(server.clone()));
+        } else {
+            self.foreign.end(&server);
+            self.ending = Some(server.clone());
         }
         let belongs = |blob: &BlobId| self.uploaders.as_ref().is_some_and(|known| known.contains(&blob.uploader()));
         let set_aside_for = set_aside_for(&server, context);
@@ -204,7 +277,8 @@ impl Sweep {
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) {
-        let until = context.rested(outcome.is_err());
+        let until =
+            if outcome.is_ok() { context.rest_after(self.page_began, Priority::Low) } else { context.rested(true) };
         match (core::mem::replace(&mut self.step, Step::Resting { until }), outcome) {
             (Step::Judging { server, mut others }, Ok(CatalogAnswer::Settled(fates))) => {
                 for (blob, fate) in fates {
@@ -262,7 +336,8 @@ impl Sweep {
     /// Records in the catalog that this server holds the blobs. Blobs that belong to no version become garbage.
     fn settle(&mut self, server: ServerAddress, blobs: Vec<BlobId>, context: &mut UpkeepContext<'_>) {
         if blobs.is_empty() {
-            return self.rest(context);
+            self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Low) };
+            return;
         }
         context.ask_catalog(Task::Sweep, CatalogRequest::Settle { blobs, held_on: Some(server) });
         self.step = Step::Settling;

@@ -71,6 +71,10 @@ pub static ROUTES: &[Route] = &[
         .with(&[("after", "`next` of the page before.")]),
     route("POST", "/cluster/{server}/forget", Right::OperatorAlways, "forget", Maintenance, Base)
         .told("End the membership of a data server, whatever it has", &[(200, "`{not_told}`"), IS_LIVE]),
+    route("POST", "/rebalancing/pause", Right::OperatorAlways, "rebalancing", Rebalancing, Catalog)
+        .told("Pause the moving of copies to emptier disks", &[(204, "All API servers follow within 5 s.")]),
+    route("DELETE", "/rebalancing/pause", Right::OperatorAlways, "rebalancing", Rebalancing, Catalog)
+        .told("Resume the moving of copies to emptier disks", &[(204, "All API servers follow within 5 s.")]),
 
     route("GET", "/buckets", Right::Operator, "buckets", Buckets, Catalog)
         .told("List the buckets", &[(200, "`{buckets: [{name, old_versions, public}]}`, or `[{name, objects, bytes, quota}]`.")])

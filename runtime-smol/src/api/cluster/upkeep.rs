@@ -1,6 +1,6 @@
-//! How many copies the stored blobs have, as counted by this API server.
+//! How many copies the stored blobs have, and how evenly they lie.
 
-use lode_core::api_server::upkeep::report::{Audited, Backlog, SetAside as Reported, UpkeepReport};
+use lode_core::api_server::upkeep::report::{Audited, Backlog, Rebalancing, SetAside as Reported, UpkeepReport};
 use lode_core::time::Instant;
 use serde::Serialize;
 
@@ -16,6 +16,17 @@ pub(super) struct Upkeep {
     counting: Option<u64>,
     repair: Repair,
     set_aside: SetAside,
+    /// `None` in the first seconds.
+    rebalancing: Option<Balance>,
+}
+
+#[derive(Debug, Serialize)]
+struct Balance {
+    state: &'static str,
+    emptiest_percent: u64,
+    fullest_percent: u64,
+    moved_bytes: u64,
+    left_bytes: u64,
 }
 
 /// Copies that the catalog has never known as part of a version.
@@ -66,7 +77,7 @@ struct Repair {
 
 impl Upkeep {
     /// Converts the report as of `now`.
-    pub(super) fn of(report: &UpkeepReport, backlog: Backlog, now: Instant) -> Self {
+    pub(super) fn of(report: &UpkeepReport, backlog: Backlog, rebalancing: Option<Rebalancing>, now: Instant) -> Self {
         let counters = report.counters;
         let Reported { copies, bytes } = report.set_aside;
         Self {
@@ -87,6 +98,15 @@ impl Upkeep {
                 garbage_removed: counters.garbage_removed,
             },
             set_aside: SetAside { copies, bytes },
+            rebalancing: rebalancing.map(
+                |Rebalancing { state, emptiest_percent, fullest_percent, progress, .. }| Balance {
+                    state: state.as_str(),
+                    emptiest_percent,
+                    fullest_percent,
+                    moved_bytes: progress.moved_bytes,
+                    left_bytes: progress.left_bytes,
+                },
+            ),
         }
     }
 }

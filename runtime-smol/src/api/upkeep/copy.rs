@@ -20,14 +20,14 @@ use crate::http::deadline::Deadline;
 use crate::pieces::PieceRoom;
 
 /// The minimum time limit for the target to sync what it has received, whatever its length.
-const SYNC_PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const SYNC_PATIENCE: Duration = Duration::from_secs(60);
 
 /// A blob that is being read, with the details that its holder has sent.
-struct Source {
+pub(crate) struct Source {
     response: Response,
-    size_bytes: u64,
-    checksum: Checksum,
-    notes: Notes,
+    pub(crate) size_bytes: u64,
+    pub(crate) checksum: Checksum,
+    pub(crate) notes: Notes,
     hasher: blake3::Hasher,
     left_bytes: u64,
     deadline: Deadline,
@@ -35,7 +35,7 @@ struct Source {
 }
 
 /// Why a blob could not be read completely.
-enum SourceFault {
+pub(crate) enum SourceFault {
     /// The server has no copy, or a damaged one.
     NoSoundOne,
     /// The server failed.
@@ -53,13 +53,10 @@ pub(super) async fn copy_blob(
     read_bytes: &mut u64,
 ) -> CopyOutcome {
     let name = blob.blob.name();
-    let mut source = match open(client, &name, from, patience).await {
+    let mut source = match Source::open(client, blob, from, patience).await {
         Ok(source) => source,
         Err(fault) => return fault.into(),
     };
-    // Send a label only with a description. A blob from before descriptions existed has none, and neither does its
-    // copy.
-    source.notes.label = source.notes.description.as_ref().map(|_| blob.label());
     let (target, headers): (_, Vec<_>) = (target_of(&name), source.notes.to_headers().collect());
     let mut request = Request::new(Method::Put, &target).head_limit(patience.max(SYNC_PATIENCE));
     for (name, value) in &headers {
@@ -141,13 +138,26 @@ async fn open(
 }
 
 impl Source {
-    const fn read_bytes(&self) -> u64 {
+    /// Begins to read a blob. Its notes are those for a new copy.
+    pub(crate) async fn open(
+        client: &HttpClient,
+        blob: &CommittedBlob,
+        from: &ServerAddress,
+        patience: Duration,
+    ) -> Result<Self, SourceFault> {
+        let mut source = open(client, &blob.blob.name(), from, patience).await?;
+        // A blob from before descriptions existed has no label, and neither does its copy.
+        source.notes.label = source.notes.description.as_ref().map(|_| blob.label());
+        Ok(source)
+    }
+
+    pub(crate) const fn read_bytes(&self) -> u64 {
         self.size_bytes.saturating_sub(self.left_bytes)
     }
 
     /// Reads the next piece and returns its length, or `None` at the end. The last piece is returned only if the whole
     /// blob matches its checksum.
-    async fn next(&mut self, piece: &mut [u8]) -> Result<Option<usize>, SourceFault> {
+    pub(crate) async fn next(&mut self, piece: &mut [u8]) -> Result<Option<usize>, SourceFault> {
         if self.left_bytes == 0 {
             return Ok(None);
         }

@@ -18,7 +18,7 @@ use crate::http::client::{HttpClient, Request};
 use crate::http::deadline::Deadline;
 
 /// The longest accepted response, in bytes. It has up to 1,000 lines, one per blob, of less than 100 bytes each.
-const ANSWER_BYTES: usize = 128 * 1024;
+pub(super) const ANSWER_BYTES: usize = 128 * 1024;
 
 /// The longest accepted list of versions, in bytes. Each version has a key and metadata, in which each byte may be
 /// encoded as three.
@@ -123,7 +123,7 @@ pub(crate) async fn exchange_former(
 }
 
 /// Sends the request and returns the body of the response. The time limit applies to both together.
-async fn ask(
+pub(super) async fn ask(
     client: &HttpClient,
     server: &ServerAddress,
     question: Request<'_>,
@@ -133,7 +133,7 @@ async fn ask(
 }
 
 /// Like [`ask`], with a limit for the length of the response.
-async fn ask_for(
+pub(super) async fn ask_for(
     client: &HttpClient,
     server: &ServerAddress,
     question: Request<'_>,
@@ -151,6 +151,6 @@ async fn ask_for(
 }
 
 /// Treat an invalid response like no response.
-fn nonsense(error: &impl ToString) -> TransferFailure {
+pub(super) fn nonsense(error: &impl ToString) -> TransferFailure {
     TransferFailure::BrokenOff { reason: format!("its answer is invalid: {}", error.to_string()) }
 }

@@ -1,5 +1,7 @@
 //! Tests with two real data servers in this process.
 
+mod batches;
+
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,7 +12,8 @@ use lode_core::inventory::{CommittedBlob, Notes};
 use lode_core::time::WallTime;
 use lode_core::transfer::TransferFailure;
 
-use super::{ask_held, copy_blob, list_blobs, verify_blob};
+use super::copy::copy_blob;
+use super::{ask_held, list_blobs, verify_blob};
 use crate::data::tests::Server;
 use crate::http::client::{ClientLimits, HttpClient, Request, Response};
 

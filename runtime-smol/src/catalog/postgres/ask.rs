@@ -210,6 +210,7 @@ pub(super) async fn carry_out_unmarked(
         CatalogRequest::Uploaders => identity::uploaders(session).await,
         CatalogRequest::Renumber { path, version, number } => restore::renumber(session, path, *version, *number).await,
         CatalogRequest::Renew { id } => identity::renew(session, *id).await,
+        CatalogRequest::Upkeep(request) => super::upkeep::answer(session, request).await,
         CatalogRequest::ReportSick { by, servers, lasting } => {
             run(session, records::report_sick(*by, servers, *lasting)).await
         }
@@ -260,6 +261,7 @@ fn effect_of(request: &CatalogRequest) -> Effect {
         | CatalogRequest::NoteRemoved { .. }
         | CatalogRequest::ForgetGarbage { .. }
         | CatalogRequest::ExpireTombstones { .. }
+        | CatalogRequest::Upkeep(_)
         | CatalogRequest::ClaimRepair { .. }
         | CatalogRequest::ReleaseRepair { .. }
         | CatalogRequest::SetBucket { .. }

@@ -89,6 +89,7 @@ pub(super) const fn way_of(request: &CatalogRequest) -> Way {
         | CatalogRequest::FormerIds
         | CatalogRequest::Uploaders
         | CatalogRequest::Renumber { .. }
+        | CatalogRequest::Upkeep(_)
         | CatalogRequest::ReportSick { .. }
         | CatalogRequest::Renew { .. }
         | CatalogRequest::Clear { .. }
@@ -113,6 +114,7 @@ pub(super) fn rows_of(write: &CatalogRequest) -> usize {
         CatalogRequest::ForgetGarbage { limit, .. }
         | CatalogRequest::Clear { limit }
         | CatalogRequest::ClearLater { limit, .. } => (*limit).max(1),
+        CatalogRequest::Upkeep(request) => super::upkeep::rows_of(request),
         CatalogRequest::CompareVersions { versions } => versions.len().max(1),
         CatalogRequest::ExpireTombstones { paths, .. } => paths.len().max(1),
         CatalogRequest::DeleteBucket { .. } => KEYS_CLEARED_AT_A_TIME,
@@ -242,6 +244,7 @@ pub(super) fn carry_out_unmarked(
         CatalogRequest::Uploaders => identity::uploaders(connection),
         CatalogRequest::Renumber { path, version, number } => commit::renumber(connection, path, *version, *number),
         CatalogRequest::Renew { id } => identity::renew(connection, now, *id),
+        CatalogRequest::Upkeep(request) => super::upkeep::answer(connection, now, request),
         CatalogRequest::ReportSick { by, servers, lasting } => {
             run(connection, now, records::report_sick(*by, servers, *lasting))
         }

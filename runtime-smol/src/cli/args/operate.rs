@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Command, FromArgMatches as _};
+use clap::{Args, Command, FromArgMatches as _, ValueEnum};
 use humantime::Duration;
 use lode_core::address::ServerAddress;
 
@@ -61,6 +61,31 @@ pub(in crate::cli) struct ForgetArgs {
 
     #[command(flatten)]
     pub(in crate::cli) output: OutputArgs,
+}
+
+/// Pause or resume the moving of copies from full disks to empty ones
+///
+/// Rebalancing starts by itself when disks are unequally full, and `lode status` shows its progress. A pause holds for all API
+/// servers, also after restarts. Repairs and drains go on. This needs an access key that may do everything.
+#[derive(Debug, Args)]
+#[command(after_help = REBALANCE_EXAMPLES, after_long_help = format!("{REBALANCE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(in crate::cli) struct RebalanceArgs {
+    /// What to do
+    pub(in crate::cli) action: RebalanceAction,
+
+    #[command(flatten)]
+    pub(in crate::cli) cluster: ClusterArgs,
+
+    #[command(flatten)]
+    pub(in crate::cli) output: OutputArgs,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(in crate::cli) enum RebalanceAction {
+    /// Begin no more moves
+    Pause,
+    /// End the pause
+    Resume,
 }
 
 /// Check all data on data servers for damage, now
@@ -158,6 +183,12 @@ impl RouteArgs {
 const FORGET_EXAMPLES: &str = "\
 Examples:
   lode forget 10.0.0.11:7501 --server 10.0.0.1:7401 --key-file admin.key
+";
+
+const REBALANCE_EXAMPLES: &str = "\
+Examples:
+  lode rebalance pause
+  lode rebalance resume --server 10.0.0.1:7401 --key-file admin.key
 ";
 
 const SCRUB_EXAMPLES: &str = "\

@@ -70,6 +70,13 @@ pub(in crate::cli) struct DataTlsArgs {
 
     #[command(flatten)]
     mode: TlsModeArgs,
+
+    /// Fetch copies over TLS from the data servers whose certificate one of the CAs in this file has signed
+    ///
+    /// The file has the certificates of the CAs in PEM; `system` stands for those that this machine trusts. This also needs a
+    /// cluster key. Without this option, the copies for a server with a certificate pass through an API server.
+    #[arg(id = "tls-ca", long = "tls-ca", value_name = "FILE", value_parser = trust_parser())]
+    pub(in crate::cli) ca: Option<Trust>,
 }
 
 #[derive(Debug, Clone, Copy, Args)]

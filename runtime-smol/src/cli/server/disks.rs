@@ -48,6 +48,9 @@ pub(super) fn bind(args: &ServerArgs, settings: &Settings, process: &Process) ->
     if let Some(tls) = settings.cluster.as_ref().and_then(|cluster| cluster.tls.clone()) {
         disks = disks.tls(tls);
     }
+    if let Some(trust) = &args.tls.ca {
+        disks = disks.trust(trust.clone());
+    }
     if let Some(machine) = &args.machines.machine {
         disks = disks.machine(machine.clone());
     }

@@ -15,6 +15,16 @@ pub(super) struct Upkeep {
     /// Zero from older servers that set nothing aside.
     #[serde(default)]
     set_aside: SetAside,
+    rebalancing: Option<Rebalancing>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Rebalancing {
+    state: String,
+    emptiest_percent: u64,
+    fullest_percent: u64,
+    moved_bytes: u64,
+    left_bytes: u64,
 }
 
 /// Copies of which the catalog does not know whether they ever belonged to a version.
@@ -71,9 +81,10 @@ pub(super) struct Losses {
 }
 
 impl Upkeep {
-    /// Renders one line each for the last count of copies, for repairs in progress, and for data that was set aside.
+    /// Renders one line each for the last count of copies, for repairs in progress, for uneven disks, and for data that was set aside.
     pub(super) fn render(&self, losses: Losses, colours: bool) -> String {
-        let Self { wanted, counted, counting, repair, set_aside } = self;
+        let Self { wanted, counted, counting, repair, set_aside, rebalancing } = self;
+        let rebalancing = rebalancing.as_ref().map(|rebalancing| rebalancing.render(colours)).unwrap_or_default();
         let copies = match (counted, counting) {
             (Some(counted), _) => counted.render(*wanted, *counting, losses, colours),
             (None, Some(blobs)) => format!("being counted, {blobs} versions so far"),
@@ -86,7 +97,22 @@ impl Upkeep {
                 format!("set aside    {copies} copies ({}) that belong to no known version\n", size(*bytes))
             }
         };
-        format!("copies       {copies}\nrepair       {repair}\n{set_aside}")
+        format!("copies       {copies}\nrepair       {repair}\n{rebalancing}{set_aside}")
+    }
+}
+
+impl Rebalancing {
+    fn render(&self, colours: bool) -> String {
+        let Self { state, emptiest_percent, fullest_percent, moved_bytes, left_bytes } = self;
+        let doing = match state.as_str() {
+            "even" => return String::new(),
+            "paused" => Tone::Doubtful.paint("paused until `lode rebalance resume`", colours),
+            "limited" => "no copy can move to the emptier ones".to_owned(),
+            "moving" if *left_bytes == 0 => format!("{} moved, their space is being freed", size(*moved_bytes)),
+            "moving" => format!("{} moved, about {} to go", size(*moved_bytes), size(*left_bytes)),
+            _ => format!("about {} wait to be moved", size(*left_bytes)),
+        };
+        format!("rebalancing  disks are {emptiest_percent} to {fullest_percent} % full: {doing}\n")
     }
 }
 

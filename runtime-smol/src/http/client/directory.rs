@@ -32,7 +32,7 @@ impl Directory {
     }
 
     /// The host and port to connect to for this server.
-    pub(super) fn endpoint(&self, server: &ServerAddress) -> Result<ServerAddress, ClientError> {
+    pub(crate) fn endpoint(&self, server: &ServerAddress) -> Result<ServerAddress, ClientError> {
         let Some(disk) = server.disk() else { return Ok(server.clone()) };
         self.0.read().unwrap_or_else(PoisonError::into_inner).get(&disk).cloned().ok_or_else(|| {
             let unknown = io::Error::new(io::ErrorKind::NotFound, "it is not known which machine has this disk");

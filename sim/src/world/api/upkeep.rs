@@ -3,6 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use lode_core::api_server::messages::ApiEffect;
 use lode_core::api_server::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepInput};
 use lode_core::catalog::VersionLabel;
 use lode_core::data_server::messages::{DataOperation, DataResponse};
@@ -68,12 +69,33 @@ impl World<'_> {
                     all.insert(copy, copying);
                 }
             }
+            UpkeepEffect::CopyMany { copy, blobs, from, to, patience } => {
+                for (copy, blob) in self.split(asker.node, copy, blobs.len()).into_iter().zip(blobs) {
+                    self.carry_out_upkeep(
+                        asker,
+                        UpkeepEffect::Copy { copy, blob, from: from.clone(), to: to.clone(), patience },
+                    );
+                }
+            }
+            UpkeepEffect::RemoveMany { removal, server, blobs, patience } => {
+                for (removal, blob) in self.split(asker.node, removal, blobs.len()).into_iter().zip(blobs) {
+                    self.carry_out_api(
+                        asker.node,
+                        ApiEffect::Remove { removal, server: server.clone(), name: blob.name(), patience },
+                    );
+                }
+            }
             UpkeepEffect::Verify { verify, blob, server, patience } => {
                 let (name, target) = (self.blob_id(blob.blob), self.owner_of(&server));
                 let ask = Ask::Get { name, selection: Selection::default() };
                 self.open_exchange(asker, target, ask, Owner::Upkeep(Keeping::Verify(verify)), Some(patience));
             }
         }
+    }
+
+    fn split(&mut self, node: Node, effect: OperationId, count: usize) -> Vec<OperationId> {
+        let slot = self.slot(node);
+        self.apis.get_mut(slot).map(|api| api.batches.split(effect, count)).unwrap_or_default()
     }
 
     fn ask_data_server(

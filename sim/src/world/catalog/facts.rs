@@ -1,6 +1,7 @@
 //! Records in the history what the catalog did.
 
 use lode_core::address::ServerAddress;
+use lode_core::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Garbage, Key, State, Written};
 
 use super::Claim;
@@ -44,6 +45,20 @@ impl World<'_> {
                     before.for_each(|(_, claim)| claim.released = true);
                     catalog.claims.insert((*blob, *by), claim);
                 }
+            }
+            (
+                CatalogRequest::Upkeep(UpkeepRequest::Repairs { by, steps }),
+                CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers)),
+            ) => {
+                for ((blob, step), answer) in steps.iter().zip(answers) {
+                    self.note_transaction(&step.clone().request(*blob, *by), answer);
+                }
+            }
+            (_, CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Done { .. }))) => self.hit(Point::UpkeepAdopts),
+            (_, CatalogAnswer::Upkeep(UpkeepAnswer::Rebalancing { holder: Some((_, progress)), .. }))
+                if progress.moved_bytes > 0 =>
+            {
+                self.hit(Point::UpkeepRebalances)
             }
             (CatalogRequest::ReleaseRepair { blob, by }, _) => {
                 let claims = self.catalog.as_mut().map(|catalog| &mut catalog.claims);
@@ -103,6 +118,7 @@ impl World<'_> {
                 | CatalogRequest::FormerIds
                 | CatalogRequest::Uploaders
                 | CatalogRequest::Renumber { .. }
+                | CatalogRequest::Upkeep(_)
                 | CatalogRequest::ReportSick { .. }
                 | CatalogRequest::Clear { .. }
                 | CatalogRequest::ClearLater { .. }

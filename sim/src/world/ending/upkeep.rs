@@ -26,11 +26,12 @@ use lode_core::data_server::messages::{DataOperation, ScrubCommand};
 use lode_core::time::Instant;
 use lode_core::wire::DiskTrouble;
 
+use super::balance::LONGEST_REBALANCING;
 use crate::coverage::Point;
 use crate::history::NameId;
 use crate::node::Node;
 use crate::plan::kind::Kind;
-use crate::plan::{Cluster, UpkeepSetup};
+use crate::plan::{Action, Cluster, UpkeepSetup};
 use crate::world::World;
 
 /// More than the writes at the end of a run store.
@@ -87,7 +88,14 @@ impl World<'_> {
         if !self.history.outside.is_empty() && !self.complaints_of_core().is_empty() {
             self.lacked_copies_at = Some(self.now);
         }
-        self.now >= since + self.longest_upkeep() || (self.all_is_scrubbed(since) && self.complaints().is_empty())
+        let limit = since + self.longest_upkeep();
+        if self.complaint_of_balance().is_some() {
+            self.uneven_at = self.now;
+            return self.now >= limit + LONGEST_REBALANCING;
+        }
+        // The last moves need their time, too.
+        let limit = (self.uneven_at + self.longest_upkeep()).clamp(limit, limit + LONGEST_REBALANCING);
+        self.now >= limit || (self.all_is_scrubbed(since) && self.complaints().is_empty())
     }
 
     fn scrub_everybody(&mut self) {
@@ -113,7 +121,8 @@ impl World<'_> {
         }
         self.hit(Point::CheckedUpkeep);
         self.check_repair_time(self.kept_up_since.unwrap_or(self.now));
-        let complaints = self.complaints();
+        let mut complaints = self.complaints();
+        complaints.extend(self.complaint_of_balance());
         if complaints.is_empty() && self.history.outside.is_empty() {
             self.check_recovery();
         }
@@ -134,6 +143,10 @@ impl World<'_> {
     /// intact one, perhaps on the same disk.
     pub(super) fn has_room(&self) -> bool {
         let Cluster { disk_bytes, reserve_bytes, .. } = self.plan.cluster;
+        let sizes = self.plan.operations.iter().filter_map(|operation| {
+            if let Action::ResizeDisk { total_bytes } = operation.action { Some(total_bytes) } else { None }
+        });
+        let disk_bytes = sizes.fold(disk_bytes, u64::min);
         let rots = self.plan.faults.iter().any(|fault| fault.kind.kind() == Kind::BitRot);
         self.put_bytes() * if rots { 2 } else { 1 } + reserve_bytes + FINAL_BYTES <= disk_bytes
     }

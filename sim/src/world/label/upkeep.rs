@@ -19,6 +19,8 @@ pub(super) fn input(input: &UpkeepInput) -> String {
             CopyOutcome::SourceFailed(failure) => format!("not copied: the source {failure}"),
             CopyOutcome::TargetFailed(failure) => format!("not copied: the target {failure}"),
         },
+        UpkeepInput::CopiedMany { outcomes, .. } => format!("the copies have ended: {outcomes:?}"),
+        UpkeepInput::RemovedMany { outcomes, .. } => format!("the removals have ended: {outcomes:?}"),
         UpkeepInput::Transferred { bytes, .. } => format!("{bytes} bytes were read"),
         UpkeepInput::ListedVersions { outcome: Ok(page), .. } => format!("there are {} versions", page.blobs.len()),
         UpkeepInput::ListedVersions { outcome: Err(failure), .. } => format!("versions not sent: it {failure}"),
@@ -40,6 +42,10 @@ pub(super) fn effect(effect: &UpkeepEffect) -> String {
         UpkeepEffect::ListBlobs { server, .. } => format!("ask {server} for its blobs"),
         UpkeepEffect::ListVersions { server, .. } => format!("ask {server} for the versions of its blobs"),
         UpkeepEffect::Copy { blob, from, to, .. } => format!("copy {} from {from} to {to}", blob.blob),
+        UpkeepEffect::CopyMany { blobs: many, from, to, .. } => {
+            format!("copy {} from {from} to {to}", blobs(ids(many)))
+        }
+        UpkeepEffect::RemoveMany { blobs: many, server, .. } => format!("remove {} from {server}", blobs(many.iter())),
         UpkeepEffect::ExchangeCommits { server, commits, .. } => {
             format!("send {server} these commits: {}", blobs(commits.iter()))
         }

@@ -88,6 +88,7 @@ pub(crate) fn catalog_request(request: &CatalogRequest) -> String {
         CatalogRequest::Uploaders => "the registered uploaders".to_owned(),
         CatalogRequest::Renumber { path, version, number } => format!("{path}: version {version} becomes {number}"),
         CatalogRequest::Renew { id } => format!("renew as {id}"),
+        CatalogRequest::Upkeep(request) => format!("{request:?}"),
         CatalogRequest::ReportSick { servers, .. } => format!("report {} sick data servers", servers.len()),
         CatalogRequest::BucketSizes => "sizes of buckets".to_owned(),
         CatalogRequest::Clear { limit } => format!("clear up to {limit} versions"),
@@ -173,6 +174,7 @@ pub(super) fn catalog_answer(answer: &CatalogAnswer) -> String {
         CatalogAnswer::Forgotten(forgotten) => format!("forgotten: {forgotten}"),
         CatalogAnswer::Retired(granted) => format!("retired: {granted}"),
         CatalogAnswer::Compared(standing) => format!("stale: {}", standing.is_stale),
+        CatalogAnswer::Upkeep(answer) => format!("{answer:?}"),
         CatalogAnswer::SickReports(reports) => {
             let counts: Vec<_> = reports.iter().map(|report| report.servers.len().to_string()).collect();
             format!("sick data servers by report: {}", counts.join(", "))

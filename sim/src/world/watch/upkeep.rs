@@ -25,7 +25,11 @@ impl World<'_> {
     pub(super) fn watch_upkeep_effect(&mut self, node: Node, effect: &UpkeepEffect) {
         match effect {
             UpkeepEffect::Copy { blob, to, .. } => self.watch_copy(node, blob.blob, to),
+            UpkeepEffect::CopyMany { blobs, to, .. } => {
+                blobs.iter().for_each(|blob| self.watch_copy(node, blob.blob, to))
+            }
             UpkeepEffect::AskHeld { .. }
+            | UpkeepEffect::RemoveMany { .. }
             | UpkeepEffect::ListBlobs { .. }
             | UpkeepEffect::ListVersions { .. }
             | UpkeepEffect::Verify { .. }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::lock::LockRetention;
+use lode_core::catalog::upkeep::{LeaseRequest, MoveProgress, RepairStep, UpkeepRequest};
 use lode_core::catalog::version_listing::{VersionMarker, VersionQuery, WhichVersion};
 use lode_core::catalog::{
     BlobId, Bucket, BucketVersioning, CatalogRequest, Commit, HeldBlob, Key, KeyRequest, LifecycleRequest, LockChange,
@@ -58,6 +59,7 @@ fn request() -> impl Strategy<Value = CatalogRequest> {
         3 => (noted_blob(), incarnation(), no_time_or_all())
             .prop_map(|(blob, by, lasting)| CatalogRequest::ClaimRepair { blob, by, lasting }),
         1 => (noted_blob(), incarnation()).prop_map(|(blob, by)| CatalogRequest::ReleaseRepair { blob, by }),
+        5 => about_upkeep().prop_map(CatalogRequest::Upkeep),
         1 => (incarnation(), btree_set(server(), 0..3), no_time_or_all())
             .prop_map(|(by, servers, lasting)| CatalogRequest::ReportSick { by, servers, lasting }),
         1 => incarnation().prop_map(|uploader| CatalogRequest::Register { uploader }),
@@ -71,6 +73,27 @@ fn request() -> impl Strategy<Value = CatalogRequest> {
         2 => about_lifecycles().prop_map(CatalogRequest::Lifecycle),
         4 => about_locks(),
         3 => about_access_keys().prop_map(CatalogRequest::AccessKeys),
+    ]
+}
+
+fn about_upkeep() -> impl Strategy<Value = UpkeepRequest> {
+    let step = prop_oneof![
+        no_time_or_all().prop_map(|lasting| RepairStep::Claim { lasting }),
+        (vec(server(), 0..3), vec(server(), 0..2)).prop_map(|(held, gone)| RepairStep::Note { held, gone }),
+        (server(), vec(server(), 0..2)).prop_map(|(server, keep)| RepairStep::Retire { server, keep }),
+        Just(RepairStep::Release),
+    ];
+    let lease = (incarnation(), no_time_or_all(), any::<bool>()).prop_flat_map(|(by, lasting, flag)| {
+        proptest::sample::select(vec![
+            LeaseRequest::Take { task: "audit".into(), by, lasting, view: flag.into(), max_age: lasting },
+            LeaseRequest::Release { task: "audit".into(), by, result: None },
+            LeaseRequest::Rebalance { by, lasting, progress: flag.then(MoveProgress::default) },
+            LeaseRequest::PauseRebalancing(flag),
+        ])
+    });
+    prop_oneof![
+        (incarnation(), vec((noted_blob(), step), 0..40)).prop_map(|(by, steps)| UpkeepRequest::Repairs { by, steps }),
+        lease.prop_map(UpkeepRequest::Lease),
     ]
 }
 

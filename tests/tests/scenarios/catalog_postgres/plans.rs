@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::stale::{CatalogId, HeldVersion};
+use lode_core::catalog::upkeep::{RepairStep, UpkeepRequest};
 use lode_core::catalog::version_listing::{VersionQuery, WhichVersion};
 use lode_core::catalog::{
     Bucket, CatalogRequest, Commit, KeyRequest, LifecycleRequest, LockChange, LockRequest, ObjectPath, State,
@@ -132,6 +133,7 @@ fn requests(round: u64) -> Vec<CatalogRequest> {
         CatalogRequest::Compare { catalog: Some(ID), commits: vec![kept, blob(round, 1)] },
         CatalogRequest::CompareVersions { versions: vec![held(hot.clone()), held(plain)] },
         CatalogRequest::Blobs { on: None, after: Some(kept), limit: PAGE },
+        CatalogRequest::Upkeep(UpkeepRequest::Repairs { by, steps: vec![(kept, RepairStep::Claim { lasting })] }),
         CatalogRequest::ClaimRepair { blob: kept, by, lasting },
         CatalogRequest::NoteHolders {
             blob: kept,

@@ -27,10 +27,12 @@ use crate::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::inventory::{FullEntry, FullPage, InventoryEntry, InventoryPage};
 use crate::machine::{Effects, Machine as _};
 use crate::placement::hardware::Hardware;
+use crate::space::Space;
 use crate::time::{Instant, WallTime};
 use crate::transfer::{DirectAnswer, RemoveOutcome, TransferFailure, UploadOutcome};
 
 const SIZE: u64 = 1000;
+pub(super) const FOOTPRINT: u64 = SIZE + 400;
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
 /// How an effect fails.
@@ -68,6 +70,16 @@ pub(super) struct Cluster {
     pub(super) drained: BTreeSet<ServerAddress>,
     /// The machines and disks that servers tell.
     pub(super) hardware: BTreeMap<ServerAddress, Hardware>,
+    /// The sizes of the disks that tell how full they are. Each blob takes [`FOOTPRINT`].
+    pub(super) sizes: BTreeMap<ServerAddress, u64>,
+    /// When copies were removed. Their space comes back a minute later.
+    removed: Vec<(ServerAddress, Instant)>,
+    /// The fewest copies that a removal has left of any version.
+    pub(super) fewest_copies: usize,
+    /// How long a page of an inventory takes. All else takes no time.
+    pub(super) listing_takes: Duration,
+    /// How many effects were carried out.
+    pub(super) effects: usize,
     /// The latest commits that each data server has heard of, for each id of the catalog.
     remembered: BTreeMap<(ServerAddress, CatalogId), Vec<BlobId>>,
     /// The versions of the blobs, as recorded by the data servers.
@@ -121,6 +133,11 @@ impl Cluster {
             unreadable: BTreeSet::new(),
             drained: BTreeSet::new(),
             hardware: BTreeMap::new(),
+            sizes: BTreeMap::new(),
+            removed: Vec::new(),
+            fewest_copies: usize::MAX,
+            effects: 0,
+            listing_takes: Duration::ZERO,
             remembered: BTreeMap::new(),
             labels: BTreeMap::new(),
             requests: BTreeMap::new(),
@@ -232,7 +249,7 @@ impl Cluster {
             let deadlines = self.apis.iter().filter_map(ApiServer::next_deadline);
             let next = deadlines.chain([self.heartbeat_at]).min().unwrap_or(end).max(self.now);
             if next > end {
-                self.now = end;
+                self.now = self.now.max(end);
                 return;
             }
             self.now = next;
@@ -279,6 +296,12 @@ impl Cluster {
                     let starts = self.starts.get(&server).copied().unwrap_or_default();
                     details.incarnation = Incarnation::new(2 + starts);
                     details.accepts_writes = !details.draining;
+                    if let Some(&total_bytes) = self.sizes.get(&server) {
+                        let dead =
+                            self.removed.iter().filter(|(on, at)| *on == server && self.now - *at < 12 * HEARTBEAT);
+                        let used_bytes = (self.disks[&server].len() + dead.count()) as u64 * FOOTPRINT;
+                        details.space = Space { free_bytes: total_bytes.saturating_sub(used_bytes), total_bytes };
+                    }
                 }
                 let mut message = heartbeat.to_message();
                 self.hardware.get(&server).inspect(|hardware| hardware.tell(&mut message));
@@ -302,6 +325,7 @@ impl Cluster {
     }
 
     fn carry_out(&mut self, api: usize, effect: ApiEffect) {
+        self.effects += 1;
         let trouble = self.chance.pop().map_or(Trouble::None, |(_, trouble)| trouble);
         match effect {
             ApiEffect::Bus(_) => {}
@@ -358,6 +382,8 @@ impl Cluster {
         let was_there = self.disks.get_mut(server).unwrap().remove(&blob).is_some();
         self.is_replaced(server, blob);
         if was_there && self.kept().iter().any(|held| held.record.blob == blob) {
+            self.removed.push((server.clone(), self.now));
+            self.fewest_copies = self.fewest_copies.min(self.holders(blob).len());
             let mut others = self.holders(blob).into_iter();
             let is_left = others.any(|other| !self.rotten.contains(&(other, blob)));
             assert!(is_left, "the last sound copy of {blob} was removed");
@@ -386,6 +412,7 @@ impl Cluster {
             }
             UpkeepEffect::ListBlobs { ask, server, after, limit, .. } => {
                 self.questions += 1;
+                self.now = self.now + self.listing_takes;
                 let page = page_of(&self.disks[&server], self.now, after, limit);
                 UpkeepInput::Listed { ask, outcome: answers(&server, &working).map(|()| page) }
             }
@@ -399,6 +426,14 @@ impl Cluster {
                     self.feed(api, UpkeepInput::Transferred { transfer: copy, bytes: 0 }.into());
                 }
                 UpkeepInput::Copied { copy, outcome }
+            }
+            UpkeepEffect::CopyMany { copy, blobs, from, to, .. } => {
+                let outcomes = blobs.iter().map(|blob| self.copy(blob.blob, &from, &to, trouble)).collect();
+                UpkeepInput::CopiedMany { copy, outcomes }
+            }
+            UpkeepEffect::RemoveMany { removal, server, blobs, .. } => {
+                let outcomes = blobs.iter().map(|blob| self.remove(&server, *blob, trouble)).collect();
+                UpkeepInput::RemovedMany { removal, outcomes }
             }
             UpkeepEffect::Verify { verify, blob, server, .. } => {
                 let is_sound = self.verify(&server, blob.blob);

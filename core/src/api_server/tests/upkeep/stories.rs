@@ -253,6 +253,7 @@ fn a_sweep_that_takes_longer_than_garbage_is_kept_comes_to_all_servers() {
     let page_pause = Duration::from_secs(5);
     let slow = crate::config::UpkeepConfig { page: 1, page_pause, ..upkeep() };
     let mut cluster = Cluster::of(1, 3, 3, &slow);
+    cluster.listing_takes = Duration::from_millis(400);
     for number in 0..10 {
         cluster.put(&alloc::format!("o{number}"), &[1, 2, 3]);
     }
@@ -379,8 +380,8 @@ fn an_audit_tells_how_far_it_is() {
     for number in 0..9 {
         cluster.put(&alloc::format!("o{number}"), &[1, 2, 3]);
     }
-    let progress = (0..600).map(|_| {
-        cluster.pass(Duration::from_millis(20));
+    let progress = (0..120_000).map(|_| {
+        cluster.pass(Duration::from_micros(100));
         cluster.apis[0].upkeep().unwrap().auditing
     });
     let seen: BTreeSet<_> = progress.collect();

@@ -22,6 +22,8 @@ use crate::time::{Instant, earliest};
 pub(super) struct Agenda {
     blobs: BTreeSet<BlobId>,
     blobs_later: BTreeSet<(Instant, BlobId)>,
+    /// The same by blob. Each has one time, or every audit would add a series of retries for a blob that cannot be repaired.
+    due: BTreeMap<BlobId, Instant>,
     servers: BTreeMap<ServerAddress, Option<BlobId>>,
     /// The position of the running full count.
     all: Option<BlobId>,
@@ -30,6 +32,8 @@ pub(super) struct Agenda {
     has_counted: bool,
     /// Where to resume after the repair queue was full, per server. The key `None` stands for all servers.
     left_out: BTreeMap<Option<ServerAddress>, Option<BlobId>>,
+    /// The checks that wait for another API server, with the same keys.
+    suspended: BTreeSet<Option<ServerAddress>>,
     last: Reason,
     last_server: Option<ServerAddress>,
 }
@@ -72,11 +76,13 @@ impl Agenda {
         Self {
             blobs: BTreeSet::new(),
             blobs_later: BTreeSet::new(),
+            due: BTreeMap::new(),
             servers: BTreeMap::new(),
             all: None,
             all_at: first_at,
             has_counted: false,
             left_out: BTreeMap::new(),
+            suspended: BTreeSet::new(),
             // This makes the full count come first. It covers the blobs on all servers.
             last: Reason::Servers,
             last_server: None,
@@ -85,7 +91,26 @@ impl Agenda {
 
     /// Schedules a check of all blobs on this server, starting with the first.
     pub(super) fn add_server(&mut self, server: ServerAddress) {
+        self.suspended.remove(&Some(server.clone()));
         self.servers.insert(server, None);
+    }
+
+    /// Lets the check of a server, or the full count, wait or go on.
+    pub(super) fn suspend(&mut self, on: Option<ServerAddress>, is_suspended: bool) {
+        if is_suspended {
+            self.suspended.insert(on)
+        } else {
+            self.suspended.remove(&on)
+        };
+    }
+
+    /// Ends the check of this server, unless it was scheduled anew.
+    pub(super) fn end_check(&mut self, server: &ServerAddress) {
+        self.servers.retain(|other, after| other != server || after.is_none());
+    }
+
+    fn ready_servers(&self) -> impl Iterator<Item = &ServerAddress> {
+        self.servers.keys().filter(|server| !self.suspended.contains(&Some((*server).clone())))
     }
 
     pub(super) fn add_blob(&mut self, blob: BlobId, most: usize) {
@@ -95,7 +120,10 @@ impl Agenda {
     }
 
     pub(super) fn add_blob_at(&mut self, at: Instant, blob: BlobId, most: usize) {
+        let before = self.due.remove(&blob).inspect(|before| _ = self.blobs_later.remove(&(*before, blob)));
+        let at = before.map_or(at, |before| before.min(at));
         if self.blobs_later.len() < most {
+            self.due.insert(blob, at);
             self.blobs_later.insert((at, blob));
         } else {
             self.all_by(at);
@@ -114,12 +142,12 @@ impl Agenda {
 
     /// When there is something to check.
     pub(super) fn next_at(&self, is_counting: bool, has_room: bool) -> Option<Instant> {
-        let is_now = is_counting
+        let is_now = (is_counting && !self.suspended.contains(&None))
             || !self.blobs.is_empty()
-            || !self.servers.is_empty()
+            || self.ready_servers().next().is_some()
             || (has_room && !self.left_out.is_empty());
         let later = self.blobs_later.first().map(|(at, _)| *at);
-        if is_now { Some(Instant::START) } else { earliest(Some(self.all_at), later) }
+        if is_now { Some(Instant::START) } else { earliest((!is_counting).then_some(self.all_at), later) }
     }
 
     /// Returns the next page; `None` if there is nothing to check now.
@@ -127,6 +155,7 @@ impl Agenda {
         while self.blobs_later.first().is_some_and(|(at, _)| *at <= now)
             && let Some((_, blob)) = self.blobs_later.pop_first()
         {
+            self.due.remove(&blob);
             self.blobs.insert(blob);
         }
         for _ in 0..4 {
@@ -135,7 +164,7 @@ impl Agenda {
                 Reason::Blobs if self.blobs.is_empty() => None,
                 Reason::Blobs => Some(Scope::Blobs(core::mem::take(&mut self.blobs))),
                 Reason::Servers => self.next_server(),
-                Reason::All if is_counting => Some(Scope::All(self.all)),
+                Reason::All if is_counting => (!self.suspended.contains(&None)).then_some(Scope::All(self.all)),
                 Reason::All if self.all_at <= now => Some(self.begin_count()),
                 Reason::All => None,
                 Reason::LeftOut if has_room => {
@@ -153,7 +182,7 @@ impl Agenda {
     /// The servers take turns, too. A server that comes and goes all the time must not delay the others.
     fn next_server(&mut self) -> Option<Scope> {
         let behind = |server: &&ServerAddress| self.last_server.as_ref().is_none_or(|last| *server > last);
-        let next = self.servers.keys().find(behind).or_else(|| self.servers.keys().next())?.clone();
+        let next = self.ready_servers().find(behind).or_else(|| self.ready_servers().next())?.clone();
         let after = self.servers.remove(&next)?;
         self.last_server = Some(next.clone());
         Some(Scope::On(next, after))

@@ -5,11 +5,17 @@
 //! figures are corrected whenever the audit sees them again.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::ToString;
 use alloc::vec::Vec;
+use core::str::FromStr;
+
+use serde_json::{Value, from_value, json};
 
 use crate::address::ServerAddress;
+use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::report::Tally;
 use crate::catalog::BlobId;
+use crate::id::Incarnation;
 use crate::membership::{Membership, Trust};
 use crate::placement::domains::Domains;
 use crate::placement::position::{OwnedPosition, Position};
@@ -17,9 +23,11 @@ use crate::time::Instant;
 
 /// How many blobs with too few copies are remembered. If there are more, repairs make copies, and a new count follows.
 const MOST_REMEMBERED: usize = 10_000;
+/// If more blobs need a repair, the other API servers count for themselves, and so take part in the repairs.
+const MOST_SHARED: usize = 100;
 
 /// What the audit has seen of one blob.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Sighting {
     /// How many live servers have confirmed a copy.
     pub(super) copies: usize,
@@ -29,11 +37,22 @@ pub(super) struct Sighting {
     pub(super) spread: Domains,
 }
 
+impl Sighting {
+    fn to_json(self) -> Value {
+        let Self { copies, wanted, awaits_others, spread: Domains { disks, machines, zones } } = self;
+        json!([copies, wanted, awaits_others, disks, machines, zones])
+    }
+
+    fn from_json(value: &Value) -> Option<Self> {
+        let (copies, wanted, awaits_others, disks, machines, zones) = from_value(value.clone()).ok()?;
+        Some(Self { copies, wanted, awaits_others, spread: Domains { disks, machines, zones } })
+    }
+}
+
 #[derive(Debug, Clone, Default)]
 pub(super) struct Census {
-    tally: Tally,
-    /// The number of blobs that have a copy, by how far their copies are spread.
-    spreads: BTreeMap<Domains, u64>,
+    /// The number of blobs, by what was seen of them. None is zero.
+    sightings: BTreeMap<Sighting, u64>,
     /// The servers that have confirmed copies.
     holders: BTreeMap<ServerAddress, OwnedPosition>,
     /// Members that were sick or did not answer, so that their copies are not counted.
@@ -43,11 +62,69 @@ pub(super) struct Census {
     /// How many blobs need a repair, and their size.
     pub(super) to_repair: u64,
     pub(super) bytes_to_repair: u64,
+    /// The first of these blobs.
+    pub(super) suspects: Vec<BlobId>,
 }
 
 impl Census {
-    pub(super) const fn tally(&self) -> &Tally {
-        &self.tally
+    pub(super) fn tally(&self) -> Tally {
+        let mut tally = Tally::default();
+        for (Sighting { copies, wanted, awaits_others, .. }, blobs) in &self.sightings {
+            tally.blobs += blobs;
+            *tally.by_copies.entry(*copies).or_default() += blobs;
+            tally.short += blobs * u64::from(copies < wanted);
+            tally.without_copy += blobs * u64::from(*copies == 0);
+            tally.awaited += blobs * u64::from(copies < wanted && *awaits_others);
+        }
+        tally
+    }
+
+    pub(super) fn needs_repair(&mut self, blob: BlobId, size_bytes: u64) {
+        self.to_repair += 1;
+        self.bytes_to_repair += size_bytes;
+        if self.can_be_shared() {
+            self.suspects.push(blob);
+        }
+    }
+
+    pub(super) const fn can_be_shared(&self) -> bool {
+        self.to_repair <= MOST_SHARED as u64
+    }
+
+    /// All that another API server would have learned from a count of its own.
+    pub(super) fn findings(&self, context: &UpkeepContext<'_>) -> Value {
+        fn texts<T: ToString>(values: impl IntoIterator<Item = T>) -> Value {
+            values.into_iter().map(|value| value.to_string()).collect()
+        }
+        let sightings: Value = self.sightings.iter().map(|(seen, blobs)| json!([seen.to_json(), blobs])).collect();
+        let short =
+            self.suspects.iter().filter_map(|blob| Some(json!([blob.to_string(), self.short.get(blob)?.0.to_json()])));
+        json!({
+            "sightings": sightings, "short": short.collect::<Value>(), "suspects": texts(&self.suspects),
+            "holders": texts(self.holders.keys()), "absent": texts(&context.state.absent_holders),
+            "uploaders": texts(&context.state.uploaders),
+        })
+    }
+
+    /// Takes over the [findings](Self::findings) of another API server. `None` if they are malformed.
+    pub(super) fn adopt(findings: &Value, context: &mut UpkeepContext<'_>) -> Option<Self> {
+        fn parsed<T: FromStr>(texts: &Value) -> Option<Vec<T>> {
+            texts.as_array()?.iter().map(|text| text.as_str()?.parse().ok()).collect()
+        }
+        let mut census = Self { suspects: parsed(&findings["suspects"])?, ..Self::default() };
+        for pair in findings["sightings"].as_array()? {
+            census.sightings.insert(Sighting::from_json(&pair[0])?, pair[1].as_u64().filter(|blobs| *blobs > 0)?);
+        }
+        for pair in findings["short"].as_array()? {
+            census.short.insert(pair[0].as_str()?.parse().ok()?, (Sighting::from_json(&pair[1])?, false));
+        }
+        let membership = context.membership;
+        parsed(&findings["holders"])?.iter().for_each(|holder| census.note_holder(membership.position(holder)));
+        let is_absent =
+            |server: &ServerAddress| membership.member(server).is_none() && !membership.is_forgotten(server);
+        context.state.absent_holders.extend(parsed(&findings["absent"])?.into_iter().filter(is_absent));
+        context.state.uploaders.extend(parsed::<Incarnation>(&findings["uploaders"])?);
+        Some(census)
     }
 
     pub(super) fn count(&mut self, blob: BlobId, seen: Sighting) {
@@ -66,10 +143,8 @@ impl Census {
     /// The audit has seen this blob again. `None`: it belongs to no version any more.
     pub(super) fn correct(&mut self, blob: BlobId, seen: Option<Sighting>) {
         let Some((before, is_scheduled)) = self.short.remove(&blob) else { return };
-        self.tally.uncount(before.copies, before.wanted, before.awaits_others);
-        if let Some(blobs) = self.spreads.get_mut(&before.spread).filter(|_| before.copies > 0) {
-            *blobs -= 1;
-        }
+        self.sightings.entry(before).and_modify(|blobs| *blobs -= 1);
+        self.sightings.retain(|_, blobs| *blobs > 0);
         let Some(seen) = seen else { return };
         self.add(seen);
         if seen.copies < seen.wanted {
@@ -86,8 +161,8 @@ impl Census {
     /// Over how many disks, machines and zones each blob is spread at least; `None` if no blob has a copy. Holders that
     /// have failed since the count are assumed to have hit the same blob.
     pub(super) fn least_spread(&self, now: Instant, membership: &Membership) -> Option<Domains> {
-        let spreads = self.spreads.iter().filter(|(_, blobs)| **blobs > 0);
-        let least = spreads.map(|(spread, _)| *spread).reduce(Domains::least)?;
+        let least =
+            self.sightings.keys().filter(|seen| seen.copies > 0).map(|seen| seen.spread).reduce(Domains::least)?;
         let has_failed = |server: &ServerAddress| {
             let member = membership.member(server);
             member.is_none_or(|member| {
@@ -100,9 +175,6 @@ impl Census {
     }
 
     fn add(&mut self, seen: Sighting) {
-        self.tally.count(seen.copies, seen.wanted, seen.awaits_others);
-        if seen.copies > 0 {
-            *self.spreads.entry(seen.spread).or_default() += 1;
-        }
+        *self.sightings.entry(seen).or_default() += 1;
     }
 }

@@ -133,7 +133,7 @@ impl Page {
             self.confirming.insert(server.clone());
         }
         if !is_noted && !found.is_empty() {
-            context.tell_catalog(CatalogRequest::Settle { blobs: found, held_on: Some(server) });
+            context.write_for_audit(CatalogRequest::Settle { blobs: found, held_on: Some(server) });
         }
     }
 
@@ -179,6 +179,11 @@ impl Page {
         // A server that was given up because it is sick may have the last copy.
         let may_answer = |server: &&ServerAddress| context.is_asked(server) || context.state.sick.has_given_up(server);
         context.membership.members().map(|(server, _)| server).filter(may_answer).cloned().collect()
+    }
+
+    /// Whether all holders have answered, apart from those that were given up.
+    pub(super) fn is_conclusive(&self) -> bool {
+        self.blobs.iter().all(|blob| blob.copies.awaited == 0)
     }
 
     /// The keys whose tombstones may expire.

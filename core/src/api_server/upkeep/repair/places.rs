@@ -10,7 +10,7 @@ use crate::api_server::upkeep::need::Place;
 use crate::catalog::BlobId;
 use crate::membership::{Member, Trust};
 use crate::placement::spread::Spot;
-use crate::placement::{Candidate, Weight, rank};
+use crate::placement::{Candidate, Weight, position, rank};
 
 /// Returns the servers that hold the blob, best place first, followed by as many other servers as the blob lacks
 /// copies.
@@ -69,6 +69,19 @@ pub(super) fn better_place(
     };
     let target = membership.sampler().draw_better_place(blob.name().as_bytes(), &holders, is_fine)?;
     Some(target.address().clone())
+}
+
+/// Whether the copy on `server` can go: the other `holders` are enough, all count, and are no closer together without it.
+pub(in crate::api_server::upkeep) fn is_spare<'a>(
+    server: &ServerAddress,
+    holders: impl IntoIterator<Item = &'a ServerAddress>,
+    context: &UpkeepContext<'_>,
+) -> bool {
+    let others = holders.into_iter().filter(|holder| *holder != server);
+    let others: Vec<_> = others.map(|holder| context.membership.position(holder)).collect();
+    others.len() == context.config.copies.most()
+        && others.iter().all(|other| context.live(other.address()).is_some_and(|member| !member.is_draining()))
+        && !position::is_better(context.membership.position(server), &others)
 }
 
 /// Filters the servers whose copies count, and sorts them by how well they suit the blob. Less trusted servers come

@@ -1,0 +1,99 @@
+//! Copies move until the disks are equally full. The space of a removed copy comes back a minute late.
+
+use alloc::format;
+use alloc::vec::Vec;
+
+use proptest::prelude::*;
+
+use super::cluster::{Cluster, FOOTPRINT, upkeep};
+use super::stories::MINUTE;
+use crate::api_server::tests::bench::address;
+use crate::api_server::upkeep::report::RebalancingState::{self, Even, Limited, Moving, Paused};
+use crate::catalog::upkeep::LeaseRequest;
+use crate::config::UpkeepConfig;
+use crate::placement::hardware::Hardware;
+
+/// Disks with room for so many blobs. The first four have 150 each. Ten blobs move in a second.
+fn disks(sizes: &[u64]) -> Cluster {
+    let rare = UpkeepConfig { audit_every: 100 * MINUTE, garbage_age: 100 * MINUTE, ..upkeep() };
+    let config = UpkeepConfig { page: 20, max_waiting: 100, repair_bytes_per_second: 10_000, ..rare };
+    let mut cluster = Cluster::of(2, u8::try_from(sizes.len()).unwrap(), 3, &config);
+    cluster.sizes = (1..).zip(sizes).map(|(number, blobs)| (address(number), blobs * FOOTPRINT)).collect();
+    for number in 0..200 {
+        cluster.put(&format!("o{number}"), &[0, 1, 2].map(|copy| (number + copy) % 4 + 1));
+    }
+    cluster
+}
+
+fn held(cluster: &Cluster) -> Vec<u64> {
+    cluster.disks.values().map(|disk| disk.len() as u64).collect()
+}
+
+fn copies_made(cluster: &Cluster) -> u64 {
+    cluster.apis.iter().map(|api| api.upkeep().unwrap().counters.copies_made).sum()
+}
+
+fn states(cluster: &Cluster) -> Vec<RebalancingState> {
+    cluster.apis.iter().map(|api| api.rebalancing().unwrap().state).collect()
+}
+
+fn run_on(cluster: &mut Cluster, places: &[(&str, &str)]) {
+    for (number, (machine, disk)) in (1..).zip(places) {
+        cluster.hardware.insert(address(number), Hardware::new(machine.parse().unwrap(), disk.parse().ok()));
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 6, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn disks_of_any_size_end_equally_full_and_little_else_moves(sizes in prop::collection::vec(150_u64..280, 5..9)) {
+        let mut cluster = disks(&sizes);
+        cluster.pass(8 * MINUTE);
+        let percents: Vec<_> = held(&cluster).iter().zip(&sizes).map(|(held, size)| 100 * held / size).collect();
+        prop_assert!(percents.iter().max().unwrap() - percents.iter().min().unwrap() <= 5, "{percents:?}");
+        let total: u64 = sizes.iter().sum();
+        let needed: u64 = sizes[..4].iter().map(|size| 150_u64.saturating_sub(600 * size / total)).sum();
+        prop_assert!(copies_made(&cluster) <= needed, "{} in place of {needed}", copies_made(&cluster));
+        prop_assert_eq!((cluster.fewest_copies, states(&cluster)), (3, [Even; 2].into()));
+    }
+}
+
+#[test]
+fn a_pause_stops_the_moves_and_outlasts_a_restart() {
+    let mut cluster = disks(&[150, 150, 150, 150, 290]);
+    cluster.pass(MINUTE * 21 / 60);
+    assert_eq!(states(&cluster), [Moving; 2]);
+    for progress in cluster.apis.iter().map(|api| api.rebalancing().unwrap().progress) {
+        assert!(progress.moved_bytes > 0 && progress.left_bytes > 0, "{progress:?}");
+    }
+    cluster.catalog.answer(cluster.wall(), &LeaseRequest::PauseRebalancing(true).into());
+    cluster.pass(MINUTE / 10);
+    let before = held(&cluster);
+    cluster.pass(3 * MINUTE);
+    cluster.restart_with(cluster.catalog.clone());
+    cluster.pass(MINUTE);
+    assert_eq!((held(&cluster), states(&cluster)), (before.clone(), [Paused; 2].into()));
+    cluster.catalog.answer(cluster.wall(), &LeaseRequest::PauseRebalancing(false).into());
+    cluster.pass(5 * MINUTE);
+    assert!(held(&cluster)[4] > before[4] && states(&cluster) == [Even; 2]);
+}
+
+#[test]
+fn nothing_moves_between_folders_of_one_file_system() {
+    let mut cluster = disks(&[200; 5]);
+    run_on(&mut cluster, &[("a", "x"); 5]);
+    cluster.pass(3 * MINUTE);
+    assert_eq!((copies_made(&cluster), states(&cluster)), (0, [Even; 2].into()));
+}
+
+#[test]
+fn copies_stay_on_three_machines_and_the_disks_of_each_become_even() {
+    let mut cluster = disks(&[250; 5]);
+    run_on(&mut cluster, &[("a", "x"), ("b", "x"), ("c", "x"), ("c", "y"), ("c", "z")]);
+    cluster.pass(15 * MINUTE);
+    let (held, made) = (held(&cluster), copies_made(&cluster));
+    assert!(held[..2] == [200; 2] && held[2..].iter().all(|held| held.abs_diff(67) < 7), "{held:?}");
+    cluster.pass(15 * MINUTE);
+    assert_eq!((copies_made(&cluster), states(&cluster)), (made, [Limited; 2].into()));
+}

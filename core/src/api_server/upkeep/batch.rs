@@ -1,0 +1,217 @@
+//! Runs the repairs of many small blobs in step, so that they share requests, transactions and syncs.
+//!
+//! Each [`Repair`] decides on its own, and puts what it wants into the [`Outbox`]. The batch makes one request of that for the
+//! catalog, and one for each data server or pair of them. It holds the answers back until all are there. To a repair this looks
+//! like a slower network. A large blob is a batch of one.
+//!
+//! | state     | an answer, and more are to come | the last answer, or [`STRAGGLERS`] has passed | bandwidth is free, a claim is due |
+//! |-----------|---------------------------------|-----------------------------------------------|-----------------------------------|
+//! | waiting   | → gathering                     | the repairs go on                             | these repairs go on               |
+//! | gathering | stays                           | the repairs go on → waiting                   | the repairs go on → waiting       |
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::mem::take;
+use core::time::Duration;
+
+use super::Task;
+use super::context::UpkeepContext;
+use super::repair::{Next, Progress, Repair};
+use super::repairs::RepairJob;
+use crate::address::ServerAddress;
+use crate::api_server::messages::upkeep::CopyOutcome;
+use crate::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
+use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::id::{Incarnation, OperationId};
+use crate::inventory::CommittedBlob;
+use crate::time::{Instant, earliest};
+use crate::transfer::{RemoveOutcome, TransferFailure};
+
+/// How long answers wait for those of slower servers.
+const STRAGGLERS: Duration = Duration::from_millis(250);
+
+/// What the repairs of a batch want done. It is empty between two inputs.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Outbox {
+    /// Whether the bandwidth allows transfers. This is decided once for all repairs.
+    pub(super) may_transfer: bool,
+    pub(super) asked: Vec<(BlobId, RepairStep)>,
+    /// Steps whose answers nobody waits for.
+    pub(super) told: Vec<(BlobId, RepairStep)>,
+    pub(super) questions: BTreeMap<ServerAddress, Vec<CommittedBlob>>,
+    /// By source and target.
+    pub(super) copies: BTreeMap<(ServerAddress, ServerAddress), Vec<CommittedBlob>>,
+    pub(super) verifications: Vec<(ServerAddress, CommittedBlob)>,
+    pub(super) removals: BTreeMap<ServerAddress, Vec<BlobId>>,
+}
+
+/// The answer to a request of a batch. Outcomes are in the order of its blobs.
+#[derive(Debug, Clone)]
+pub(super) enum Answer {
+    Catalogued(Result<CatalogAnswer, CatalogFailure>),
+    Held(Result<Vec<BlobId>, TransferFailure>),
+    Copied(Vec<CopyOutcome>),
+    Verified(Result<bool, TransferFailure>),
+    Removed(Vec<RemoveOutcome>),
+}
+
+/// A repair that has ended.
+pub(super) struct Ended {
+    pub(super) blob: BlobId,
+    pub(super) next: Next,
+    /// The size of the blob, if a copy was to move and has.
+    pub(super) moved_bytes: Option<u64>,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Batch {
+    task: Task,
+    pub(super) began: Instant,
+    /// How many repairs there were at first.
+    pub(super) size: usize,
+    /// How many of them have failed.
+    pub(super) failed: usize,
+    /// Whether this is for rebalancing.
+    pub(super) is_of_moves: bool,
+    pub(super) repairs: BTreeMap<BlobId, Repair>,
+    sent: BTreeMap<OperationId, Sent>,
+    answers: Vec<(Sent, Answer)>,
+    /// When answers or claims are due. This and the next are kept because each request of a client asks for the deadline.
+    due_at: Option<Instant>,
+    needs_bandwidth: bool,
+}
+
+#[derive(Debug, Clone)]
+struct Sent {
+    blobs: Vec<BlobId>,
+    /// Only for the question which of them it holds.
+    server: Option<ServerAddress>,
+}
+
+impl Batch {
+    pub(super) fn begin(task: Task, jobs: Vec<RepairJob>, context: &mut UpkeepContext<'_>) -> Self {
+        let mut batch = Self {
+            task,
+            began: context.now,
+            size: jobs.len(),
+            failed: 0,
+            is_of_moves: jobs.iter().all(|job| job.wanted_move.is_some()),
+            repairs: jobs.into_iter().map(|job| (job.blob.blob, Repair::begin(job, context))).collect(),
+            sent: BTreeMap::new(),
+            answers: Vec::new(),
+            due_at: None,
+            needs_bandwidth: false,
+        };
+        batch.send(context);
+        batch
+    }
+
+    /// `free_at` is when the next transfer may start.
+    pub(super) fn next_deadline(&self, free_at: Instant) -> Option<Instant> {
+        earliest(self.due_at, self.needs_bandwidth.then_some(free_at))
+    }
+
+    /// A transfer has read this many bytes of each blob that it has failed to copy.
+    pub(super) fn transferred(&mut self, id: OperationId, bytes: u64) {
+        for blob in self.sent.get(&id).iter().flat_map(|sent| &sent.blobs) {
+            self.repairs.entry(*blob).and_modify(|repair| repair.transferred(bytes));
+        }
+    }
+
+    /// Keeps an answer for the next [`wake`](Self::wake).
+    pub(super) fn answered(&mut self, now: Instant, id: OperationId, answer: Answer) {
+        self.answers.extend(self.sent.remove(&id).map(|sent| (sent, answer)));
+        self.due_at = earliest(self.due_at, Some(if self.sent.is_empty() { now } else { now + STRAGGLERS }));
+    }
+
+    /// Lets all repairs go on that can, and adds those that end to `ended`.
+    pub(super) fn wake(&mut self, ended: &mut Vec<Ended>, context: &mut UpkeepContext<'_>) {
+        context.state.outbox.may_transfer = context.state.pace.free_at() <= context.now;
+        for (sent, answer) in take(&mut self.answers) {
+            self.deliver(sent, answer, ended, context);
+        }
+        let timed = self.repairs.iter().filter(|(_, repair)| repair.renew_at().is_some());
+        let timed: Vec<_> = timed.map(|(blob, _)| *blob).collect();
+        self.step(&timed, ended, |repair, _| repair.wake(context));
+        self.due_at = self.repairs.values().filter_map(Repair::renew_at).min();
+        self.needs_bandwidth = self.repairs.values().any(Repair::needs_bandwidth);
+        self.send(context);
+    }
+
+    fn deliver(
+        &mut self,
+        Sent { blobs, server }: Sent,
+        answer: Answer,
+        ended: &mut Vec<Ended>,
+        context: &mut UpkeepContext<'_>,
+    ) {
+        match answer {
+            Answer::Catalogued(Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers)))) => {
+                self.step(&blobs, ended, |repair, at| repair.catalogued(Ok(answers[at].clone()), context));
+            }
+            Answer::Catalogued(outcome) => {
+                self.step(&blobs, ended, |repair, _| repair.catalogued(outcome.clone(), context))
+            }
+            Answer::Held(outcome) => {
+                let Some(server) = server else { unreachable!("a completion matches its effect") };
+                let held = outcome.ok().map(BTreeSet::from_iter);
+                let holds = |at: usize| held.as_ref().map(|held| held.contains(&blobs[at]));
+                self.step(&blobs, ended, |repair, at| repair.asked(&server, holds(at), context));
+            }
+            Answer::Copied(outcomes) => {
+                self.step(&blobs, ended, |repair, at| repair.copied(outcomes[at].clone(), context))
+            }
+            Answer::Verified(outcome) => {
+                self.step(&blobs, ended, |repair, _| repair.verified(outcome.clone(), context))
+            }
+            Answer::Removed(outcomes) => self.step(&blobs, ended, |repair, at| repair.removed(&outcomes[at], context)),
+        }
+    }
+
+    /// Calls `step` with the repair of each of these blobs, and the index of the blob.
+    fn step(&mut self, blobs: &[BlobId], ended: &mut Vec<Ended>, mut step: impl FnMut(&mut Repair, usize) -> Progress) {
+        for (at, blob) in blobs.iter().enumerate() {
+            if let Some(repair) = self.repairs.get_mut(blob)
+                && let Progress::Over(next) = step(repair, at)
+            {
+                self.failed += usize::from(next == Next::TryAgain);
+                ended.push(Ended { blob: *blob, next, moved_bytes: repair.moved_bytes() });
+                self.repairs.remove(blob);
+            }
+        }
+    }
+
+    fn send(&mut self, context: &mut UpkeepContext<'_>) {
+        let Outbox { may_transfer: _, asked, told, questions, copies, verifications, removals } =
+            take(&mut context.state.outbox);
+        let (task, by) = (self.task, context.ids.incarnation());
+        let ids = |blobs: &[CommittedBlob]| blobs.iter().map(|blob| blob.blob).collect();
+        let mut sent = |blobs, server, id| self.sent.insert(id, Sent { blobs, server });
+        if !told.is_empty() {
+            context.tell_catalog(request_of(told, by));
+        }
+        if !asked.is_empty() {
+            sent(asked.iter().map(|(blob, _)| *blob).collect(), None, context.ask_catalog(task, request_of(asked, by)));
+        }
+        for (server, blobs) in questions {
+            sent(ids(&blobs), Some(server.clone()), context.ask_held(task, server, blobs));
+        }
+        for ((from, to), blobs) in copies {
+            sent(ids(&blobs), None, context.copy(task, blobs, from, to));
+        }
+        for (server, blob) in verifications {
+            sent(ids(&[blob]), None, context.verify(task, blob, server));
+        }
+        for (server, blobs) in removals {
+            sent(blobs.clone(), None, context.remove(task, server, blobs));
+        }
+    }
+}
+
+/// A single step needs no transaction of several statements.
+fn request_of(steps: Vec<(BlobId, RepairStep)>, by: Incarnation) -> CatalogRequest {
+    match <[_; 1]>::try_from(steps) {
+        Ok([(blob, step)]) => step.request(blob, by),
+        Err(steps) => CatalogRequest::Upkeep(UpkeepRequest::Repairs { by, steps }),
+    }
+}

@@ -1,0 +1,316 @@
+//! Moves copies from full disks to empty ones.
+//!
+//! One API server at a time does this, by a lease. It pages through the blobs in the catalog, and a [`Balance`] chooses the
+//! moves. Each is a repair that makes the new copy first, and retires the old one only when all others are confirmed. Repairs
+//! of missing copies come first.
+//!
+//! | state     | event                                                                           | next                       |
+//! |-----------|---------------------------------------------------------------------------------|----------------------------|
+//! | watching  | the disks are uneven, there is no pause, and the lease is granted               | choosing                   |
+//! | choosing  | the disks will be level, the blobs are at their end, or [`ROUND`] has passed    | finishing                  |
+//! | choosing  | a pause, the lease is lost, or servers come or go: waiting moves are dropped    | finishing                  |
+//! | finishing | the last move has ended                                                         | settling; watching if none |
+//! | settling  | [`SETTLING`] has passed, or there is a new disk, which writes may need          | watching                   |
+//!
+//! If a pass over all blobs moves nothing, the next one has the other [`Aim`]. If that moves nothing either, the disks are as
+//! even as they can be. Then nothing is tried until they change, or until the next audit is due.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::Task;
+use super::context::UpkeepContext;
+use super::repair::is_spare;
+use super::repairs::{RepairJob, Repairs, size_of};
+use super::report::{Rebalancing, RebalancingState};
+use super::throttle::Priority;
+use crate::address::ServerAddress;
+use crate::api_server::capacity::Sharing;
+use crate::catalog::upkeep::{LeaseRequest, MoveProgress, UpkeepAnswer};
+use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob};
+use crate::placement::balance::{Aim, Balance};
+use crate::time::Instant;
+
+/// How often the disks are compared, the pause is read and the lease is renewed.
+const POLL_EVERY: Duration = Duration::from_secs(5);
+const LEASE_LASTS: Duration = Duration::from_secs(15);
+/// How long moves are chosen by one measurement. Clients write and delete meanwhile.
+const ROUND: Duration = Duration::from_secs(900);
+/// The space of a removed copy is free within a minute. Then it must be measured, and told in a heartbeat.
+const SETTLING: Duration = Duration::from_secs(75);
+
+#[derive(Debug, Clone)]
+pub(super) struct Rebalance {
+    step: Step,
+    pass: Pass,
+    /// How many servers there were when the last round began.
+    servers: usize,
+    /// `None` while the catalog is asked.
+    poll_at: Option<Instant>,
+    is_listing: bool,
+    is_paused: bool,
+    /// The disks at the last poll.
+    measured: Option<Balance>,
+    /// The disks when nothing could be moved, and when to try again anyway.
+    stuck: Option<(Balance, Instant)>,
+    /// What the holder of the lease has last reported.
+    progress: Option<MoveProgress>,
+    /// Since the disks were found uneven, also by earlier holders.
+    moved_bytes: u64,
+    /// By this server since its start.
+    own_bytes: u64,
+}
+
+#[derive(Debug, Clone)]
+enum Step {
+    Watching,
+    /// `page_at` is when the next page is due, or when the present one was asked for.
+    Choosing {
+        balance: Balance,
+        until: Instant,
+        page_at: Instant,
+    },
+    Finishing {
+        left_bytes: u64,
+        is_pass_over: bool,
+    },
+    Settling {
+        left_bytes: u64,
+        until: Instant,
+    },
+}
+
+/// A pass over all blobs. It may take several rounds.
+#[derive(Debug, Clone, Copy)]
+struct Pass {
+    aim: Aim,
+    after: Option<BlobId>,
+    has_chosen: bool,
+    has_moved: bool,
+}
+
+impl Pass {
+    const fn new(aim: Aim) -> Self {
+        Self { aim, after: None, has_chosen: false, has_moved: false }
+    }
+}
+
+impl Rebalance {
+    pub(super) const fn new(first_at: Instant) -> Self {
+        Self {
+            step: Step::Watching,
+            pass: Pass::new(Aim::Mean),
+            servers: 0,
+            poll_at: Some(first_at),
+            is_listing: false,
+            is_paused: false,
+            measured: None,
+            stuck: None,
+            progress: None,
+            moved_bytes: 0,
+            own_bytes: 0,
+        }
+    }
+
+    /// `None` until the disks were compared.
+    pub(super) fn report(&self) -> Option<Rebalancing> {
+        let measured = self.measured.as_ref()?;
+        let state = match self.progress {
+            _ if self.is_paused => RebalancingState::Paused,
+            _ if !measured.is_uneven() && self.progress.is_none_or(|progress| progress.left_bytes == 0) => {
+                RebalancingState::Even
+            }
+            Some(_) => RebalancingState::Moving,
+            None if self.stuck.is_some() => RebalancingState::Limited,
+            None => RebalancingState::Waiting,
+        };
+        let progress =
+            self.progress.unwrap_or(MoveProgress { moved_bytes: self.moved_bytes, left_bytes: to_move(measured) });
+        let (emptiest_percent, fullest_percent) = measured.percents();
+        Some(Rebalancing { state, emptiest_percent, fullest_percent, progress, own_moved_bytes: self.own_bytes })
+    }
+
+    pub(super) const fn is_working(&self) -> bool {
+        self.is_listing
+    }
+
+    pub(super) const fn next_poll(&self) -> Option<Instant> {
+        self.poll_at
+    }
+
+    /// When to ask for the next page, which has this many blobs.
+    pub(super) fn next_page(&self, repairs: &Repairs, page: usize) -> Option<Instant> {
+        let Step::Choosing { page_at, .. } = self.step else { return None };
+        (!self.is_listing && repairs.waiting_moves() < page).then_some(page_at)
+    }
+
+    /// A copy has moved.
+    pub(super) const fn moved(&mut self, bytes: u64) {
+        self.pass.has_moved = true;
+        self.moved_bytes = self.moved_bytes.saturating_add(bytes);
+        self.own_bytes += bytes;
+    }
+
+    /// Compares the disks and asks the catalog, if it is time.
+    pub(super) fn poll(&mut self, is_catalog_current: bool, repairs: &mut Repairs, context: &mut UpkeepContext<'_>) {
+        if self.poll_at.take_if(|at| *at <= context.now).is_none() {
+            return;
+        }
+        let measured = measure(context);
+        let is_outdated =
+            if let Step::Choosing { balance, .. } = &mut self.step { !balance.update(&measured) } else { false };
+        if is_outdated || !is_catalog_current {
+            self.interrupt(repairs);
+        }
+        self.advance(&measured, repairs, context);
+        self.stuck.take_if(|(then, until)| *until <= context.now || !then.resembles(&measured));
+        if measured.servers().len() <= context.config.copies.most() {
+            self.stuck = Some((measured.clone(), context.now));
+        }
+        let left_bytes = match &self.step {
+            Step::Watching => {
+                let may_begin = is_catalog_current && !self.is_paused && self.stuck.is_none() && repairs.waiting() == 0;
+                (may_begin && measured.is_uneven()).then(|| measured.excess_bytes())
+            }
+            Step::Choosing { balance, .. } => Some(balance.excess_bytes()),
+            Step::Finishing { left_bytes, .. } | Step::Settling { left_bytes, .. } => Some(*left_bytes),
+        };
+        let left_bytes = left_bytes.map(|bytes| bytes.saturating_add(repairs.bytes_to_move()));
+        let progress = left_bytes.map(|left_bytes| MoveProgress { moved_bytes: self.moved_bytes, left_bytes });
+        self.measured = Some(measured);
+        let request = LeaseRequest::Rebalance { by: context.ids.incarnation(), lasting: LEASE_LASTS, progress };
+        context.ask_catalog(Task::RebalanceLease, request.into());
+    }
+
+    /// Leaves the states that only wait.
+    fn advance(&mut self, measured: &Balance, repairs: &Repairs, context: &UpkeepContext<'_>) {
+        match self.step {
+            Step::Finishing { left_bytes, is_pass_over } if !repairs.has_moves() && !self.is_listing => {
+                let (Pass { aim, has_chosen, has_moved, .. }, config) = (self.pass, &context.state.config);
+                self.step = if has_moved {
+                    Step::Settling { left_bytes, until: context.now + SETTLING }
+                } else {
+                    Step::Watching
+                };
+                if !is_pass_over {
+                    return;
+                }
+                self.pass = Pass::new(if aim == Aim::Mean && !has_moved { Aim::Pairs } else { Aim::Mean });
+                if aim == Aim::Pairs && !has_moved {
+                    // Moves that have failed may work later.
+                    let pause = if has_chosen { config.repair_after } else { config.audit_every };
+                    self.stuck = Some((measured.clone(), context.now + pause));
+                }
+            }
+            Step::Settling { .. } | Step::Watching if measured.servers().len() > self.servers => {
+                (self.step, self.pass, self.servers) = (Step::Watching, Pass::new(Aim::Mean), measured.servers().len());
+            }
+            Step::Settling { until, .. } if until <= context.now => self.step = Step::Watching,
+            Step::Watching if !measured.is_uneven() => (self.pass, self.moved_bytes) = (Pass::new(Aim::Mean), 0),
+            Step::Watching | Step::Choosing { .. } | Step::Finishing { .. } | Step::Settling { .. } => {}
+        }
+    }
+
+    /// The catalog has told who has the lease, and whether there is a pause.
+    pub(super) fn polled(
+        &mut self,
+        outcome: &Result<CatalogAnswer, CatalogFailure>,
+        repairs: &mut Repairs,
+        context: &UpkeepContext<'_>,
+    ) {
+        self.poll_at = Some(context.now + POLL_EVERY);
+        let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Rebalancing { is_paused, holder })) = *outcome else {
+            return self.interrupt(repairs);
+        };
+        (self.is_paused, self.progress) = (is_paused, holder.map(|(_, progress)| progress));
+        self.moved_bytes = self.moved_bytes.max(self.progress.unwrap_or_default().moved_bytes);
+        if is_paused || holder.is_none_or(|(holder, _)| holder != context.ids.incarnation()) {
+            self.interrupt(repairs);
+        } else if matches!(self.step, Step::Watching) {
+            let balance = measure(context);
+            self.servers = balance.servers().len();
+            self.step = Step::Choosing { balance, until: context.now + ROUND, page_at: context.now };
+        }
+    }
+
+    fn interrupt(&mut self, repairs: &mut Repairs) {
+        let chosen_bytes = repairs.bytes_to_move();
+        repairs.drop_waiting_moves();
+        if let Step::Choosing { balance, .. } = &self.step {
+            self.step = Step::Finishing { left_bytes: balance.excess_bytes(), is_pass_over: false };
+        }
+        if let Step::Finishing { left_bytes, .. } = &mut self.step {
+            *left_bytes = left_bytes.saturating_add(chosen_bytes - repairs.bytes_to_move());
+        }
+    }
+
+    /// Asks for the next page, if it is due.
+    pub(super) fn wake(&mut self, repairs: &Repairs, context: &mut UpkeepContext<'_>) {
+        let limit = context.state.config.page;
+        if self.next_page(repairs, limit).is_some_and(|at| at <= context.now)
+            && let Step::Choosing { page_at, .. } = &mut self.step
+        {
+            (*page_at, self.is_listing) = (context.now, true);
+            context.ask_catalog(Task::Rebalance, CatalogRequest::Blobs { on: None, after: self.pass.after, limit });
+        }
+    }
+
+    /// The catalog has returned a page.
+    pub(super) fn listed(
+        &mut self,
+        outcome: Result<CatalogAnswer, CatalogFailure>,
+        repairs: &mut Repairs,
+        context: &mut UpkeepContext<'_>,
+    ) {
+        self.is_listing = false;
+        let Step::Choosing { balance, until, page_at } = &mut self.step else { return };
+        let Ok(CatalogAnswer::Blobs(page)) = outcome else {
+            *page_at = context.rested(true);
+            return;
+        };
+        for job in page.iter().filter_map(|held| choose(balance, self.pass.aim, held, context)) {
+            self.pass.has_chosen = true;
+            repairs.add_move(job);
+        }
+        self.pass.after = page.last().map(|held| held.record.blob);
+        *page_at = context.rest_after(*page_at, if repairs.has_moves() { Priority::High } else { Priority::Normal });
+        let is_pass_over = page.is_empty() || balance.is_level();
+        if is_pass_over || *until <= context.now {
+            self.step = Step::Finishing { left_bytes: to_move(balance), is_pass_over };
+        }
+    }
+}
+
+fn to_move(balance: &Balance) -> u64 {
+    if balance.is_uneven() { balance.excess_bytes() } else { 0 }
+}
+
+/// The disks that work and stay. Dead bytes count as free: compaction gives them back when they are needed.
+fn measure(context: &UpkeepContext<'_>) -> Balance {
+    let mut dead_bytes = BTreeMap::<_, u64>::new();
+    for (server, member) in context.servers() {
+        let sum = dead_bytes.entry(Sharing::of(server, member)).or_default();
+        *sum = sum.saturating_add(member.dead_bytes());
+    }
+    Balance::of(context.servers().filter_map(|(server, member)| {
+        let counts = context.is_asked(server) && !member.is_draining() && member.health().sick_by_own_word().is_none();
+        let (sharing, mut space) = (Sharing::of(server, member), member.details().filter(|_| counts)?.space);
+        space.free_bytes = space.free_bytes.saturating_add(dead_bytes[&sharing]);
+        Some((server, sharing, space))
+    }))
+}
+
+/// Chooses a move for this blob. One with too few or too many copies is left to the audit.
+fn choose(balance: &mut Balance, aim: Aim, held: &HeldBlob, context: &UpkeepContext<'_>) -> Option<RepairJob> {
+    let holders: Vec<_> = held.holders.iter().filter(|holder| context.live(holder).is_some()).cloned().collect();
+    if holders.len() != context.config.copies.most() {
+        return None;
+    }
+    let is_allowed = |from: &ServerAddress, to: &ServerAddress| {
+        let takes = context.takes(to, size_of(held)) && !context.state.backoff.avoids(context.now, to);
+        takes && is_spare(from, holders.iter().chain([to]), context)
+    };
+    let chosen = balance.choose(aim, &holders, size_of(held), is_allowed)?;
+    Some(RepairJob { wanted_move: Some(chosen), ..RepairJob::of(held, holders.len()) })
+}

@@ -1,0 +1,148 @@
+//! Decides how long the upkeep rests after a step, which is a page or a batch of repairs. A rest is a multiple of the time that
+//! the step took, so it suits fast and slow hardware.
+//!
+//! Without clients, each task rests on its own, by its [`Priority`]. With clients, all tasks also rest together. How long depends
+//! on how much slower requests are during steps than between them. Both are measured all the time, so a change of the load is
+//! not blamed on the upkeep. If requests suffer, most of the time is rest, and the median request meets no upkeep at all.
+
+use core::time::Duration;
+
+use crate::id::RequestId;
+use crate::time::Instant;
+
+/// Clients count as present for this long after a request has begun.
+const PRESENT_FOR: Duration = Duration::from_secs(1);
+/// A step that took very long has waited for a timeout, or was limited by its bandwidth.
+const LONGEST_REST: Duration = Duration::from_secs(2);
+/// The shortest and the longest rest for clients, in per cent of the step. So the upkeep always has a quarter of the time.
+const REST_PERCENT: (u32, u32) = (25, 300);
+
+/// How soon work must be done.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Priority {
+    /// Copies are being made. This takes all the time that clients leave.
+    High,
+    /// This takes half of the time.
+    Normal,
+    /// This takes a tenth of the time.
+    Low,
+}
+
+/// The least time from one regular pass over this many blobs to the next. A large store would otherwise never be idle.
+pub(super) const fn least_period(blobs: u64) -> Duration {
+    Duration::from_millis(blobs)
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Throttle {
+    /// When the common rest ends.
+    free_at: Instant,
+    clients_until: Instant,
+    /// One request at a time is timed, which costs next to nothing.
+    sample: Option<Sample>,
+    during_steps: Median,
+    between_steps: Median,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Sample {
+    request: RequestId,
+    began: Instant,
+    is_during_step: bool,
+}
+
+/// Follows the median of a stream, by moving a little towards each value.
+#[derive(Debug, Clone, Copy, Default)]
+struct Median(Option<Duration>);
+
+impl Median {
+    fn add(&mut self, value: Duration) {
+        let median = self.0.unwrap_or(value);
+        let step = median / 16 + Duration::from_micros(1);
+        self.0 = Some(value.clamp(median.saturating_sub(step), median + step));
+    }
+}
+
+impl Throttle {
+    /// No step begins before this time.
+    pub(super) const fn free_at(&self) -> Instant {
+        self.free_at
+    }
+
+    /// A client begins to read or write an object.
+    pub(super) fn request_begins(&mut self, now: Instant, request: RequestId, is_during_step: impl FnOnce() -> bool) {
+        self.clients_until = now + PRESENT_FOR;
+        // The client of the sample may be gone, or have a long body.
+        if self.sample.is_none_or(|sample| now - sample.began > PRESENT_FOR) {
+            self.sample = Some(Sample { request, began: now, is_during_step: is_during_step() });
+        }
+    }
+
+    pub(super) fn request_ends(&mut self, now: Instant, request: RequestId) {
+        if let Some(Sample { began, is_during_step, .. }) = self.sample.take_if(|sample| sample.request == request) {
+            if is_during_step { &mut self.during_steps } else { &mut self.between_steps }.add(now - began);
+        }
+    }
+
+    /// A step has ended. Returns how long its own task rests.
+    pub(super) fn step_ends(&mut self, now: Instant, took: Duration, priority: Priority) -> Duration {
+        if now < self.clients_until {
+            self.free_at = self.free_at.max(now + (took * self.rest_percent() / 100).min(LONGEST_REST));
+        }
+        match priority {
+            Priority::High => Duration::ZERO,
+            Priority::Normal => took,
+            Priority::Low => took * 9,
+        }
+    }
+
+    /// Rests are as long as steps when these slow requests down by a quarter.
+    fn rest_percent(&self) -> u32 {
+        let Some((during, between)) = self.during_steps.0.zip(self.between_steps.0) else { return 100 };
+        let slower_percent = during.saturating_sub(between).as_nanos() * 100 / between.as_nanos().max(1);
+        u32::try_from(4 * slower_percent).unwrap_or(u32::MAX).clamp(REST_PERCENT.0, REST_PERCENT.1)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const USUAL: Duration = Duration::from_millis(1);
+
+    /// A request comes every 10 ms, and steps take 200 ms. Returns the median latency, and the per cent of time for steps.
+    fn run(throttle: &mut Throttle, now: &mut Instant, during_step: Duration) -> (Duration, usize) {
+        let (step, mut began, mut requests) = (200 * USUAL, None, Vec::new());
+        for number in 0..2000 {
+            *now = *now + 10 * USUAL;
+            if began.take_if(|began| *now - *began >= step).is_some() {
+                throttle.step_ends(*now, step, Priority::High);
+            }
+            began = began.or((throttle.free_at() <= *now).then_some(*now));
+            let latency = if began.is_some() { during_step } else { USUAL };
+            throttle.request_begins(*now, RequestId(number), || began.is_some());
+            throttle.request_ends(*now + latency, RequestId(number));
+            requests.push((latency, began.is_some()));
+        }
+        requests.sort();
+        (requests[1000].0, requests.iter().filter(|(_, is_during)| *is_during).count() / 20)
+    }
+
+    proptest! {
+        #[test]
+        fn the_median_at_most_doubles_and_the_upkeep_goes_on(percent in 100_u32..1000) {
+            let (mut throttle, mut now) = (Throttle::default(), Instant::START);
+            let (median, share) = run(&mut throttle, &mut now, USUAL * percent / 100);
+            prop_assert!(median <= 2 * USUAL && share >= 24, "{median:?}, {share} %");
+            let (_, share) = run(&mut throttle, &mut now, USUAL);
+            prop_assert!(share >= 70, "{share} % although no client suffers");
+            let later = now + 2 * LONGEST_REST;
+            throttle.step_ends(later, USUAL, Priority::High);
+            prop_assert!(throttle.free_at() <= later, "the clients have left");
+        }
+    }
+}

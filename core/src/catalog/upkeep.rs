@@ -1,0 +1,114 @@
+//! What API servers ask the catalog in order to repair many blobs at a time, and to divide the upkeep among them.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{BlobId, CatalogAnswer, CatalogRequest};
+use crate::address::ServerAddress;
+use crate::id::Incarnation;
+
+/// A request of the upkeep.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum UpkeepRequest {
+    /// Carries out these steps in their order, for the run `by` of an API server. Answered by [`UpkeepAnswer::Repairs`].
+    Repairs { by: Incarnation, steps: Vec<(BlobId, RepairStep)> },
+    /// Carried out by [`records::leases`](super::records::leases).
+    Lease(LeaseRequest),
+}
+
+/// What a repair asks about its blob. Each step is the same as a [request](Self::request) of its own.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RepairStep {
+    Claim { lasting: Duration },
+    Note { held: Vec<ServerAddress>, gone: Vec<ServerAddress> },
+    Retire { server: ServerAddress, keep: Vec<ServerAddress> },
+    Release,
+}
+
+impl RepairStep {
+    /// The request that does only this step.
+    #[must_use]
+    pub fn request(self, blob: BlobId, by: Incarnation) -> CatalogRequest {
+        match self {
+            Self::Claim { lasting } => CatalogRequest::ClaimRepair { blob, by, lasting },
+            Self::Note { held, gone } => CatalogRequest::NoteHolders { blob, held, gone },
+            Self::Retire { server, keep } => CatalogRequest::Retire { blob, by, server, keep },
+            Self::Release => CatalogRequest::ReleaseRepair { blob, by },
+        }
+    }
+}
+
+/// A request about a lease. Leases only save work: nothing is lost if two API servers believe that they have the same.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LeaseRequest {
+    /// Takes or renews the lease on a task, unless another run has it. Answered by [`UpkeepAnswer::Lease`].
+    Take {
+        task: String,
+        by: Incarnation,
+        lasting: Duration,
+        /// A hash of what the run knows about the data servers.
+        view: u64,
+        /// The result of another run with the same view will do, if its pass began less than this long ago.
+        max_age: Duration,
+    },
+    /// Gives a lease back, and leaves a result for other runs. Does nothing unless `by` has it. Answered by `Done`.
+    Release { task: String, by: Incarnation, result: Option<PassResult> },
+    /// Reads the state of rebalancing. With `progress`, it also takes or renews the lease on it, unless another run has that.
+    /// Without, it gives the lease back. Answered by [`UpkeepAnswer::Rebalancing`].
+    Rebalance { by: Incarnation, lasting: Duration, progress: Option<MoveProgress> },
+    /// Pauses rebalancing, or resumes it. Answered by `Done`.
+    PauseRebalancing(bool),
+}
+
+/// What a pass over many blobs has found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PassResult {
+    pub(crate) view: u64,
+    pub(crate) took: Duration,
+    /// JSON, which only the task itself reads.
+    pub(crate) findings: String,
+}
+
+/// How far rebalancing has come.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MoveProgress {
+    /// The bytes that were moved since the disks were found uneven.
+    pub moved_bytes: u64,
+    /// About how many more bytes must move until all disks are equally full.
+    pub left_bytes: u64,
+}
+
+/// The answer to an [`UpkeepRequest`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum UpkeepAnswer {
+    /// The answer to each step.
+    Repairs(Vec<CatalogAnswer>),
+    Lease(LeaseAnswer),
+    Rebalancing {
+        is_paused: bool,
+        /// The run that has the lease, and what it has last reported.
+        holder: Option<(Incarnation, MoveProgress)>,
+    },
+}
+
+/// Who does a task.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LeaseAnswer {
+    /// The run that has asked. It has the lease, or the holder has another view.
+    Proceed,
+    /// Another run is doing it.
+    Wait,
+    /// Another run has finished it this long ago.
+    Done { result: PassResult, ago: Duration },
+}
+
+impl From<LeaseRequest> for CatalogRequest {
+    fn from(request: LeaseRequest) -> Self {
+        Self::Upkeep(UpkeepRequest::Lease(request))
+    }
+}

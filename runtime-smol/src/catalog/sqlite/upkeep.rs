@@ -1,0 +1,35 @@
+//! The requests of the [upkeep](lode_core::catalog::upkeep). Each runs inside a transaction.
+
+use lode_core::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
+use lode_core::catalog::{CatalogAnswer, records};
+use lode_core::time::WallTime;
+use rusqlite::Connection;
+
+use super::copies;
+use super::records::run;
+
+pub(super) const fn rows_of(request: &UpkeepRequest) -> usize {
+    match request {
+        UpkeepRequest::Repairs { steps, .. } => steps.len(),
+        UpkeepRequest::Lease(_) => 1,
+    }
+}
+
+pub(super) fn answer(
+    connection: &Connection,
+    now: WallTime,
+    request: &UpkeepRequest,
+) -> Result<CatalogAnswer, rusqlite::Error> {
+    match request {
+        UpkeepRequest::Repairs { by, steps } => {
+            let answers = steps.iter().map(|(blob, step)| match step {
+                RepairStep::Claim { lasting } => copies::claim(connection, now, *blob, *by, *lasting),
+                RepairStep::Note { held, gone } => copies::note_holders(connection, *blob, held, gone),
+                RepairStep::Retire { server, keep } => copies::retire(connection, *blob, *by, server, keep),
+                RepairStep::Release => copies::release(connection, *blob, *by),
+            });
+            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers.collect::<Result<_, _>>()?)))
+        }
+        UpkeepRequest::Lease(request) => run(connection, now, records::leases(request)),
+    }
+}

@@ -1,0 +1,21 @@
+//! `lode rebalance`: pausing and resuming the moves from full disks to empty ones.
+
+use http_types::Method;
+use lode_core::resource::maintenance::REBALANCING_PAUSE_TARGET;
+use lode_smol::http::client::Request;
+use serde_json::json;
+
+use super::api_servers::ApiServers;
+use super::args::{RebalanceAction, RebalanceArgs};
+use super::failure::Failure;
+use super::output::Output;
+
+/// Carries out the command.
+pub(super) async fn run(args: &RebalanceArgs, output: Output) -> Result<(), Failure> {
+    let (method, text) = match args.action {
+        RebalanceAction::Pause => (Method::Post, "rebalancing is paused: the last moves begin within 5 s\n"),
+        RebalanceAction::Resume => (Method::Delete, "rebalancing goes on: `lode status` shows its progress\n"),
+    };
+    ApiServers::new(&args.cluster).send(&Request::new(method, REBALANCING_PAUSE_TARGET)).await?;
+    output.done(text, &json!({ "paused": method == Method::Post }))
+}
