@@ -3,7 +3,8 @@
 //! The queue has a fixed capacity. Half of it is reserved for blobs with only one copy left, so that these still fit
 //! when an audit finds very many others. The audit comes back for blobs that did not fit.
 //!
-//! The moves of rebalancing have a queue of their own, which is served while the other one is empty.
+//! The moves of rebalancing have a queue of their own, which is served while nothing is to be repaired. They wait for
+//! bandwidth in that queue, where they delay no repair and can still be dropped.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -28,6 +29,8 @@ const BURSTS_PER_SECOND: u64 = 10;
 /// If a batch of this size fails as a whole, there may be millions more that cannot be repaired, so the next one waits.
 const FUTILE_SIZE: usize = 50;
 const FUTILE_PAUSE: Duration = Duration::from_millis(500);
+/// Moves begin this long before there is bandwidth for them, to claim their blobs and ask the holders.
+const MOVE_LEAD: Duration = Duration::from_secs(1);
 
 /// A blob that may lack copies.
 #[derive(Debug, Clone)]
@@ -48,6 +51,8 @@ pub(super) struct Repairs {
     /// No batch begins before this time.
     resting_until: Instant,
     moves: BTreeMap<BlobId, RepairJob>,
+    /// Until when the running moves need the bandwidth. The pace learns that only when they copy.
+    moves_until: Instant,
     waiting: BTreeMap<Turn, RepairJob>,
     /// The position of each waiting blob in the queue.
     turns: BTreeMap<BlobId, Turn>,
@@ -199,20 +204,29 @@ impl Repairs {
         self.batches.get_mut(&id)
     }
 
-    /// Moves leave one place free, if there are several, so that a repair need not wait for large ones.
-    fn can_begin(&self, config: &UpkeepConfig) -> bool {
-        if self.waiting.is_empty() {
-            return !self.moves.is_empty() && self.batches.len() < (config.max_repairs - 1).max(1);
+    /// When the next batch may begin. Moves leave one place free, if there are several, so that a repair need not wait for
+    /// large ones.
+    fn begins_at(&self, state: &UpkeepState) -> Option<Instant> {
+        let most = state.config.max_repairs;
+        if !self.waiting.is_empty() {
+            return (self.batches.len() < most).then_some(self.resting_until);
         }
-        self.batches.len() < config.max_repairs
+        if self.moves.is_empty() || !self.is_idle() || self.batches.len() >= (most - 1).max(1) {
+            return None;
+        }
+        let free_after = self.moves_until.max(state.pace.free_at()) - Instant::START;
+        Some(self.resting_until.max(Instant::START + free_after.saturating_sub(MOVE_LEAD)))
     }
 
     /// Starts the most urgent repairs, up to the limit for parallel ones.
     pub(super) fn begin(&mut self, context: &mut UpkeepContext<'_>) {
-        while self.resting_until <= context.now && self.can_begin(&context.state.config) {
+        while self.begins_at(context.state).is_some_and(|at| at <= context.now) {
             let config = &context.state.config;
             let jobs = if self.waiting.is_empty() {
-                take_batch(&mut self.moves, config)
+                let (jobs, pace) = (take_batch(&mut self.moves, config), context.state.pace);
+                let time = pace.time_for(jobs.iter().map(|job| job.size_bytes).sum());
+                self.moves_until = self.moves_until.max(pace.free_at()).max(context.now) + time;
+                jobs
             } else {
                 take_batch(&mut self.waiting, config)
             };
@@ -223,11 +237,16 @@ impl Repairs {
         }
     }
 
-    /// Lets the batches go on that are due. Returns the repairs that have ended.
+    /// Lets the batches go on that are due, repairs before moves. Returns the repairs that have ended.
     pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) -> Vec<Ended> {
         let (now, mut ended) = (context.now, Vec::new());
         let is_due = |batch: &Batch, free_at| batch.next_deadline(free_at).is_some_and(|at| at <= now);
-        while let Some(batch) = self.batches.values_mut().find(|batch| is_due(batch, context.state.pace.free_at())) {
+        while let Some(batch) = self
+            .batches
+            .values_mut()
+            .filter(|batch| is_due(batch, context.state.pace.free_at()))
+            .min_by_key(|batch| batch.is_of_moves)
+        {
             batch.wake(&mut ended, context);
         }
         for (_, batch) in self.batches.extract_if(.., |_, batch| batch.repairs.is_empty()) {
@@ -245,13 +264,16 @@ impl Repairs {
                 self.usual = Some(self.usual.map_or(took, |usual| usual - usual / of + took / of));
             }
         }
+        if self.batches.is_empty() {
+            self.moves_until = Instant::START;
+        }
         ended
     }
 
     /// When a batch goes on, or a new one begins.
     pub(super) fn next_deadline(&self, state: &UpkeepState) -> Option<Instant> {
         let running = self.batches.values().filter_map(|batch| batch.next_deadline(state.pace.free_at()));
-        running.chain(self.can_begin(&state.config).then(|| state.throttle.free_at().max(self.resting_until))).min()
+        running.chain(self.begins_at(state).map(|at| at.max(state.throttle.free_at()))).min()
     }
 }
 

@@ -15,8 +15,12 @@ use crate::placement::hardware::Hardware;
 
 /// Disks with room for so many blobs. The first four have 150 each. Ten blobs move in a second.
 fn disks(sizes: &[u64]) -> Cluster {
+    disks_with(sizes, 10_000, 2)
+}
+
+fn disks_with(sizes: &[u64], repair_bytes_per_second: u64, max_repairs: usize) -> Cluster {
     let rare = UpkeepConfig { audit_every: 100 * MINUTE, garbage_age: 100 * MINUTE, ..upkeep() };
-    let config = UpkeepConfig { page: 20, max_waiting: 100, repair_bytes_per_second: 10_000, ..rare };
+    let config = UpkeepConfig { page: 20, max_waiting: 100, repair_bytes_per_second, max_repairs, ..rare };
     let mut cluster = Cluster::of(2, u8::try_from(sizes.len()).unwrap(), 3, &config);
     cluster.sizes = (1..).zip(sizes).map(|(number, blobs)| (address(number), blobs * FOOTPRINT)).collect();
     for number in 0..200 {
@@ -96,4 +100,14 @@ fn copies_stay_on_three_machines_and_the_disks_of_each_become_even() {
     assert!(held[..2] == [200; 2] && held[2..].iter().all(|held| held.abs_diff(67) < 7), "{held:?}");
     cluster.pass(15 * MINUTE);
     assert_eq!((copies_made(&cluster), states(&cluster)), (made, [Limited; 2].into()));
+}
+
+#[test]
+fn no_long_move_starts_to_copy_in_a_pause() {
+    // Each takes the bandwidth of 100 s.
+    let mut cluster = disks_with(&[200; 5], 10, 4);
+    cluster.pass(MINUTE);
+    cluster.catalog.answer(cluster.wall(), &LeaseRequest::PauseRebalancing(true).into());
+    cluster.pass(5 * MINUTE);
+    assert_eq!(copies_made(&cluster), 1);
 }
