@@ -121,6 +121,12 @@ impl Balance {
         u64::try_from(excess.sum::<u128>()).unwrap_or(u64::MAX)
     }
 
+    /// Whether so many copies, with so many bytes in all, take less than a point of each file system.
+    pub(crate) fn is_negligible(&self, copies: u64, bytes: u64) -> bool {
+        let bytes = bytes.saturating_add(copies.saturating_mul(OVERHEAD_BYTES));
+        self.file_systems.iter().all(|usage| usage.share(bytes) < POINT)
+    }
+
     /// Whether these are the same servers, about as full.
     pub(crate) fn resembles(&self, other: &Self) -> bool {
         let mut pairs = self.file_systems.iter().zip(&other.file_systems);

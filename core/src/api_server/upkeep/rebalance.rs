@@ -12,7 +12,7 @@
 //! | finishing | the last move has ended                                                         | settling; watching if none |
 //! | settling  | [`SETTLING`] has passed, or there is a new disk, which writes may need          | watching                   |
 //!
-//! If a pass over all blobs moves nothing, the next one has the other [`Aim`]. If that moves nothing either, the disks are as
+//! If a pass over all blobs moves next to nothing, the next one has the other [`Aim`]. If that does no better, the disks are as
 //! even as they can be. Then nothing is tried until they change, or until the next audit is due.
 
 use alloc::collections::BTreeMap;
@@ -86,13 +86,14 @@ enum Step {
 struct Pass {
     aim: Aim,
     after: Option<BlobId>,
-    has_chosen: bool,
+    chosen_copies: u64,
+    chosen_bytes: u64,
     has_moved: bool,
 }
 
 impl Pass {
     const fn new(aim: Aim) -> Self {
-        Self { aim, after: None, has_chosen: false, has_moved: false }
+        Self { aim, after: None, chosen_copies: 0, chosen_bytes: 0, has_moved: false }
     }
 }
 
@@ -187,7 +188,8 @@ impl Rebalance {
     fn advance(&mut self, measured: &Balance, repairs: &Repairs, context: &UpkeepContext<'_>) {
         match self.step {
             Step::Finishing { left_bytes, is_pass_over } if !repairs.has_moves() && !self.is_listing => {
-                let (Pass { aim, has_chosen, has_moved, .. }, config) = (self.pass, &context.state.config);
+                let (Pass { aim, chosen_copies, chosen_bytes, has_moved, .. }, config) =
+                    (self.pass, &context.state.config);
                 self.step = if has_moved {
                     Step::Settling { left_bytes, until: context.now + SETTLING }
                 } else {
@@ -196,10 +198,12 @@ impl Rebalance {
                 if !is_pass_over {
                     return;
                 }
-                self.pass = Pass::new(if aim == Aim::Mean && !has_moved { Aim::Pairs } else { Aim::Mean });
-                if aim == Aim::Pairs && !has_moved {
+                // While clients write, each pass finds a few new blobs to move.
+                let is_futile = !has_moved || measured.is_negligible(chosen_copies, chosen_bytes);
+                self.pass = Pass::new(if aim == Aim::Mean && is_futile { Aim::Pairs } else { Aim::Mean });
+                if aim == Aim::Pairs && is_futile {
                     // Moves that have failed may work later.
-                    let pause = if has_chosen { config.repair_after } else { config.audit_every };
+                    let pause = if chosen_copies > 0 && !has_moved { config.repair_after } else { config.audit_every };
                     self.stuck = Some((measured.clone(), context.now + pause));
                 }
             }
@@ -270,7 +274,8 @@ impl Rebalance {
             return;
         };
         for job in page.iter().filter_map(|held| choose(balance, self.pass.aim, held, context)) {
-            self.pass.has_chosen = true;
+            self.pass.chosen_copies += 1;
+            self.pass.chosen_bytes = self.pass.chosen_bytes.saturating_add(job.size_bytes);
             repairs.add_move(job);
         }
         self.pass.after = page.last().map(|held| held.record.blob);
