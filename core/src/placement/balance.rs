@@ -133,6 +133,17 @@ impl Balance {
         self.servers == other.servers && pairs.all(|(a, b)| a.level().abs_diff(b.level()) < PAIR_GAP)
     }
 
+    /// Whether moves of so many bytes have taken space since `before`, and freed hardly any. False if clients have written or
+    /// deleted too much to tell.
+    pub(crate) fn has_freed_nothing(&self, before: &Self, moved_bytes: u64) -> bool {
+        let growth = |from: &Self, to: &Self| {
+            let pairs = from.file_systems.iter().zip(&to.file_systems);
+            pairs.map(|(from, to)| u128::from(to.used_bytes.saturating_sub(from.used_bytes))).sum::<u128>()
+        };
+        let (taken, freed, moved) = (growth(before, self), growth(self, before), u128::from(moved_bytes));
+        self.servers == before.servers && taken.abs_diff(moved) <= moved / 2 && freed < taken / 4
+    }
+
     /// Takes over later measurements where a file system fills faster than expected. Those that have given copies away are left
     /// out: their space comes back late. Returns false if the servers are no longer the same.
     pub(crate) fn update(&mut self, measured: &Self) -> bool {

@@ -13,7 +13,8 @@
 //! | settling  | [`SETTLING`] has passed, or there is a new disk, which writes may need          | watching                   |
 //!
 //! If a pass over all blobs moves next to nothing, the next one has the other [`Aim`]. If that does no better, the disks are as
-//! even as they can be. Then nothing is tried until they change, or until the next audit is due.
+//! even as they can be. Then nothing is tried until they change, or until the next audit is due. A round whose space
+//! does not come back, as under snapshots, is followed by a longer rest of this kind.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -39,6 +40,8 @@ const LEASE_LASTS: Duration = Duration::from_secs(15);
 const ROUND: Duration = Duration::from_secs(900);
 /// The space of a removed copy is free within a minute. Then it must be measured, and told in a heartbeat.
 const SETTLING: Duration = Duration::from_secs(75);
+/// For how many periods of the audit nothing moves after a round that has freed no space.
+const AUDITS_TO_AWAIT_SPACE: u32 = 4;
 
 #[derive(Debug, Clone)]
 pub(super) struct Rebalance {
@@ -46,6 +49,8 @@ pub(super) struct Rebalance {
     pass: Pass,
     /// How many servers there were when the last round began.
     servers: usize,
+    /// The disks and `own_bytes` when the last round began.
+    before_round: Option<(Balance, u64)>,
     /// `None` while the catalog is asked.
     poll_at: Option<Instant>,
     is_listing: bool,
@@ -103,6 +108,7 @@ impl Rebalance {
             step: Step::Watching,
             pass: Pass::new(Aim::Mean),
             servers: 0,
+            before_round: None,
             poll_at: Some(first_at),
             is_listing: false,
             is_paused: false,
@@ -210,7 +216,15 @@ impl Rebalance {
             Step::Settling { .. } | Step::Watching if measured.servers().len() > self.servers => {
                 (self.step, self.pass, self.servers) = (Step::Watching, Pass::new(Aim::Mean), measured.servers().len());
             }
-            Step::Settling { until, .. } if until <= context.now => self.step = Step::Watching,
+            Step::Settling { until, .. } if until <= context.now => {
+                self.step = Step::Watching;
+                if let Some((before, own_bytes)) = self.before_round.take()
+                    && measured.has_freed_nothing(&before, self.own_bytes - own_bytes)
+                {
+                    let pause = context.state.config.audit_every.saturating_mul(AUDITS_TO_AWAIT_SPACE);
+                    self.stuck = Some((measured.clone(), context.now + pause));
+                }
+            }
             Step::Watching if !measured.is_uneven() => (self.pass, self.moved_bytes) = (Pass::new(Aim::Mean), 0),
             Step::Watching | Step::Choosing { .. } | Step::Finishing { .. } | Step::Settling { .. } => {}
         }
@@ -234,6 +248,7 @@ impl Rebalance {
         } else if matches!(self.step, Step::Watching) {
             let balance = measure(context);
             self.servers = balance.servers().len();
+            self.before_round = Some((balance.clone(), self.own_bytes));
             self.step = Step::Choosing { balance, until: context.now + ROUND, page_at: context.now };
         }
     }

@@ -72,8 +72,10 @@ pub(super) struct Cluster {
     pub(super) hardware: BTreeMap<ServerAddress, Hardware>,
     /// The sizes of the disks that tell how full they are. Each blob takes [`FOOTPRINT`].
     pub(super) sizes: BTreeMap<ServerAddress, u64>,
-    /// When copies were removed. Their space comes back a minute later.
+    /// When copies were removed.
     removed: Vec<(ServerAddress, Instant)>,
+    /// How much later their space comes back.
+    pub(super) freeing_takes: Duration,
     /// The fewest copies that a removal has left of any version.
     pub(super) fewest_copies: usize,
     /// How long a page of an inventory takes. All else takes no time.
@@ -135,6 +137,7 @@ impl Cluster {
             hardware: BTreeMap::new(),
             sizes: BTreeMap::new(),
             removed: Vec::new(),
+            freeing_takes: 12 * HEARTBEAT,
             fewest_copies: usize::MAX,
             effects: 0,
             listing_takes: Duration::ZERO,
@@ -298,7 +301,7 @@ impl Cluster {
                     details.accepts_writes = !details.draining;
                     if let Some(&total_bytes) = self.sizes.get(&server) {
                         let dead =
-                            self.removed.iter().filter(|(on, at)| *on == server && self.now - *at < 12 * HEARTBEAT);
+                            self.removed.iter().filter(|(on, at)| *on == server && self.now - *at < self.freeing_takes);
                         let used_bytes = (self.disks[&server].len() + dead.count()) as u64 * FOOTPRINT;
                         details.space = Space { free_bytes: total_bytes.saturating_sub(used_bytes), total_bytes };
                     }

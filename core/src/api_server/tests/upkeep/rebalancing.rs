@@ -111,3 +111,14 @@ fn no_long_move_starts_to_copy_in_a_pause() {
     cluster.pass(5 * MINUTE);
     assert_eq!(copies_made(&cluster), 1);
 }
+
+#[test]
+fn space_that_does_not_come_back_is_not_given_again_in_the_next_round() {
+    let mut cluster = disks(&[200; 5]);
+    cluster.freeing_takes = 100 * MINUTE;
+    cluster.pass(MINUTE / 60);
+    cluster.apis.truncate(1);
+    cluster.pass(8 * MINUTE);
+    assert!((1..=120).contains(&copies_made(&cluster)), "{:?}", held(&cluster));
+    assert_eq!(states(&cluster), [Limited]);
+}
