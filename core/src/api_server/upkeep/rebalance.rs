@@ -7,8 +7,10 @@
 //! | state     | event                                                                           | next                       |
 //! |-----------|---------------------------------------------------------------------------------|----------------------------|
 //! | watching  | the disks are uneven, there is no pause, and the lease is granted               | choosing                   |
-//! | choosing  | the disks will be level, the blobs are at their end, or [`ROUND`] has passed    | finishing                  |
+//! | choosing  | the disks will be level, or the blobs are at their end                          | finishing                  |
 //! | choosing  | a pause, the lease is lost, or servers come or go: waiting moves are dropped    | finishing                  |
+//! | choosing  | [`ROUND`] has passed: waiting moves are dropped                                 | finishing                  |
+//! | finishing | the same, a pause, a lost lease or a new disk: waiting moves are dropped        | finishing                  |
 //! | finishing | the last move has ended                                                         | settling; watching if none |
 //! | settling  | [`SETTLING`] has passed, or there is a new disk, which writes may need          | watching                   |
 //!
@@ -49,6 +51,8 @@ pub(super) struct Rebalance {
     pass: Pass,
     /// How many servers there were when the last round began.
     servers: usize,
+    /// When the moves of that round are dropped, unless they have begun.
+    round_until: Instant,
     /// The disks and `own_bytes` when the last round began.
     before_round: Option<(Balance, u64)>,
     /// `None` while the catalog is asked.
@@ -73,7 +77,6 @@ enum Step {
     /// `page_at` is when the next page is due, or when the present one was asked for.
     Choosing {
         balance: Balance,
-        until: Instant,
         page_at: Instant,
     },
     Finishing {
@@ -108,6 +111,7 @@ impl Rebalance {
             step: Step::Watching,
             pass: Pass::new(Aim::Mean),
             servers: 0,
+            round_until: first_at,
             before_round: None,
             poll_at: Some(first_at),
             is_listing: false,
@@ -167,7 +171,8 @@ impl Rebalance {
         let measured = measure(context);
         let is_outdated =
             if let Step::Choosing { balance, .. } = &mut self.step { !balance.update(&measured) } else { false };
-        if is_outdated || !is_catalog_current {
+        let is_round_over = self.round_until <= context.now || measured.servers().len() > self.servers;
+        if is_outdated || is_round_over || !is_catalog_current {
             self.interrupt(repairs);
         }
         self.advance(&measured, repairs, context);
@@ -249,7 +254,8 @@ impl Rebalance {
             let balance = measure(context);
             self.servers = balance.servers().len();
             self.before_round = Some((balance.clone(), self.own_bytes));
-            self.step = Step::Choosing { balance, until: context.now + ROUND, page_at: context.now };
+            self.round_until = context.now + ROUND;
+            self.step = Step::Choosing { balance, page_at: context.now };
         }
     }
 
@@ -283,7 +289,7 @@ impl Rebalance {
         context: &mut UpkeepContext<'_>,
     ) {
         self.is_listing = false;
-        let Step::Choosing { balance, until, page_at } = &mut self.step else { return };
+        let Step::Choosing { balance, page_at } = &mut self.step else { return };
         let Ok(CatalogAnswer::Blobs(page)) = outcome else {
             *page_at = context.rested(true);
             return;
@@ -296,7 +302,7 @@ impl Rebalance {
         self.pass.after = page.last().map(|held| held.record.blob);
         *page_at = context.rest_after(*page_at, if repairs.has_moves() { Priority::High } else { Priority::Normal });
         let is_pass_over = page.is_empty() || balance.is_level();
-        if is_pass_over || *until <= context.now {
+        if is_pass_over {
             self.step = Step::Finishing { left_bytes: to_move(balance), is_pass_over };
         }
     }
