@@ -282,7 +282,11 @@ impl Audit {
     /// Lets the tombstones of the last page expire if they are no longer needed. If this fails, the next count repeats it.
     pub(super) fn expire_tombstones(&mut self, context: &mut UpkeepContext<'_>) {
         if !self.tombstones.is_empty() {
-            let (paths, age) = (core::mem::take(&mut self.tombstones), context.state.config.tombstone_age());
+            // The configured age allows for two sweeps. In a large store they are further apart.
+            let blobs = self.censuses().map(|census| census.tally().blobs).max().unwrap_or(0);
+            let (config, copies) = (&context.state.config, blobs.saturating_mul(context.config.copies.most() as u64));
+            let delay = least_period(copies).saturating_sub(config.garbage_age).saturating_mul(2);
+            let (paths, age) = (core::mem::take(&mut self.tombstones), config.tombstone_age().saturating_add(delay));
             context.write_for_audit(CatalogRequest::ExpireTombstones { paths, age });
         }
     }
