@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use super::finding::Finding;
 use super::survey::{Log, Origin};
 use super::{Choices, Event, SettingsSource, Survey};
-use crate::catalog::changes::{BucketField, Entry, Fact};
+use crate::catalog::changes::{BucketField, Change, Entry, Fact, Subject};
 use crate::catalog::lock::{self, BucketLock};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::catalog::versioning::NOTES;
@@ -90,10 +90,16 @@ impl Evidence {
 
 impl Log {
     /// A logged bucket with the latest value of each field, and the revision of its last change.
-    fn with_fields(&self, logged: &BucketSettings, mut revision: u64) -> (BucketSettings, u64) {
-        let (mut settings, mut is_closed) = (logged.clone(), false);
+    fn with_fields(&self, logged: &BucketSettings, base: &Change) -> (BucketSettings, u64) {
+        let (mut settings, mut revision, mut is_closed) = (logged.clone(), base.revision, false);
         let fields = self.fields.get(&(logged.record.bucket.clone(), logged.record.created));
         let mut fields: Vec<_> = fields.into_iter().flatten().collect();
+        if matches!(base.subject, Subject::Bucket(_)) {
+            // An earlier release logs each change as one of the whole bucket. A field that seems older than its bucket was
+            // changed after the clock was set back.
+            let replaced = logged.record.created.unwrap_or(WallTime::EPOCH).as_millis()..base.revision;
+            fields.retain(|(_, (entry, _))| !replaced.contains(&entry.change.revision));
+        }
         fields.sort_by_key(|(_, (entry, origin))| (entry.change.revision, core::cmp::Reverse(*origin)));
         for (field, (Entry { change, fact }, origin)) in fields {
             let Fact::Bucket(source) = fact else { continue };
@@ -188,7 +194,7 @@ impl Survey<'_> {
         }
         let entry = self.log.buckets.get(name).map(|(entry, _)| entry).filter(|entry| !self.is_foreign(entry, copied));
         if let Some(Entry { change, fact: Fact::Bucket(logged) }) = entry {
-            let (mut wanted, revision) = self.log.with_fields(logged, change.revision);
+            let (mut wanted, revision) = self.log.with_fields(logged, change);
             wanted.record.created = wanted.record.created.max(evidence.created());
             if matches!(self.source, SettingsSource::None) {
                 wanted.values.retain(|name, _| BucketLock::is_setting(name));

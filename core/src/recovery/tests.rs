@@ -9,7 +9,7 @@ use std::sync::Mutex;
 use proptest::prelude::*;
 
 use super::*;
-use crate::catalog::changes::Batch;
+use crate::catalog::changes::{Batch, Subject};
 use crate::catalog::model::Catalog;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{
@@ -94,10 +94,19 @@ impl Store {
 
     /// Carries out the request, and stores what is marked as a batch.
     fn logged(&self, request: CatalogRequest) {
+        self.logged_as(request, None);
+    }
+
+    /// With a subject, the batch names that one, as before schema 8.
+    fn logged_as(&self, request: CatalogRequest, subject: Option<Subject>) {
         self.answer(request);
         let marked = ChangeRequest::List { only_marked: true, after: None, limit: PAGE };
         let CatalogAnswer::Changes(page) = self.answer(CatalogRequest::Changes(marked)) else { panic!() };
-        let entries = at_once(changes::entries_of(&page, &Outside(self))).unwrap();
+        let mut entries = at_once(changes::entries_of(&page, &Outside(self))).unwrap();
+        if let Some(subject) = subject {
+            assert_eq!(entries.len(), 1);
+            entries[0].change.subject = subject;
+        }
         self.put(changes::path(), Batch { series: None, entries }.to_string());
         self.answer(CatalogRequest::Changes(ChangeRequest::Logged(page.changes)));
     }
@@ -399,4 +408,13 @@ fn the_answer_to_a_completed_upload_outlives_its_version_and_the_catalog() {
         assert_eq!(&row().unwrap(), completed.as_ref().unwrap());
         store.lose_catalog();
     }
+}
+
+#[test]
+fn an_entry_about_a_whole_bucket_replaces_earlier_ones_about_its_fields() {
+    let store = Store::with_bucket();
+    store.logged(set("tagging", Some("old")));
+    store.set_back(|| store.logged_as(set("tagging", Some("new")), Some(Subject::Bucket(bucket()))));
+    store.recover();
+    assert_eq!(store.settings(bucket()).get("tagging"), Some("new"));
 }
