@@ -153,7 +153,11 @@ impl Finding {
         if let State::Object(stored) = &record.state {
             let new = stored.metadata.properties();
             // A catalog that lacked a retention in compliance mode has allowed what that forbids.
-            let earlier = self.fields.get(&field).filter(|_| field == Some(VersionField::Retention));
+            let earlier = self
+                .fields
+                .get(&field)
+                .or_else(|| self.fields.get(&None))
+                .filter(|_| field == Some(VersionField::Retention));
             let (wanted, now) =
                 (LockChange::Retention(Lock::of(new).retention), WallTime::from_millis(change.revision));
             if earlier.is_none_or(|earlier| Lock::of(earlier).allows(wanted, record.written, now, true)) {

@@ -418,3 +418,14 @@ fn an_entry_about_a_whole_bucket_replaces_earlier_ones_about_its_fields() {
     store.recover();
     assert_eq!(store.settings(bucket()).get("tagging"), Some("new"));
 }
+
+#[test]
+fn a_restored_catalog_cannot_weaken_a_lock_that_an_earlier_release_has_logged() {
+    let store = Store::with_bucket();
+    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    let whole = Subject::Version { path: path(), version: store.put(path(), "body".into()) };
+    store.set_back(|| store.logged_as(lock(retention("COMPLIANCE", 2040)), Some(whole)));
+    store.logged(lock(retention("GOVERNANCE", 2030)));
+    store.recover();
+    assert_eq!(Lock::of(store.object().metadata.properties()), retention("COMPLIANCE", 2040).new_lock());
+}
