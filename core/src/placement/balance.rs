@@ -121,10 +121,27 @@ impl Balance {
         u64::try_from(excess.sum::<u128>()).unwrap_or(u64::MAX)
     }
 
+    /// Whether so many copies, with so many bytes in all, take less than a point of each file system.
+    pub(crate) fn is_negligible(&self, copies: u64, bytes: u64) -> bool {
+        let bytes = bytes.saturating_add(copies.saturating_mul(OVERHEAD_BYTES));
+        self.file_systems.iter().all(|usage| usage.share(bytes) < POINT)
+    }
+
     /// Whether these are the same servers, about as full.
     pub(crate) fn resembles(&self, other: &Self) -> bool {
         let mut pairs = self.file_systems.iter().zip(&other.file_systems);
         self.servers == other.servers && pairs.all(|(a, b)| a.level().abs_diff(b.level()) < PAIR_GAP)
+    }
+
+    /// Whether moves of so many bytes have taken space since `before`, and freed hardly any. False if clients have written or
+    /// deleted too much to tell.
+    pub(crate) fn has_freed_nothing(&self, before: &Self, moved_bytes: u64) -> bool {
+        let growth = |from: &Self, to: &Self| {
+            let pairs = from.file_systems.iter().zip(&to.file_systems);
+            pairs.map(|(from, to)| u128::from(to.used_bytes.saturating_sub(from.used_bytes))).sum::<u128>()
+        };
+        let (taken, freed, moved) = (growth(before, self), growth(self, before), u128::from(moved_bytes));
+        self.servers == before.servers && taken.abs_diff(moved) <= moved / 2 && freed < taken / 4
     }
 
     /// Takes over later measurements where a file system fills faster than expected. Those that have given copies away are left

@@ -7,13 +7,16 @@
 //! | state     | event                                                                           | next                       |
 //! |-----------|---------------------------------------------------------------------------------|----------------------------|
 //! | watching  | the disks are uneven, there is no pause, and the lease is granted               | choosing                   |
-//! | choosing  | the disks will be level, the blobs are at their end, or [`ROUND`] has passed    | finishing                  |
+//! | choosing  | the disks will be level, or the blobs are at their end                          | finishing                  |
 //! | choosing  | a pause, the lease is lost, or servers come or go: waiting moves are dropped    | finishing                  |
+//! | choosing  | [`ROUND`] has passed: waiting moves are dropped                                 | finishing                  |
+//! | finishing | the same, a pause, a lost lease or a new disk: waiting moves are dropped        | finishing                  |
 //! | finishing | the last move has ended                                                         | settling; watching if none |
 //! | settling  | [`SETTLING`] has passed, or there is a new disk, which writes may need          | watching                   |
 //!
-//! If a pass over all blobs moves nothing, the next one has the other [`Aim`]. If that moves nothing either, the disks are as
-//! even as they can be. Then nothing is tried until they change, or until the next audit is due.
+//! If a pass over all blobs moves next to nothing, the next one has the other [`Aim`]. If that does no better, the disks are as
+//! even as they can be. Then nothing is tried until they change, or until the next audit is due. A round whose space
+//! does not come back, as under snapshots, is followed by a longer rest of this kind.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -39,6 +42,8 @@ const LEASE_LASTS: Duration = Duration::from_secs(15);
 const ROUND: Duration = Duration::from_secs(900);
 /// The space of a removed copy is free within a minute. Then it must be measured, and told in a heartbeat.
 const SETTLING: Duration = Duration::from_secs(75);
+/// For how many periods of the audit nothing moves after a round that has freed no space.
+const AUDITS_TO_AWAIT_SPACE: u32 = 4;
 
 #[derive(Debug, Clone)]
 pub(super) struct Rebalance {
@@ -46,6 +51,10 @@ pub(super) struct Rebalance {
     pass: Pass,
     /// How many servers there were when the last round began.
     servers: usize,
+    /// When the moves of that round are dropped, unless they have begun.
+    round_until: Instant,
+    /// The disks and `own_bytes` when the last round began.
+    before_round: Option<(Balance, u64)>,
     /// `None` while the catalog is asked.
     poll_at: Option<Instant>,
     is_listing: bool,
@@ -68,7 +77,6 @@ enum Step {
     /// `page_at` is when the next page is due, or when the present one was asked for.
     Choosing {
         balance: Balance,
-        until: Instant,
         page_at: Instant,
     },
     Finishing {
@@ -86,13 +94,14 @@ enum Step {
 struct Pass {
     aim: Aim,
     after: Option<BlobId>,
-    has_chosen: bool,
+    chosen_copies: u64,
+    chosen_bytes: u64,
     has_moved: bool,
 }
 
 impl Pass {
     const fn new(aim: Aim) -> Self {
-        Self { aim, after: None, has_chosen: false, has_moved: false }
+        Self { aim, after: None, chosen_copies: 0, chosen_bytes: 0, has_moved: false }
     }
 }
 
@@ -102,6 +111,8 @@ impl Rebalance {
             step: Step::Watching,
             pass: Pass::new(Aim::Mean),
             servers: 0,
+            round_until: first_at,
+            before_round: None,
             poll_at: Some(first_at),
             is_listing: false,
             is_paused: false,
@@ -160,7 +171,8 @@ impl Rebalance {
         let measured = measure(context);
         let is_outdated =
             if let Step::Choosing { balance, .. } = &mut self.step { !balance.update(&measured) } else { false };
-        if is_outdated || !is_catalog_current {
+        let is_round_over = self.round_until <= context.now || measured.servers().len() > self.servers;
+        if is_outdated || is_round_over || !is_catalog_current {
             self.interrupt(repairs);
         }
         self.advance(&measured, repairs, context);
@@ -187,7 +199,8 @@ impl Rebalance {
     fn advance(&mut self, measured: &Balance, repairs: &Repairs, context: &UpkeepContext<'_>) {
         match self.step {
             Step::Finishing { left_bytes, is_pass_over } if !repairs.has_moves() && !self.is_listing => {
-                let (Pass { aim, has_chosen, has_moved, .. }, config) = (self.pass, &context.state.config);
+                let (Pass { aim, chosen_copies, chosen_bytes, has_moved, .. }, config) =
+                    (self.pass, &context.state.config);
                 self.step = if has_moved {
                     Step::Settling { left_bytes, until: context.now + SETTLING }
                 } else {
@@ -196,17 +209,27 @@ impl Rebalance {
                 if !is_pass_over {
                     return;
                 }
-                self.pass = Pass::new(if aim == Aim::Mean && !has_moved { Aim::Pairs } else { Aim::Mean });
-                if aim == Aim::Pairs && !has_moved {
+                // While clients write, each pass finds a few new blobs to move.
+                let is_futile = !has_moved || measured.is_negligible(chosen_copies, chosen_bytes);
+                self.pass = Pass::new(if aim == Aim::Mean && is_futile { Aim::Pairs } else { Aim::Mean });
+                if aim == Aim::Pairs && is_futile {
                     // Moves that have failed may work later.
-                    let pause = if has_chosen { config.repair_after } else { config.audit_every };
+                    let pause = if chosen_copies > 0 && !has_moved { config.repair_after } else { config.audit_every };
                     self.stuck = Some((measured.clone(), context.now + pause));
                 }
             }
             Step::Settling { .. } | Step::Watching if measured.servers().len() > self.servers => {
                 (self.step, self.pass, self.servers) = (Step::Watching, Pass::new(Aim::Mean), measured.servers().len());
             }
-            Step::Settling { until, .. } if until <= context.now => self.step = Step::Watching,
+            Step::Settling { until, .. } if until <= context.now => {
+                self.step = Step::Watching;
+                if let Some((before, own_bytes)) = self.before_round.take()
+                    && measured.has_freed_nothing(&before, self.own_bytes - own_bytes)
+                {
+                    let pause = context.state.config.audit_every.saturating_mul(AUDITS_TO_AWAIT_SPACE);
+                    self.stuck = Some((measured.clone(), context.now + pause));
+                }
+            }
             Step::Watching if !measured.is_uneven() => (self.pass, self.moved_bytes) = (Pass::new(Aim::Mean), 0),
             Step::Watching | Step::Choosing { .. } | Step::Finishing { .. } | Step::Settling { .. } => {}
         }
@@ -230,7 +253,9 @@ impl Rebalance {
         } else if matches!(self.step, Step::Watching) {
             let balance = measure(context);
             self.servers = balance.servers().len();
-            self.step = Step::Choosing { balance, until: context.now + ROUND, page_at: context.now };
+            self.before_round = Some((balance.clone(), self.own_bytes));
+            self.round_until = context.now + ROUND;
+            self.step = Step::Choosing { balance, page_at: context.now };
         }
     }
 
@@ -264,19 +289,20 @@ impl Rebalance {
         context: &mut UpkeepContext<'_>,
     ) {
         self.is_listing = false;
-        let Step::Choosing { balance, until, page_at } = &mut self.step else { return };
+        let Step::Choosing { balance, page_at } = &mut self.step else { return };
         let Ok(CatalogAnswer::Blobs(page)) = outcome else {
             *page_at = context.rested(true);
             return;
         };
         for job in page.iter().filter_map(|held| choose(balance, self.pass.aim, held, context)) {
-            self.pass.has_chosen = true;
+            self.pass.chosen_copies += 1;
+            self.pass.chosen_bytes = self.pass.chosen_bytes.saturating_add(job.size_bytes);
             repairs.add_move(job);
         }
         self.pass.after = page.last().map(|held| held.record.blob);
         *page_at = context.rest_after(*page_at, if repairs.has_moves() { Priority::High } else { Priority::Normal });
         let is_pass_over = page.is_empty() || balance.is_level();
-        if is_pass_over || *until <= context.now {
+        if is_pass_over {
             self.step = Step::Finishing { left_bytes: to_move(balance), is_pass_over };
         }
     }
