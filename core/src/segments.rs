@@ -22,6 +22,8 @@
 //!   never appends to a segment that it finds.
 //! - **A record that ends the life of another names that one's segment.** This *tombstone* is kept as long as that
 //!   segment exists, so a deleted blob stays deleted.
+//! - **A segment with gaps is never shortened or removed.** A *gap* is a part that could not be read. The error may pass,
+//!   so compaction sets such a segment aside.
 //! - **A batch changes a blob at most once**, because a crash may keep any of its records and lose the others.
 //!
 //! A write is assumed to leave the other bytes of its sectors as they were, also if the power fails.

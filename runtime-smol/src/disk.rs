@@ -9,7 +9,8 @@
 //! - [`BlobStream`] checks each block against its checksum before it hands out any byte of it.
 //! - The store keeps 5 to 10 bytes in memory for each blob.
 //! - A disk that hangs does not block the thread that writes, reads or deletes a blob of up to 64 KiB with a description.
-//!   Nor does it block the one that opens or deletes any other blob id.
+//!   Nor does it block the one that opens or deletes any other blob id. The exception is the first read that misses the
+//!   cache: the kernel may make it wait if the queue of the device is full.
 //! - The store distinguishes between a full, a read-only and a failing disk ([`StoreError`]), and never leaves a
 //!   half-written blob.
 //!
@@ -208,7 +209,7 @@ impl BlobStore {
         }
         let _same_form = self.shared.changing_form.read().await;
         if let Some(blob) = BlobId::of_name(name).filter(|blob| self.shared.packed.find(*blob).is_some()) {
-            if self.shared.files.may_have(blob) {
+            if self.shared.files.may_have(blob) || self.shared.packed.has_unsynced_removals.load(Ordering::Acquire) {
                 self.remove(BlobPath::of_blob(blob)).await?;
             }
             return self.appender.orders.commit(Change { blob, new: None }).await;
@@ -247,10 +248,13 @@ impl BlobStore {
 
     /// Like [`space`](Self::space), but also blocks while the file system is frozen, and fails if it takes no writes or a
     /// sync has failed. Local file systems tell their space from memory in all these cases.
+    /// The room for the next checkpoint does not count as free, because uploads cannot have it.
     pub(crate) fn writable_space(&self) -> Result<Space, StoreError> {
         self.log_once(self.shared.readable_space().and_then(|space| {
             self.shared.layout.check_writable()?;
-            if self.is_failing() { Err(StoreError::Failing) } else { Ok(space) }
+            let free_bytes =
+                space.free_bytes.saturating_sub(self.shared.packed.checkpoint_room.load(Ordering::Relaxed));
+            if self.is_failing() { Err(StoreError::Failing) } else { Ok(Space { free_bytes, ..space }) }
         }))
     }
 
@@ -326,7 +330,7 @@ impl BlobStore {
             kept_free_bytes: AtomicU64::new(0),
         });
         let appender = Appender::start(&shared)?;
-        journal::replay(&shared, &appender)?;
+        journal::replay(&shared, &appender).map_err(|error| error.in_upgrade(root))?;
         Ok((shared, appender, report))
     }
 }

@@ -4,6 +4,7 @@
 //! frame           length of the content 4 | its CRC-32C, inverted 4 | content
 //! first frame     "LodeIdx1" | segment 4 and offset 8 where the replay begins | for each segment:
 //!                     number 4 | salt 8 | count of pairs 4 | pairs: another segment 4, tombstones for it 4
+//!                     (the pair 0, 0 says that the segment has gaps)
 //! further frames  ascending entries, as in `table.rs`
 //! last frame      empty
 //! ```
@@ -23,6 +24,9 @@ use super::table::{self, Entry, Table};
 
 const MAGIC: &[u8] = b"LodeIdx1";
 const FRAME_HEAD_BYTES: usize = 8;
+
+/// No segment has this number. A pair with it marks a segment with gaps.
+pub(super) const GAPS: u32 = 0;
 
 /// A checkpoint is due when the records behind the last one are this many times as long as the index. So checkpoints cost
 /// each write the same, however many blobs there are.
@@ -66,15 +70,28 @@ pub(super) struct Saved {
 }
 
 impl<F: Files, I: SharedIndex> Log<F, I> {
+    /// How many bytes uploads must leave free for checkpoints, beside the `leave_bytes` of [`maintain`](Self::maintain).
+    /// The time for this grows with the number of segments.
+    #[must_use]
+    pub fn checkpoint_room(&self) -> u64 {
+        // More than one needs, because uploads overshoot.
+        if self.segments.is_empty() { 0 } else { self.checkpoint_bytes() / 2 * 3 }
+    }
+
+    /// A generous estimate: the index may grow while it is written.
+    fn checkpoint_bytes(&self) -> u64 {
+        let first_frame: u64 = self.segments.values().map(|segment| 16 + 8 * segment.tombstones.len() as u64).sum();
+        first_frame + 2 * self.index.with(|index| index.table.bytes()) + 8 * self.limits.sector_bytes
+    }
+
     /// Returns false if there is nothing to do.
     pub(super) fn checkpoint_step(&mut self, leave_bytes: u64) -> Outcome<bool, F> {
         let index_bytes = self.index.with(|index| index.table.bytes());
         let due_bytes = (BACKLOG_FACTOR * index_bytes).max(self.limits.segment_bytes / 2);
-        let room_bytes = leave_bytes.saturating_add(2 * index_bytes + self.limits.segment_bytes);
         let stepped = match self.checkpoints.writing.take() {
             Some(writing) => self.continue_checkpoint(writing),
             None if self.checkpoints.is_put_off || self.checkpoints.backlog_bytes < due_bytes => return Ok(false),
-            None if self.files.free_bytes()? < room_bytes => return Ok(false),
+            None if self.files.free_bytes()? < leave_bytes.saturating_add(self.checkpoint_bytes()) => return Ok(false),
             None => self.begin_checkpoint().map(Some),
         };
         if stepped.is_err() {
@@ -86,13 +103,16 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
     }
 
     fn begin_checkpoint(&mut self) -> Outcome<Writing, F> {
+        // A file with a damaged inode cannot be replaced. Find that out before all is written.
+        self.files.length(Checkpoint)?;
         let (number, offset) = self.open.map_or((self.last_number, u64::MAX), |open| (open.id.number, open.end));
         let mut content = [MAGIC, &number.to_le_bytes(), &offset.to_le_bytes()].concat();
         for segment in self.segments.values() {
             content.extend(segment.id.number.to_le_bytes());
             content.extend(segment.id.salt.to_le_bytes());
-            content.extend(&segment.tombstones.len().to_le_bytes()[..4]);
-            for (other, count) in &segment.tombstones {
+            let pairs: Vec<_> = segment.tombstones.iter().chain(segment.has_gaps.then_some((&GAPS, &0))).collect();
+            content.extend(&pairs.len().to_le_bytes()[..4]);
+            for (other, count) in pairs {
                 content.extend(other.to_le_bytes());
                 content.extend(count.to_le_bytes());
             }

@@ -24,6 +24,8 @@ pub enum FileName {
     NewCheckpoint,
     /// `reserve`: holds the space that a full disk needs to delete and compact.
     Reserve,
+    /// `<number>-<salt>.damaged`: a segment with gaps that was set aside. The log never reads it.
+    Damaged(SegmentId),
 }
 
 /// Why a call failed.
@@ -31,7 +33,7 @@ pub enum FileName {
 pub enum FileError<E> {
     /// The disk is full.
     NoSpace,
-    /// Some of these bytes cannot be read, although the disk works. The log gives them up.
+    /// Some of these bytes cannot be read, although the disk works. The log goes on without them.
     BadSector,
     /// Anything else. It says nothing about the data.
     Other(E),
@@ -45,9 +47,9 @@ pub trait Files {
     /// The driver's description of a failure.
     type Error: Clone;
 
-    /// The segments in the folder, in any order.
+    /// The segments in the folder, in any order. Fails if two have the same number.
     fn segments(&mut self) -> Outcome<Vec<SegmentId>, Self>;
-    /// The length of a file; 0 if there is none.
+    /// The length of a file; 0 if there is none. Of the reserve, only what takes space counts.
     fn length(&mut self, file: FileName) -> Outcome<u64, Self>;
     /// How much can still be written to the disk.
     fn free_bytes(&mut self) -> Outcome<u64, Self>;
@@ -80,6 +82,12 @@ impl SegmentId {
         (id.number > 0 && alloc::format!("{}", id.file()) == name).then_some(id)
     }
 
+    /// Its place in the order of the segments.
+    #[must_use]
+    pub const fn number(self) -> u32 {
+        self.number
+    }
+
     /// The file of the segment.
     #[must_use]
     pub const fn file(self) -> FileName {
@@ -94,31 +102,38 @@ impl fmt::Display for FileName {
             Self::Checkpoint => f.write_str("index"),
             Self::NewCheckpoint => f.write_str("index.new"),
             Self::Reserve => f.write_str("reserve"),
+            Self::Damaged(id) => write!(f, "{}.damaged", id.file()),
         }
     }
 }
 
-/// Reads a range with `read`. Sectors that cannot be read are filled with zeros, which are no record.
-pub(super) fn salvage<E>(
+/// Reads a range that has failed again, sector by sector and past the cache, which fails in larger units. Gaps are filled
+/// with zeros, which are no record. Also returns whether there are any.
+pub(super) fn salvage<F: Files>(
+    files: &mut F,
+    file: FileName,
     range: core::ops::Range<u64>,
     sector_bytes: u64,
-    mut read: impl FnMut(u64, usize) -> Result<Vec<u8>, FileError<E>>,
-) -> Result<Vec<u8>, FileError<E>> {
-    match read(range.start, size(range.end - range.start)) {
-        Err(FileError::BadSector) => {}
-        whole => return whole,
-    }
-    let (mut bytes, mut at) = (Vec::new(), range.start);
+) -> Outcome<(Vec<u8>, bool), F> {
+    let (mut bytes, mut at, mut has_gaps) = (Vec::new(), range.start, false);
     while at < range.end {
         let stop = (at + 1).next_multiple_of(sector_bytes).min(range.end);
-        match read(at, size(stop - at)) {
-            Err(FileError::BadSector) => {}
+        match files.read_durable(file, at, size(stop - at)) {
+            Err(FileError::BadSector) => has_gaps = true,
             sector => bytes.extend(sector?),
         }
         bytes.resize(size(stop - range.start), 0);
         at = stop;
     }
-    Ok(bytes)
+    Ok((bytes, has_gaps))
+}
+
+/// Turns a bad sector into `None`.
+pub(super) fn if_readable<T, E>(outcome: Result<T, FileError<E>>) -> Result<Option<T>, FileError<E>> {
+    match outcome {
+        Err(FileError::BadSector) => Ok(None),
+        outcome => outcome.map(Some),
+    }
 }
 
 /// The length of something that is held in memory.

@@ -97,6 +97,8 @@ pub(super) struct Segment {
     pub(super) live_bytes: u64,
     /// How many tombstones it has at most for each other segment that exists.
     pub(super) tombstones: BTreeMap<u32, u32>,
+    /// Whether a part could not be read. Compaction then lowers `length`, but leaves the file as it is.
+    pub(super) has_gaps: bool,
 }
 
 /// The segment that gets the next batch.
@@ -112,7 +114,7 @@ pub(super) struct Open {
 
 impl Segment {
     pub(super) const fn new(id: SegmentId, length: u64) -> Self {
-        Self { id, length, live_bytes: 0, tombstones: BTreeMap::new() }
+        Self { id, length, live_bytes: 0, tombstones: BTreeMap::new(), has_gaps: false }
     }
 
     /// What compaction would have to write.
@@ -146,6 +148,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             buffer: Vec::new(),
         };
         log.replay()?;
+        log.fill_reserve();
         Ok(log)
     }
 
@@ -203,6 +206,12 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
     #[must_use]
     pub fn dead_bytes(&self) -> u64 {
         self.segments.values().map(Segment::dead_bytes).sum()
+    }
+
+    /// The segments of which a part could not be read, and which are not set aside yet. The index may lack their blobs.
+    #[must_use]
+    pub fn segments_with_gaps(&self) -> BTreeSet<SegmentId> {
+        self.segments.values().filter(|segment| segment.has_gaps).map(|segment| segment.id).collect()
     }
 
     /// How many damaged blobs compaction has given up since the last call.

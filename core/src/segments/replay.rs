@@ -2,8 +2,8 @@
 
 use alloc::vec::Vec;
 
-use super::checkpoint::Saved;
-use super::files::{FileName, Files, Outcome, SegmentId, salvage};
+use super::checkpoint::{GAPS, Saved};
+use super::files::{FileName, Files, Outcome, SegmentId, if_readable, salvage, size};
 use super::index::{Index, SharedIndex};
 use super::log::{Limits, Log};
 use super::record::scan;
@@ -12,10 +12,11 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
     pub(super) fn replay(&mut self) -> Outcome<(), F> {
         self.index.with(|index| *index = Index::default());
         for id in self.files.segments()? {
-            let length = self.files.length(id.file())?;
-            self.add_segment(id, length);
+            let length = if_readable(self.files.length(id.file()))?;
+            self.add_segment(id, length.unwrap_or(0));
+            self.segment(id.number).has_gaps = length.is_none();
         }
-        self.reserved_bytes = self.files.length(FileName::Reserve)?;
+        self.reserved_bytes = if_readable(self.files.length(FileName::Reserve))?.unwrap_or(0);
         let found: Vec<SegmentId> = self.segments.values().map(|segment| segment.id).collect();
         let Saved { from: (first, offset), mut tombstones, table, last_number } = self.usable_checkpoint(&found)?;
         // The last run may have been killed before it synced a removal. Without segments, the first one sees to that.
@@ -26,9 +27,11 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         self.index.with(|index| index.table = table);
         for id in found {
             let mut tombstones = tombstones.remove(&id).unwrap_or_default();
+            let can_be_opened = !self.segment(id.number).has_gaps;
+            self.segment(id.number).has_gaps |= tombstones.contains_key(&GAPS);
             tombstones.retain(|other, _| self.segments.contains_key(other));
             self.segment(id.number).tombstones = tombstones;
-            if id.number >= first {
+            if can_be_opened && id.number >= first {
                 self.replay_segment(id, if id.number == first { offset } else { 0 })?;
             }
         }
@@ -47,8 +50,14 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         let fits = |saved: &Saved| found.iter().all(|id| id.number > saved.from.0 || saved.tombstones.contains_key(id));
         let saved = self.read_checkpoint().filter(fits);
         // If a later start could read it after all, its numbers might mean other segments.
-        if saved.is_none() && self.files.length(FileName::Checkpoint)? > 0 {
-            self.files.remove(FileName::Checkpoint)?;
+        if saved.is_none() {
+            match if_readable(self.files.length(FileName::Checkpoint))? {
+                Some(0) => {}
+                Some(_) => self.files.remove(FileName::Checkpoint)?,
+                None => {
+                    let _fails_if_its_inode_is_damaged = self.files.remove(FileName::Checkpoint);
+                }
+            }
         }
         Ok(saved.unwrap_or_default())
     }
@@ -57,10 +66,14 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         let Limits { step_bytes, sector_bytes, record_bytes, .. } = self.limits;
         let length = self.segment(id.number).length.min(u32::MAX.into());
         // This syncs it even if there is nothing to read. The last run may have cut a refused batch off only in the cache.
-        salvage(0..0, sector_bytes, |at, length| self.files.read_durable(id.file(), at, length))?;
+        if_readable(self.files.read_durable(id.file(), 0, 0))?;
         while start < length {
             let end = length.min(start + 2 * step_bytes);
-            let bytes = salvage(start..end, sector_bytes, |at, length| self.files.read_durable(id.file(), at, length))?;
+            let (bytes, has_gaps) = match if_readable(self.files.read_durable(id.file(), start, size(end - start)))? {
+                Some(bytes) => (bytes, false),
+                None => salvage(&mut self.files, id.file(), start..end, sector_bytes)?,
+            };
+            self.segment(id.number).has_gaps |= has_gaps;
             // The last record may reach beyond these bytes.
             let mut next = if end == length { end } else { end - record_bytes };
             for (offset, record) in scan(id, start, &bytes) {

@@ -364,3 +364,67 @@ fn the_first_label_stays_and_moves_with_its_blob() {
     let bytes = world.disk.borrow_mut().read(place.segment.file(), place.offset, place.length, true).unwrap();
     assert_eq!((place.segment.number, place.is_labeled, place.verify(&bytes).unwrap().label), (2, true, Some(label())));
 }
+
+/// A hundred blobs in a dozen segments.
+fn filled(world: &World) -> Run<'_> {
+    let mut run = world.run(&[]);
+    (0..100).for_each(|number| assert!(run.commit(&[(number, Some(100))])));
+    run
+}
+
+#[test]
+fn a_segment_with_a_gap_is_set_aside_whole_even_if_the_error_has_passed() {
+    let world = World::default();
+    let mut run = filled(&world);
+    let id = world.index.borrow().find(blob(0)).unwrap().segment;
+    let bytes = world.disk.borrow_mut().file(id.file()).cached.clone();
+    world.disk.borrow_mut().file(id.file()).bad_sector = Some(0);
+    run.allowed.remove(&blob(0));
+    run.restart(Fault::Kill);
+    while run.log.checkpoint_step(0).unwrap() {}
+    world.disk.borrow_mut().file(id.file()).bad_sector = None;
+    run.restart(Fault::Kill);
+    run.settle();
+    assert_eq!(world.disk.borrow_mut().file(FileName::Damaged(id)).cached, bytes);
+    run.check();
+}
+
+#[test]
+fn damaged_inodes_do_not_stop_a_start() {
+    let world = World::default();
+    filled(&world).settle();
+    let id = world.index.borrow().find(blob(0)).unwrap().segment;
+    world.disk.borrow_mut().bad_inodes = vec![id.file(), FileName::Checkpoint, FileName::Reserve];
+    assert!(world.open().segments_with_gaps().contains(&id));
+    assert!(world.read(blob(99)).unwrap().is_some());
+}
+
+#[test]
+fn compaction_backs_off_while_a_snapshot_keeps_the_space() {
+    let world = World::default();
+    let mut run = filled(&world);
+    (0..100).step_by(4).for_each(|number| assert!(run.commit(&[(number, None)])));
+    while run.log.checkpoint_step(0).unwrap() {}
+    let used = world.disk.borrow().used();
+    world.disk.borrow_mut().capacity = Some(used + 100 * SECTOR);
+    world.disk.borrow_mut().has_snapshot = true;
+    run.now = run.now + Duration::from_secs(5);
+    for _ in 0..100 {
+        run.log.maintain(run.now, 10_000).unwrap();
+    }
+    assert!(world.disk.borrow().free() > 80 * SECTOR);
+    world.disk.borrow_mut().has_snapshot = false;
+    run.settle();
+    assert!(run.log.dead_bytes() < 1000);
+    run.check();
+}
+
+#[test]
+fn a_checkpoint_fits_into_the_room_that_uploads_leave() {
+    let world = World::default();
+    let mut run = filled(&world);
+    let used = world.disk.borrow().used();
+    world.disk.borrow_mut().capacity = Some(used + 640 + size(run.log.checkpoint_room()));
+    while run.log.checkpoint_step(640).unwrap() {}
+    assert!(world.disk.borrow().names.contains_key(&FileName::Checkpoint));
+}

@@ -6,18 +6,31 @@ use serde_json::json;
 use super::args::UnpackArgs;
 use super::failure::Failure;
 use super::output::Output;
+use super::progress::Counting;
 
 /// Carries out the command.
 pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {
-    let (mut blobs, mut damaged) = (0_u64, Vec::new());
+    let (mut blobs, mut kept) = (0_u64, Vec::new());
+    let bar = Counting::without_end(output, "unpacking", "blobs");
     for folder in &args.folders {
         let of_server = folder.join("lode.sys/data");
         let unpacked = BlobStore::unpack(if of_server.is_dir() { &of_server } else { folder }, |blob| match blob {
-            Ok(()) => blobs += 1,
-            Err(error) => damaged.push(error.to_string()),
+            Ok(()) => {
+                blobs += 1;
+                bar.done(blobs);
+            }
+            Err(error) => bar.remark(&format!("left out: {error}")),
         });
-        unpacked.map_err(|error| Failure::Start(error.to_string()))?;
+        let aside = unpacked.map_err(|error| Failure::Start(format!("cannot unpack {}: {error}", folder.display())))?;
+        kept.extend(aside.map(|path| path.display().to_string()));
     }
-    let left_out: String = damaged.iter().map(|error| format!("left out: {error}\n")).collect();
-    output.answer(&format!("{left_out}blobs unpacked: {blobs}\n"), &json!({ "blobs": blobs, "damaged": damaged }))
+    drop(bar);
+    if !kept.is_empty() {
+        let kept = kept.join(", ");
+        return Err(Failure::Start(format!(
+            "{blobs} blobs were unpacked, but damaged ones were left out. An earlier release can use the folders. The \
+             segments are kept in {kept}: delete them once no copies are missing"
+        )));
+    }
+    output.answer(&format!("blobs unpacked: {blobs}\n"), &json!({ "blobs": blobs }))
 }

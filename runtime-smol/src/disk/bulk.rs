@@ -176,6 +176,9 @@ fn damaged(blob: BlobId, error: StoreError) -> Result<Option<BlobId>, StoreError
         | StoreError::Io { .. }
         | StoreError::RootLocked { .. }
         | StoreError::NotAStore { .. }
+        | StoreError::DuplicateSegment { .. }
+        | StoreError::NoSpaceToUpgrade { .. }
+        | StoreError::Overloaded
         | StoreError::Unreadable { .. }
         | StoreError::Vanished { .. }
         | StoreError::Failing => Err(error),

@@ -115,6 +115,31 @@ pub enum StoreError {
         "an earlier sync to the disk failed, so nothing more is written: check the disk, then restart this data server"
     )]
     Failing,
+    /// Two segments have the same number, so their order is unknown.
+    #[error(
+        "the segments {} and {} have the same number: move away the one that came from another disk or a backup",
+        .first.display(),
+        .second.display()
+    )]
+    DuplicateSegment {
+        /// One of the files.
+        first: PathBuf,
+        /// The other one.
+        second: PathBuf,
+    },
+    /// The disk is too full to upgrade the folder of an earlier release.
+    #[error(
+        "the disk is too full to upgrade {}: free 150 MiB and 10 inodes, for example by deleting objects with the \
+         earlier release, and start again",
+        .root.display()
+    )]
+    NoSpaceToUpgrade {
+        /// The folder.
+        root: PathBuf,
+    },
+    /// Too many bytes wait to be written. This is temporary.
+    #[error("too many writes wait for the disk: try again later, and check whether the disk hangs")]
+    Overloaded,
 }
 
 /// What we were doing when the operating system reported an error.
@@ -222,6 +247,11 @@ impl StoreError {
         }
     }
 
+    /// What this error means if it came from the upgrade of the folder `root`.
+    pub(super) fn in_upgrade(self, root: &Path) -> Self {
+        if matches!(self, Self::NoSpace { .. }) { Self::NoSpaceToUpgrade { root: root.to_path_buf() } } else { self }
+    }
+
     /// What this error means for the whole store if it came from checking the folder and not from a single blob. Any
     /// error that is not temporary then means that no more writes are possible.
     pub(crate) fn of_folder(&self) -> DiskFailure {
@@ -235,6 +265,9 @@ impl StoreError {
             | Self::UnknownVersion { .. }
             | Self::RootLocked { .. }
             | Self::NotAStore { .. }
+            | Self::DuplicateSegment { .. }
+            | Self::NoSpaceToUpgrade { .. }
+            | Self::Overloaded
             | Self::Failing => false,
         };
         if lasts { DiskFailure::Write { reason: self.to_string() } } else { self.into() }
@@ -252,7 +285,7 @@ impl From<&StoreError> for DiskFailure {
     fn from(error: &StoreError) -> Self {
         let reason = error.to_string();
         match error {
-            StoreError::NoSpace { .. } => Self::Full,
+            StoreError::NoSpace { .. } | StoreError::NoSpaceToUpgrade { .. } => Self::Full,
             StoreError::Corrupt { .. } => Self::Corrupt { reason },
             StoreError::ReadOnly { .. } | StoreError::Vanished { .. } | StoreError::Failing => Self::Write { reason },
             StoreError::Io { doing, error, .. } => match doing {
@@ -267,6 +300,8 @@ impl From<&StoreError> for DiskFailure {
             | StoreError::UnknownVersion { .. }
             | StoreError::RootLocked { .. }
             | StoreError::NotAStore { .. }
+            | StoreError::DuplicateSegment { .. }
+            | StoreError::Overloaded
             | StoreError::Unreadable { .. } => Self::Read { reason },
         }
     }

@@ -119,6 +119,8 @@ impl Health {
         let segments = fs::read_dir(self.root.join(SEGMENTS)).into_iter().flatten().map_while(Result::ok);
         let is_other = |name: &str| name != file && SegmentId::of_name(name).is_some();
         let segments = segments.filter(|entry| entry.file_name().to_str().is_some_and(is_other));
+        // An empty file can be read without the disk.
+        let segments = segments.filter(|entry| !entry.metadata().is_ok_and(|metadata| metadata.len() == 0));
         let files = folders.filter_map(|folder| self.can_read_one_of(folder, file));
         for can_be_read in files.chain(segments.map(|entry| can_read(&entry.path()))) {
             if let Some(unreadable) = trial.tried(can_be_read) {

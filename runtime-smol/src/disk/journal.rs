@@ -28,6 +28,11 @@ const CHECKED_BYTES: usize = 25;
 const PUT: u8 = 1;
 const GONE: u8 = 2;
 
+/// How many blobs are queued at a time. The queue does not take a whole journal.
+const BATCH: usize = 256;
+/// At least what a segment adds to a payload.
+const OVERHEAD_BYTES: u64 = 128;
+
 /// What happened to a blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Record<'a> {
@@ -36,7 +41,7 @@ pub(super) struct Record<'a> {
     pub(super) file: Option<&'a [u8]>,
 }
 
-/// Packs the blobs of the journal, if there is one, and then removes it. Blocks.
+/// Packs the blobs of the journal, if there is one, raises the version of the layout, and removes the journal. Blocks.
 ///
 /// That includes blobs whose files look well: after a failed write, the kernel may show data that never reached the disk.
 pub(super) fn replay(shared: &Shared, appender: &Appender) -> Result<(), StoreError> {
@@ -52,14 +57,28 @@ pub(super) fn replay(shared: &Shared, appender: &Appender) -> Result<(), StoreEr
     files.sort_by_cached_key(|(_, bytes)| records(bytes).0);
     let last: BTreeMap<_, _> =
         files.iter().flat_map(|(_, bytes)| records(bytes).1).map(|record| (record.blob, record.file)).collect();
-    let mut commits = Vec::new();
+    let (mut changes, mut needed_bytes) = (Vec::new(), 0);
     for (blob, file) in last {
+        // An earlier attempt may have packed it.
+        if matches!(shared.read_packed_here(blob), Ok(Some(_))) {
+            continue;
+        }
         let Some((body, mut tail)) = file.and_then(|file| decode_file(blob, file.to_vec())) else { continue };
         // The label came later, so only the blob's own file has it.
         tail.label = tail.label.or(shared.read_small_file(blob)?.and_then(|(_, own)| own.label));
-        commits.push(appender.orders.commit(Change { blob, new: Some(new_blob(body, &tail, 0)) }));
+        let new = new_blob(body, &tail, 0);
+        needed_bytes += new.payload.len() as u64 + OVERHEAD_BYTES;
+        changes.push(Change { blob, new: Some(new) });
     }
-    commits.into_iter().try_for_each(|commit| smol::future::block_on(commit).map(drop))?;
+    // An attempt in vain would take the last space from the earlier release.
+    if shared.layout.appendable_bytes().is_ok_and(|free_bytes| free_bytes < needed_bytes) {
+        return Err(StoreError::NoSpace { path: folder });
+    }
+    for batch in changes.chunks(BATCH) {
+        let commits: Vec<_> = batch.iter().map(|change| appender.orders.commit(change.clone())).collect();
+        commits.into_iter().try_for_each(|commit| smol::future::block_on(commit).map(drop))?;
+    }
+    shared.layout.finish_upgrade()?;
     // The older file goes first: the newer one may record that blobs of the older one were removed.
     for (path, _) in &files {
         fs::remove_file(path).map_err(|error| StoreError::from_io(Doing::Removing, path, &error))?;

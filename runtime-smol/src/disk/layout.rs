@@ -72,6 +72,7 @@ pub(super) struct Layout {
     incoming: OwnedFd,
     segments: OwnedFd,
     next_temp: AtomicU64,
+    found: Found,
     _lock: File,
 }
 
@@ -94,7 +95,7 @@ impl Access {
 }
 
 impl Layout {
-    /// Opens the store under `root`, or makes one.
+    /// Opens the store under `root`, or makes one. An older one keeps its version until [`Self::finish_upgrade`].
     pub(super) fn open(root: &Path) -> Result<(Self, OpenReport), StoreError> {
         if !root.join("lode.json").exists()
             && let Some(mount_point) = missing_mount(root)
@@ -108,11 +109,7 @@ impl Layout {
             // Write this first, so that a crash right after it leaves a folder that we recognize as ours.
             write_format(root, LAYOUT_VERSION)?;
         }
-        make_folders(root)?;
-        if found == Found::Older {
-            // Write this last, so that the upgrade is repeated after a crash.
-            write_format(root, LAYOUT_VERSION)?;
-        }
+        make_folders(root).map_err(|error| if found == Found::Older { error.in_upgrade(root) } else { error })?;
         let temp_files_removed = empty(&root.join("incoming"))?;
         let layout = Self {
             objects: open_folder(&root.join("objects"))?,
@@ -121,9 +118,15 @@ impl Layout {
             segments: open_folder(&root.join(SEGMENTS))?,
             root: root.into(),
             next_temp: AtomicU64::new(0),
+            found,
             _lock: lock,
         };
         Ok((layout, OpenReport { created: found == Found::Nothing, temp_files_removed }))
+    }
+
+    /// Shuts earlier releases out. Call this before the segments have anything that is nowhere else.
+    pub(super) fn finish_upgrade(&self) -> Result<(), StoreError> {
+        if self.found == Found::Older { write_format(&self.root, LAYOUT_VERSION) } else { Ok(()) }
     }
 
     /// The whole path, for messages.
@@ -163,6 +166,17 @@ impl Layout {
         sync_folder(&self.root)?;
         fs::remove_dir_all(&aside).map_err(failed)?;
         write_format(&self.root, UNPACKED_VERSION)
+    }
+
+    /// Like [`Self::drop_segments`], but keeps them in another folder, which it returns.
+    pub(super) fn set_segments_aside(&self) -> Result<PathBuf, StoreError> {
+        let mut names = (1..u32::MAX).map(|number| self.root.join(format!("segments.damaged-{number}")));
+        let aside = names.find(|path| !path.exists()).unwrap_or_default();
+        fs::rename(self.segments_path(), &aside)
+            .map_err(|error| StoreError::from_io(Doing::Renaming, &aside, &error))?;
+        sync_folder(&self.root)?;
+        write_format(&self.root, UNPACKED_VERSION)?;
+        Ok(aside)
     }
 
     /// One of the folders of blobs, for messages.
@@ -308,6 +322,11 @@ impl Layout {
     /// Total and free space of the file system.
     pub(super) fn space(&self) -> Result<Space, Errno> {
         rustix::fs::fstatvfs(&self.objects).map(|stat| space_of(&stat))
+    }
+
+    /// By how many bytes files can grow. That needs no free inode.
+    pub(super) fn appendable_bytes(&self) -> Result<u64, Errno> {
+        rustix::fs::fstatvfs(&self.objects).map(|stat| stat.f_bavail.saturating_mul(stat.f_frsize))
     }
 
     fn tree_path(&self, tree: Tree) -> PathBuf {

@@ -13,14 +13,14 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use lode_core::catalog::BlobId;
 use lode_core::segments::{FileName, Index, NewBlob, Place, SegmentId};
 use lode_core::time::WallTime;
 use lru::LruCache;
-use rustix::fs::{AtFlags, Mode, OFlags};
+use rustix::fs::{Advice, AtFlags, Mode, OFlags};
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 
@@ -41,6 +41,28 @@ pub(super) struct Packed {
     open: Mutex<LruCache<SegmentId, Descriptor>>,
     /// As of a few seconds ago.
     pub(super) dead_bytes: AtomicU64,
+    /// The bytes that uploads leave free for the next checkpoint.
+    pub(super) checkpoint_room: AtomicU64,
+    /// Whether a crash may bring back files that were packed. A deletion must then sync the folder of its blob.
+    pub(super) has_unsynced_removals: AtomicBool,
+    /// How many reads have missed the cache, and still wait for the disk.
+    misses: Arc<AtomicUsize>,
+}
+
+/// Adds an amount to a counter until it is dropped.
+struct Counted(Arc<AtomicUsize>, usize);
+
+impl Counted {
+    fn new(counter: &Arc<AtomicUsize>, amount: usize) -> Self {
+        counter.fetch_add(amount, Ordering::Relaxed);
+        Self(Arc::clone(counter), amount)
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.0.fetch_sub(self.1, Ordering::Relaxed);
+    }
 }
 
 pub(super) type Descriptor = Arc<DroppedOnPool<OwnedFd>>;
@@ -57,7 +79,14 @@ impl Packed {
         let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         let most = usize::try_from((files / 32).min(4096)).ok().and_then(NonZeroUsize::new);
         let open = Mutex::new(LruCache::new(most.unwrap_or(NonZeroUsize::MIN)));
-        Self { index: Mutex::default(), open, dead_bytes: AtomicU64::new(0) }
+        Self {
+            index: Mutex::default(),
+            open,
+            dead_bytes: AtomicU64::new(0),
+            checkpoint_room: AtomicU64::new(0),
+            has_unsynced_removals: AtomicBool::new(false),
+            misses: Arc::default(),
+        }
     }
 
     pub(super) fn index(&self) -> MutexGuard<'_, Index> {
@@ -104,16 +133,28 @@ impl Whole {
 }
 
 impl Shared {
-    /// Reads a blob, if it is packed. The calling thread never waits for the disk.
+    /// Reads a blob, if it is packed. The calling thread reads only from the cache.
+    ///
+    /// On a miss, newer kernels send the request to the device from this thread, and wait if its queue is full. So after a
+    /// miss, all reads go to the pool until the disk has answered.
     pub(super) async fn read_packed(self: &Arc<Self>, blob: BlobId) -> Result<Option<Whole>, StoreError> {
         let Some(place) = self.packed.find(blob) else { return Ok(None) };
-        if let Some(file) = self.packed.opened(place.segment)
-            && let Some(record) = read_if_cached(file.get(), place.offset, place.length)
-            && let Some(whole) = Whole::decode(&place, record, file)
+        let mut miss = None;
+        if self.packed.misses.load(Ordering::Relaxed) == 0
+            && let Some(file) = self.packed.opened(place.segment)
         {
-            return Ok(Some(whole));
+            let record = read_if_cached(file.get(), place.offset, place.length);
+            if let Some(whole) = record.and_then(|record| Whole::decode(&place, record, file)) {
+                return Ok(Some(whole));
+            }
+            miss = Some(Counted::new(&self.packed.misses, 1));
         }
-        self.on_pool(move |shared| shared.read_packed_here(blob)).await
+        self.on_pool(move |shared| {
+            let read = shared.read_packed_here(blob);
+            drop(miss);
+            read
+        })
+        .await
     }
 
     /// Like [`read_packed`](Self::read_packed), but blocks.
@@ -167,6 +208,8 @@ impl Shared {
             opened => opened,
         };
         let file = Arc::new(DroppedOnPool::new(opened?, &self.pool));
+        // Otherwise even a read from the cache may start read-ahead, and wait for the device.
+        let _only_advice = rustix::fs::fadvise(file.get(), 0, None, Advice::Random);
         locked(&self.packed.open).put(segment, Arc::clone(&file));
         // Compaction may have removed it just now.
         if self.segment_length(segment.file()) == Ok(0) {
@@ -180,10 +223,14 @@ impl Shared {
         rustix::fs::openat(self.layout.segments(), file.to_string(), flags | OFlags::CLOEXEC, mode)
     }
 
-    /// Returns 0 if there is no such file.
+    /// Returns 0 if there is no such file. Holes in the reserve do not count.
     fn segment_length(&self, file: FileName) -> Result<u64, Errno> {
         match rustix::fs::statat(self.layout.segments(), file.to_string(), AtFlags::empty()) {
             Err(Errno::NOENT) => Ok(0),
+            Ok(stat) if file == FileName::Reserve => {
+                let taken = i128::from(stat.st_size).min(i128::from(stat.st_blocks) * 512);
+                Ok(taken.try_into().unwrap_or(0))
+            }
             stat => Ok(stat?.st_size.try_into().unwrap_or(0)),
         }
     }

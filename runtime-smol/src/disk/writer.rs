@@ -228,7 +228,8 @@ impl Written {
 impl BlobStore {
     /// How much of the disk a blob with these notes must leave free.
     fn leave_bytes(&self, notes: &Notes) -> u64 {
-        let reserve_bytes = self.shared.kept_free_bytes.load(Ordering::Relaxed);
+        let checkpoint_room = self.shared.packed.checkpoint_room.load(Ordering::Relaxed);
+        let reserve_bytes = self.shared.kept_free_bytes.load(Ordering::Relaxed).saturating_add(checkpoint_room);
         notes.description.as_ref().map_or(reserve_bytes, |says| says.reserve_to_leave(reserve_bytes))
     }
 

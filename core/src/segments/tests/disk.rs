@@ -44,6 +44,9 @@ pub(super) struct Disk {
     pub(super) has_failed_sync: bool,
     pub(super) fault: Option<(usize, Fault)>,
     pub(super) random: u64,
+    /// Whether what is cut off a segment, or removed with it, keeps its space.
+    pub(super) has_snapshot: bool,
+    pub(super) bad_inodes: Vec<FileName>,
 }
 
 impl Disk {
@@ -60,7 +63,14 @@ impl Disk {
         self.names.values().map(|file| self.files[*file].cached.len().next_multiple_of(SECTOR)).sum()
     }
 
-    fn free(&self) -> usize {
+    fn keep_in_snapshot(&mut self, name: FileName, from: usize) {
+        if self.has_snapshot && matches!(name, FileName::Segment(_)) {
+            let kept = self.file(name).cached.len().next_multiple_of(SECTOR) - from.next_multiple_of(SECTOR);
+            self.capacity = self.capacity.map(|capacity| capacity - kept);
+        }
+    }
+
+    pub(super) fn free(&self) -> usize {
         self.capacity.unwrap_or(1 << 30).saturating_sub(self.used())
     }
 
@@ -151,6 +161,9 @@ impl Files for &RefCell<Disk> {
     }
 
     fn length(&mut self, file: FileName) -> Outcome<u64> {
+        if self.borrow().bad_inodes.contains(&file) {
+            return Err(FileError::BadSector);
+        }
         self.borrow_mut().call(|disk, _| Ok(disk.names.get(&file).map_or(0, |at| disk.files[*at].cached.len() as u64)))
     }
 
@@ -191,6 +204,7 @@ impl Files for &RefCell<Disk> {
 
     fn truncate(&mut self, file: FileName, length: u64) -> Outcome<()> {
         self.borrow_mut().call(|disk, _| {
+            disk.keep_in_snapshot(file, size(length));
             let file = disk.file(file);
             file.cached.truncate(size(length));
             file.forgotten.retain(|sector| *sector < size(length) / SECTOR);
@@ -217,6 +231,7 @@ impl Files for &RefCell<Disk> {
 
     fn remove(&mut self, file: FileName) -> Outcome<()> {
         self.borrow_mut().call(|disk, _| {
+            disk.keep_in_snapshot(file, 0);
             disk.names.remove(&file);
             Ok(())
         })

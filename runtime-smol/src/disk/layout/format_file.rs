@@ -212,8 +212,10 @@ mod tests {
         fs::write(&path, r#"{"magic":"lode data server","layout_version":1}"#).unwrap();
         fs::create_dir_all(dir.path().join("objects/07")).unwrap();
         fs::write(dir.path().join("objects/07/blob"), "kept").unwrap();
-        let (_, report) = Layout::open(dir.path()).unwrap();
+        let (layout, report) = Layout::open(dir.path()).unwrap();
         assert!(!report.created);
+        assert_eq!(check_format(dir.path()), Ok(Found::Older));
+        layout.finish_upgrade().unwrap();
         assert!(fs::read_to_string(&path).unwrap().contains("\"layout_version\": 4"));
         assert_eq!(fs::read_to_string(dir.path().join("objects/07/blob")).unwrap(), "kept");
         assert!(dir.path().join("blobs").is_dir());

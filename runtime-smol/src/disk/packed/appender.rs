@@ -1,24 +1,28 @@
 //! The thread that writes the segments. All changes that arrive during one sync share the next (group commit).
 
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use futures::channel::oneshot;
 use lode_core::inventory::CommittedBlob;
-use lode_core::segments::{Change, Labeled, Limits, Log};
+use lode_core::segments::{Change, Labeled, Limits, Log, SegmentId};
 
 use super::folder::{Folder, IndexOf, store_error};
-use super::migration;
+use super::{Counted, migration};
 use crate::disk::Shared;
 use crate::disk::error::{Doing, StoreError};
 
 /// A batch takes no further change once it has this many changes, or bytes.
 const BATCH_CHANGES: usize = 1024;
 const BATCH_BYTES: usize = 2 << 20;
+
+/// Further blobs are refused while so many bytes wait, so that a disk that hangs does not use up the memory.
+const QUEUE_BYTES: usize = 64 << 20;
 
 /// How many labels are written between two batches.
 const LABELS_AT_A_TIME: usize = 256;
@@ -31,6 +35,8 @@ type Outcome<T> = Result<T, StoreError>;
 /// Owns the threads that write segments. Dropping it blocks until all pending orders are done.
 pub(in crate::disk) struct Appender {
     pub(in crate::disk) orders: Orders,
+    /// The segments that had gaps at the start.
+    pub(super) with_gaps: BTreeSet<SegmentId>,
     /// Dropping this stops the packing of old files.
     packing: Option<Sender<()>>,
     /// Declared last: the threads end only once the channels are closed.
@@ -41,10 +47,13 @@ struct Joined(Option<JoinHandle<()>>);
 
 /// The queue of the thread.
 #[derive(Clone)]
-pub(in crate::disk) struct Orders(Sender<Order>);
+pub(in crate::disk) struct Orders {
+    sender: Sender<Order>,
+    queued_bytes: Arc<AtomicUsize>,
+}
 
 enum Order {
-    Commit(Change, oneshot::Sender<Outcome<bool>>),
+    Commit(Change, oneshot::Sender<Outcome<bool>>, Counted),
     Label(Vec<CommittedBlob>, oneshot::Sender<Vec<Outcome<Labeled>>>),
 }
 
@@ -54,6 +63,8 @@ struct Writer {
     began: Instant,
     /// The last failure of compaction or of a checkpoint that was logged.
     told: Option<StoreError>,
+    /// The segments whose gaps were logged.
+    told_gaps: BTreeSet<SegmentId>,
 }
 
 impl Appender {
@@ -64,10 +75,17 @@ impl Appender {
         let secret = RandomState::new().hash_one(());
         let log = Log::open(Folder::new(shared), IndexOf(Arc::clone(shared)), limits, secret);
         let log = log.map_err(|error| store_error(shared, error))?;
-        let writer = Writer { shared: Arc::clone(shared), log, began: Instant::now(), told: None };
-        let (orders, waiting) = channel();
+        let with_gaps = log.segments_with_gaps();
+        let writer =
+            Writer { shared: Arc::clone(shared), log, began: Instant::now(), told: None, told_gaps: BTreeSet::new() };
+        let (sender, waiting) = channel();
         let thread = spawn(shared, "lode-segments", move || writer.run(&waiting))?;
-        Ok(Self { orders: Orders(orders), packing: None, threads: vec![thread] })
+        Ok(Self {
+            orders: Orders { sender, queued_bytes: Arc::default() },
+            with_gaps,
+            packing: None,
+            threads: vec![thread],
+        })
     }
 
     /// Starts to pack the small files of earlier releases.
@@ -94,10 +112,16 @@ impl Drop for Joined {
 
 impl Orders {
     /// Queues a change at once. The future ends when it is durable, and tells whether the blob was packed before.
+    /// A full queue refuses blobs, but no deletions.
     pub(in crate::disk) fn commit(&self, change: Change) -> impl Future<Output = Outcome<bool>> + use<> {
         let (done, outcome) = oneshot::channel();
-        // An order is dropped without an answer if the store is failing, or the thread has panicked.
-        drop(self.0.send(Order::Commit(change, done)));
+        let bytes = change.new.as_ref().map_or(0, |new| new.payload.len());
+        if bytes > 0 && self.queued_bytes.load(Ordering::Relaxed) >= QUEUE_BYTES {
+            drop(done.send(Err(StoreError::Overloaded)));
+        } else {
+            // An order is dropped without an answer if the store is failing, or the thread has panicked.
+            drop(self.sender.send(Order::Commit(change, done, Counted::new(&self.queued_bytes, bytes))));
+        }
         async { outcome.await.unwrap_or(Err(StoreError::Failing)) }
     }
 
@@ -106,7 +130,7 @@ impl Orders {
         let mut outcomes = Vec::with_capacity(blobs.len());
         for blobs in blobs.chunks(LABELS_AT_A_TIME) {
             let (done, outcome) = oneshot::channel();
-            drop(self.0.send(Order::Label(blobs.to_vec(), done)));
+            drop(self.sender.send(Order::Label(blobs.to_vec(), done)));
             outcomes.extend(outcome.await.unwrap_or_else(|_| vec![Err(StoreError::Failing); blobs.len()]));
         }
         outcomes
@@ -146,7 +170,7 @@ impl Writer {
         let (mut changes, mut waiting, mut labels, mut bytes) = (Vec::new(), Vec::new(), None, 0);
         for order in orders.take(BATCH_CHANGES) {
             match order {
-                Order::Commit(change, done) => {
+                Order::Commit(change, done, _no_longer_queued) => {
                     bytes += change.new.as_ref().map_or(0, |new| new.payload.len());
                     changes.push(change);
                     waiting.push(done);
@@ -185,6 +209,13 @@ impl Writer {
 
     fn tick(&mut self) {
         self.shared.packed.dead_bytes.store(self.log.dead_bytes(), Ordering::Relaxed);
+        self.shared.packed.checkpoint_room.store(self.log.checkpoint_room(), Ordering::Relaxed);
+        for segment in self.log.segments_with_gaps() {
+            if self.told_gaps.insert(segment) {
+                let path = self.shared.segment_path(segment.file());
+                tracing::error!(path = %path.display(), "a part of a segment could not be read; its blobs are left out");
+            }
+        }
         self.log.files().close();
         let blobs = self.log.take_lost();
         if blobs > 0 {

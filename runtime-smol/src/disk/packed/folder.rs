@@ -87,20 +87,25 @@ impl Files for Folder {
     type Error = StoreError;
 
     fn segments(&mut self) -> Outcome<Vec<SegmentId>> {
-        let mut segments = Vec::new();
+        let mut segments: Vec<SegmentId> = Vec::new();
         for entry in Dir::read_from(self.shared.layout.segments()).map_err(|error| self.folder_failed(error))? {
             let entry = entry.map_err(|error| self.folder_failed(error))?;
             segments.extend(entry.file_name().to_str().ok().and_then(SegmentId::of_name));
+        }
+        segments.sort_unstable();
+        if let Some(&[first, second]) = segments.windows(2).find(|pair| pair[0].number() == pair[1].number()) {
+            let [first, second] = [first, second].map(|id| self.shared.segment_path(id.file()));
+            return Err(FileError::Other(StoreError::DuplicateSegment { first, second }));
         }
         Ok(segments)
     }
 
     fn length(&mut self, file: FileName) -> Outcome<u64> {
-        self.shared.segment_length(file).map_err(self.failed(Doing::Reading, file))
+        self.shared.segment_length(file).map_err(|error| self.read_failed(file, error))
     }
 
     fn free_bytes(&mut self) -> Outcome<u64> {
-        self.shared.layout.space().map(|space| space.free_bytes).map_err(|error| self.folder_failed(error))
+        self.shared.layout.appendable_bytes().map_err(|error| self.folder_failed(error))
     }
 
     fn read(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>> {
@@ -131,9 +136,12 @@ impl Files for Folder {
         if length == 0 {
             return Ok(());
         }
+        // Random bytes, because zeros might be compressed.
+        let fill = || write_at(&opened, &(0..length).map(|_| fastrand::u8(..)).collect::<Vec<_>>(), 0);
         let allocated = match rustix::fs::fallocate(&opened, FallocateFlags::empty(), 0, length) {
-            // Random bytes, because zeros might be compressed.
-            Err(Errno::OPNOTSUPP) => write_at(&opened, &(0..length).map(|_| fastrand::u8(..)).collect::<Vec<_>>(), 0),
+            Err(Errno::OPNOTSUPP) => fill(),
+            // ZFS reports success, and takes no space.
+            Ok(()) if self.shared.segment_length(file).is_ok_and(|taken| taken < length) => fill(),
             allocated => allocated,
         };
         allocated.map_err(self.failed(Doing::Writing, file))
@@ -158,7 +166,14 @@ impl Files for Folder {
     fn rename(&mut self, from: FileName, to: FileName) -> Outcome<()> {
         self.writable.remove(&from);
         let folder = self.shared.layout.segments();
-        rustix::fs::renameat(folder, from.to_string(), folder, to.to_string()).map_err(self.failed(Doing::Renaming, to))
+        rustix::fs::renameat(folder, from.to_string(), folder, to.to_string())
+            .map_err(self.failed(Doing::Renaming, to))?;
+        if let FileName::Damaged(segment) = to {
+            self.shared.packed.close(segment);
+            let path = self.shared.segment_path(to);
+            tracing::error!(path = %path.display(), "a damaged segment was set aside; delete it once no copies are missing");
+        }
+        Ok(())
     }
 
     fn remove(&mut self, file: FileName) -> Outcome<()> {

@@ -4,20 +4,21 @@
 
 use std::fs;
 use std::os::fd::AsFd as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use lode_core::catalog::BlobId;
 use lode_core::segments::{Change, MAX_PAYLOAD_BYTES};
+use rustix::io::Errno;
 
 use super::appender::Orders;
 use super::{MAX_BODY_BYTES, Whole, new_blob};
 use crate::disk::checksums::{RunningChecksums, WantedDigests};
-use crate::disk::error::{Doing, StoreError, passes};
+use crate::disk::error::{Damage, Doing, StoreError, passes};
 use crate::disk::format::{Tail, decode_file, encode_tail};
-use crate::disk::layout::{Access, BlobPath, FolderId, Tree};
+use crate::disk::layout::{Access, BlobPath};
 use crate::disk::positioned::{read_range, write_at};
 use crate::disk::sync::SystemCalls;
 use crate::disk::{BlobStore, Shared};
@@ -62,6 +63,11 @@ fn pack_all(shared: &Shared, orders: &Orders, goes_on_after: impl Fn(Duration) -
             return Ok(());
         }
     }
+    // Only once, because each batch touches about a hundred folders.
+    if shared.packed.has_unsynced_removals.load(Ordering::Acquire) {
+        shared.syncer.sync_found(&shared.layout, &shared.layout.blob_folders()?)?;
+        shared.packed.has_unsynced_removals.store(false, Ordering::Release);
+    }
     if packed > 0 {
         tracing::info!(packed, root = %shared.layout.root().display(), "packed the small files of an earlier release");
     }
@@ -99,12 +105,10 @@ fn pack_batch(shared: &Shared, orders: &Orders, batch: &[BlobId]) -> Result<usiz
     }
     let paths: Vec<_> = packed.iter().copied().map(BlobPath::of_blob).collect();
     for path in &paths {
+        shared.packed.has_unsynced_removals.store(true, Ordering::Release);
         let removed = shared.remove_blob(path);
         removed.map_err(|error| StoreError::from_errno(Doing::Removing, &shared.layout.display_path(path), error))?;
     }
-    let folders = FolderId::of_tree(Tree::Blobs).filter(|folder| paths.iter().any(|path| path.folder == *folder));
-    let folders: Vec<_> = folders.collect();
-    shared.syncer.sync_found(&shared.layout, &folders)?;
     outcome.map(|()| packed.len())
 }
 
@@ -146,15 +150,30 @@ impl Shared {
 impl BlobStore {
     /// Gives each packed blob under `root` a file of its own, so that releases without segments can use the folder again
     /// (version 3 of the layout). Blocks. `each` is called for each blob, with an error if it is damaged and left out.
+    /// It also gets an error for each segment with gaps. If anything is left out, the segments are kept, and their new
+    /// folder is returned.
     ///
     /// # Errors
-    /// If there is no store, if a server uses it, or if the disk is full or fails. Nothing is lost then: call this
-    /// again, or open the store.
-    pub fn unpack(root: &Path, mut each: impl FnMut(Result<(), StoreError>)) -> Result<(), StoreError> {
+    /// If there is no store, if a server uses it, if a blob cannot be read, or if the disk is full or fails. Nothing is
+    /// lost then: call this again, or open the store.
+    pub fn unpack(root: &Path, mut each: impl FnMut(Result<(), StoreError>)) -> Result<Option<PathBuf>, StoreError> {
         let format = root.join("lode.json");
         fs::metadata(&format).map_err(|error| StoreError::from_io(Doing::Opening, &format, &error))?;
         let (shared, appender, _) = Self::load(root, Box::new(SystemCalls))?;
+        let mut damaged: Vec<_> = appender.with_gaps.iter().map(|id| shared.segment_path(id.file())).collect();
         drop(appender);
+        let folder = shared.layout.segments_path();
+        let failed = |error: std::io::Error| StoreError::from_io(Doing::Reading, &folder, &error);
+        for entry in fs::read_dir(&folder).map_err(failed)? {
+            let path = entry.map_err(failed)?.path();
+            if path.extension().is_some_and(|extension| extension == "damaged") {
+                damaged.push(path);
+            }
+        }
+        let mut is_whole = damaged.is_empty();
+        for path in damaged {
+            each(Err(StoreError::from_errno(Doing::Reading, &path, Errno::IO)));
+        }
         let (done, layout) = (shared.layout.segments_path().join(DONE), &shared.layout);
         if done.exists() {
             fs::remove_file(&done).map_err(|error| StoreError::from_io(Doing::Removing, &done, &error))?;
@@ -163,7 +182,11 @@ impl BlobStore {
         let next = |after| shared.packed.index().after(after).next().map(|place| place.blob);
         for blob in std::iter::successors(next(None), |blob| next(Some(*blob))) {
             match shared.read_packed_here(blob) {
-                Err(error @ StoreError::Corrupt { .. }) => each(Err(error)),
+                // Only bytes that were read are known to be wrong. Any other error may pass.
+                Err(error @ StoreError::Corrupt { damage: Damage::Record, .. }) => {
+                    is_whole = false;
+                    each(Err(error));
+                }
                 read => {
                     read?.map_or(Ok(()), |whole| shared.write_file(blob, whole))?;
                     each(Ok(()));
@@ -174,6 +197,6 @@ impl BlobStore {
             shared.syncer.sync_all(layout)?;
         }
         shared.syncer.sync_found(layout, &layout.blob_folders()?)?;
-        layout.drop_segments()
+        if is_whole { layout.drop_segments().map(|()| None) } else { layout.set_segments_aside().map(Some) }
     }
 }

@@ -1,11 +1,13 @@
 //! Packed blobs on real files. The crashes are in the tests of `lode_core::segments`.
 
 use std::os::fd::BorrowedFd;
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use futures::FutureExt as _;
 use futures::future::join_all;
+use lode_core::segments::{Change, NewBlob};
 use rustix::io::Errno;
 use smol::block_on;
 
@@ -110,6 +112,56 @@ fn pages_have_both_forms_and_labels_outlast_a_restart() {
     assert!(full.iter().map(|entry| entry.label).eq([Some(committed(0).label()); 20]));
     let page = |after| Some(block_on(store.find_files(after, 3)).unwrap()).filter(|page| !page.is_empty());
     assert_eq!(std::iter::successors(page(None), |last| page(last.last().cloned())).flatten().count(), 20);
+}
+
+#[test]
+fn the_queue_of_a_disk_that_hangs_is_bounded() {
+    let (Fixture { dir: _dir, store }, syncs) = watched();
+    let mut hanging = syncs.error.lock().unwrap();
+    let refused = (0..1200).find_map(|number| {
+        let new = NewBlob { payload: vec![0; 64 << 10], label: None, written: WallTime::EPOCH, leave_bytes: 0 };
+        store.appender.orders.commit(Change { blob: blob(number), new: Some(new) }).now_or_never()
+    });
+    // So that the rest need not be written.
+    *hanging = Some(Errno::IO);
+    drop(hanging);
+    assert_eq!(refused, Some(Err(StoreError::Overloaded)));
+}
+
+/// The folder of a closed store with three blobs, their segment, and a position in the last.
+fn closed() -> (tempfile::TempDir, PathBuf, u64) {
+    let Fixture { dir, store } = Fixture::new();
+    (0..3).for_each(|number| put_all(&store, number..number + 1, &body(20_000)));
+    let (segment, at) = place_of(&store, 2);
+    (dir, segment, at)
+}
+
+#[test]
+fn two_segments_with_one_number_stop_the_start() {
+    let (dir, second, _) = closed();
+    let first = second.with_file_name("00000001-0000000000000000");
+    fs::write(&first, "").unwrap();
+    assert_eq!(BlobStore::open(dir.path()).err(), Some(StoreError::DuplicateSegment { first, second }));
+}
+
+#[test]
+fn a_start_fills_a_sparse_reserve() {
+    let (dir, segment, _) = closed();
+    let reserve = fs::File::create(segment.with_file_name("reserve")).unwrap();
+    reserve.set_len(2 << 20).unwrap();
+    BlobStore::open(dir.path()).unwrap();
+    wait_until("it takes space", || reserve.metadata().unwrap().blocks() > 100);
+}
+
+#[test]
+fn unpacking_stops_at_a_read_error_and_keeps_segments_with_gaps() {
+    let (dir, segment, at) = closed();
+    BlobStore::unpack(dir.path(), |_| bad_sectors::add(&segment, at)).unwrap_err();
+    assert!(segment.exists());
+    let mut errors = 0;
+    let aside = BlobStore::unpack(dir.path(), |blob| errors += usize::from(blob.is_err())).unwrap().unwrap();
+    assert_eq!(errors, 1);
+    assert!(aside.join(segment.file_name().unwrap()).exists());
 }
 
 #[test]
