@@ -577,6 +577,10 @@ impl ApiServer {
             if let Some(copier) = copier {
                 copier.finish().await;
             }
+            // A client may have got its answer while the log was slow, and no other server may be left to write it.
+            if engine.own.catalog.is_some() {
+                auth.service.try_to_log_changes().await;
+            }
             tie_up(&engine).await;
         };
         tracing::info!(%address, "the API server is listening");
