@@ -424,6 +424,8 @@ fn a_restored_catalog_cannot_weaken_a_lock_that_an_earlier_release_has_logged() 
     let store = Store::with_bucket();
     store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
     let whole = Subject::Version { path: path(), version: store.put(path(), "body".into()) };
+    // The commit has marked the version, too.
+    store.logged(CatalogRequest::Buckets);
     store.set_back(|| store.logged_as(lock(retention("COMPLIANCE", 2040)), Some(whole)));
     store.logged(lock(retention("GOVERNANCE", 2030)));
     store.recover();

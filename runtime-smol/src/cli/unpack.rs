@@ -1,5 +1,7 @@
 //! `lode unpack`: takes data folders back to the format without segments.
 
+use std::path::{Path, PathBuf};
+
 use lode_smol::disk::BlobStore;
 use serde_json::json;
 
@@ -10,18 +12,20 @@ use super::progress::Counting;
 
 /// Carries out the command.
 pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {
+    let roots = args.folders.iter().map(|folder| root_in(folder)).collect::<Result<Vec<_>, _>>()?;
     let (mut blobs, mut kept) = (0_u64, Vec::new());
     let bar = Counting::without_end(output, "unpacking", "blobs");
-    for folder in &args.folders {
-        let of_server = folder.join("lode.sys/data");
-        let unpacked = BlobStore::unpack(if of_server.is_dir() { &of_server } else { folder }, |blob| match blob {
+    for (folder, root) in args.folders.iter().zip(roots) {
+        let unpacked = BlobStore::unpack(&root, |blob| match blob {
             Ok(()) => {
                 blobs += 1;
                 bar.done(blobs);
             }
             Err(error) => bar.remark(&format!("left out: {error}")),
         });
-        let aside = unpacked.map_err(|error| Failure::Start(format!("cannot unpack {}: {error}", folder.display())))?;
+        let aside = unpacked.map_err(|error| {
+            Failure::Start(format!("cannot unpack {}, and later folders were not tried: {error}", folder.display()))
+        })?;
         kept.extend(aside.map(|path| path.display().to_string()));
     }
     drop(bar);
@@ -33,4 +37,12 @@ pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {
         )));
     }
     output.answer(&format!("blobs unpacked: {blobs}\n"), &json!({ "blobs": blobs }))
+}
+
+/// The folder of the data server. If it may not be read, the store says so later.
+fn root_in(folder: &Path) -> Result<PathBuf, Failure> {
+    let mut roots = [folder.join("lode.sys/data"), folder.to_owned()].into_iter();
+    roots
+        .find(|root| root.join("lode.json").try_exists().unwrap_or(true))
+        .ok_or_else(|| Failure::Usage(format!("{} is not a folder of `lode server` or `lode data`", folder.display())))
 }

@@ -9,7 +9,7 @@ use lode_core::name::ObjectName;
 use rustix::fs::Dir;
 use rustix::io::Errno;
 
-use super::error::{Doing, StoreError, passes};
+use super::error::{Damage, Doing, StoreError, passes};
 use super::layout::{BlobPath, FolderId, Layout};
 use super::{BlobStore, reader};
 
@@ -42,6 +42,15 @@ impl BlobStore {
     pub async fn check_part(&self, place: &ScrubPlace, from: u64) -> Result<Option<ScrubPart>, StoreError> {
         if let (SCRUB_PACKED, Ok(blob)) = (place.folder, place.file.parse()) {
             let whole = self.shared.read_packed(blob).await?;
+            // A segment that another program has removed can be read only as long as it is open.
+            if whole
+                .as_ref()
+                .is_some_and(|whole| rustix::fs::fstat(whole.file.get()).is_ok_and(|stat| stat.st_nlink == 0))
+                && let Some(place) = self.shared.packed.find(blob)
+                && !self.shared.on_pool(move |shared| shared.damaged_among(&[place])).await?.is_empty()
+            {
+                return Err(StoreError::Corrupt { name: blob.name(), at: place.offset, damage: Damage::Length });
+            }
             return Ok(whole.map(|whole| ScrubPart { bytes: whole.tail.size_bytes.saturating_sub(from), more: false }));
         }
         let folder = FolderId::of_index(usize::from(place.folder));

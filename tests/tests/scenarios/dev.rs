@@ -153,6 +153,8 @@ fn versions_and_names_are_there_again_after_a_restart() {
 /// The objects are so small that each takes as much space as its tombstone would.
 #[test]
 fn on_a_full_disk_objects_can_be_deleted_and_then_there_is_room_again() {
+    /// Their copies take a megabyte. The catalog grows by a third of that meanwhile.
+    const DELETED: usize = 300;
     let (claim, logs, disk) = (Claim::new(), Scratch::new(), SmallDisk::mount(60 << 20));
     let root = disk.path().join("root");
     let mut dev = Dev::start(&claim, &root, logs.path());
@@ -177,9 +179,9 @@ fn on_a_full_disk_objects_can_be_deleted_and_then_there_is_room_again() {
             }
             next += 1;
         };
-        assert_eq!((refused.status(), next > 200), (507, true), "{next} objects: {}", refused.text());
+        assert_eq!((refused.status(), next > 2 * DELETED), (507, true), "{next} objects: {}", refused.text());
         // After the restart only few new objects may fit, so the second round deletes old ones.
-        let first = if is_restarted { 1 } else { next - 60 };
+        let first = if is_restarted { 1 } else { next - DELETED };
         // The overwrite either finds no space or succeeds completely.
         let is_overwritten = http::put(dev.apis[0], &target(first), &[b'y'; 1024]).status() == 200;
         let expected = if is_overwritten { "y" } else { "x" }.repeat(1024);
@@ -187,8 +189,8 @@ fn on_a_full_disk_objects_can_be_deleted_and_then_there_is_room_again() {
         let removed = lode::run(&["rm", &format!("small-{first}"), "--server", &dev.apis[0].to_string()]);
         assert!(removed.status.success(), "{}", text(&removed.stderr));
         let _ = delete(&dev, &format!("{}?version=1", target(first + 1))).expect(204);
-        (first + 2..first + 60).for_each(|number| drop(delete(&dev, &target(number)).expect(204)));
-        wait::until_true(Duration::from_secs(10), "there is room again", || put(&dev, next).status() == 200);
+        (first + 2..first + DELETED).for_each(|number| drop(delete(&dev, &target(number)).expect(204)));
+        wait::until_true(Duration::from_secs(60), "there is room again", || put(&dev, next).status() == 200);
         next += 1;
         let _ = http::get(dev.apis[0], &target(first)).expect(404);
         let _ = http::get(dev.apis[1], &target(0)).expect(200);

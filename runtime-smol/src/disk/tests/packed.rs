@@ -187,6 +187,9 @@ fn a_check_finds_a_segment_that_was_cut_or_removed_and_new_blobs_go_elsewhere() 
     fs::remove_file(segment).unwrap();
     put_all(&fixture.store, 1..2, b"bytes");
     assert_eq!(damaged(), [0, 2].map(blob));
+    let places = block_on(fixture.store.find_files(None, 9)).unwrap();
+    let passed: Vec<_> = places.iter().map(|place| block_on(fixture.store.check_part(place, 0)).is_ok()).collect();
+    assert_eq!(passed, [false, true, false], "a scrub finds the same");
     assert_eq!(inventory(&fixture.reopened().store), [blob(1)]);
 }
 
