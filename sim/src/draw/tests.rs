@@ -283,7 +283,7 @@ impl Source for CountedStream {
 fn no_part_needs_more_bytes_than_it_is_given() {
     for seed in 0..PLANS {
         let seed = u64::from(seed);
-        assert_eq!(draw(seed, &mut Counted(SeedStreams::new(seed))), from_seed(seed));
+        assert_eq!(draw(seed, &mut Counted(SeedStreams::new(seed))), draw(seed, &mut SeedStreams::new(seed)));
     }
 }
 

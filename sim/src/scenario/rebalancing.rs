@@ -95,5 +95,10 @@ pub(super) const INTERRUPTED: Scenario = Scenario {
             .fault(67.0, 69.0, FaultKind::Kill { node: Data(5) })
             .plan()
     },
-    expect: is_even_and_was_safe,
+    expect: |run| {
+        Seen::of(run).refused(39.0, 507, "no_space")?;
+        let made = [(40.0, 49.0), (50.0, 300.0)].map(|(from, until)| made(run, from, until).count());
+        ensure(!made.contains(&0), || format!("copies before and after the API servers were killed: {made:?}"))?;
+        is_even_and_was_safe(run)
+    },
 };
