@@ -150,9 +150,9 @@ function parts({ api, bus, catalog }) {
 
 /** The progress of the moves to emptier disks, if they are running or paused. @param {Cluster["upkeep"]} upkeep */
 function rebalancing(upkeep) {
-  if (!upkeep?.rebalancing) return false;
+  if (!upkeep?.rebalancing) return null;
   const { state, moved_bytes, left_bytes } = upkeep.rebalancing;
-  if (!left_bytes || !["moving", "paused"].includes(state)) return false;
+  if (!left_bytes || !["moving", "paused"].includes(state)) return null;
   const told = `${size(moved_bytes)} moved · about ${size(left_bytes)} to go${state === "paused" ? " · paused" : ""}`;
   const line = h("p", {}, h("strong", {}, "Rebalancing"), h("span", { class: "muted" }, told));
   return h("div", { class: "repair" }, line, bar(moved_bytes / (moved_bytes + left_bytes), "Progress of rebalancing"));
