@@ -120,7 +120,7 @@ struct Shared {
     pool: Pool,
     packed: Packed,
     files: FileIds,
-    /// Held for writing while blobs move between files and segments, and for reading by whoever must not miss that.
+    /// Held for writing while blobs move between files and segments, and for reading by tasks that must not miss that.
     changing_form: RwLock<()>,
     kept_open: KeptOpen,
     verified: Arc<VerifiedParts>,

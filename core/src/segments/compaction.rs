@@ -1,6 +1,6 @@
 //! Gives the space of dead records back.
 //!
-//! Every five seconds, the segments are reviewed. The victims are those of which enough is dead, the worst first:
+//! Every five seconds, the segments are reviewed. The victims are those with enough dead bytes, the worst first:
 //!
 //! | the store                             | dead part |
 //! |---------------------------------------|-----------|
@@ -56,7 +56,7 @@ struct Backoff {
     owed_bytes: u64,
     /// The last pause; zero while running.
     pause: Duration,
-    /// The time and the room, either of which ends the pause.
+    /// The pause ends at this time, or with this much room.
     until: Option<(Instant, u64)>,
 }
 

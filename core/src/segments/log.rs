@@ -208,7 +208,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         self.segments.values().map(Segment::dead_bytes).sum()
     }
 
-    /// The segments of which a part could not be read, and which are not set aside yet. The index may lack their blobs.
+    /// The partly unreadable segments that are not set aside yet. The index may lack their blobs.
     #[must_use]
     pub fn segments_with_gaps(&self) -> BTreeSet<SegmentId> {
         self.segments.values().filter(|segment| segment.has_gaps).map(|segment| segment.id).collect()

@@ -35,7 +35,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
                 self.replay_segment(id, if id.number == first { offset } else { 0 })?;
             }
         }
-        // The checkpoint may have blobs of which compaction has since removed both the record and the tombstone.
+        // The checkpoint may have blobs whose record and tombstone were both compacted away since.
         self.retain(|log, entry| {
             let segment = log.segments.get_mut(&entry.segment());
             let segment = segment.filter(|segment| entry.offset() + entry.length() <= segment.length);

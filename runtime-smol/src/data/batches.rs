@@ -2,7 +2,7 @@
 //! machine. Many run at a time, so that they share the syncs of the disk.
 //!
 //! A pull makes this server connect to an address that its client names. So it is served only while the cluster key is
-//! required. Then the client knows the key, and whoever is at that address gets nothing but the handshake until it has proven
+//! required. Then the client knows the key, and the server at that address gets nothing but the handshake until it has proven
 //! the same.
 
 mod blob;

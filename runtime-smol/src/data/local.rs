@@ -60,7 +60,7 @@ pub(crate) struct LocalDisk {
 /// The body of a request.
 pub(crate) enum Body {
     Empty,
-    /// The caller keeps it until it stops waiting. So a disk that hangs takes no memory from others.
+    /// The caller keeps it until it stops waiting. So a request that waits for a hung thread keeps no body.
     Held(Weak<dyn AsRef<[u8]> + Send + Sync>),
     Streamed(Receiver<Chunk>),
 }

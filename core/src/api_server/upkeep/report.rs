@@ -83,7 +83,7 @@ pub struct Rebalancing {
     pub emptiest_percent: u64,
     /// The same for the fullest one.
     pub fullest_percent: u64,
-    /// The progress of whichever API server moves the copies.
+    /// The progress of the API server that moves the copies.
     pub progress: MoveProgress,
     /// The bytes that this API server has moved since its start.
     pub own_moved_bytes: u64,
