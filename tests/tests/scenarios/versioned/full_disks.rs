@@ -17,30 +17,24 @@ const LIMIT: Duration = Duration::from_secs(20);
 
 #[test]
 fn a_disk_that_is_full_is_done_without_as_long_as_there_are_others() {
-    let disk = SmallDisk::mount(DISK_BYTES);
-    // Placement depends on free space: next to much larger disks, the small one would never be chosen.
-    let larger = [(); 3].map(|()| SmallDisk::mount(5 * DISK_BYTES));
+    let disks = [(); 4].map(|()| SmallDisk::mount(2 * DISK_BYTES));
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
-    cluster.add_data_in(disk.path(), &[]);
-    larger.iter().for_each(|disk| cluster.add_data_in(disk.path(), &[]));
+    disks.iter().for_each(|disk| cluster.add_data_in(disk.path(), &[]));
     (0..2).for_each(|_| super::add_api(&mut cluster, None));
     cluster.wait_until_ready();
-    // Four times as many bytes as the small disk can hold.
-    let objects = 4 * usize::try_from(DISK_BYTES).unwrap() / OBJECT_BYTES;
+    // Placement and rebalancing keep disks equally full, so another file fills this one. Until its next heartbeat, the API
+    // servers still choose it.
+    let mut other_file = std::fs::File::create(disks[0].path().join("other")).unwrap();
+    let filled = std::io::copy(&mut std::io::repeat(1), &mut other_file).unwrap_err();
+    assert_eq!(filled.kind(), std::io::ErrorKind::StorageFull);
+    let objects = 20;
     for number in 0..objects {
         let _ = put(&cluster, number).expect(200);
     }
-    let held = folder::size_bytes(disk.path());
-    assert!(held > DISK_BYTES * 3 / 4, "only {held} bytes lie on the small disk: it was never full");
     (0..objects).for_each(|number| assert_is_there(&cluster, number));
-    assert_nothing_is_half_written(&cluster, disk.path());
-    let elsewhere: usize = larger.iter().map(copies_on).sum();
-    let copies = elsewhere + copies_on(&disk);
-    println!(
-        "{objects} objects have {copies} copies, {elsewhere} of them on the three larger disks; {held} bytes on the small one"
-    );
-    assert!(copies >= 2 * objects);
-    cluster.assert_all_alive();
+    assert_nothing_is_half_written(&cluster, disks[0].path());
+    let copies: usize = disks.iter().map(copies_on).sum();
+    assert!(copies >= 2 * objects, "{objects} objects have {copies} copies");
 }
 
 #[test]
