@@ -10,6 +10,7 @@ use core::str::FromStr;
 use smol_str::SmolStr;
 
 pub use self::disk::{DiskId, DiskIdError};
+use crate::erasure::Shard;
 
 /// The maximum length of an address in bytes: a DNS name of 253 bytes, a colon, five digits, and room for brackets.
 pub const MAX_ADDRESS_BYTES: usize = 264;
@@ -18,6 +19,8 @@ pub const MAX_ADDRESS_BYTES: usize = 264;
 /// DNS name. The port is not zero. Addresses are compared as text and are cheap to clone.
 ///
 /// The address of a data server may instead be a [`DiskId`]. It says nothing about where that server listens.
+///
+/// The catalog's lists of holders also use this type for a server with a shard: see [`Holder`](crate::erasure::Holder).
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct ServerAddress {
     /// The first bytes of the text, compared before the rest. Most addresses differ there, and no pointer has to be
@@ -39,7 +42,7 @@ impl ServerAddress {
     /// The host without the brackets of an IPv6 address. For a disk this is its id.
     #[must_use]
     pub fn host(&self) -> &str {
-        let host = self.text.get(..self.host_bytes.into()).unwrap_or("");
+        let host = self.written_host();
         host.strip_prefix('[').and_then(|inner| inner.strip_suffix(']')).unwrap_or(host)
     }
 
@@ -53,6 +56,24 @@ impl ServerAddress {
     #[must_use]
     pub fn disk(&self) -> Option<DiskId> {
         if self.port == 0 { DiskId::of_text(&self.text) } else { None }
+    }
+
+    /// The catalog's entry for this server with a shard.
+    pub(crate) fn with_shard(&self, shard: Shard) -> Self {
+        assert!(!self.text.contains('/'), "an entry names one shard");
+        Self::of_parts(&alloc::format!("{self}/{shard}"), self.written_host(), self.port)
+    }
+
+    /// The reverse of [`with_shard`](Self::with_shard).
+    pub(crate) fn split_shard(&self) -> (Self, Option<Shard>) {
+        match self.text.split_once('/') {
+            Some((server, shard)) => (Self::of_parts(server, self.written_host(), self.port), shard.parse().ok()),
+            None => (self.clone(), None),
+        }
+    }
+
+    fn written_host(&self) -> &str {
+        self.text.get(..self.host_bytes.into()).unwrap_or("")
     }
 
     fn of_parts(text: &str, host: &str, port: u16) -> Self {

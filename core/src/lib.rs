@@ -11,6 +11,7 @@
 //! - [`heartbeat`]: when a data server announces itself
 //! - [`data_server::receiving`]: when an upload counts as stored
 //! - [`segments`]: how small blobs are packed on a disk
+//! - [`erasure`]: how large blobs are divided into shards
 //!
 //! [`api_server::ApiServer`] and [`data_server::DataServer`] are the two machines composed from these parts. They also
 //! decide what each client and server gets as an answer. Each small machine can be used on its own.
@@ -123,6 +124,7 @@ pub mod data_server;
 mod decimal;
 pub mod digest;
 pub mod disk_set;
+pub mod erasure;
 pub mod etag;
 pub mod fair_share;
 pub mod health;

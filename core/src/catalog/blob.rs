@@ -3,6 +3,7 @@
 use core::fmt;
 use core::str::FromStr;
 
+use crate::erasure::Shard;
 use crate::id::{Incarnation, OperationId, ParseIdError, text_of};
 use crate::name::ObjectName;
 
@@ -34,6 +35,26 @@ impl BlobId {
     #[must_use]
     pub const fn uploader(self) -> Incarnation {
         self.0.incarnation()
+    }
+
+    /// The id under which a data server stores a shard of this blob. It differs in the highest 16 bits of the counter, which no
+    /// process reaches. So the late removal of a copy or of another shard cannot hit it. The catalog never sees such an id.
+    #[must_use]
+    pub const fn of_shard(self, shard: Shard) -> Self {
+        self.with_tag(shard.tag())
+    }
+
+    /// For an id from a data server: the id of the whole blob, and which shard of it this is, if any.
+    #[must_use]
+    pub fn split_shard(self) -> (Self, Option<Shard>) {
+        let bytes = self.to_bytes();
+        Shard::of_tag([bytes[8], bytes[9]]).map_or((self, None), |shard| (self.with_tag([0; 2]), Some(shard)))
+    }
+
+    const fn with_tag(self, tag: [u8; 2]) -> Self {
+        let mut bytes = self.to_bytes();
+        [bytes[8], bytes[9]] = tag;
+        Self::from_bytes(bytes)
     }
 
     /// The id right before this one, if there is one.

@@ -6,6 +6,7 @@ use core::time::Duration;
 
 use super::{BlobId, CatalogAnswer, CatalogRequest};
 use crate::address::ServerAddress;
+use crate::erasure::Settings;
 use crate::id::Incarnation;
 
 /// A request of the upkeep.
@@ -15,6 +16,8 @@ pub enum UpkeepRequest {
     Repairs { by: Incarnation, steps: Vec<(BlobId, RepairStep)> },
     /// Carried out by [`records::leases`](super::records::leases).
     Lease(LeaseRequest),
+    /// Reads all settings of redundancy. Answered by [`UpkeepAnswer::Redundancy`].
+    Redundancy,
 }
 
 /// What a repair asks about its blob. Each step is the same as a [request](Self::request) of its own.
@@ -88,6 +91,7 @@ pub enum UpkeepAnswer {
     /// The answer to each step.
     Repairs(Vec<CatalogAnswer>),
     Lease(LeaseAnswer),
+    Redundancy(Settings),
     Rebalancing {
         is_paused: bool,
         /// The run that has the lease, and what it has last reported.

@@ -15,6 +15,8 @@ use super::versions::VersionOperation;
 use crate::address::ServerAddress;
 use crate::catalog::stale::CatalogId;
 use crate::catalog::{BlobId, ObjectPath, Version};
+use crate::checksum::Checksum;
+use crate::erasure::Holder;
 use crate::id::OperationId;
 use crate::inventory::{CommittedBlob, FullPage, InventoryPage};
 use crate::transfer::{RemoveOutcome, TransferFailure, Verdict};
@@ -44,6 +46,8 @@ pub enum UpkeepInput {
     CopiedMany { copy: OperationId, outcomes: Vec<CopyOutcome> },
     /// Completes [`UpkeepEffect::RemoveMany`], with exactly one outcome for each blob, in their order.
     RemovedMany { removal: OperationId, outcomes: Vec<RemoveOutcome> },
+    /// Completes [`UpkeepEffect::Recode`].
+    Recoded { recode: OperationId, outcome: RecodeOutcome },
     /// Completes [`UpkeepEffect::Verify`].
     Verified {
         verify: OperationId,
@@ -141,6 +145,21 @@ pub enum UpkeepEffect {
         /// The timeout for the answer.
         patience: Duration,
     },
+    /// Read a whole blob, and store shards or copies of it. No target keeps anything unless the blob has its checksum. Without
+    /// targets, this only verifies the sources. Completed by [`UpkeepInput::Recoded`].
+    Recode {
+        recode: OperationId,
+        /// The whole blob and its version according to the catalog.
+        blob: CommittedBlob,
+        size_bytes: u64,
+        checksum: Checksum,
+        /// One copy, or `k` different shards of one code.
+        from: Vec<Holder>,
+        /// Copies, or shards of one code. It may differ from that of the sources.
+        to: Vec<Holder>,
+        /// How long a server may stall.
+        patience: Duration,
+    },
     /// Read a copy completely to check that it is undamaged. Completed by [`UpkeepInput::Verified`].
     Verify {
         verify: OperationId,
@@ -170,6 +189,20 @@ pub enum UpkeepEffect {
     /// Read which object an unfinished upload is for. This is the content of the object that represents the upload, as
     /// `BUCKET/KEY`. Completed by [`UpkeepInput::UploadRead`].
     ReadUpload { read: OperationId, path: ObjectPath, version: Version, size_bytes: u64 },
+}
+
+/// The result of [`UpkeepEffect::Recode`]. After a failure, some targets may have stored their part all the same.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RecodeOutcome {
+    /// The blob has its checksum, and all targets hold their parts durably.
+    Done,
+    /// This source has nothing, or something damaged, or something else than it should.
+    SourceMissing(Holder),
+    SourceFailed(Holder, TransferFailure),
+    TargetFailed(Holder, TransferFailure),
+    /// Each source looks right, but together they do not give the blob.
+    Mismatch,
 }
 
 /// The result of copying a blob.

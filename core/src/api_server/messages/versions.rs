@@ -21,6 +21,7 @@ use crate::catalog::{
 };
 use crate::checksum::Checksum;
 use crate::conditions::Conditions;
+use crate::erasure::{Layout, Shard, ShardNote};
 use crate::id::{OperationId, RequestId};
 use crate::locate::Collect;
 use crate::range::ByteRange;
@@ -67,6 +68,19 @@ pub enum VersionInput {
         /// Links the effect to its completion.
         relay: OperationId,
         outcome: Result<(), BrokenRelay>,
+    },
+    /// Completes [`VersionEffect::ReadAhead`].
+    ReadAhead {
+        read: OperationId,
+        /// The length of the body, if it has ended. A faulty body counts as ended, and the upload reports the fault.
+        whole_bytes: Option<u64>,
+    },
+    /// Completes [`VersionEffect::RelayShards`].
+    RelayedShards {
+        relay: OperationId,
+        outcome: Result<(), BrokenRelay>,
+        /// The fetch whose body broke off or stalled, if a server has failed.
+        failed: Option<OperationId>,
     },
 }
 
@@ -227,6 +241,54 @@ pub enum VersionEffect {
         request: RequestId,
         /// The response headers; `None` if they were already sent.
         head: Option<VersionHead>,
+    },
+    /// Receive the beginning of a body of unknown length, and keep it for the upload. This tells whether the body is long enough
+    /// to be coded. Completed by [`VersionInput::ReadAhead`].
+    ReadAhead { read: OperationId, request: RequestId, bytes: u64 },
+    /// Like [`UploadCopies`](Self::UploadCopies), but code the body and send each server one shard, under
+    /// [its id](BlobId::of_shard) and with its [`ShardNote`]. The driver checks that each server has stored its shard, and
+    /// reports the length and checksum of the whole body. While the body is held, this effect can come again for other servers.
+    UploadShards {
+        request: RequestId,
+        /// The id, target and shard of each upload. The shards belong to one code.
+        shards: Vec<(OperationId, ServerAddress, Shard)>,
+        blob: BlobId,
+        description: Description,
+        /// How many shards must be stored for the upload to succeed.
+        quorum: usize,
+        terms: UploadTerms,
+    },
+    /// Request a part of a shard. Completed by [`ApiInput::Fetched`](super::ApiInput::Fetched). A shard with another note or
+    /// length is missing. The driver keeps the body open for [`RelayShards`](Self::RelayShards).
+    FetchShard {
+        fetch: OperationId,
+        request: RequestId,
+        server: ServerAddress,
+        /// The whole blob.
+        blob: BlobId,
+        note: ShardNote,
+        /// The position of the first requested byte in the shard.
+        first: u64,
+        length_bytes: u64,
+        /// The timeout for the response headers.
+        patience: Duration,
+    },
+    /// Send a part of a coded blob to the client. The driver drops all other fetches of the request, and sends no completion
+    /// for them. It drops these when the relay ends. Completed by [`VersionInput::RelayedShards`].
+    RelayShards {
+        relay: OperationId,
+        request: RequestId,
+        /// The response headers; `None` if they were already sent.
+        head: Option<VersionHead>,
+        layout: Layout,
+        /// The position of the first byte in the blob.
+        first: u64,
+        length_bytes: u64,
+        /// Completed fetches: of all data shards that [have some](Layout::range_in) of these bytes, or of any `k` shards with
+        /// the [range to decode](Layout::range_to_decode).
+        fetches: Vec<OperationId>,
+        /// How long the body of a shard may stall.
+        patience: Duration,
     },
     /// Abort the response that was begun, because the rest of the body is unavailable. This ends the request.
     BreakOff {
