@@ -43,6 +43,7 @@ pub mod bus;
 pub mod catalog;
 mod clock;
 pub mod cluster_key;
+mod codec;
 pub mod data;
 mod digesting;
 pub mod disk;

@@ -49,8 +49,8 @@ class Store:
         return {**result, "cpu_us": (self.cpu_seconds() - before) * 1e6 / result["requests"]}
 
 
-def lode(folder: Path, host: str, disks: int, program: Path) -> Store:
-    command = [program, "server", *_disks(folder, disks), *_addresses(host), "--buckets", BUCKET]
+def lode(folder: Path, host: str, disks: int, program: Path, *options: str) -> Store:
+    command = [program, "server", *_disks(folder, disks), *_addresses(host), "--buckets", BUCKET, *options]
     process = Process(folder.name, command, folder.parent, {"LODE_ROOT_KEY": KEY, "LODE_ROOT_SECRET": SECRET})
     _until(process, lambda: _answers(f"http://{host}:9000/-/ready"))
     return Store("Lode", host, folder, [process])
