@@ -2,6 +2,7 @@
 
 use lode_core::catalog::changes::Batch;
 use lode_core::catalog::{Description, MAX_PROPERTIES_BYTES, Properties, UploadRecord, VersionLabel};
+use lode_core::erasure::{Holder, Redundancy, ShardNote};
 use lode_core::inventory::text::{committed_from_text, committed_to_text, held_from_text, held_to_text};
 use lode_core::inventory::{FullPage, InventoryPage, MAX_BLOBS_AT_A_TIME, bundle};
 use lode_core::resource::data::DataResource;
@@ -15,6 +16,17 @@ pub fn blob_texts(data: &[u8]) {
         if let Ok(properties) = text.parse::<Properties>() {
             assert!(text.len() <= MAX_PROPERTIES_BYTES);
             assert_eq!(properties.to_string(), text);
+            if let Some(note) = ShardNote::of(&properties) {
+                let mut again = properties.clone();
+                assert_eq!((note.add_to(&mut again), again), (Ok(()), properties));
+                assert_eq!(note.layout().range_to_decode(0..u64::MAX).end, note.layout().shard_bytes());
+            }
+        }
+        if let Ok(holder) = text.parse::<Holder>() {
+            assert_eq!(Holder::of(&holder.entry()).to_string(), text);
+        }
+        if let Ok(redundancy) = text.parse::<Redundancy>() {
+            assert_eq!(redundancy.to_string(), text);
         }
         if let Ok(upload) = text.parse::<UploadRecord>() {
             assert_eq!(upload.to_string(), text);

@@ -23,6 +23,7 @@ mod data_server_death;
 mod dev;
 mod disk_errors;
 mod doors;
+mod erasure;
 mod failed_writes;
 mod fair_shares;
 mod foreign_among_themselves;

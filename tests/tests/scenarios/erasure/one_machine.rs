@@ -1,0 +1,100 @@
+//! `lode server` with six disks, and boto3.
+
+use std::fs;
+use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+
+use lode_tests::server::OneMachine;
+use lode_tests::{folder, lode, wait};
+
+use super::{LIMIT, await_form, large_blobs, not_in_form};
+
+fn filled() -> (OneMachine, Vec<PathBuf>) {
+    let mut store = OneMachine::with_folders(6);
+    let key = String::from_utf8_lossy(&lode::run(&["encryption-key"]).stdout).trim().to_owned();
+    store.variables.push(("LODE_ENCRYPTION_KEY".into(), key));
+    store.start();
+    client(&store, "write");
+    let roots: Vec<_> = store.folders.iter().map(|folder| folder.join("lode.sys/data")).collect();
+    await_form(&roots, "4+2");
+    (store, roots)
+}
+
+#[track_caller]
+fn client(store: &OneMachine, task: &str) {
+    let output = store.client("coded_objects.py").arg(task).output().expect("the client runs");
+    assert!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), store.log());
+}
+
+#[test]
+fn any_two_disks_may_be_lost_and_a_third_gives_503() {
+    let (mut store, roots) = filled();
+    client(&store, "check");
+    store.stop();
+    let catalog = store.catalog_folder();
+    store.folders.swap(0, catalog);
+
+    let mut away = store.folders.split_off(3);
+    store.start();
+    let _ = store.send("GET", "/coded/1048576", "").expect(503);
+    store.stop();
+    store.folders.push(away.remove(0));
+    store.start();
+    client(&store, "check");
+    store.stop();
+
+    // The catalog is lost with the first one.
+    store.folders.extend(away);
+    store.wipe(0);
+    store.wipe(1);
+    store.start();
+    client(&store, "check");
+    await_form(&roots, "4+2");
+    store.stop();
+    store.wipe(2);
+    store.wipe(3);
+    store.start();
+    client(&store, "check");
+}
+
+#[test]
+fn shards_that_are_damaged_or_mixed_up_are_worked_around_and_rebuilt() {
+    let (mut store, roots) = filled();
+    store.stop();
+    let stored: Vec<_> = roots.iter().map(|root| folder::blobs(root)).collect();
+    for (number, (blob, held)) in large_blobs(&roots).into_iter().enumerate() {
+        let place = |(shard, disk): &(Option<_>, usize)| &stored[*disk][&blob.of_shard(shard.expect("it is coded"))];
+        let two: Vec<_> = held.iter().skip(number % 3).take(2).map(place).collect();
+        if number % 2 == 0 && two[0].1.len() > 100_000 {
+            let [one, other] = [0, 1].map(|at| fs::read(&two[at].0).expect("it can be read"));
+            fs::write(&two[0].0, other).and_then(|()| fs::write(&two[1].0, one)).expect("they can be written");
+            continue;
+        }
+        for (path, bytes) in two {
+            let file = fs::File::options().write(true).open(path).expect("it can be opened");
+            file.write_all_at(b"damage", (bytes.start + bytes.len() * 2 / 3) as u64).expect("it can be written");
+        }
+    }
+    store.start();
+    client(&store, "check");
+    let cluster = store.page("/cluster").expect(200).json();
+    let disks = cluster["data_servers"].as_array().expect("a list").iter().filter_map(|disk| disk["address"].as_str());
+    let scrub: Vec<_> = ["scrub"].into_iter().chain(disks).collect();
+    wait::until_true(LIMIT, "a scrub finds no damage", || store.lode(&scrub).status.success());
+    await_form(&roots, "4+2");
+    client(&store, "check");
+}
+
+#[test]
+fn objects_are_converted_in_both_directions_while_they_are_read() {
+    let (store, roots) = filled();
+    assert!(!store.lode(&["redundancy", "set", "5+1"]).status.success(), "a weaker form needs a confirmation");
+    assert_eq!(not_in_form(&roots, "4+2"), [""; 0]);
+    for setting in [&["3"][..], &["3+2"], &["5+1", "--yes"]] {
+        let output = store.lode(&[&["redundancy", "set"], setting].concat());
+        assert!(output.status.success(), "{output:?}");
+        client(&store, "check");
+        await_form(&roots, setting[0]);
+    }
+    client(&store, "check");
+}
