@@ -1,20 +1,24 @@
 //! Computes the digests that a client has announced for its body, while the body streams through.
 
 use lode_core::digest::{ComputedDigests, DigestMismatch, RequestedDigests};
-use md5::{Digest as _, Md5};
-use sha2::Sha256;
+use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher};
+use sha2::{Digest as _, Sha256};
 
 /// Computes the requested digests of a body, and no others.
 #[derive(Debug, Clone)]
 pub(crate) struct Digesting {
     requested: RequestedDigests,
     sha256: Option<Sha256>,
-    md5: Option<Md5>,
+    md5: Option<ChecksumHasher>,
 }
 
 impl Digesting {
     pub(crate) fn new(requested: RequestedDigests) -> Self {
-        Self { sha256: requested.sha256.map(|_| Sha256::new()), md5: requested.md5.map(|_| Md5::new()), requested }
+        Self {
+            sha256: requested.sha256.map(|_| Sha256::new()),
+            md5: requested.md5.map(|_| ChecksumHasher::new(ChecksumAlgorithm::Md5)),
+            requested,
+        }
     }
 
     /// Adds the next piece of the body.
@@ -31,7 +35,7 @@ impl Digesting {
     pub(crate) fn computed(&self) -> ComputedDigests {
         ComputedDigests {
             sha256: self.sha256.clone().map(|sha256| sha256.finalize().into()),
-            md5: self.md5.clone().map(|md5| md5.finalize().into()),
+            md5: self.md5.clone().and_then(|md5| md5.finish().as_bytes().try_into().ok()),
         }
     }
 

@@ -51,7 +51,8 @@ pub(super) enum Owner {
 #[derive(Debug, Clone)]
 pub(super) struct LateCopy {
     pub(super) blob: BlobId,
-    pub(super) server: ServerAddress,
+    /// How the catalog lists its holder.
+    pub(super) entry: ServerAddress,
     /// `None` if the version was not committed.
     pub(super) committed: Option<Committed>,
     /// If the commit names this server: until when its copy need not be recorded again.
@@ -81,6 +82,8 @@ struct Entry {
     assignment: Option<Assignment>,
     /// Whether this is an upload whose whole body the driver holds.
     is_body_held: bool,
+    /// Since when its duration is measured for its request only, and not for the health of its server.
+    watched_since: Option<Instant>,
 }
 
 /// Work that was given to a data server.
@@ -94,7 +97,11 @@ struct Assignment {
 
 impl Entry {
     const fn of(owner: Owner) -> Self {
-        Self { owner, assignment: None, is_body_held: false }
+        Self { owner, assignment: None, is_body_held: false, watched_since: None }
+    }
+
+    fn since(&self) -> Option<Instant> {
+        self.assignment.as_ref()?.timed_since.or(self.watched_since)
     }
 }
 
@@ -186,7 +193,9 @@ impl Pending {
             // This input comes before the completion.
             UpkeepInput::Transferred { transfer, .. } => return self.owner(*transfer).cloned(),
             // These were no work for a certain data server.
-            UpkeepInput::Answered { ask: id, .. } | UpkeepInput::UploadRead { read: id, .. } => (*id, None),
+            UpkeepInput::Answered { ask: id, .. }
+            | UpkeepInput::UploadRead { read: id, .. }
+            | UpkeepInput::Recoded { recode: id, .. } => (*id, None),
             UpkeepInput::Verified { verify, outcome } => (*verify, verdict(outcome)),
             UpkeepInput::Copied { copy, outcome } => (*copy, outcome.verdict()),
             // A server that has done a part of the work is not failing.
@@ -213,7 +222,10 @@ impl Pending {
         };
         match effect {
             ApiEffect::AskDirectly { ask, server, .. } => gives(ask, server, Work::Read, Some(now)),
-            ApiEffect::Fetch { fetch, server, .. } | ApiEffect::Version(VersionEffect::Fetch { fetch, server, .. }) => {
+            ApiEffect::Fetch { fetch, server, .. }
+            | ApiEffect::Version(
+                VersionEffect::Fetch { fetch, server, .. } | VersionEffect::FetchShard { fetch, server, .. },
+            ) => {
                 gives(fetch, server, Work::Read, Some(now));
             }
             ApiEffect::Remove { removal, server, .. } => gives(removal, server, Work::Write, Some(now)),
@@ -221,6 +233,9 @@ impl Pending {
             ApiEffect::Upload { upload, server, .. } => gives(upload, server, Work::Write, None),
             ApiEffect::Version(VersionEffect::UploadCopies { copies, .. }) => {
                 copies.iter().for_each(|(upload, server)| gives(upload, server, Work::Write, None));
+            }
+            ApiEffect::Version(VersionEffect::UploadShards { shards, .. }) => {
+                shards.iter().for_each(|(upload, server, _)| gives(upload, server, Work::Write, None));
             }
             ApiEffect::Version(VersionEffect::StoreMarker { copies, .. }) => {
                 copies.iter().for_each(|(upload, server)| gives(upload, server, Work::Write, Some(now)));
@@ -239,7 +254,7 @@ impl Pending {
                 UpkeepEffect::Copy { copy, to, .. } | UpkeepEffect::CopyMany { copy, to, .. } => {
                     gives(copy, to, Work::Write, None)
                 }
-                UpkeepEffect::Request { .. } | UpkeepEffect::ReadUpload { .. } => {}
+                UpkeepEffect::Request { .. } | UpkeepEffect::ReadUpload { .. } | UpkeepEffect::Recode { .. } => {}
             },
             ApiEffect::Bus(_)
             | ApiEffect::Challenge { .. }
@@ -248,15 +263,28 @@ impl Pending {
             | ApiEffect::Relay { .. }
             | ApiEffect::Respond { .. }
             | ApiEffect::Version(
-                VersionEffect::AskCatalog { .. } | VersionEffect::Relay { .. } | VersionEffect::BreakOff { .. },
+                VersionEffect::AskCatalog { .. }
+                | VersionEffect::Relay { .. }
+                | VersionEffect::ReadAhead { .. }
+                | VersionEffect::RelayShards { .. }
+                | VersionEffect::BreakOff { .. },
             ) => {}
         }
     }
 
     /// How long an operation has taken so far, if that is measured.
     pub(super) fn lasts(&self, now: Instant, id: OperationId) -> Option<Duration> {
-        let since = self.waiting.get(&id)?.assignment.as_ref()?.timed_since?;
-        Some(now - since)
+        Some(now - self.waiting.get(&id)?.since()?)
+    }
+
+    /// Measures a running operation from now on, unless that is done already. This does not affect the health of its server.
+    pub(super) fn watch(&mut self, now: Instant, id: OperationId) {
+        if let Some(entry) =
+            self.waiting.get_mut(&id).filter(|entry| entry.assignment.is_some() && entry.since().is_none())
+        {
+            entry.watched_since = Some(now);
+            self.timed.insert((now, id));
+        }
     }
 
     /// The driver holds the whole body of this upload. From now on, or from its start, the duration depends only on the
@@ -264,6 +292,9 @@ impl Pending {
     pub(super) fn body_held(&mut self, now: Instant, upload: OperationId, membership: &mut Membership) {
         let Some(entry) = self.waiting.get_mut(&upload) else { return };
         entry.is_body_held = true;
+        if let Some(since) = entry.watched_since.take() {
+            self.timed.remove(&(since, upload));
+        }
         if let Some(assignment) = &mut entry.assignment
             && assignment.timed_since.is_none()
         {
@@ -294,7 +325,7 @@ impl Pending {
 
     fn take(&mut self, id: OperationId) -> Option<Entry> {
         let entry = self.waiting.remove(&id)?;
-        if let Some(since) = entry.assignment.as_ref().and_then(|assignment| assignment.timed_since) {
+        if let Some(since) = entry.since() {
             self.timed.remove(&(since, id));
         }
         self.late_copies -= usize::from(matches!(entry.owner, Owner::LateCopy(_)));

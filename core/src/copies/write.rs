@@ -21,6 +21,10 @@
 //!
 //! If copies were stored with different lengths or checksums, the body was damaged on the way. Only the copies that
 //! agree count, and the others must be removed.
+//!
+//! For coded uploads see `shards`.
+
+mod shards;
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -28,6 +32,7 @@ use alloc::vec::Vec;
 use super::quorum_of;
 use crate::address::ServerAddress;
 use crate::checksum::Checksum;
+use crate::erasure::{Code, Shard};
 use crate::transfer::TransferFailure;
 
 /// The copies of one upload.
@@ -35,6 +40,9 @@ use crate::transfer::TransferFailure;
 pub struct QuorumWrite {
     copies: usize,
     targets: BTreeMap<ServerAddress, Target>,
+    code: Option<Code>,
+    /// What each target gets, if there is a code.
+    shards: BTreeMap<ServerAddress, Shard>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,7 +90,7 @@ impl QuorumWrite {
     #[must_use]
     pub fn new(copies: usize) -> Self {
         assert!(copies > 0, "there is at least one copy");
-        Self { copies, targets: BTreeMap::new() }
+        Self { copies, targets: BTreeMap::new(), code: None, shards: BTreeMap::new() }
     }
 
     /// Records that a copy is being sent to this server.
@@ -90,6 +98,11 @@ impl QuorumWrite {
     /// # Panics
     /// If this server was tried before.
     pub fn send(&mut self, server: ServerAddress) {
+        if let Some(code) = self.code {
+            let hoped_for = self.shards_hoped_for();
+            let missing = code.shards().find(|shard| !hoped_for.contains(shard));
+            self.shards.insert(server.clone(), missing.unwrap_or_else(|| unreachable!("only a missing shard is sent")));
+        }
         let before = self.targets.insert(server, Target::Sending);
         assert!(before.is_none(), "a server gets an upload only once");
     }
@@ -118,6 +131,9 @@ impl QuorumWrite {
     /// is a server that was not tried.
     #[must_use]
     pub fn next_step(&self, may_send: bool) -> NextWrite {
+        if self.code.is_some() {
+            return self.next_step_of_shards(may_send);
+        }
         let alike = self.alike();
         if let Some((_, sum @ Sum { size_bytes, checksum })) = alike.filter(|(stored, _)| *stored >= self.quorum()) {
             return NextWrite::Commit(Durable { size_bytes, checksum, holders: self.holders_of(sum) });
@@ -135,19 +151,22 @@ impl QuorumWrite {
     /// How many copies are neither stored alike nor being sent.
     #[must_use]
     pub fn missing(&self) -> usize {
-        self.copies.saturating_sub(self.alike().map_or(0, |(stored, _)| stored) + self.sending())
+        self.copies.saturating_sub(self.hoped_for())
     }
 
     /// Whether the upload would succeed if this many more copies were stored.
     #[must_use]
     pub fn can_succeed_with(&self, more: usize) -> bool {
-        self.alike().map_or(0, |(stored, _)| stored) + more >= self.quorum()
+        self.stored_alike() + more >= self.quorum()
     }
 
     /// How many copies must be stored alike for the upload to succeed.
     #[must_use]
     pub const fn quorum(&self) -> usize {
-        quorum_of(self.copies)
+        match self.code {
+            Some(code) => code.quorum(),
+            None => quorum_of(self.copies),
+        }
     }
 
     /// How many copies the upload is to have.
@@ -193,9 +212,8 @@ impl QuorumWrite {
     /// Whether fewer copies than wanted are stored or being sent. Stored copies count only if there is a quorum.
     #[must_use]
     pub fn is_short(&self) -> bool {
-        let stored = self.alike().map_or(0, |(stored, _)| stored);
-        let counting = if stored >= self.quorum() { stored } else { 0 };
-        counting + self.sending() < self.copies
+        let counting = if self.can_succeed_with(0) { self.hoped_for() } else { self.sending() };
+        counting < self.copies
     }
 
     /// The servers that failed, with the reasons, ordered by address.
@@ -237,6 +255,11 @@ impl QuorumWrite {
         self.stalled()
     }
 
+    /// How many copies, or different shards, are stored alike or being sent.
+    fn hoped_for(&self) -> usize {
+        if self.code.is_some() { self.shards_hoped_for().len() } else { self.stored_alike() + self.sending() }
+    }
+
     fn ends(&mut self, server: &ServerAddress, end: Target) {
         let target = self.targets.get_mut(server).filter(|target| target.is_under_way());
         assert!(target.is_some(), "a copy ends only once");
@@ -257,6 +280,9 @@ impl QuorumWrite {
 
     /// The largest number of copies that agree, and their length and checksum.
     fn alike(&self) -> Option<(usize, Sum)> {
+        if self.code.is_some() {
+            return self.shards_alike();
+        }
         let mut stored: Vec<_> = self.targets.values().filter_map(Target::sum).collect();
         stored.sort_unstable();
         stored.chunk_by(Sum::eq).filter_map(|alike| Some((alike.len(), *alike.first()?))).max()

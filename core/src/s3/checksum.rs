@@ -1,5 +1,7 @@
 //! The checksums that clients send with a body and can request later. They are computed while the body passes.
 
+mod body_md5;
+
 use alloc::borrow::Cow;
 use alloc::string::String;
 use core::fmt;
@@ -7,10 +9,10 @@ use core::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use crc_fast::CrcAlgorithm;
-use md5::{Digest as _, Md5};
 use sha1::Sha1;
-use sha2::Sha256;
+use sha2::{Digest as _, Sha256};
 
+use self::body_md5::Md5;
 use super::error::{ErrorCode, S3Error};
 use super::members::is_missing_checksum;
 use super::request::RequestHead;

@@ -2,6 +2,9 @@
 //!
 //! Fast copies may be ahead of slow ones by a limited amount. After that, the body waits for the slow ones. A copy is
 //! abandoned if it makes no progress while enough others for a quorum wait for it.
+//!
+//! Shards have fewer to spare. So their body starts only when a quorum has consented to take it: until then, it can still go
+//! elsewhere.
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;
@@ -12,6 +15,9 @@ use crate::time::Instant;
 /// How many times during the timeout the progress of a copy is checked.
 const CHECKS: u32 = 10;
 
+/// How many timeouts a body waits for the first consent. If no server answers, the cause is probably none of them.
+const TIMEOUTS_FOR_THE_FIRST: u32 = 3;
+
 /// Decides for one body whether its next piece may be passed on.
 #[derive(Debug, Clone)]
 pub struct Pace {
@@ -20,6 +26,23 @@ pub struct Pace {
     timeout: Duration,
     /// How much each copy had sent when it last made progress or was not behind, and when that was.
     seen: BTreeMap<OperationId, (u64, Instant)>,
+    /// Whether a standstill counts only while a quorum waits.
+    is_lenient: bool,
+    /// How many servers have consented, and since when.
+    consents: Option<(usize, Instant)>,
+}
+
+/// Whether a coded body may be read from its client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Start {
+    Go,
+    /// Check again when a server has consented or failed, and at the latest after this time.
+    Wait(Duration),
+    /// Too many have failed. Abort the others as [given up](super::TransferFailure::GivenUp).
+    TooFew,
+    /// Abort the silent ones as [timed out](super::TransferFailure::TimedOut), and the others as given up.
+    TimedOut,
 }
 
 /// How far one copy is.
@@ -48,7 +71,29 @@ impl Pace {
     /// `quorum` copies must be stored. A copy is behind if `lead_bytes` wait for it. It may then stand still for `timeout`.
     #[must_use]
     pub const fn new(quorum: usize, lead_bytes: u64, timeout: Duration) -> Self {
-        Self { quorum, lead_bytes, timeout, seen: BTreeMap::new() }
+        Self { quorum, lead_bytes, timeout, seen: BTreeMap::new(), is_lenient: false, consents: None }
+    }
+
+    /// Like [`new`](Self::new), for shards. After all have stood still, the last one to go on is not abandoned for that.
+    #[must_use]
+    pub fn of_shards(quorum: usize, lead_bytes: u64, timeout: Duration) -> Self {
+        Self { is_lenient: true, ..Self::new(quorum, lead_bytes, timeout) }
+    }
+
+    /// Call this before a coded body is read, with the numbers of servers that have consented and that have not answered.
+    pub fn check_start(&mut self, now: Instant, consented: usize, silent: usize) -> Start {
+        self.consents.take_if(|(before, _)| *before != consented);
+        let (_, since) = *self.consents.get_or_insert((consented, now));
+        let timeout = if consented == 0 { self.timeout * TIMEOUTS_FOR_THE_FIRST } else { self.timeout };
+        if consented >= self.quorum {
+            Start::Go
+        } else if consented + silent < self.quorum {
+            Start::TooFew
+        } else if now - since >= timeout {
+            Start::TimedOut
+        } else {
+            Start::Wait(timeout - (now - since))
+        }
     }
 
     /// Call this before each piece, with the copies that have not ended.
@@ -62,6 +107,9 @@ impl Pace {
             }
             *(if is_behind { &mut behind } else { &mut ahead }) += 1;
             standing = standing.or((is_behind && now - seen.1 >= self.timeout).then_some(upload));
+        }
+        if self.is_lenient && ahead < self.quorum {
+            self.seen.clear();
         }
         match standing {
             _ if behind == 0 => Step::GoOn,
@@ -83,9 +131,12 @@ mod tests {
 
     /// Three copies, of which two are a quorum. Returns their ids, and a check at some second.
     fn three_copies() -> ([OperationId; 3], impl FnMut(u64, Bytes) -> Step) {
+        three_with(Pace::new(2, 100, Duration::from_secs(10)))
+    }
+
+    fn three_with(mut pace: Pace) -> ([OperationId; 3], impl FnMut(u64, Bytes) -> Step) {
         let mut ids = OperationIds::new(Incarnation::new(1));
         let ids = [0; 3].map(|_| ids.fresh());
-        let mut pace = Pace::new(2, 100, Duration::from_secs(10));
         (ids, move |second, copies| {
             let progress = |(upload, (waiting_bytes, sent_bytes))| Progress { upload, waiting_bytes, sent_bytes };
             pace.check(Instant::since_start(Duration::from_secs(second)), ids.into_iter().zip(copies).map(progress))
@@ -101,6 +152,25 @@ mod tests {
         assert_eq!(check(70, [(0, 1), (0, 1), (100, 1)]), WAIT, "one byte is progress");
         assert_eq!(check(79, [(0, 1), (0, 1), (100, 1)]), WAIT);
         assert_eq!(check(80, [(0, 1), (0, 1), (100, 1)]), Step::Abandon(ids[2]));
+    }
+
+    #[test]
+    fn a_shard_has_the_whole_timeout_from_when_a_quorum_waits_for_it() {
+        let (ids, mut check) = three_with(Pace::of_shards(2, 100, Duration::from_secs(10)));
+        assert_eq!(check(0, [(100, 0), (100, 0), (0, 100)]), WAIT);
+        assert_eq!(check(600, [(100, 0), (0, 100), (0, 100)]), WAIT);
+        assert_eq!(check(610, [(100, 0), (0, 100), (0, 100)]), Step::Abandon(ids[0]));
+    }
+
+    #[test]
+    fn a_coded_body_starts_with_a_quorum_and_waits_while_consents_come() {
+        let seconds = Duration::from_secs;
+        let mut pace = Pace::of_shards(5, 100, seconds(2));
+        let mut check = |at, consented, silent| pace.check_start(Instant::since_start(seconds(at)), consented, silent);
+        assert_eq!(check(0, 0, 6), Start::Wait(seconds(6)));
+        assert_eq!(check(5, 4, 2), Start::Wait(seconds(2)));
+        assert_eq!(check(6, 4, 1), Start::Wait(seconds(1)));
+        assert_eq!([check(7, 4, 1), check(7, 4, 0), check(7, 5, 1)], [Start::TimedOut, Start::TooFew, Start::Go]);
     }
 
     #[test]

@@ -43,6 +43,20 @@ pub(super) struct HeldBody {
     received: usize,
 }
 
+/// A part of a budget, for buffers that are kept elsewhere. Dropping it gives it back.
+#[derive(Debug)]
+pub(super) struct Reserved {
+    memory: Arc<HeldMemory>,
+    client: Option<Client>,
+    bytes: usize,
+}
+
+impl Drop for Reserved {
+    fn drop(&mut self) {
+        self.memory.shares().release(self.client.as_ref(), self.bytes);
+    }
+}
+
 impl HeldMemory {
     /// Creates a budget of this size.
     pub(super) fn new(most_bytes: u64) -> Arc<Self> {
@@ -53,6 +67,17 @@ impl HeldMemory {
     /// The number of bytes in use.
     pub(super) fn taken_bytes(&self) -> usize {
         self.shares().taken_bytes()
+    }
+
+    /// Takes this much, and waits a short time if it is not free.
+    pub(super) async fn reserve(self: &Arc<Self>, client: Option<Client>, bytes: usize) -> Option<Reserved> {
+        for _ in 0..LOOKS {
+            if self.shares().take(client.as_ref(), bytes) {
+                return Some(Reserved { memory: Arc::clone(self), client, bytes });
+            }
+            Timer::after(Duration::from_millis(fastrand::u64(PAUSE_MS))).await;
+        }
+        None
     }
 
     fn shares(&self) -> MutexGuard<'_, MemoryShares> {
@@ -148,6 +173,16 @@ mod tests {
         assert_eq!(memory.taken_bytes(), 1 << 20, "no more than the whole body");
         drop(body);
         assert_eq!(memory.taken_bytes(), 0);
+    }
+
+    #[test]
+    fn a_reservation_waits_until_another_is_given_back() {
+        use futures::FutureExt as _;
+        let memory = HeldMemory::new(100);
+        let first = memory.reserve(None, 60).now_or_never().flatten().unwrap();
+        assert!(memory.reserve(None, 60).now_or_never().is_none());
+        drop(first);
+        assert!(memory.reserve(None, 100).now_or_never().flatten().is_some());
     }
 
     #[test]

@@ -63,7 +63,7 @@ impl Sealer {
 
     /// Where to put the next content; `None` if there is enough for a segment, or if the content has ended.
     pub(crate) fn room(&mut self) -> Option<&mut [u8]> {
-        if self.content.is_empty() {
+        if self.content.is_empty() && !self.has_ended {
             self.content.resize(SEGMENT + 1, 0);
         }
         if self.has_ended { None } else { self.content.get_mut(self.filled..).filter(|room| !room.is_empty()) }
@@ -78,19 +78,24 @@ impl Sealer {
     /// Encrypts the next segment. All earlier ones must have been taken.
     pub(crate) fn seal(&mut self) {
         let count = self.filled.min(SEGMENT);
-        self.sealed.clear();
         self.taken = 0;
         if count == 0 {
-            return;
+            return self.sealed.clear();
         }
-        self.sealed.extend(self.content.get(..count).unwrap_or_default());
+        // The segment is encrypted where it is, and the next one goes to the other buffer.
+        std::mem::swap(&mut self.content, &mut self.sealed);
+        if count < self.filled {
+            self.content.resize(SEGMENT + 1, 0);
+            self.content[0] = self.sealed[count];
+        }
+        self.sealed.truncate(count);
         let tag = self.cipher.seal(self.number, count == self.filled, &mut self.sealed);
         if self.sealing.tags == Tags::Apart {
             self.tags.extend(tag);
         } else {
+            self.sealed.reserve_exact(tag.len());
             self.sealed.extend(tag);
         }
-        self.content.copy_within(count..self.filled, 0);
         self.filled -= count;
         self.number += 1;
     }

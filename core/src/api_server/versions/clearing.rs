@@ -15,7 +15,6 @@
 //! case the object is deleted.
 
 use super::super::context::Context;
-use super::super::messages::ApiEffect;
 use super::super::messages::versions::VersionResponse;
 use crate::address::ServerAddress;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Garbage, ObjectPath, Version};
@@ -51,9 +50,9 @@ impl Clearing {
         let mut awaited = 1;
         context.ask_catalog(request, CatalogRequest::Versions { path: path.clone(), before: Some(version), limit: 1 });
         for Garbage { blob, holders } in garbage {
-            for server in holders {
-                let (removal, patience) = (context.await_for(request), context.config.short_patience);
-                context.effects.push(ApiEffect::Remove { removal, server, name: blob.name(), patience });
+            for entry in holders {
+                let removal = context.await_for(request);
+                context.remove_as(removal, blob, &entry);
                 awaited += 1;
             }
         }

@@ -9,7 +9,8 @@ use super::changes_objects;
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogFailure, CatalogRequest};
 use crate::config::ApiConfig;
-use crate::id::RequestId;
+use crate::erasure::Holder;
+use crate::id::{OperationId, RequestId};
 use crate::refusal::Refusal;
 
 /// How long a data server may stall if others can do the same work.
@@ -52,9 +53,16 @@ impl Context<'_> {
         self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
     }
 
-    /// Removes a copy that does not count. If that fails, the copy is found later as garbage.
-    pub(super) fn remove_copy(&mut self, blob: BlobId, server: ServerAddress) {
-        let (removal, patience) = (self.ids.fresh(), self.config.short_patience);
-        self.effects.push(ApiEffect::Remove { removal, server, name: blob.name(), patience });
+    /// Removes a copy or shard that does not count. If that fails, it is found later as garbage.
+    pub(super) fn remove_copy(&mut self, blob: BlobId, entry: ServerAddress) {
+        let removal = self.ids.fresh();
+        self.remove_as(removal, blob, &entry);
+    }
+
+    /// Removes what this entry of the catalog stands for.
+    pub(super) fn remove_as(&mut self, removal: OperationId, blob: BlobId, entry: &ServerAddress) {
+        let holder = Holder::of(entry);
+        let (name, patience) = (holder.stored_id(blob).name(), self.config.short_patience);
+        self.effects.push(ApiEffect::Remove { removal, server: holder.server, name, patience });
     }
 }

@@ -1,6 +1,6 @@
-//! Copies that are still being sent when the client already has its answer.
+//! Copies and shards that are still being sent when the client already has its answer.
 //!
-//! The commit has named their servers as holders, unless they had stalled. Holders are only hints.
+//! The commit has named their servers as holders, unless they had stalled or get a shard. Holders are only hints.
 //!
 //! | the version was      | copy stored correctly                | copy differs        | upload failed         |
 //! |----------------------|--------------------------------------|---------------------|-----------------------|
@@ -23,6 +23,7 @@ use core::time::Duration;
 use super::super::context::Context;
 use super::super::pending::LateCopy;
 use crate::catalog::CatalogRequest;
+use crate::erasure::Holder;
 use crate::transfer::UploadOutcome;
 
 /// How long after the commit a copy that it names may arrive without being recorded again.
@@ -31,26 +32,30 @@ pub(super) const NAMED_FOR: Duration = Duration::from_millis(250);
 impl LateCopy {
     /// The upload has ended.
     pub(in super::super) fn ended(self, outcome: &UploadOutcome, context: &mut Context<'_>) {
-        let Self { blob, server, committed, named_until } = self;
+        let Self { blob, entry, committed, named_until } = self;
         if let (Some(committed), UploadOutcome::Stored { size_bytes, checksum }) = (committed, outcome)
             && (committed.size_bytes, Some(committed.checksum)) == (*size_bytes, *checksum)
         {
             if let Some(note) = committed.note {
-                context.label_late(note, &server);
+                context.label_late(note, &entry);
             }
             if named_until.is_some_and(|until| context.now < until) {
                 return;
             }
-            let held = alloc::vec![server];
+            // A substitute may have stored the same shard.
+            if Holder::of(&entry).shard.is_some() {
+                context.look_at_blob(blob);
+            }
+            let held = alloc::vec![entry];
             return context.tell_catalog(CatalogRequest::NoteHolders { blob, held, gone: Vec::new() });
         }
         if committed.is_some() && named_until.is_some() {
-            let gone = alloc::vec![server.clone()];
+            let gone = alloc::vec![entry.clone()];
             context.tell_catalog(CatalogRequest::NoteHolders { blob, held: Vec::new(), gone });
         }
         let may_be_repaired = committed.is_some() && matches!(outcome, UploadOutcome::Failed { .. });
         if !may_be_repaired {
-            context.remove_copy(blob, server);
+            context.remove_copy(blob, entry);
         }
         if committed.is_some() {
             context.look_at_blob(blob);

@@ -1,12 +1,16 @@
-//! Stores a new version, which is an object or a tombstone. Its copies are first made durable on a write quorum of data
-//! servers (see `sending`). Then the catalog makes it the current version.
+//! Stores a new version, which is an object or a tombstone. Its copies or shards are first made durable on a write quorum
+//! of data servers (see `sending` and `coding`). Then the catalog makes it the current version.
 //!
 //! | state       | event                                         | next                                     |
 //! |-------------|-----------------------------------------------|------------------------------------------|
 //! | judging     | the conditions allow the write                | sending; registering first, if necessary |
 //! | judging     | they do not, or there is nothing to delete    | done, 412 or 404                         |
 //! | registering | this server is registered                     | sending                                  |
+//! | sending     | a body of unknown length may have to be coded | measuring, before anything is sent       |
+//! | measuring   | the body has ended, or is long enough         | sending                                  |
 //! | sending     | a quorum of copies is stored                  | committing                               |
+//! | sending     | so is one of shards, and no other is awaited  | committing                               |
+//! | sending     | too few shards are left, but the body is      | sending, as a new blob                   |
 //! | sending     | a quorum can no longer be reached             | done, 503 or 507                         |
 //! | sending     | the client sent a faulty body                 | done, 400                                |
 //! | committing  | the catalog has written the version           | done, 200 or 204                         |
@@ -38,6 +42,7 @@
 //! garbage collection, which asks the catalog again. Nothing is removed either from a server that failed to store a
 //! copy of a written version: a repair may have put an undamaged copy there before the removal arrives.
 
+mod coding;
 mod sending;
 
 use alloc::collections::BTreeMap;
@@ -47,11 +52,9 @@ use alloc::vec::Vec;
 use super::super::context::Context;
 use super::super::messages::versions::{NewVersion, VersionResponse};
 use super::super::pending::{Committed, LateCopy};
-use super::super::readiness::copies_now;
 use super::clearing::Clearing;
 use super::context::{refusal_of, refusal_of_read};
 use super::late_copies::NAMED_FOR;
-use super::targets::has_room;
 use crate::address::ServerAddress;
 use crate::catalog::share::SHARES;
 use crate::catalog::{
@@ -76,10 +79,13 @@ pub(in super::super) struct PutVersion {
     marks: bool,
     /// The version that gets this blob in the place of its own, if no new one is written.
     shares: Option<Version>,
-    /// The length of the content, if the client declared it.
+    /// The length of the content, if the client declared it or it was measured.
     declared_bytes: Option<u64>,
     blob: BlobId,
+    /// It is replaced when sending begins.
     write: QuorumWrite,
+    /// The servers that have made a coded write of this request fail.
+    avoided: Vec<ServerAddress>,
     uploads: BTreeMap<OperationId, ServerAddress>,
     /// Whether everything received of the body is still held in memory.
     resendable: bool,
@@ -96,6 +102,7 @@ pub(in super::super) struct PutVersion {
 enum Progress {
     Judging,
     Registering,
+    Measuring,
     Sending,
     Committing(Durable),
     Settling(Durable),
@@ -146,8 +153,6 @@ impl PutVersion {
         context: &mut Context<'_>,
     ) -> Self {
         let blob = BlobId::of_upload(context.ids.fresh());
-        let fits = |member: &_| has_room(member, &description, declared_bytes);
-        let write = QuorumWrite::new(copies_now(context.now, context.config, context.membership, fits));
         let (uploads, resendable, state) = (BTreeMap::new(), true, Progress::Judging);
         let marks = false;
         Self {
@@ -158,7 +163,8 @@ impl PutVersion {
             shares: None,
             declared_bytes,
             blob,
-            write,
+            write: QuorumWrite::new(1),
+            avoided: Vec::new(),
             uploads,
             resendable,
             is_body_held: false,
@@ -273,13 +279,14 @@ impl PutVersion {
             (
                 Progress::Judging
                 | Progress::Registering
+                | Progress::Measuring
                 | Progress::Sending
                 | Progress::Committing(_)
                 | Progress::Settling(_)
                 | Progress::Clearing(_),
                 Ok(_),
             )
-            | (Progress::Sending | Progress::Clearing(_), Err(_)) => {
+            | (Progress::Measuring | Progress::Sending | Progress::Clearing(_), Err(_)) => {
                 unreachable!("the answer of the catalog fits the request")
             }
         }
@@ -301,9 +308,11 @@ impl PutVersion {
         };
         // A copy that has stalled will probably not come in time.
         let coming = self.write.taken().filter(|server| self.uploads.values().any(|target| target == *server));
+        // A shard that is still coming is a second one of its kind.
+        let coming = coming.filter(|_| self.write.code().is_none());
         self.named = coming.map(|server| (server.clone(), context.now + NAMED_FOR)).collect();
         self.recorded.clone_from(&durable.holders);
-        let mut holders: Vec<_> = durable.holders.iter().chain(self.named.keys()).cloned().collect();
+        let mut holders = self.entries(durable.holders.iter().chain(self.named.keys()));
         holders.sort();
         let conditions = self.conditions.clone();
         let commit = Commit { path, blob: self.blob, state, holders, conditions };
@@ -321,20 +330,21 @@ impl PutVersion {
         let (blob, version): (BlobId, Version) = (self.blob, written.version);
         let note = written.written.map(|written| CommittedBlob { blob, version, written });
         let holders = self.write.holders();
+        let entries = self.entries(&holders);
         match note {
-            Some(note) => context.label(note, &holders),
-            None => context.note_commit(blob, &holders),
+            Some(note) => context.label(note, &entries),
+            None => context.note_commit(blob, &entries),
         }
         let has_failed = |server: &&ServerAddress| {
             !holders.contains(server) && !self.uploads.values().any(|target| target == *server)
         };
         let gone: Vec<_> = self.named.keys().filter(has_failed).cloned().collect();
-        let held: Vec<_> = holders.into_iter().filter(|server| !self.recorded.contains(server)).collect();
+        let held = self.entries(holders.iter().filter(|server| !self.recorded.contains(server)));
         if !held.is_empty() || !gone.is_empty() {
             context.tell_catalog(CatalogRequest::NoteHolders { blob, held, gone });
         }
         for server in self.write.mangled() {
-            context.remove_copy(blob, server);
+            context.remove_copy(blob, self.write.entry(&server));
         }
         // Clients see a delete marker, so it stays, unless it was written to make room.
         let is_marker = self.marks && written.garbage.is_empty();
@@ -346,8 +356,14 @@ impl PutVersion {
         for garbage in written.garbage {
             garbage.holders.into_iter().for_each(|server| context.remove_copy(garbage.blob, server));
         }
-        context.note_written(self.write.copies());
-        if self.write.is_short() || self.targets().are_too_close(context) {
+        let is_wrong_form = match (self.write.code(), self.wanted(context)) {
+            (Some(code), _) => holders.len() > code.total(),
+            (None, wanted) => {
+                context.note_written(self.write.copies(), wanted.copies);
+                wanted.code.is_some()
+            }
+        };
+        if is_wrong_form || self.write.is_short() || self.targets().are_too_close(context) {
             context.look_at_blob(blob);
         }
         self.leave_uploads(Some(Committed { size_bytes, checksum, note }), context);
@@ -368,18 +384,27 @@ impl PutVersion {
 
     /// Refuses the request. The version was not written and never will be.
     fn not_written(&mut self, refusal: Refusal, context: &mut Context<'_>) {
-        for server in self.write.touched() {
-            context.remove_copy(self.blob, server.clone());
+        self.abandon_blob(context);
+        context.refuse(self.request, refusal);
+    }
+
+    /// Removes all that was sent, now or when its upload ends.
+    fn abandon_blob(&mut self, context: &mut Context<'_>) {
+        for entry in self.entries(self.write.touched()) {
+            context.remove_copy(self.blob, entry);
         }
         self.leave_uploads(None, context);
-        context.refuse(self.request, refusal);
+    }
+
+    fn entries<'a>(&self, servers: impl IntoIterator<Item = &'a ServerAddress>) -> Vec<ServerAddress> {
+        servers.into_iter().map(|server| self.write.entry(server)).collect()
     }
 
     /// The remaining uploads continue without the request.
     fn leave_uploads(&mut self, committed: Option<Committed>, context: &mut Context<'_>) {
         for (upload, server) in core::mem::take(&mut self.uploads) {
-            let named_until = self.named.get(&server).copied();
-            context.pending.is_late(upload, LateCopy { blob: self.blob, server, committed, named_until });
+            let (entry, named_until) = (self.write.entry(&server), self.named.get(&server).copied());
+            context.pending.is_late(upload, LateCopy { blob: self.blob, entry, committed, named_until });
         }
     }
 

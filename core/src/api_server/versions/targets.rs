@@ -6,6 +6,7 @@ use super::super::context::Context;
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, Description};
 use crate::copies::QuorumWrite;
+use crate::erasure::Layout;
 use crate::membership::{Member, Trust};
 use crate::placement::position::{self, Position};
 use crate::placement::{Candidate, Weight, rank};
@@ -17,22 +18,24 @@ pub(super) struct Targets<'a> {
     pub(super) declared_bytes: Option<u64>,
     /// The copies so far.
     pub(super) write: &'a QuorumWrite,
+    /// These count as sick.
+    pub(super) avoided: &'a [ServerAddress],
 }
 
 impl Targets<'_> {
     /// Chooses the servers for the next copies: as many as wanted, or as there are untried servers. A sick server is
-    /// chosen only if there would be no quorum without it.
+    /// chosen only if there would be no quorum without it, and never for a shard.
     pub(super) fn next(&self, wanted: usize, context: &Context<'_>) -> Vec<ServerAddress> {
         let (membership, name) = (&*context.membership, self.blob.name());
         let is_fine = |address: &ServerAddress| {
-            let fits = |member: &Member| context.trust_in(member) == Trust::Healthy && self.fits(member);
+            let fits = |member: &Member| self.trust(address, member, context) == Trust::Healthy && self.fits(member);
             membership.member(address).is_some_and(fits) && !self.write.was_tried(address)
         };
         let mut taken: Vec<_> = self.write.taken().map(|address| membership.position(address)).collect();
         let before = taken.len();
         while taken.len() - before < wanted {
             let drawn = membership.sampler().draw_position(name.as_bytes(), &taken, is_fine);
-            let is_needed = taken.len() < self.write.quorum();
+            let is_needed = self.write.code().is_none() && taken.len() < self.write.quorum();
             let Some(next) = drawn.or_else(|| self.next_of_all(&taken, is_needed, context)) else { break };
             taken.push(next);
         }
@@ -53,7 +56,7 @@ impl Targets<'_> {
         classes.filter(|(_, trust)| is_needed || *trust != Trust::Sick).find_map(|(accepting, trust)| {
             let candidates = membership.members().filter(|(address, member)| {
                 self.fits(member)
-                    && context.trust_in(member) == trust
+                    && self.trust(address, member, context) == trust
                     && member.accepts_writes() == accepting
                     && !self.write.was_tried(address)
             });
@@ -73,8 +76,13 @@ impl Targets<'_> {
         membership.sampler().has_better_place(&taken, |server| context.trust(server) != Trust::Sick)
     }
 
+    fn trust(&self, address: &ServerAddress, member: &Member, context: &Context<'_>) -> Trust {
+        if self.avoided.contains(address) { Trust::Sick } else { context.trust_in(member) }
+    }
+
     fn fits(&self, member: &Member) -> bool {
-        has_room(member, self.description, self.declared_bytes)
+        let on_each = |bytes| self.write.code().map_or(bytes, |code| Layout::new(code, bytes).shard_bytes());
+        has_room(member, self.description, self.declared_bytes.map(on_each))
     }
 }
 

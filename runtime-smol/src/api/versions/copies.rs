@@ -1,18 +1,22 @@
 //! Sends a client's body to several data servers in one pass. A small body is buffered completely, so that it can be
 //! sent to another server after a failure. A larger one is streamed (`streams`).
 
+mod coded;
+
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::versions::VersionInput;
 use lode_core::api_server::messages::{ApiInput, ApiResponse, UploadTerms};
-use lode_core::catalog::{Description, Properties};
-use lode_core::checksum::Checksum;
+use lode_core::catalog::{BlobId, Description, Properties};
 use lode_core::digest::RequestedDigests;
+use lode_core::erasure::Shard;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::name::ObjectName;
 use lode_core::s3::service::{ReceivedBody, Sealing, Stored, describe_body};
+use lode_core::transfer::pace::Pace;
 use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
 use super::super::client_body::ClientBody;
@@ -20,29 +24,59 @@ use super::super::held::HeldBody;
 use super::super::node::Node;
 use super::super::places::client_of;
 use super::copy::{NewBlob, Sent, failed};
+use super::incoming::Incoming;
 use super::stored_body::StoredBody;
-use super::streams::{StreamTerms, Streams};
-
+use super::streams::{End, StreamTerms, Streams};
+use super::striping::StripeRoom;
 use crate::engine::Engine;
 use crate::http::server::Exchange;
 use crate::pieces::PieceRoom;
 
+/// The first piece of a streamed copy. Pieces grow only if the client fills them, so a slow one takes little memory.
+const FIRST_STEP_BYTES: usize = 16 * 1024;
+
+/// After this time a piece goes to the copies although it is not full. Their servers end a body that stalls.
+const FILL_PATIENCE: Duration = Duration::from_secs(1);
+
 /// The body of one PUT. Contains the complete body if that is buffered.
 pub(crate) struct CopiesBody {
     body: ClientBody,
-    /// Boxed, because it takes 2 KiB and the body is moved often.
-    checksum: Box<blake3::Hasher>,
-    held: Option<(Arc<NewBlob>, Arc<HeldBody>, Sent)>,
+    /// What was read and not sent yet.
+    beginning: Option<HeldBody>,
+    /// Whether that is the whole body. `None` while more may be buffered.
+    is_whole: Option<Result<bool, BodyFault>>,
+    /// Whether reading ahead has stopped before the body proved long enough to be coded.
+    may_be_short: bool,
+    held: Option<Held>,
+    /// What the copies of the held body are stored as.
+    blob: Option<Arc<NewBlob>>,
+    room: Option<StripeRoom>,
 }
 
-/// The copies to send: the data servers, the name and description of the blob, and the conditions.
+/// A complete body in memory.
+struct Held {
+    bytes: Arc<Bytes>,
+    sent: Sent,
+    /// The properties that result from it.
+    properties: Properties,
+}
+
+/// The copies or shards to send: the data servers, the blob with its description, and the conditions.
 pub(super) struct CopiesWanted {
     pub(super) request: RequestId,
-    pub(super) copies: Vec<(OperationId, ServerAddress)>,
-    pub(super) name: ObjectName,
+    pub(super) targets: Vec<(OperationId, ServerAddress, Option<Shard>)>,
+    pub(super) blob: BlobId,
     pub(super) description: Description,
     pub(super) quorum: usize,
     pub(super) terms: UploadTerms,
+}
+
+impl CopiesWanted {
+    fn all_end(&self, engine: &Engine<Node>, outcome: &UploadOutcome) {
+        for (upload, ..) in &self.targets {
+            engine.feed(ApiInput::Uploaded { upload: *upload, outcome: outcome.clone() });
+        }
+    }
 }
 
 impl CopiesBody {
@@ -69,7 +103,7 @@ impl CopiesBody {
     }
 
     fn of(body: ClientBody) -> Self {
-        Self { body, checksum: Box::default(), held: None }
+        Self { body, beginning: None, is_whole: None, may_be_short: false, held: None, blob: None, room: None }
     }
 
     /// The outcome of the PUT that the state machine has answered like this.
@@ -85,38 +119,46 @@ impl CopiesBody {
         engine: &Engine<Node>,
         wanted: CopiesWanted,
     ) {
-        let CopiesWanted { request, copies, name, description, quorum, terms } = wanted;
-        let mut beginning = HeldBody::new(Arc::clone(&engine.own.held), exchange.as_deref().map(client_of));
-        let held = self.body.hold(exchange.as_deref_mut(), &mut beginning, terms.hold_up_to_bytes).await;
-        self.checksum.update(beginning.bytes());
-        match held {
-            Ok(true) => {
-                let blob = NewBlob::new(name, extended(description, &self.describe(engine, request)));
-                self.held = Some((blob, Arc::new(beginning), self.sent()));
-                engine.feed(ApiInput::BodyHeld { request });
-                for (upload, server) in copies {
-                    self.send_again(engine, upload, server, terms);
+        match self.hold(exchange.as_deref_mut(), engine, wanted.terms.hold_up_to_bytes).await {
+            Ok(true) => self.keep_whole(engine, wanted.request),
+            Ok(false) => {}
+            Err(fault) => return wanted.all_end(engine, &UploadOutcome::BodyFault(fault)),
+        }
+        match (&self.held, wanted.targets.first().and_then(|(.., shard)| shard.map(Shard::code))) {
+            (Some(held), None) => {
+                self.blob = Some(NewBlob::new(wanted.blob.name(), extended(wanted.description, &held.properties)));
+                for (upload, server, _) in wanted.targets {
+                    self.send_again(engine, upload, server, wanted.terms);
                 }
             }
-            Ok(false) => {
-                let room = PieceRoom::of_copies(self.body.declared_bytes());
-                let terms = StreamTerms {
-                    blob: NewBlob::new(name, description),
-                    bytes: self.body.declared_bytes(),
-                    is_described_behind: self.body.is_summed(),
-                    lead_bytes: room.lead_bytes(),
-                    quorum,
-                    answer_timeout: terms.streamed_patience,
-                    standstill_timeout: terms.standstill_patience,
-                };
-                let streams = Streams::open(engine, copies, terms);
-                Box::pin(self.stream(exchange, beginning, &room, streams, (engine, request))).await;
-            }
-            Err(fault) => {
-                for (upload, _) in copies {
-                    engine.feed(ApiInput::Uploaded { upload, outcome: UploadOutcome::BodyFault(fault.clone()) });
-                }
-            }
+            (Some(held), Some(code)) => held.send_shards(engine, code, wanted),
+            (None, None) => Box::pin(self.stream(exchange, engine, wanted)).await,
+            (None, Some(code)) => Box::pin(self.stream_shards(exchange, engine, code, wanted)).await,
+        }
+    }
+
+    /// Buffers the body up to this limit, unless that was tried before. Returns whether it is complete.
+    async fn hold(
+        &mut self,
+        exchange: Option<&mut Exchange>,
+        engine: &Engine<Node>,
+        limit_bytes: u64,
+    ) -> Result<bool, BodyFault> {
+        if let Some(is_whole) = &self.is_whole {
+            return is_whole.clone();
+        }
+        let client = exchange.as_deref().map(client_of);
+        let beginning = self.beginning.get_or_insert_with(|| HeldBody::new(Arc::clone(&engine.own.held), client));
+        let is_whole = self.body.hold(exchange, beginning, limit_bytes).await;
+        self.is_whole.insert(is_whole).clone()
+    }
+
+    /// The buffer has the whole body. Tells the state machine, if this is the first time.
+    fn keep_whole(&mut self, engine: &Engine<Node>, request: RequestId) {
+        if let Some(whole) = self.beginning.take() {
+            let (sent, properties) = (Sent::of(whole.bytes()), self.describe(engine, request));
+            self.held = Some(Held { bytes: Arc::new(Bytes::from_owner(whole)), sent, properties });
+            engine.feed(ApiInput::BodyHeld { request });
         }
     }
 
@@ -128,64 +170,38 @@ impl CopiesBody {
         server: ServerAddress,
         terms: UploadTerms,
     ) {
-        let Some((blob, held, sent)) = self.held.clone() else {
+        let Some((blob, held)) = self.blob.clone().zip(self.held.as_ref()) else {
             let failure = TransferFailure::BrokenOff {
                 reason: "the body was already passed on and cannot be sent again".to_owned(),
             };
             return engine.feed(ApiInput::Uploaded { upload, outcome: failed(failure, false) });
         };
+        let (held, sent) = (Arc::clone(&held.bytes), held.sent);
         engine.spawn(move |engine| async move {
             let outcome = blob.store(&engine.own, &server, Some(&held), sent, terms.held_patience).await;
             engine.feed(ApiInput::Uploaded { upload, outcome });
         });
     }
 
-    async fn stream(
-        &mut self,
-        exchange: Option<&mut Exchange>,
-        beginning: HeldBody,
-        room: &PieceRoom,
-        mut streams: Streams<'_>,
-        (engine, request): (&Engine<Node>, RequestId),
-    ) {
-        if !beginning.bytes().is_empty() {
-            streams.give(beginning.bytes()).await;
-        }
-        drop(beginning);
-        match self.pass_on(exchange, room, &mut streams).await {
+    async fn stream(&mut self, exchange: Option<&mut Exchange>, engine: &Engine<Node>, wanted: CopiesWanted) {
+        let room = PieceRoom::of_copies(self.body.declared_bytes());
+        let terms = StreamTerms {
+            bytes: self.body.declared_bytes(),
+            is_described_behind: self.body.is_summed(),
+            asks_first: false,
+            is_tight: false,
+            answer_timeout: wanted.terms.streamed_patience,
+        };
+        let pace = Pace::new(wanted.quorum, room.lead_bytes() as u64, wanted.terms.standstill_patience);
+        let mut streams = Streams::open(engine, &wanted, terms, pace);
+        let incoming = Incoming::new(&mut self.body, exchange, self.beginning.take());
+        match pass_on(incoming, &room, &mut streams).await {
             Err(fault) => streams.body_fault(&fault).await,
-            Ok(()) if streams.may_count() => {
-                let properties = self.describe(engine, request);
-                streams.finish(self.sent(), &properties);
+            Ok(sent) if streams.may_count() => {
+                streams.finish(&[End { sent, whole: sent, properties: self.describe(engine, wanted.request) }]);
             }
-            Ok(()) => streams.give_up().await,
+            Ok(_) => streams.give_up().await,
         }
-    }
-
-    /// Reads the rest of the body and passes it on. The last piece is sent only after the whole body was checked
-    /// against the client's digests.
-    async fn pass_on(
-        &mut self,
-        mut exchange: Option<&mut Exchange>,
-        room: &PieceRoom,
-        streams: &mut Streams<'_>,
-    ) -> Result<(), BodyFault> {
-        let mut piece = room.first_buffer();
-        while !self.body.is_all() && streams.may_count() {
-            let count = self.body.take(exchange.as_deref_mut(), &mut piece).await?;
-            if count == 0 {
-                break;
-            }
-            if self.body.is_all() {
-                self.body.verify()?;
-            }
-            let taken = piece.get(..count).unwrap_or_default();
-            self.checksum.update(taken);
-            streams.give(taken).await;
-            room.grow(&mut piece, count);
-        }
-        // If the body was not read to its end, a difference says nothing about the client.
-        if streams.may_count() { self.body.verify() } else { Ok(()) }
     }
 
     /// Sends the properties that result from the complete body to the state machine, and returns them. This must happen
@@ -198,10 +214,19 @@ impl CopiesBody {
         }
         properties
     }
+}
 
-    fn sent(&self) -> Sent {
-        Sent { size_bytes: self.body.taken_bytes(), checksum: Checksum::new(*self.checksum.finalize().as_bytes()) }
+/// Passes the body on, as long as enough streams are left.
+async fn pass_on(mut incoming: Incoming<'_>, room: &PieceRoom, streams: &mut Streams<'_>) -> Result<Sent, BodyFault> {
+    let mut step_bytes = FIRST_STEP_BYTES;
+    while !incoming.has_ended() && streams.may_count() {
+        let piece = incoming.next(step_bytes, FILL_PATIENCE).await?;
+        if piece.len() == step_bytes {
+            step_bytes = room.step_bytes().min(2 * step_bytes);
+        }
+        streams.give(&[piece]).await;
     }
+    Ok(incoming.sent())
 }
 
 /// The description with these properties as well. If they are too long, the state machine refuses the request.
@@ -222,7 +247,7 @@ pub(in super::super) fn store_marker(
     description: Description,
     patience: Duration,
 ) {
-    let sent = Sent { size_bytes: 0, checksum: Checksum::new(*blake3::hash(&[]).as_bytes()) };
+    let sent = Sent::of(&[]);
     let blob = NewBlob::new(name.clone(), description);
     for (upload, server) in copies {
         let blob = Arc::clone(&blob);

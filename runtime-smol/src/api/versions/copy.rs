@@ -3,9 +3,10 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use bytes::Bytes;
 use http_types::Method;
 use lode_core::address::ServerAddress;
-use lode_core::catalog::Description;
+use lode_core::catalog::{BlobId, Description};
 use lode_core::checksum::Checksum;
 use lode_core::data_server::messages::{DataOperation, DataResponse};
 use lode_core::digest::RequestedDigests;
@@ -13,12 +14,14 @@ use lode_core::inventory::Notes;
 use lode_core::name::ObjectName;
 use lode_core::transfer::{TransferFailure, UploadOutcome};
 
-use super::super::ask::{finish, target_of};
+use super::super::ask::{finish, remove, target_of};
 use super::super::failure::{etag_of, failure_of_status, transfer_failure};
-use super::super::held::HeldBody;
 use super::super::node::Node;
 use crate::data::local::{Answer, Body};
 use crate::http::client::{ClientError, Request, Response};
+
+/// Time limit for removing a shard that was damaged on its way.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What is stored with each copy of a new blob.
 #[derive(Debug)]
@@ -36,6 +39,26 @@ pub(super) struct Sent {
     pub(super) checksum: Checksum,
 }
 
+impl Sent {
+    pub(super) fn of(bytes: &[u8]) -> Self {
+        Self { size_bytes: bytes.len() as u64, checksum: Checksum::new(*blake3::hash(bytes).as_bytes()) }
+    }
+
+    pub(super) fn of_hasher(hasher: &blake3::Hasher) -> Self {
+        Self { size_bytes: hasher.count(), checksum: Checksum::new(*hasher.finalize().as_bytes()) }
+    }
+
+    /// The state machine hears of the whole body where a shard of it was stored.
+    pub(super) fn in_place_of(self, outcome: UploadOutcome) -> UploadOutcome {
+        match outcome {
+            UploadOutcome::Stored { .. } => {
+                UploadOutcome::Stored { size_bytes: self.size_bytes, checksum: Some(self.checksum) }
+            }
+            UploadOutcome::Failed { .. } | UploadOutcome::BodyFault(_) => outcome,
+        }
+    }
+}
+
 impl NewBlob {
     pub(super) fn new(name: ObjectName, description: Description) -> Arc<Self> {
         Arc::new(Self { name, description, for_http: OnceLock::new() })
@@ -46,21 +69,48 @@ impl NewBlob {
         &self,
         node: &Node,
         server: &ServerAddress,
-        body: Option<&Arc<HeldBody>>,
+        body: Option<&Arc<Bytes>>,
         sent: Sent,
         timeout: Duration,
     ) -> UploadOutcome {
         if let Some(disk) = node.local.find(server) {
-            let body = body.map_or(Body::Empty, |body| Body::Held(Arc::<HeldBody>::downgrade(body)));
+            let body = body.map_or(Body::Empty, |body| Body::Hashed(Arc::<Bytes>::downgrade(body), sent.checksum));
             let request = disk.start(self.operation(Some(sent.size_bytes)), body, Some(sent.size_bytes));
             return local_outcome(request.answer(timeout).await, sent, true);
         }
         // Boxed, so that the task of a local copy stays small.
         Box::pin(async {
-            let request = self.request().body(body.map_or(&[], |body| body.bytes())).head_limit(timeout);
-            outcome_of(node.client.send(server, &request).await, sent, true).await
+            let request = self.request().body(body.map_or(&[], |body| &body[..])).head_limit(timeout);
+            self.outcome_of(node, server, node.client.send(server, &request).await, sent, true).await
         })
         .await
+    }
+
+    /// Checks the server's response. The copy has failed if the server stored something other than what was sent.
+    pub(super) async fn outcome_of(
+        &self,
+        node: &Node,
+        server: &ServerAddress,
+        answered: Result<Response, ClientError>,
+        sent: Sent,
+        resendable: bool,
+    ) -> UploadOutcome {
+        let response = match answered {
+            Ok(response) => response,
+            Err(error) => return failed(transfer_failure(&error), resendable),
+        };
+        let (status, stored) = (response.status(), etag_of(&response).map(|etag| etag.checksum()));
+        finish(response).await;
+        if status != 200 {
+            return failed(failure_of_status(status), resendable);
+        }
+        // Readers know the checksum of a copy, but not that of a shard. So a wrong shard must not be found later.
+        if stored != Some(sent.checksum) && BlobId::of_name(&self.name).and_then(|blob| blob.split_shard().1).is_some()
+        {
+            let removal = Box::pin(remove(node, server, &self.name, REMOVAL_TIMEOUT)).await;
+            tracing::warn!(%server, name = %self.name, ?removal, "a shard was damaged on its way to a data server");
+        }
+        compared(stored, sent, resendable)
     }
 
     /// What stores a copy over HTTP.
@@ -84,24 +134,12 @@ pub(super) const fn failed(failure: TransferFailure, resendable: bool) -> Upload
     UploadOutcome::Failed { failure, resendable }
 }
 
-/// Checks the server's response. The copy has failed if the server stored something other than what was sent.
-pub(super) async fn outcome_of(answered: Result<Response, ClientError>, sent: Sent, resendable: bool) -> UploadOutcome {
-    let response = match answered {
-        Ok(response) => response,
-        Err(error) => return failed(transfer_failure(&error), resendable),
-    };
-    let (status, etag) = (response.status(), etag_of(&response));
-    finish(response).await;
-    if status != 200 {
-        return failed(failure_of_status(status), resendable);
-    }
-    compared(etag.map(|etag| etag.checksum()), sent, resendable)
-}
-
-/// Like [`outcome_of`], for a data server of this process.
+/// Like [`NewBlob::outcome_of`], for a data server of this process.
 pub(super) fn local_outcome(answer: Result<Answer, TransferFailure>, sent: Sent, resendable: bool) -> UploadOutcome {
     match answer {
-        Ok(Answer::Response(DataResponse::Stored { checksum, .. })) => compared(Some(checksum), sent, resendable),
+        Ok(Answer::Response(DataResponse::Stored { size_bytes, checksum })) => {
+            compared((size_bytes == sent.size_bytes).then_some(checksum), sent, resendable)
+        }
         Ok(_) => unreachable!("a blob is stored or refused"),
         Err(failure) => failed(failure, resendable),
     }

@@ -1,17 +1,19 @@
 //! Streams a body to several data servers, each at its own speed.
 //!
-//! Each copy has a task and a queue. [`Pace`] decides when the body waits for slow copies, and when one is abandoned.
+//! Each copy or shard has a task and a queue. [`Pace`] decides when the body waits for slow copies, and when one is abandoned.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::catalog::Properties;
+use lode_core::erasure::Shard;
 use lode_core::id::OperationId;
 use lode_core::inventory::Notes;
-use lode_core::transfer::pace::{Pace, Progress, Step};
+use lode_core::transfer::pace::{Pace, Progress, Start, Step};
 use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
 use smol::Task;
 use smol::channel::{Receiver, Sender};
@@ -19,30 +21,38 @@ use smol::channel::{Receiver, Sender};
 use super::super::ask::finish;
 use super::super::failure::{failure_of_status, transfer_failure};
 use super::super::node::Node;
-use super::copy::{NewBlob, Sent, failed, local_outcome, outcome_of};
+use super::copies::CopiesWanted;
+use super::copy::{NewBlob, Sent, failed, local_outcome};
 use crate::clock::within;
-use crate::data::local::{Body, Chunk, LocalDisk};
+use crate::data::local::{Body, Chunk, LocalDisk, Request};
 use crate::engine::Engine;
-use crate::http::client::{ClientLimits, Response, UploadState};
+use crate::http::client::{ClientError, ClientLimits, Upload, UploadState};
 use crate::http::deadline::Deadline;
 
 /// What to send, and under which conditions.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Copy)]
 pub(super) struct StreamTerms {
-    pub(super) blob: Arc<NewBlob>,
-    /// The length of the body, if known.
+    /// How much each server gets, if known.
     pub(super) bytes: Option<u64>,
     /// Whether properties of the object follow the body.
     pub(super) is_described_behind: bool,
-    /// How far the fastest copy may be ahead of the slowest, in bytes. This much of the body is buffered, plus one
-    /// piece.
-    pub(super) lead_bytes: usize,
-    /// How many copies must be stored.
-    pub(super) quorum: usize,
+    /// Whether each server is asked for its [consent](Streams::with_consent).
+    pub(super) asks_first: bool,
+    /// Whether a piece for a local disk counts as waiting until the disk is done with it.
+    pub(super) is_tight: bool,
     /// Time limit for the response after the end of the body.
     pub(super) answer_timeout: Duration,
-    /// How long a copy may stall while a quorum of others waits for it.
-    pub(super) standstill_timeout: Duration,
+}
+
+/// What follows the last piece of a stream.
+#[derive(Debug, Clone)]
+pub(super) struct End {
+    /// What this server must have stored.
+    pub(super) sent: Sent,
+    /// The body that this is a copy or a shard of.
+    pub(super) whole: Sent,
+    /// These became known with the end of the body.
+    pub(super) properties: Properties,
 }
 
 /// All copies that are being sent. Dropping this aborts them.
@@ -58,6 +68,8 @@ pub(super) struct Streams<'a> {
 /// One copy. Its task reports the outcome to the state machine, unless the copy is aborted.
 struct Stream {
     upload: OperationId,
+    /// The index of its shard; 0 for a copy.
+    index: usize,
     parts: Sender<Part>,
     counters: Arc<Counters>,
     task: Task<()>,
@@ -70,27 +82,59 @@ struct Counters {
     waiting_bytes: AtomicUsize,
     /// Bytes that the operating system or a local disk has accepted.
     sent_bytes: Arc<AtomicU64>,
+    has_consented: AtomicBool,
 }
 
 enum Part {
-    Piece(Arc<[u8]>),
-    /// The body is complete, with this length and checksum, and these further properties.
-    End(Sent, Properties),
+    Piece(Bytes),
+    End(End),
+}
+
+/// The task's side of a [`Stream`].
+struct Carrier {
+    blob: Arc<NewBlob>,
+    terms: StreamTerms,
+    parts: Receiver<Part>,
+    counters: Arc<Counters>,
+    moves: Sender<()>,
 }
 
 impl<'a> Streams<'a> {
     /// Starts all copies.
-    pub(super) fn open(
-        engine: &'a Engine<Node>,
-        copies: Vec<(OperationId, ServerAddress)>,
-        terms: StreamTerms,
-    ) -> Self {
+    pub(super) fn open(engine: &'a Engine<Node>, wanted: &CopiesWanted, terms: StreamTerms, pace: Pace) -> Self {
         // A capacity of one is enough, since a second notification would add no information.
         let (moves, moved) = smol::channel::bounded(1);
-        let open = |(upload, server)| Stream::open(engine, upload, server, terms.clone(), moves.clone());
-        let streams = copies.into_iter().filter_map(open).collect();
-        let pace = Pace::new(terms.quorum, terms.lead_bytes as u64, terms.standstill_timeout);
-        Self { engine, streams, quorum: terms.quorum, pace, moved }
+        let open = |(upload, server, shard): (OperationId, ServerAddress, Option<Shard>)| {
+            let name = shard.map_or(wanted.blob, |shard| wanted.blob.of_shard(shard)).name();
+            // The pace limits how much is in this queue.
+            let (parts, coming) = smol::channel::unbounded();
+            let (blob, counters) = (NewBlob::new(name, wanted.description.clone()), Arc::<Counters>::default());
+            let carrier = Carrier { blob, terms, parts: coming, counters: Arc::clone(&counters), moves: moves.clone() };
+            let task = engine.spawn_owned(move |engine| carrier.run(engine, upload, server))?;
+            Some(Stream { upload, index: shard.map_or(0, Shard::index), parts, counters, task })
+        };
+        let streams = wanted.targets.iter().cloned().filter_map(open).collect();
+        Self { engine, streams, quorum: wanted.quorum, pace, moved }
+    }
+
+    /// Waits until a quorum is ready for the body. Otherwise aborts all streams, and the body can be sent elsewhere.
+    pub(super) async fn with_consent(mut self) -> Option<Self> {
+        let has_timed_out = loop {
+            self.streams.retain(|stream| !stream.has_ended());
+            let consented = self.streams.iter().filter(|stream| stream.has_consented()).count();
+            match self.pace.check_start(self.engine.driver.now(), consented, self.streams.len() - consented) {
+                Start::Wait(timeout) => _ = within(timeout, self.moved.recv()).await,
+                Start::TooFew => break false,
+                Start::TimedOut => break true,
+                Start::Go | _ => return Some(self),
+            }
+        };
+        for stream in self.streams {
+            let is_late = has_timed_out && !stream.has_consented();
+            let failure = if is_late { TransferFailure::TimedOut } else { TransferFailure::GivenUp };
+            stream.break_off(self.engine, failed(failure, true)).await;
+        }
+        None
     }
 
     /// Whether enough copies are left for the upload to succeed.
@@ -98,23 +142,22 @@ impl<'a> Streams<'a> {
         self.streams.iter().filter(|stream| !stream.has_ended()).count() >= self.quorum
     }
 
-    /// Passes a piece to all copies, after waiting for those that are too far behind.
-    pub(super) async fn give(&mut self, piece: &[u8]) {
+    /// Passes on one piece for all copies, or one for each shard, after waiting for those that are too far behind.
+    pub(super) async fn give(&mut self, pieces: &[Bytes]) {
         self.wait_for_the_slow().await;
-        let piece: Arc<[u8]> = piece.into();
         for stream in &self.streams {
+            let piece = pieces[stream.index].clone();
             stream.counters.waiting_bytes.fetch_add(piece.len(), Ordering::Relaxed);
             // A copy that has ended accepts no more data.
-            let _taken = stream.parts.try_send(Part::Piece(Arc::clone(&piece)));
+            let _taken = stream.parts.try_send(Part::Piece(piece));
         }
     }
 
-    /// Marks the end of the body. Each copy then continues on its own and reports its outcome to the state machine.
-    ///
-    /// `properties` became known with the end of the body, and are stored with each copy.
-    pub(super) fn finish(self, sent: Sent, properties: &Properties) {
+    /// Passes on one end for all copies, or one for each shard. Each then continues on its own and reports its outcome to
+    /// the state machine.
+    pub(super) fn finish(self, ends: &[End]) {
         for stream in self.streams {
-            let _taken = stream.parts.try_send(Part::End(sent, properties.clone()));
+            let _taken = stream.parts.try_send(Part::End(ends[stream.index].clone()));
             stream.task.detach();
         }
     }
@@ -133,7 +176,8 @@ impl<'a> Streams<'a> {
         }
     }
 
-    async fn wait_for_the_slow(&mut self) {
+    /// Waits until no stream is too far behind, and abandons those that stand still.
+    pub(super) async fn wait_for_the_slow(&mut self) {
         loop {
             self.streams.retain(|stream| !stream.has_ended());
             match self.pace.check(self.engine.driver.now(), self.streams.iter().map(Stream::progress)) {
@@ -152,26 +196,8 @@ impl<'a> Streams<'a> {
 }
 
 impl Stream {
-    fn open(
-        engine: &Engine<Node>,
-        upload: OperationId,
-        server: ServerAddress,
-        terms: StreamTerms,
-        moves: Sender<()>,
-    ) -> Option<Self> {
-        // The caller limits how much is in this queue.
-        let (parts, coming) = smol::channel::unbounded();
-        let counters = Arc::new(Counters::default());
-        let of_the_task = Arc::clone(&counters);
-        let task = engine.spawn_owned(move |engine| async move {
-            let outcome = match engine.own.local.find(&server) {
-                Some(disk) => carry_locally(disk, &terms, coming, &of_the_task, &moves).await,
-                None => carry(&engine, &server, &terms, coming, &of_the_task, &moves).await,
-            };
-            engine.feed(ApiInput::Uploaded { upload, outcome });
-            notify(&moves);
-        });
-        Some(Self { upload, parts, counters, task: task? })
+    fn has_consented(&self) -> bool {
+        self.counters.has_consented.load(Ordering::Relaxed)
     }
 
     /// Whether the task accepts no more data.
@@ -192,97 +218,138 @@ impl Stream {
     }
 }
 
-/// Sends the queued data to one server and returns the outcome. The queue is closed once this has returned.
-async fn carry(
-    engine: &Engine<Node>,
-    server: &ServerAddress,
-    terms: &StreamTerms,
-    parts: Receiver<Part>,
-    counters: &Counters,
-    moves: &Sender<()>,
-) -> UploadOutcome {
-    let mut request = terms.blob.request().head_limit(terms.answer_timeout);
-    let length = terms.bytes.map(|bytes| bytes.to_string());
-    if terms.is_described_behind {
-        request = length.iter().fold(request, |request, length| request.header(Notes::LENGTH, length));
+impl Carrier {
+    /// Sends the queued data to one server, and reports the outcome.
+    async fn run(self, engine: Arc<Engine<Node>>, upload: OperationId, server: ServerAddress) {
+        let carried = match engine.own.local.find(&server) {
+            Some(disk) => self.carry_locally(disk).await,
+            None => self.carry(&engine, &server).await,
+        };
+        self.parts.close();
+        let resendable = self.terms.asks_first && !self.counters.has_consented.load(Ordering::Relaxed);
+        engine.feed(ApiInput::Uploaded {
+            upload,
+            outcome: carried.unwrap_or_else(|failure| failed(failure, resendable)),
+        });
+        self.notify();
     }
-    let announced_bytes = terms.bytes.filter(|_| !terms.is_described_behind);
-    let mut to = match engine.own.client.upload(server, &request, announced_bytes).await {
-        Ok(to) => to.counted_in(Arc::clone(&counters.sent_bytes)),
-        Err(error) => return failed(transfer_failure(&error), false),
+
+    async fn carry(&self, engine: &Engine<Node>, server: &ServerAddress) -> Result<UploadOutcome, TransferFailure> {
+        let (terms, broken) = (self.terms, |error: ClientError| transfer_failure(&error));
+        let mut request = self.blob.request().head_limit(terms.answer_timeout);
+        let length = terms.bytes.map(|bytes| bytes.to_string());
+        if terms.is_described_behind {
+            request = length.iter().fold(request, |request, length| request.header(Notes::LENGTH, length));
+        }
+        if terms.asks_first {
+            request = request.header("expect", "100-continue");
+        }
+        let announced_bytes = terms.bytes.filter(|_| !terms.is_described_behind);
+        let to = engine.own.client.upload(server, &request, announced_bytes).await.map_err(broken)?;
+        let mut to = to.counted_in(Arc::clone(&self.counters.sent_bytes));
+        if terms.asks_first {
+            match to.await_consent(ClientLimits::default().stall).await.map_err(broken)? {
+                UploadState::Open => self.consents(),
+                UploadState::Answered => return Err(refused_early(to).await),
+            }
+        }
+        loop {
+            match self.parts.recv().await.map_err(|_| cut_short())? {
+                Part::Piece(piece) => match to.write(&piece).await.map_err(broken)? {
+                    UploadState::Open => self.has_passed(piece.len()),
+                    UploadState::Answered => return Err(refused_early(to).await),
+                },
+                Part::End(End { sent, whole, properties }) => {
+                    let trailer = (!properties.is_empty()).then(|| format!("{}: {properties}", Notes::PROPERTIES));
+                    let answered = to.finish_with(&trailer.unwrap_or_default()).await;
+                    let outcome = self.blob.outcome_of(&engine.own, server, answered, sent, false).await;
+                    return Ok(whole.in_place_of(outcome));
+                }
+            }
+        }
+    }
+
+    /// Like [`carry`](Self::carry), for a data server of this process.
+    async fn carry_locally(&self, disk: LocalDisk) -> Result<UploadOutcome, TransferFailure> {
+        let (chunks, body) = smol::channel::bounded(1);
+        let request = disk.start(self.blob.operation(self.terms.bytes), Body::Streamed(body), self.terms.bytes);
+        let mut to = LocalUpload { chunks, request, deadline: Deadline::new() };
+        if self.terms.asks_first {
+            to.wait_until_ready().await?;
+            self.consents();
+        }
+        loop {
+            match self.parts.recv().await.map_err(|_| cut_short())? {
+                Part::Piece(piece) => {
+                    let bytes = piece.len();
+                    to.send(Chunk::Bytes(piece)).await?;
+                    if self.terms.is_tight {
+                        to.wait_until_ready().await?;
+                    }
+                    self.counters.sent_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+                    self.has_passed(bytes);
+                }
+                Part::End(End { sent, whole, properties }) => {
+                    to.send(Chunk::End(sent.checksum, properties)).await?;
+                    let answer = to.request.answer(self.terms.answer_timeout).await;
+                    return Ok(whole.in_place_of(local_outcome(answer, sent, false)));
+                }
+            }
+        }
+    }
+
+    fn consents(&self) {
+        self.counters.has_consented.store(true, Ordering::Relaxed);
+        self.notify();
+    }
+
+    fn has_passed(&self, bytes: usize) {
+        self.counters.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.notify();
+    }
+
+    fn notify(&self) {
+        // If the channel is full, a notification is already pending.
+        let _already_told = self.moves.try_send(());
+    }
+}
+
+/// A body on its way to a disk of this process.
+struct LocalUpload {
+    chunks: Sender<Chunk>,
+    request: Request,
+    deadline: Deadline,
+}
+
+impl LocalUpload {
+    async fn send(&mut self, chunk: Chunk) -> Result<(), TransferFailure> {
+        let taken = self.deadline.within(ClientLimits::default().stall, self.chunks.send(chunk)).await;
+        match taken.map_err(|_| TransferFailure::TimedOut)? {
+            Ok(()) => Ok(()),
+            Err(_closed) => Err((&mut self.request).await.err().unwrap_or_else(cut_short)),
+        }
+    }
+
+    /// Waits until the disk asks for more. The channel holds one chunk, so the second empty one fits only then.
+    async fn wait_until_ready(&mut self) -> Result<(), TransferFailure> {
+        self.send(Chunk::Bytes(Bytes::new())).await?;
+        self.send(Chunk::Bytes(Bytes::new())).await
+    }
+}
+
+fn cut_short() -> TransferFailure {
+    TransferFailure::BrokenOff { reason: "the rest of the body did not arrive".to_owned() }
+}
+
+async fn refused_early(upload: Upload) -> TransferFailure {
+    let response = match upload.finish().await {
+        Ok(response) => response,
+        Err(error) => return transfer_failure(&error),
     };
-    while let Ok(part) = parts.recv().await {
-        let piece = match part {
-            Part::Piece(piece) => piece,
-            Part::End(sent, properties) => {
-                let trailer = (!properties.is_empty()).then(|| format!("{}: {properties}", Notes::PROPERTIES));
-                return outcome_of(to.finish_with(&trailer.unwrap_or_default()).await, sent, false).await;
-            }
-        };
-        match to.write(&piece).await {
-            Ok(UploadState::Open) => {
-                counters.waiting_bytes.fetch_sub(piece.len(), Ordering::Relaxed);
-                notify(moves);
-            }
-            Ok(UploadState::Answered) => {
-                return match to.finish().await {
-                    Ok(response) => refused_early(response).await,
-                    Err(error) => failed(transfer_failure(&error), false),
-                };
-            }
-            Err(error) => return failed(transfer_failure(&error), false),
-        }
-    }
-    cut_short()
-}
-
-/// Like [`carry`], for a data server of this process.
-async fn carry_locally(
-    disk: LocalDisk,
-    terms: &StreamTerms,
-    parts: Receiver<Part>,
-    counters: &Counters,
-    moves: &Sender<()>,
-) -> UploadOutcome {
-    let (chunks, body) = smol::channel::bounded(1);
-    let request = disk.start(terms.blob.operation(terms.bytes), Body::Streamed(body), terms.bytes);
-    let (mut deadline, stall_timeout) = (Deadline::new(), ClientLimits::default().stall);
-    while let Ok(part) = parts.recv().await {
-        let (bytes, chunk, end) = match part {
-            Part::Piece(piece) => (piece.len(), Chunk::Bytes(piece), None),
-            Part::End(sent, properties) => (0, Chunk::End(properties), Some(sent)),
-        };
-        let Ok(taken) = deadline.within(stall_timeout, chunks.send(chunk)).await else {
-            return failed(TransferFailure::TimedOut, false);
-        };
-        if let Some(sent) = end {
-            return local_outcome(request.answer(terms.answer_timeout).await, sent, false);
-        }
-        if taken.is_err() {
-            return request.await.err().map_or_else(cut_short, |refused| failed(refused, false));
-        }
-        counters.sent_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-        counters.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
-        notify(moves);
-    }
-    cut_short()
-}
-
-fn cut_short() -> UploadOutcome {
-    failed(TransferFailure::BrokenOff { reason: "the rest of the body did not arrive".to_owned() }, false)
-}
-
-async fn refused_early(response: Response) -> UploadOutcome {
     let status = response.status();
     finish(response).await;
-    let failure = match status {
+    match status {
         200..=299 => TransferFailure::BrokenOff { reason: "it answered before the end of the body".to_owned() },
         status => failure_of_status(status),
-    };
-    failed(failure, false)
-}
-
-fn notify(moves: &Sender<()>) {
-    // If the channel is full, a notification is already pending.
-    let _already_told = moves.try_send(());
+    }
 }

@@ -1,4 +1,4 @@
-//! Sends the copies of a new version, until a quorum is stored or none can be reached any more.
+//! Sends the copies or shards of a new version, until a quorum is stored or none can be reached any more.
 //!
 //! If a copy stalls and the others may be too few for a quorum, the body is sent to another server as well, as long as
 //! it is held in memory. If there is no other server, the request waits for the stalled ones while their processes live:
@@ -11,24 +11,41 @@ use crate::address::ServerAddress;
 use crate::api_server::context::Context;
 use crate::api_server::messages::versions::VersionEffect;
 use crate::api_server::messages::{ApiEffect, UploadTerms};
+use crate::api_server::readiness::copies_now;
 use crate::api_server::versions::context::patience_with_others;
-use crate::api_server::versions::targets::Targets;
+use crate::api_server::versions::targets::{Targets, has_room};
 use crate::catalog::CatalogRequest;
-use crate::copies::NextWrite;
+use crate::copies::{NextWrite, QuorumWrite};
+use crate::erasure::Wanted;
 use crate::id::OperationId;
 use crate::refusal::Refusal;
 use crate::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
 impl PutVersion {
-    /// Starts sending the body to as many servers as there should be copies.
+    /// Starts sending the body to as many servers as there should be copies or shards.
     pub(super) fn send(&mut self, context: &mut Context<'_>) {
         if !context.is_registered() {
             self.state = Progress::Registering;
             let uploader = context.ids.incarnation();
             return context.ask_catalog(self.request, CatalogRequest::Register { uploader });
         }
+        let wanted = self.wanted(context);
+        if wanted.code.is_some() && self.declared_bytes.is_none() {
+            self.state = Progress::Measuring;
+            let (read, bytes) = (context.await_for(self.request), context.coded_from_bytes());
+            return context.effects.push(VersionEffect::ReadAhead { read, request: self.request, bytes }.into());
+        }
+        self.begin_write(wanted, context);
+    }
+
+    pub(super) fn begin_write(&mut self, wanted: Wanted, context: &mut Context<'_>) {
         self.state = Progress::Sending;
-        let targets = self.targets().next(self.write.missing(), context);
+        let targets = wanted.code.and_then(|code| self.place_shards(code, context)).unwrap_or_else(|| {
+            let fits = |member: &_| has_room(member, &self.description, self.declared_bytes);
+            let copies = copies_now(context.now, context.config, wanted.copies, context.membership, fits);
+            self.write = QuorumWrite::new(copies);
+            self.targets().next(copies, context)
+        });
         let begun: Vec<_> =
             targets.into_iter().map(|server| (self.sends_to(server.clone(), context), server)).collect();
         if !begun.is_empty() {
@@ -78,6 +95,9 @@ impl PutVersion {
 
     /// One upload takes too long.
     pub(in crate::api_server) fn stalls(&mut self, upload: OperationId, context: &mut Context<'_>) {
+        if self.write.code().is_some() {
+            return self.shard_is_slow(upload, context);
+        }
         let Some(server) = self.uploads.get(&upload).filter(|_| self.resendable) else { return };
         let is_overdue = context.pending.lasts(context.now, upload) >= Some(context.config.short_patience);
         if matches!(self.state, Progress::Sending) && (is_overdue || context.may_try_beside(server)) {
@@ -105,24 +125,28 @@ impl PutVersion {
         self.not_written(Refusal::NotStored { attempts }, context);
     }
 
-    fn go_on(&mut self, context: &mut Context<'_>) {
+    pub(super) fn go_on(&mut self, context: &mut Context<'_>) {
         match self.state {
             Progress::Sending => {}
             Progress::Judging
             | Progress::Registering
+            | Progress::Measuring
             | Progress::Committing(_)
             | Progress::Settling(_)
             | Progress::Clearing(_) => return,
         }
         let mut may_send = self.may_send_again(context);
+        let is_coded = self.write.code().is_some();
         loop {
             match self.write.next_step(may_send) {
                 NextWrite::Send => match self.targets().next(1, context).pop() {
                     Some(server) => self.send_again(server, context),
                     None => may_send = false,
                 },
+                NextWrite::Wait if is_coded => return self.watch_last_shards(context),
                 NextWrite::Wait => return,
                 NextWrite::Commit(durable) => return self.commit(durable, context),
+                NextWrite::GiveUp if is_coded && self.resendable => return self.begin_again(context),
                 NextWrite::GiveUp => return self.not_written(self.refusal(context), context),
             }
         }
@@ -138,19 +162,23 @@ impl PutVersion {
 
     fn send_again(&mut self, server: ServerAddress, context: &mut Context<'_>) {
         let upload = self.sends_to(server.clone(), context);
-        if self.is_tombstone() {
+        if self.is_tombstone() || self.write.code().is_some() {
             return self.store(alloc::vec![(upload, server)], context);
         }
         let (request, name, terms) = (self.request, self.blob.name(), self.terms(context));
         context.effects.push(ApiEffect::Upload { upload, request, server, name, terms });
     }
 
-    /// Starts storing copies: of the request body, or of an empty blob for a tombstone.
+    /// Starts storing copies or shards of the request body, or copies of an empty blob for a tombstone.
     fn store(&self, copies: Vec<(OperationId, ServerAddress)>, context: &mut Context<'_>) {
         let (request, blob, description) = (self.request, self.blob, self.description.clone());
         let effect = if self.is_tombstone() {
             let patience = context.config.last_patience();
             VersionEffect::StoreMarker { copies, blob, description, patience }
+        } else if let Some(code) = self.write.code() {
+            let with_shard = |(upload, server)| self.write.shard(&server).map(|shard| (upload, server, shard));
+            let (shards, terms) = (copies.into_iter().filter_map(with_shard).collect(), self.terms(context));
+            VersionEffect::UploadShards { request, shards, blob, description, quorum: code.quorum(), terms }
         } else {
             let (quorum, terms) = (self.write.quorum(), self.terms(context));
             VersionEffect::UploadCopies { request, copies, blob, description, quorum, terms }
@@ -170,11 +198,13 @@ impl PutVersion {
 
     pub(super) fn targets(&self) -> Targets<'_> {
         let (blob, description, declared_bytes) = (self.blob, &self.description, self.declared_bytes);
-        Targets { blob, description, declared_bytes, write: &self.write }
+        Targets { blob, description, declared_bytes, write: &self.write, avoided: &self.avoided }
     }
 
-    fn may_send_again(&self, context: &Context<'_>) -> bool {
-        self.resendable && self.write.failures().count() + self.write.stalled() < context.config.max_attempts
+    pub(super) fn may_send_again(&self, context: &Context<'_>) -> bool {
+        // A shard cannot join a stream, which starts without it.
+        let is_there = self.resendable && (self.is_body_held || self.write.code().is_none());
+        is_there && self.write.failures().count() + self.write.stalled() < context.config.max_attempts
     }
 
     fn terms(&self, context: &Context<'_>) -> UploadTerms {

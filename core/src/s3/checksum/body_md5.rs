@@ -1,0 +1,71 @@
+//! MD5 for bodies, where it is most of the cost of an upload. `fast-md5` does the work, but its own hasher cannot be cloned.
+
+use fast_md5::{BLOCK_SIZE, transform};
+
+/// The state between two pieces of a body (RFC 1321).
+#[derive(Debug, Clone)]
+pub(super) struct Md5 {
+    state: [u32; 4],
+    length_bytes: u64,
+    /// The first `filled` bytes are the beginning of the next block.
+    block: [u8; BLOCK_SIZE],
+    filled: usize,
+}
+
+impl Md5 {
+    pub(super) const fn new() -> Self {
+        let state = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
+        Self { state, length_bytes: 0, block: [0; BLOCK_SIZE], filled: 0 }
+    }
+
+    pub(super) fn update(&mut self, bytes: &[u8]) {
+        self.length_bytes = self.length_bytes.wrapping_add(bytes.len() as u64);
+        let (head, rest) = bytes.split_at(bytes.len().min((BLOCK_SIZE - self.filled) % BLOCK_SIZE));
+        let (blocks, tail) = rest.as_chunks();
+        self.gather(head);
+        // A local variable can stay in registers.
+        let mut state = self.state;
+        blocks.iter().for_each(|block| transform(&mut state, block));
+        self.state = state;
+        self.gather(tail);
+    }
+
+    pub(super) fn finalize(mut self) -> [u8; 16] {
+        let bits = self.length_bytes.wrapping_mul(8).to_le_bytes();
+        self.update(&[0x80]);
+        self.update([0; BLOCK_SIZE].split_at((2 * BLOCK_SIZE - bits.len() - self.filled) % BLOCK_SIZE).0);
+        self.update(&bits);
+        self.state.iter().rev().fold(0, |digest, word| digest << 32 | u128::from(*word)).to_le_bytes()
+    }
+
+    /// Adds bytes that fit into the block.
+    fn gather(&mut self, bytes: &[u8]) {
+        self.block.iter_mut().skip(self.filled).zip(bytes).for_each(|(place, byte)| *place = *byte);
+        self.filled += bytes.len();
+        if self.filled == BLOCK_SIZE {
+            transform(&mut self.state, &self.block);
+            self.filled = 0;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use md5::Digest as _;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn it_agrees_with_another_implementation_after_each_piece(pieces in vec(vec(any::<u8>(), 0..300), 1..12)) {
+            let (mut ours, mut theirs) = (Md5::new(), md5::Md5::new());
+            for piece in pieces {
+                prop_assert_eq!(ours.clone().finalize(), <[u8; 16]>::from(theirs.clone().finalize()));
+                ours.update(&piece);
+                theirs.update(&piece);
+            }
+        }
+    }
+}

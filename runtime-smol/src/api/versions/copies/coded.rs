@@ -1,0 +1,127 @@
+//! Sends a client's body as shards, one to each data server.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lode_core::api_server::messages::ApiInput;
+use lode_core::api_server::messages::versions::VersionInput;
+use lode_core::catalog::Properties;
+use lode_core::erasure::{Code, Layout, Shard, ShardNote};
+use lode_core::id::OperationId;
+use lode_core::transfer::pace::Pace;
+use lode_core::transfer::{BodyFault, TransferFailure};
+
+use super::super::copy::{NewBlob, Sent, failed};
+use super::super::incoming::Incoming;
+use super::super::streams::{End, StreamTerms, Streams};
+use super::super::striping::{CELL, StripeRoom, cells_of_pieces, shards_of};
+use super::{CopiesBody, CopiesWanted, Held, extended};
+use crate::api::node::Node;
+use crate::api::places::client_of;
+use crate::engine::Engine;
+use crate::http::server::Exchange;
+
+impl CopiesBody {
+    /// Reads more than `bytes` of the body, if it is that long, and tells the state machine whether it has ended.
+    pub(in super::super) async fn read_ahead(
+        &mut self,
+        exchange: Option<&mut Exchange>,
+        engine: &Engine<Node>,
+        read: OperationId,
+        bytes: u64,
+    ) {
+        let is_whole = self.hold(exchange, engine, bytes).await;
+        let whole_bytes = (is_whole != Ok(false)).then(|| self.body.taken_bytes());
+        self.may_be_short = self.body.taken_bytes() <= bytes;
+        if whole_bytes.is_none() && !self.may_be_short {
+            // The upload may hold more of it.
+            self.is_whole = None;
+        }
+        engine.feed(VersionInput::ReadAhead { read, whole_bytes }.into());
+    }
+
+    pub(super) async fn stream_shards(
+        &mut self,
+        exchange: Option<&mut Exchange>,
+        engine: &Engine<Node>,
+        code: Code,
+        wanted: CopiesWanted,
+    ) {
+        self.room = None;
+        if !self.may_be_short {
+            self.room = StripeRoom::reserve(code, exchange.as_deref().map(client_of)).await;
+        }
+        let Some(room) = &self.room else {
+            tracing::debug!("there is no memory to code a body, so it is stored as copies and converted later");
+            return wanted.all_end(engine, &failed(TransferFailure::GivenUp, true));
+        };
+        let terms = StreamTerms {
+            bytes: self.body.declared_bytes().map(|bytes| Layout::new(code, bytes).shard_bytes()),
+            is_described_behind: true,
+            asks_first: true,
+            is_tight: room.is_tight,
+            answer_timeout: wanted.terms.streamed_patience,
+        };
+        let pace = Pace::of_shards(wanted.quorum, room.lead_bytes() as u64, wanted.terms.standstill_patience);
+        let Some(mut streams) = Streams::open(engine, &wanted, terms, pace).with_consent().await else {
+            self.room = None;
+            return;
+        };
+        let mut incoming = Incoming::new(&mut self.body, exchange, self.beginning.take());
+        match pass_on(&mut incoming, code, &mut streams).await {
+            Err(fault) => streams.body_fault(&fault).await,
+            Ok(shards) if streams.may_count() => {
+                let whole = incoming.sent();
+                drop(incoming);
+                let properties = self.describe(engine, wanted.request);
+                let end = |(shard, sent)| End { sent, whole, properties: noted(&properties, shard, whole) };
+                streams.finish(&code.shards().zip(shards).map(end).collect::<Vec<_>>());
+            }
+            Ok(_) => streams.give_up().await,
+        }
+    }
+}
+
+impl Held {
+    pub(super) fn send_shards(&self, engine: &Engine<Node>, code: Code, wanted: CopiesWanted) {
+        let (shards, whole) = (shards_of(code, self.bytes.slice(..)), self.sent);
+        for (upload, server, shard) in wanted.targets {
+            let shard = shard.unwrap_or_else(|| unreachable!("each target of a coded upload gets a shard"));
+            let description = extended(wanted.description.clone(), &noted(&self.properties, shard, whole));
+            let blob = NewBlob::new(wanted.blob.of_shard(shard).name(), description);
+            let (bytes, patience) = (Arc::new(shards[shard.index()].clone()), wanted.terms.held_patience);
+            engine.spawn(move |engine| async move {
+                let outcome = blob.store(&engine.own, &server, Some(&bytes), Sent::of(&bytes), patience).await;
+                engine.feed(ApiInput::Uploaded { upload, outcome: whole.in_place_of(outcome) });
+            });
+        }
+    }
+}
+
+/// Codes the body and passes it on, as long as enough streams are left. Returns what each shard consists of.
+async fn pass_on(incoming: &mut Incoming<'_>, code: Code, streams: &mut Streams<'_>) -> Result<Vec<Sent>, BodyFault> {
+    let mut checksums = vec![blake3::Hasher::new(); code.total()];
+    while !incoming.has_ended() && streams.may_count() {
+        let mut pieces = Vec::with_capacity(code.total());
+        while pieces.len() < code.data() && !incoming.has_ended() {
+            pieces.push(incoming.next(CELL, Duration::MAX).await?);
+        }
+        let cells = cells_of_pieces(code, pieces);
+        checksums.iter_mut().zip(&cells).for_each(|(checksum, cell)| _ = checksum.update(cell));
+        streams.give(&cells).await;
+        drop(cells);
+        if !incoming.has_ended() {
+            // The next stripe needs the memory of an earlier one.
+            streams.wait_for_the_slow().await;
+        }
+    }
+    Ok(checksums.iter().map(Sent::of_hasher).collect())
+}
+
+/// The properties that follow a body, with the note of this shard.
+fn noted(properties: &Properties, shard: Shard, whole: Sent) -> Properties {
+    let mut all = properties.clone();
+    let added = ShardNote { shard, size_bytes: whole.size_bytes, checksum: whole.checksum }.add_to(&mut all);
+    assert!(added.is_ok(), "the description of a body is short");
+    all
+}
