@@ -85,7 +85,30 @@ impl CopyRead {
     /// Whether another server is known to hold a copy.
     #[must_use]
     pub fn knows_more(&self) -> bool {
-        self.to_try.iter().any(|server| !self.was_tried(server))
+        self.peek().is_some()
+    }
+
+    /// The server that [`next_known`](Self::next_known) would return.
+    pub(crate) fn peek(&self) -> Option<&ServerAddress> {
+        self.to_try.iter().find(|server| !self.was_tried(server))
+    }
+
+    /// These servers are on record now, the best one first. Returns whether one of them has yet to be asked.
+    pub(crate) fn recorded(&mut self, holders: Vec<ServerAddress>) -> bool {
+        self.noted = holders.iter().cloned().collect();
+        self.to_try = holders.into();
+        self.knows_more()
+    }
+
+    /// What the servers have answered is out of date, so they may be asked again.
+    pub(crate) fn forgive(&mut self) {
+        self.to_try.extend(core::mem::take(&mut self.not_holding));
+        self.to_try.extend(core::mem::take(&mut self.failing));
+    }
+
+    /// The blob comes from elsewhere. The servers that are being asked are asked again only if that fails.
+    pub(crate) fn none_is_used(&mut self) {
+        self.to_try.extend(self.asked.drain(..));
     }
 
     /// The server that was asked last has no copy, or a damaged one.

@@ -6,6 +6,7 @@ use http_types::StatusCode;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::VersionResponse;
 use lode_core::catalog::CatalogAnswer;
+use lode_core::erasure;
 use lode_core::locate::Holder;
 use lode_core::resource::versions::VersionsPage;
 use serde::Serialize;
@@ -57,12 +58,16 @@ struct HolderRow {
     address: String,
     size_bytes: Option<u64>,
     checksum: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shard: Option<String>,
 }
 
 impl From<Holder> for HolderRow {
     fn from(holder: Holder) -> Self {
+        let erasure::Holder { server, shard } = erasure::Holder::of(&holder.address);
         Self {
-            address: holder.address.to_string(),
+            address: server.to_string(),
+            shard: shard.map(|shard| shard.to_string()),
             size_bytes: holder.size_bytes,
             checksum: holder.checksum.map(|checksum| checksum.to_string()),
         }

@@ -21,6 +21,7 @@ struct Holder {
     address: String,
     size_bytes: Option<u64>,
     checksum: Option<String>,
+    shard: Option<String>,
 }
 
 /// Carries out the command.
@@ -55,13 +56,15 @@ fn listed(silent: Option<&str>) -> Vec<&str> {
 }
 
 fn table(holders: &[Holder]) -> String {
-    let mut table = Table::new(&["HOLDER", "SIZE", "CHECKSUM"]);
+    let has_shards = holders.iter().any(|holder| holder.shard.is_some());
+    let mut table =
+        Table::new(if has_shards { &["HOLDER", "SHARD", "SIZE", "CHECKSUM"] } else { &["HOLDER", "SIZE", "CHECKSUM"] });
     for holder in holders {
-        table.row(vec![
-            Cell::left(&holder.address),
-            Cell::right(holder.size_bytes.map_or_else(|| "?".to_owned(), size)),
-            Cell::left(holder.checksum.as_deref().unwrap_or("?")),
-        ]);
+        let mut row = vec![Cell::left(&holder.address)];
+        row.extend(has_shards.then(|| Cell::left(holder.shard.as_deref().unwrap_or("copy"))));
+        row.push(Cell::right(holder.size_bytes.map_or_else(|| "?".to_owned(), size)));
+        row.push(Cell::left(holder.checksum.as_deref().unwrap_or("?")));
+        table.row(row);
     }
     table.render(false)
 }
@@ -69,6 +72,13 @@ fn table(holders: &[Holder]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn shards_get_a_column() {
+        let holders: Vec<Holder> =
+            serde_json::from_str(r#"[{"address":"a:1"},{"address":"b:1","shard":"4+2.5"}]"#).unwrap();
+        assert_eq!(table(&holders), "HOLDER  SHARD  SIZE  CHECKSUM\na:1     copy      ?  ?\nb:1     4+2.5     ?  ?\n");
+    }
 
     #[test]
     fn holders_are_listed_with_what_they_said() {

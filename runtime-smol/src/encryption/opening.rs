@@ -12,7 +12,7 @@ use super::{Cipher, TAG_BYTES};
 #[error("the encrypted data was changed")]
 pub(crate) struct Damaged;
 
-/// Decrypts a range of a blob, whose stored bytes come in pieces of any length. Call [`take`](Self::take) until it returns 0,
+/// Decrypts a range of a blob, whose stored bytes come in pieces of any length. Call [`take`](Self::take) while it is ready,
 /// and then fill the [`room`](Self::room), until there is none.
 #[derive(Debug)]
 pub(crate) struct Opening {
@@ -35,15 +35,16 @@ impl Opening {
         Self { cipher: Cipher::new(key), segments, tags, number, buffer: Vec::new(), filled: 0, ready: 0..0 }
     }
 
-    /// Moves decrypted bytes to `into`.
-    pub(crate) fn take(&mut self, into: &mut [u8]) -> usize {
-        let ready = self.buffer.get(self.ready.clone()).unwrap_or_default();
-        let count = ready.len().min(into.len());
-        if let (Some(into), Some(ready)) = (into.get_mut(..count), ready.get(..count)) {
-            into.copy_from_slice(ready);
-        }
-        self.ready.start += count;
-        count
+    /// Whether decrypted bytes wait to be taken.
+    pub(crate) fn is_ready(&self) -> bool {
+        !self.ready.is_empty()
+    }
+
+    /// The next decrypted bytes, up to `most_bytes`.
+    pub(crate) fn take(&mut self, most_bytes: usize) -> &[u8] {
+        let first = self.ready.start;
+        self.ready.start += self.ready.len().min(most_bytes);
+        self.buffer.get(first..self.ready.start).unwrap_or_default()
     }
 
     /// Where to put the next stored bytes; `None` behind the range.

@@ -1,5 +1,5 @@
-//! Reads a version. The catalog says which blob it is, and a data server that holds a copy sends it. If that server
-//! breaks off, another one continues where it stopped.
+//! Reads a version. The catalog says which blob it is. A data server that holds a copy sends it, or several send its shards.
+//! If a server breaks off, others continue where it stopped.
 //!
 //! | step        | event                                          | next                                           |
 //! |-------------|------------------------------------------------|------------------------------------------------|
@@ -10,7 +10,9 @@
 //! | fetching    | a server takes too long                        | another one is asked as well                   |
 //! | fetching    | the same, but none is left and all are sick    | rereading                                      |
 //! | rereading   | the catalog returns another blob               | fetching                                       |
-//! | rereading   | the catalog returns the same blob              | locating                                       |
+//! | rereading   | the same blob, with a new holder               | fetching                                       |
+//! | rereading   | the same blob, with no new holder              | locating                                       |
+//! | rereading   | no such blob or no catalog, in mid-body        | locating                                       |
 //! | rereading   | a server sends the blob after all              | relaying                                       |
 //! | locating    | a server sends the blob after all              | relaying                                       |
 //! | locating    | all servers have answered                      | fetching; waiting, if no other copy is left    |
@@ -23,6 +25,8 @@
 //! | (re)reading | the catalog fails                              | done, 503                                      |
 //!
 //! Several servers may be asked in parallel. The first one that sends the blob is used, and the others are dropped.
+//! Enough shards count as one such server. During a conversion there are both, and a copy is preferred unless the holders of
+//! the shards are more trusted.
 //!
 //! A server that is late is given up early while others may have a copy. If none has, the disks may only be asleep. So
 //! the late servers are asked once more, and get the rest of [`last_patience`](crate::config::ApiConfig::last_patience).
@@ -31,13 +35,15 @@
 //! no copies left. In that case the new version is sent, unless a part of the old one was already sent. If no server is
 //! left to ask, the answer is 503, never 404. If a part of the body was already sent, the response is aborted.
 
+mod search;
+mod shards;
+
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::context::Context;
-use super::super::locate_queries::Wanted;
 use super::super::messages::RelayFailure;
 use super::super::messages::versions::{BrokenRelay, ObjectInPieces, VersionEffect, VersionHead, VersionResponse};
 use super::context::{patience_with_others, refusal_of_read};
@@ -46,10 +52,10 @@ use crate::catalog::{
     BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Found, ObjectPath, Properties, State, Version,
 };
 use crate::checksum::Checksum;
-use crate::copies::{CopyRead, NextRead};
+use crate::copies::CopyRead;
+use crate::erasure::{Holder, Shard, ShardRead};
 use crate::etag::ETag;
 use crate::id::{OperationId, RequestId};
-use crate::locate::{Collect, LocateOutcome};
 use crate::membership::Trust;
 use crate::range::ByteRange;
 use crate::refusal::Refusal;
@@ -90,12 +96,15 @@ struct Sending {
     size_bytes: u64,
     checksum: Checksum,
     read: CopyRead,
-    /// The running fetches.
+    /// The running fetches of copies.
     fetches: Vec<(OperationId, ServerAddress)>,
+    shards: ShardRead,
+    /// When the oldest of the present fetches of shards began.
+    shards_asked: Option<Instant>,
+    /// The running queries, and which shard each is for.
+    queries: BTreeMap<OperationId, Option<Shard>>,
     /// The response headers; `None` once they are sent.
     head: Option<VersionHead>,
-    first: u64,
-    length_bytes: u64,
     late: Late,
 }
 
@@ -107,6 +116,8 @@ struct Late {
     servers: BTreeSet<ServerAddress>,
     /// The servers that were asked a second time since then.
     asked_again: BTreeSet<ServerAddress>,
+    /// Whether a broken connection for a shard was excused since then.
+    has_reopened: bool,
 }
 
 impl GetVersion {
@@ -164,10 +175,21 @@ impl GetVersion {
             // A server has sent the blob in the meantime.
             Step::Fetching | Step::Locating | Step::Waiting | Step::Relaying => return,
         }
+        if let Some(sending) = self.sending.as_ref().filter(|sending| sending.head.is_none()) {
+            let entries = match outcome {
+                Ok(CatalogAnswer::Blobs(mut blobs)) => {
+                    blobs.pop_if(|held| held.record.blob == sending.blob).map(|held| held.holders)
+                }
+                // This was asked before the body began.
+                Ok(_) => return,
+                Err(_) => None,
+            };
+            return self.reread(entries.unwrap_or_default(), context);
+        }
         match outcome {
             Ok(CatalogAnswer::Found(Some(found))) => {
                 if self.sending.as_ref().is_some_and(|sending| sending.blob == found.record.blob) {
-                    self.locate(context);
+                    self.reread(found.holders, context);
                 } else {
                     self.found(found, context);
                 }
@@ -178,30 +200,20 @@ impl GetVersion {
         }
     }
 
-    /// All servers have answered, or their time is over.
-    pub(in super::super) fn located(&mut self, outcome: LocateOutcome, context: &mut Context<'_>) {
-        let Some(sending) = self.sending.as_mut().filter(|_| self.step == Step::Locating) else { return };
-        match outcome {
-            LocateOutcome::Found { holders, .. } => {
-                sending.read.located(holders.into_iter().map(|holder| holder.address));
-            }
-            LocateOutcome::Missing | LocateOutcome::Unanswered { .. } => {}
-        }
-        self.step = Step::Fetching;
-        self.fetch_next(context);
-    }
-
     /// A holder has answered.
     pub(in super::super) fn fetched(&mut self, fetch: OperationId, outcome: FetchOutcome, context: &mut Context<'_>) {
         let Some(sending) = &mut self.sending else { return };
+        if sending.shards.server_of(fetch).is_some() {
+            return self.shard_fetched(fetch, outcome, context);
+        }
         let Some(at) = sending.fetches.iter().position(|(id, _)| *id == fetch) else { return };
         let (_, holder) = sending.fetches.remove(at);
         match outcome {
             FetchOutcome::Whole { .. } | FetchOutcome::Part { .. } => return self.relay(&holder, context),
             FetchOutcome::Missing | FetchOutcome::PreconditionFailed | FetchOutcome::Unsatisfiable { .. } => {
                 sending.read.of(&holder).missing();
-                if self.step == Step::Waiting && sending.head.is_some() {
-                    // The version may have been overwritten during the wait.
+                if self.step == Step::Waiting {
+                    // The blob may have been replaced or converted during the wait.
                     sending.read.may_locate_again();
                 }
             }
@@ -211,28 +223,37 @@ impl GetVersion {
             }
             FetchOutcome::NotModified { .. } | FetchOutcome::Failed(_) => sending.read.of(&holder).failed(0),
         }
-        if self.step == Step::Waiting || (self.step == Step::Fetching && sending.fetches.is_empty()) {
+        if self.step == Step::Waiting {
+            self.search(context);
+        } else if self.step == Step::Fetching && sending.fetches.is_empty() {
             self.fetch_next(context);
         }
     }
 
-    /// A holder takes too long to answer. Another known holder is asked as well. If there is none and all being asked
-    /// are sick, the search for other holders starts.
+    /// A holder takes too long to answer.
     pub(in super::super) fn stalls(&mut self, fetch: OperationId, context: &mut Context<'_>) {
         if self.step == Step::Waiting {
             // The servers may have died in the meantime.
-            return self.fetch_next(context);
+            return self.search(context);
         }
         let Some(sending) = self.sending.as_mut().filter(|_| self.step == Step::Fetching) else { return };
         // The server that was asked last gets its full time, too.
-        let Some((_, server)) = sending.fetches.last().filter(|(last, _)| *last == fetch) else { return };
-        if !context.may_try_beside(server) {
-            return;
+        let Some((_, server)) = sending.fetches.last().filter(|(last, _)| *last == fetch) else {
+            return self.shard_stalls(fetch, context);
+        };
+        if context.may_try_beside(server) {
+            self.ask_others(context);
         }
-        if let Some(server) = sending.read.next_known() {
-            self.ask(server, context);
-        } else if sending.fetches.iter().all(|(_, server)| context.trust(server) == Trust::Sick) {
-            self.fetch_next(context);
+    }
+
+    /// Asks other known holders as well. If there are none and all being asked are sick, the search for more starts.
+    fn ask_others(&mut self, context: &mut Context<'_>) {
+        let knows_copy = self.sending.as_ref().is_some_and(|sending| sending.read.knows_more());
+        self.ask_known(context);
+        let Some(sending) = self.sending.as_ref().filter(|_| !knows_copy) else { return };
+        let is_sick = |server: &ServerAddress| context.trust(server) == Trust::Sick;
+        if sending.fetches.iter().all(|(_, server)| is_sick(server)) && sending.shards.stalls_only_on(is_sick) {
+            self.search(context);
         }
     }
 
@@ -250,17 +271,28 @@ impl GetVersion {
                     context.membership.note_failure(context.now, holder, &failure);
                     sending.late.servers.extend((failure == TransferFailure::TimedOut).then(|| holder.clone()));
                 }
-                if passed_on_bytes > 0 {
-                    sending.late.since = context.now;
-                    sending.late.asked_again.clear();
-                }
-                sending.head = None;
+                sending.passed_on(passed_on_bytes, context);
                 sending.read.failed(passed_on_bytes);
-                self.step = Step::Fetching;
-                self.fetch_next(context);
+                self.resume(context);
                 false
             }
         }
+    }
+
+    /// Fetches the rest of a body that broke off.
+    fn resume(&mut self, context: &mut Context<'_>) {
+        if self.sending.as_ref().is_some_and(|sending| sending.shards.left().is_empty()) {
+            return self.break_off(context);
+        }
+        self.withdraw_fetches(context);
+        self.step = Step::Fetching;
+        self.fetch_next(context);
+    }
+
+    fn break_off(&mut self, context: &mut Context<'_>) {
+        self.withdraw_fetches(context);
+        context.answered = true;
+        context.effects.push(VersionEffect::BreakOff { request: self.request }.into());
     }
 
     fn read(&self, context: &mut Context<'_>) {
@@ -280,8 +312,10 @@ impl GetVersion {
 
     /// Drops all running fetches.
     fn withdraw_fetches(&mut self, context: &mut Context<'_>) {
-        let fetches = self.sending.as_mut().map(|sending| core::mem::take(&mut sending.fetches));
-        fetches.into_iter().flatten().for_each(|(fetch, _)| context.withdraw(fetch));
+        if let Some(sending) = &mut self.sending {
+            sending.withdraw_all_but(&[], context);
+            sending.shards_asked = None;
+        }
     }
 
     fn found(&mut self, Found { record, holders }: Found, context: &mut Context<'_>) {
@@ -322,56 +356,47 @@ impl GetVersion {
         }
         self.withdraw_fetches(context);
         self.versions_tried += 1;
-        let read = CopyRead::new(best_first(holders, context));
-        let (blob, fetches, head) = (record.blob, Vec::new(), Some(head));
-        let late = Late { since: context.now, servers: BTreeSet::new(), asked_again: BTreeSet::new() };
-        let sending = Sending { blob, size_bytes, checksum, read, fetches, head, first, length_bytes, late };
-        (self.step, self.sending) = (Step::Fetching, Some(Box::new(sending)));
+        let mut sending = Box::new(Sending {
+            blob: record.blob,
+            size_bytes,
+            checksum,
+            read: CopyRead::new([]),
+            fetches: Vec::new(),
+            shards: ShardRead::new(size_bytes, first..first + length_bytes),
+            shards_asked: None,
+            queries: BTreeMap::new(),
+            head: Some(head),
+            late: Late {
+                since: context.now,
+                servers: BTreeSet::new(),
+                asked_again: BTreeSet::new(),
+                has_reopened: false,
+            },
+        });
+        sending.recorded(holders, context);
+        (self.step, self.sending) = (Step::Fetching, Some(sending));
         self.fetch_next(context);
     }
 
     fn fetch_next(&mut self, context: &mut Context<'_>) {
-        let Some(next) = self.sending.as_mut().map(|sending| sending.read.next_step()) else { return };
-        if next == NextRead::GiveUp && self.waits_for_the_late(context) {
-            return;
-        }
-        let Some(sending) = &self.sending else { return };
-        match next {
-            NextRead::Fetch(server) => self.ask(server, context),
-            NextRead::Locate if sending.head.is_some() => {
-                self.step = Step::Rereading;
-                self.read(context);
-            }
-            NextRead::Locate => self.locate(context),
-            NextRead::GiveUp if sending.head.is_some() => {
-                let failing = sending.out_of_reach();
-                self.refuse(Refusal::NoCopy { failing: failing.into_iter().collect() }, context);
-            }
-            NextRead::GiveUp => {
-                self.withdraw_fetches(context);
-                context.answered = true;
-                context.effects.push(VersionEffect::BreakOff { request: self.request }.into());
-            }
+        if !self.ask_known(context) {
+            self.search(context);
         }
     }
 
-    /// No other server has a copy, so the late ones are asked again. Returns whether a live server is being asked.
-    fn waits_for_the_late(&mut self, context: &mut Context<'_>) -> bool {
+    /// Asks for the next copy or for shards, whichever is more trusted, and for both if neither is. Returns whether either is
+    /// left.
+    fn ask_known(&mut self, context: &mut Context<'_>) -> bool {
         let Some(sending) = &mut self.sending else { return false };
-        let left = context.config.last_patience().saturating_sub(context.now - sending.late.since);
-        let mut again = core::mem::take(&mut sending.late.servers);
-        again.retain(|server| {
-            let is_alive = context.membership.member(server).is_some();
-            is_alive && !left.is_zero() && sending.late.asked_again.insert(server.clone())
-        });
-        again.iter().for_each(|server| sending.read.again(server));
-        let is_awaited = |(_, server): &(_, ServerAddress)| context.membership.member(server).is_some();
-        let waits = !again.is_empty() || sending.fetches.iter().any(is_awaited);
-        self.step = Step::Waiting;
-        for server in again {
-            self.fetch(server, left.max(context.config.short_patience), context);
+        let shards = sending.shards.outlook(|server| context.trust(server));
+        let is_as_good = |server| shards.is_none_or(|shards| context.trust(server) <= shards);
+        let copy = if sending.read.peek().is_some_and(is_as_good) { sending.read.next_known() } else { None };
+        if shards.is_some() && copy.as_ref().is_none_or(|server| context.trust(server) == Trust::Sick) {
+            self.ask_for_shards(context);
         }
-        waits
+        let Some(server) = copy else { return shards.is_some() };
+        self.ask(server, context);
+        true
     }
 
     /// Asks this server. If it is sick, the next one is asked at once as well, because no client should wait for a sick
@@ -380,7 +405,9 @@ impl GetVersion {
         let mut next = Some(server);
         while let Some(server) = next {
             let is_sick = context.trust(&server) == Trust::Sick;
-            let has_others = self.sending.as_ref().is_some_and(|sending| sending.read.knows_more());
+            let has_others = self.sending.as_ref().is_some_and(|sending| {
+                sending.read.knows_more() || sending.shards.can_do_with(|other| *other != server)
+            });
             let patience =
                 if has_others { patience_with_others(context.config) } else { context.config.short_patience };
             self.fetch(server, patience, context);
@@ -392,15 +419,15 @@ impl GetVersion {
         let Some(sending) = &mut self.sending else { return };
         let (request, fetch) = (self.request, context.await_for(self.request));
         sending.fetches.push((fetch, server.clone()));
-        let passed_on_bytes = sending.read.passed_on_bytes();
+        let (first, length_bytes) = sending.left();
         context.effects.push(
             VersionEffect::Fetch {
                 fetch,
                 request,
                 server,
                 blob: sending.blob,
-                first: sending.first + passed_on_bytes,
-                length_bytes: sending.length_bytes - passed_on_bytes,
+                first,
+                length_bytes,
                 size_bytes: sending.size_bytes,
                 checksum: sending.checksum,
                 patience,
@@ -419,24 +446,57 @@ impl GetVersion {
         let (request, head) = (self.request, sending.head.clone());
         context.effects.push(VersionEffect::Relay { relay, request, head }.into());
     }
-
-    fn locate(&mut self, context: &mut Context<'_>) {
-        let Some(sending) = &self.sending else { return };
-        self.step = Step::Locating;
-        let wanted = Wanted {
-            name: &sending.blob.name(),
-            collect: Collect::All,
-            known_not_to_hold: sending.read.not_holding(),
-            known_to_fail: &sending.out_of_reach(),
-        };
-        context.locate_for(self.request, &wanted);
-    }
 }
 
 impl Sending {
+    /// The position and the number of the bytes that the client has yet to receive.
+    fn left(&self) -> (u64, u64) {
+        let left = self.shards.left();
+        (left.start, left.end - left.start)
+    }
+
+    /// The catalog has these entries. Returns whether they name a new holder.
+    fn recorded(&mut self, mut entries: Vec<ServerAddress>, context: &Context<'_>) -> bool {
+        let mut has_new_shard = false;
+        entries.retain(|entry| {
+            let Holder { server, shard } = Holder::of(entry);
+            has_new_shard |= shard.is_some_and(|shard| self.shards.recorded(shard, server));
+            shard.is_none()
+        });
+        self.read.recorded(best_first(entries, context)) || has_new_shard
+    }
+
+    /// A relay broke off after this many bytes.
+    fn passed_on(&mut self, bytes: u64, context: &Context<'_>) {
+        self.head = None;
+        self.shards.passed_on(bytes);
+        if bytes > 0 {
+            (self.late.since, self.late.has_reopened) = (context.now, false);
+            self.late.asked_again.clear();
+            self.read.may_locate_again();
+            if !self.shards.codes().is_empty() {
+                // The blob may have been converted back to copies, on the same servers.
+                self.read.forgive();
+                self.late.servers.retain(|server| self.read.asked().contains(server));
+            }
+        }
+    }
+
+    /// Drops all running fetches, except these of shards.
+    fn withdraw_all_but(&mut self, kept: &[OperationId], context: &mut Context<'_>) {
+        let of_copies = self.fetches.drain(..).map(|(fetch, _)| fetch);
+        of_copies.chain(self.shards.keep_only(kept)).for_each(|fetch| context.withdraw(fetch));
+    }
+
     /// The servers that have failed or are still being asked.
     fn out_of_reach(&self) -> BTreeSet<ServerAddress> {
-        self.read.failing().iter().chain(self.read.asked()).cloned().collect()
+        self.read.failing().iter().chain(self.read.asked()).chain(self.shards.out_of_reach()).cloned().collect()
+    }
+}
+
+impl Late {
+    fn time_left(&self, context: &Context<'_>) -> Duration {
+        context.config.last_patience().saturating_sub(context.now - self.since)
     }
 }
 

@@ -11,6 +11,7 @@ use super::{Head, Reply, Request, Response, Service, answer};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionOperation;
 use crate::catalog::ObjectPath;
+use crate::erasure::{Code, Holder};
 use crate::locate::Collect;
 use crate::refusal::Refusal;
 use crate::resource::s3_passage::{wanted_holders, wants_holders_of_parts};
@@ -63,6 +64,7 @@ impl Service {
         let searches: Vec<_> = searched.map(|part| self.search(part, Collect::All)).collect();
         let found: Vec<_> = futures_util::stream::iter(searches).buffer_unordered(AT_A_TIME).collect().await;
         let (mut held, mut silent, mut copies) = (BTreeMap::<String, usize>::new(), BTreeSet::new(), Vec::new());
+        let mut codes = BTreeSet::new();
         for response in found {
             let (holders, unanswered) = match response {
                 ApiResponse::AllLocated { holders, unanswered } => (holders, unanswered),
@@ -75,17 +77,50 @@ impl Service {
                     return Err(answer::unexpected());
                 }
             };
-            copies.push(holders.len());
-            holders.iter().for_each(|holder| *held.entry(holder.address.to_string()).or_default() += 1);
+            let holders: Vec<_> = holders.iter().map(|holder| Holder::of(&holder.address)).collect();
+            copies.push(as_copies(&holders));
+            codes.extend(holders.iter().filter_map(|holder| Some(holder.shard?.code().to_string())));
+            let servers: BTreeSet<_> = holders.iter().map(|holder| holder.server.to_string()).collect();
+            servers.into_iter().for_each(|server| *held.entry(server).or_default() += 1);
             silent.extend(unanswered.iter().map(ToString::to_string));
         }
         let holders: Vec<_> =
             held.iter().map(|(address, parts)| json!({ "address": address, "parts": parts })).collect();
-        let report = json!({
+        let mut report = json!({
             "parts": count, "searched": copies.len(), "fewest_copies": copies.iter().min(), "holders": holders,
             "unanswered": silent,
         });
+        if !codes.is_empty() {
+            report["codes"] = json!(codes);
+        }
         let head = Head::new(200).header("content-type", "application/json").header("cache-control", "no-store");
         Ok(Reply { head, body: report.to_string().into_bytes() })
+    }
+}
+
+/// How many copies survive as much as the best form that these holders have.
+fn as_copies(holders: &[Holder]) -> usize {
+    let shards: BTreeSet<_> = holders.iter().filter_map(|holder| holder.shard).collect();
+    let of_code =
+        |code: Code| (code.shards().filter(|shard| shards.contains(shard)).count() + 1).saturating_sub(code.data());
+    let copies = holders.iter().filter(|holder| holder.shard.is_none()).count();
+    shards.iter().map(|shard| of_code(shard.code())).fold(copies, usize::max)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shards_count_as_the_copies_that_survive_as_much() {
+        for (holders, copies) in [
+            ("a:1 b:1", 2),
+            ("a:1/2+1.0 b:1/2+1.0 c:1/2+2.1", 0),
+            ("a:1/2+1.0 b:1/2+1.2", 1),
+            ("a:1 a:1/2+1.0 b:1/2+1.1 c:1/2+1.2", 2),
+        ] {
+            let holders: Vec<Holder> = holders.split(' ').map(|holder| holder.parse().unwrap()).collect();
+            assert_eq!(as_copies(&holders), copies, "{holders:?}");
+        }
     }
 }

@@ -1,6 +1,5 @@
 //! Fetches a part of a blob from a data server, and passes it on to the client.
 
-use std::io::Write as _;
 use std::time::Duration;
 
 use http_types::Method;
@@ -19,9 +18,9 @@ use super::super::failure::transfer_failure;
 use super::super::fetch::outcome_of;
 use super::super::node::Node;
 use super::super::relay::{Relay, broken_off};
-use crate::data::local::{Answer, Body, LocalBody, LocalDisk};
+use super::sink::Sink;
+use crate::data::local::{self, Answer, LocalBody, LocalDisk};
 use crate::http::client::{HttpClient, Request, Response};
-use crate::http::server::BodyWriter;
 
 /// A part of a blob, and the server to fetch it from.
 pub(super) struct Wanted {
@@ -36,7 +35,8 @@ pub(super) struct Wanted {
 
 /// The part, as a data server sends it.
 pub(super) enum Fetched {
-    Remote(Box<Response>),
+    /// With its buffer, once it goes to a client.
+    Remote(Box<Response>, Option<Relay>),
     /// With the time for which it may stall.
     Local(LocalBody, Duration),
 }
@@ -54,7 +54,7 @@ async fn fetch_locally(disk: LocalDisk, wanted: Wanted) -> (FetchOutcome, Option
     let range =
         if wanted.is_whole() { None } else { ByteRange::between(wanted.first, wanted.first + wanted.length_bytes - 1) };
     let operation = DataOperation::Get { name: wanted.name, selection: Selection { range, ..Selection::default() } };
-    let request = disk.start(operation, Body::Empty, Some(wanted.size_bytes));
+    let request = disk.start(operation, local::Body::Empty, Some(wanted.size_bytes));
     let (ObjectHead { content, etag }, body) = match request.answer(wanted.patience).await {
         Ok(Answer::Blob(head, body)) => (head, body),
         Ok(Answer::Response(_)) => unreachable!("a blob is sent or refused"),
@@ -88,7 +88,7 @@ async fn fetch_over_http(client: &HttpClient, wanted: Wanted) -> (FetchOutcome, 
     };
     let outcome = outcome_of(&response);
     if wanted.is_sent_by(&outcome) {
-        return (outcome, Some(Fetched::Remote(Box::new(response.stall_limit(wanted.patience)))));
+        return (outcome, Some(Fetched::Remote(Box::new(response.stall_limit(wanted.patience)), None)));
     }
     let outcome = match outcome {
         // There is a different blob with this name. Report it in the same way as the condition of a partial request
@@ -134,45 +134,59 @@ impl Wanted {
     }
 }
 
+/// The body of a data server's answer.
+pub(super) trait Body: Send {
+    /// Whether it comes from a disk of this process.
+    fn is_local(&self) -> bool;
+
+    /// Passes on the next bytes, at least one and up to `most_bytes`, and returns their number.
+    ///
+    /// # Errors
+    /// If the body ends or breaks off, or if the client disconnects.
+    fn pour(
+        &mut self,
+        sink: &mut Sink<'_>,
+        most_bytes: u64,
+    ) -> impl Future<Output = Result<usize, RelayFailure>> + Send;
+}
+
 impl Fetched {
-    /// Reads the next bytes. Returns 0 at the end.
-    pub(super) async fn read(&mut self, mut into: &mut [u8]) -> Result<usize, TransferFailure> {
+    /// Sets the time for which it may stall.
+    pub(super) fn with_patience(self, patience: Duration) -> Self {
         match self {
-            Self::Remote(response) => response.read_body(into).await.map_err(|error| transfer_failure(&error)),
-            Self::Local(body, timeout) => Ok(into.write(body.next(into.len(), *timeout).await?).unwrap_or(0)),
+            Self::Remote(response, relay) => Self::Remote(Box::new(response.stall_limit(patience)), relay),
+            Self::Local(body, _) => Self::Local(body, patience),
         }
     }
 }
 
-/// Passes on the body until `left_bytes` is zero, and updates it on the way.
-///
-/// # Errors
-/// If the body breaks off, or if the client disconnects.
-pub(super) async fn pass_on(
-    fetched: Option<Fetched>,
-    writer: &mut BodyWriter,
-    left_bytes: &mut u64,
-) -> Result<(), RelayFailure> {
-    let mut fetched = fetched.ok_or_else(|| broken_off("nothing was fetched".to_owned()))?;
-    let mut relay = None;
-    while *left_bytes > 0 {
-        let count = match &mut fetched {
-            Fetched::Remote(response) => {
-                relay.get_or_insert_with(|| Relay::of(response)).pass_on(response, writer, Some(*left_bytes)).await?
+impl Body for Fetched {
+    fn is_local(&self) -> bool {
+        matches!(self, Self::Local(..))
+    }
+
+    async fn pour(&mut self, sink: &mut Sink<'_>, most_bytes: u64) -> Result<usize, RelayFailure> {
+        let room = sink.room(most_bytes);
+        let count = match (self, sink) {
+            (Self::Remote(response, relay), Sink::Client(writer)) => {
+                relay.get_or_insert_with(|| Relay::of(response)).pass_on(response, writer, Some(room as u64)).await?
             }
-            Fetched::Local(body, timeout) => {
-                let most_bytes = usize::try_from(*left_bytes).unwrap_or(usize::MAX);
-                let piece = body.next(most_bytes, *timeout).await.map_err(RelayFailure::Server)?;
-                writer.write_all(piece).await.map_err(|_| RelayFailure::Client)?;
-                piece.len() as u64
+            (Self::Remote(response, _), Sink::Buffer(into)) => {
+                let read = response.read_body(&mut into[..room]).await;
+                read.map_err(|error| RelayFailure::Server(transfer_failure(&error)))? as u64
+            }
+            (Self::Local(body, timeout), Sink::Client(writer)) => body.send_to(writer, room as u64, *timeout).await?,
+            (Self::Local(body, timeout), sink @ Sink::Buffer(_)) => {
+                let piece = body.next(room, *timeout).await.map_err(RelayFailure::Server)?;
+                sink.put(piece).await? as u64
             }
         };
-        match count {
-            0 => return Err(broken_off("its body is shorter than announced".to_owned())),
-            count => *left_bytes -= count,
-        }
+        usize::try_from(count).ok().filter(|count| *count > 0).ok_or_else(too_short)
     }
-    Ok(())
+}
+
+pub(super) fn too_short() -> RelayFailure {
+    broken_off("its body is shorter than announced".to_owned())
 }
 
 #[cfg(test)]

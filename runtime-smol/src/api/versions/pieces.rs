@@ -10,10 +10,10 @@ use lode_core::s3::service::{Entrance, Head, Service, Source};
 use super::super::client::Client;
 use super::super::node::Node;
 use super::super::replies;
+use super::reading::Unreadable;
 use super::stored_body::StoredBody;
 use crate::engine::Engine;
 use crate::http::server::{BodyWriter, Exchange, HeadCopy};
-use crate::pieces::PieceRoom;
 use crate::reply::Reply;
 use crate::request;
 
@@ -40,14 +40,9 @@ pub(super) async fn send_plainly(
     }
 }
 
-/// The body of a response, whose first bytes were read already. So a failure until then has a proper status.
+/// The body of a response, whose first bytes are on their way. So a failure until then has a proper status.
 pub(in super::super) struct FirstBytes {
     body: StoredBody,
-    piece: Vec<u8>,
-    filled_bytes: usize,
-    left_bytes: u64,
-    /// Reserves the memory for `piece`.
-    _room: PieceRoom,
 }
 
 impl FirstBytes {
@@ -55,10 +50,8 @@ impl FirstBytes {
     /// If the first source cannot be read.
     pub(in super::super) async fn of(engine: &Arc<Engine<Node>>, sources: Vec<Source>) -> Result<Self, Refusal> {
         let mut body = StoredBody::new(Arc::clone(engine), sources, Vec::new());
-        let room = PieceRoom::of_answer(Some(body.length_bytes()));
-        let mut piece = room.buffer();
-        let filled_bytes = body.read(&mut piece).await?;
-        Ok(Self { left_bytes: body.length_bytes(), body, piece, filled_bytes, _room: room })
+        body.check().await?;
+        Ok(Self { body })
     }
 
     /// The length of the whole body.
@@ -67,20 +60,11 @@ impl FirstBytes {
     }
 
     /// Passes the body on. If it breaks off, so does the response.
-    pub(in super::super) async fn pass_on(mut self, mut writer: BodyWriter) {
-        while self.left_bytes > 0 {
-            if self.filled_bytes == 0 {
-                match self.body.read(&mut self.piece).await {
-                    Ok(count) if count > 0 => self.filled_bytes = count,
-                    Ok(_) => return tracing::warn!("an object has fewer pieces than its manifest says"),
-                    Err(reason) => return tracing::warn!(%reason, "an object was not sent whole"),
-                }
-            }
-            if let Err(error) = writer.write_all(self.piece.get(..self.filled_bytes).unwrap_or_default()).await {
-                return tracing::debug!(%error, "a client has broken off");
-            }
-            self.left_bytes -= self.filled_bytes as u64;
-            self.filled_bytes = 0;
+    pub(in super::super) async fn pass_on(self, mut writer: BodyWriter) {
+        match self.body.send_to(&mut writer).await {
+            Ok(()) => {}
+            Err(Unreadable::ClientGone) => return tracing::debug!("a client has broken off"),
+            Err(reason) => return tracing::warn!(%reason, "an object was not sent whole"),
         }
         if let Err(error) = writer.finish().await {
             tracing::debug!(%error, "a client has broken off");

@@ -1,4 +1,4 @@
-//! Reads one version for this server itself, and not for a client.
+//! Reads one version for this server itself, or as one piece of a response.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -6,15 +6,14 @@ use std::time::Duration;
 
 use async_io::Timer;
 use futures::future::{Either, select};
-use lode_core::api_server::messages::versions::{BrokenRelay, VersionEffect, VersionInput, VersionOperation};
+use lode_core::api_server::messages::versions::{VersionEffect, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiResponse, RelayFailure};
-use lode_core::id::OperationId;
 use lode_core::refusal::Refusal;
 
 use super::super::node::Node;
-use super::super::relay::broken_off;
-use super::fetch;
 use super::fetches::Fetches;
+use super::relaying::Relaying;
+use super::sink::Sink;
 use crate::encryption::Damaged;
 use crate::engine::Engine;
 use crate::mailbox::Mailbox;
@@ -31,9 +30,7 @@ pub(super) struct Reading {
     operation: VersionOperation,
     mailbox: Mailbox<ApiEffect>,
     fetches: Fetches<'static>,
-    fetched: Option<fetch::Fetched>,
-    /// The current transfer, and how many bytes of it were read.
-    relay: Option<(OperationId, u64)>,
+    relaying: Option<Relaying>,
     left_bytes: u64,
     attempt: u32,
     /// Set while a refused request waits to be repeated.
@@ -51,6 +48,8 @@ pub(super) enum Unreadable {
     Changed,
     #[error("a stored object cannot be read to its end")]
     BrokenOff,
+    #[error("the client has broken off")]
+    ClientGone,
     #[error(transparent)]
     Damaged(#[from] Damaged),
 }
@@ -59,7 +58,7 @@ impl From<Unreadable> for Refusal {
     fn from(error: Unreadable) -> Self {
         match error {
             Unreadable::Refused(refusal) => refusal,
-            Unreadable::Changed | Unreadable::BrokenOff | Unreadable::Damaged(_) => {
+            Unreadable::Changed | Unreadable::BrokenOff | Unreadable::ClientGone | Unreadable::Damaged(_) => {
                 Self::NoCopy { failing: Vec::new() }
             }
         }
@@ -73,8 +72,7 @@ impl Reading {
             mailbox: request(engine, &operation),
             operation,
             fetches: Fetches::default(),
-            fetched: None,
-            relay: None,
+            relaying: None,
             left_bytes: length_bytes,
             attempt: 1,
             pause: None,
@@ -89,7 +87,7 @@ impl Reading {
 
     /// Whether a data server sends the version, or [`take`](Self::take) will fail.
     const fn is_open(&self) -> bool {
-        self.fetched.is_some() || self.failure.is_some()
+        self.relaying.is_some() || self.failure.is_some()
     }
 
     /// Waits until a data server sends the version, or it is clear that none will. The future may be dropped and this called again.
@@ -99,29 +97,32 @@ impl Reading {
         }
     }
 
-    /// Reads the next bytes. Returns 0 at the end.
-    pub(super) async fn take(&mut self, into: &mut [u8]) -> Result<usize, Unreadable> {
+    /// Like [`open`](Self::open), and says why no data server will send it.
+    pub(super) async fn check(&mut self) -> Result<(), Unreadable> {
+        self.open().await;
+        self.failure.clone().map_or(Ok(()), Err)
+    }
+
+    /// Passes on the next bytes. Returns 0 at the end.
+    pub(super) async fn take(&mut self, sink: &mut Sink<'_>) -> Result<usize, Unreadable> {
         while self.left_bytes > 0 {
             if let Some(failure) = self.failure.take() {
                 return Err(failure);
             }
-            if let (Some(response), Some((_, passed_on_bytes))) = (&mut self.fetched, &mut self.relay) {
-                let most = usize::try_from(self.left_bytes).unwrap_or(usize::MAX).min(into.len());
-                let failure = match response.read(into.get_mut(..most).unwrap_or_default()).await {
-                    Ok(0) => broken_off("its body is shorter than it said".to_owned()),
+            if let Some(relaying) = &mut self.relaying {
+                match relaying.pour(sink, self.left_bytes).await {
                     Ok(count) => {
-                        *passed_on_bytes += count as u64;
                         self.left_bytes -= count as u64;
                         if self.left_bytes == 0 {
                             self.over = true;
-                            self.relayed(None);
+                            self.relayed(Ok(()));
                         }
                         return Ok(count);
                     }
-                    Err(failure) => RelayFailure::Server(failure),
-                };
-                // The state machine finds another copy and continues from this position.
-                self.relayed(Some(failure));
+                    Err(RelayFailure::Client) => return Err(Unreadable::ClientGone),
+                    // The state machine finds other holders and continues from this position.
+                    Err(failure @ RelayFailure::Server(_)) => self.relayed(Err(failure)),
+                }
             }
             self.go_on().await?;
         }
@@ -129,11 +130,9 @@ impl Reading {
     }
 
     /// Reports the end of a transfer to the state machine.
-    fn relayed(&mut self, failure: Option<RelayFailure>) {
-        self.fetched = None;
-        if let Some((relay, passed_on_bytes)) = self.relay.take() {
-            let outcome = failure.map_or(Ok(()), |failure| Err(BrokenRelay { failure, passed_on_bytes }));
-            self.engine.feed(VersionInput::Relayed { relay, outcome }.into());
+    fn relayed(&mut self, outcome: Result<(), RelayFailure>) {
+        if let Some(relaying) = self.relaying.take() {
+            self.engine.feed(relaying.end(outcome));
         }
     }
 
@@ -153,27 +152,6 @@ impl Reading {
             }
         };
         match effect {
-            ApiEffect::Version(VersionEffect::Fetch {
-                fetch,
-                server,
-                blob,
-                first,
-                length_bytes,
-                size_bytes,
-                checksum,
-                patience,
-                ..
-            }) => {
-                let name = blob.name();
-                let wanted = fetch::Wanted { server, name, first, length_bytes, size_bytes, checksum, patience };
-                self.fetches.ask(Arc::clone(&self.engine), fetch, wanted);
-                Ok(())
-            }
-            ApiEffect::Version(VersionEffect::Relay { relay, .. }) => {
-                self.fetched = self.fetches.take();
-                self.relay = Some((relay, 0));
-                Ok(())
-            }
             ApiEffect::Respond { response, .. } => {
                 self.over = true;
                 match response {
@@ -189,6 +167,10 @@ impl Reading {
                 self.over = true;
                 Err(Unreadable::BrokenOff)
             }
+            ApiEffect::Version(effect) => {
+                self.relaying = self.fetches.carry_out(Arc::clone(&self.engine), effect).map(|(relaying, _)| relaying);
+                Ok(())
+            }
             ApiEffect::Bus(_)
             | ApiEffect::AskDirectly { .. }
             | ApiEffect::Challenge { .. }
@@ -198,12 +180,7 @@ impl Reading {
             | ApiEffect::Upload { .. }
             | ApiEffect::Fetch { .. }
             | ApiEffect::Relay { .. }
-            | ApiEffect::Upkeep(_)
-            | ApiEffect::Version(
-                VersionEffect::AskCatalog { .. }
-                | VersionEffect::StoreMarker { .. }
-                | VersionEffect::UploadCopies { .. },
-            ) => unreachable!("these belong to other requests, or to none"),
+            | ApiEffect::Upkeep(_) => unreachable!("these belong to other requests, or to none"),
         }
     }
 
@@ -214,6 +191,7 @@ impl Reading {
         if !is_temporary || self.attempt >= ATTEMPTS {
             return Err(Unreadable::Refused(refusal));
         }
+        self.fetches = Fetches::default();
         self.pause = Some(Timer::after(FIRST_PAUSE * (1 << (self.attempt - 1))));
         self.attempt += 1;
         Ok(())

@@ -1,13 +1,13 @@
 //! Reads the content of one source, and decrypts it if it is encrypted.
 
 use std::collections::VecDeque;
-use std::io::Read as _;
 use std::sync::Arc;
 
 use lode_core::s3::service::NextSource;
 
 use super::super::node::Node;
 use super::reading::{Reading, Unreadable};
+use super::sink::Sink;
 use crate::encryption::Opening;
 use crate::engine::Engine;
 
@@ -44,23 +44,38 @@ impl SourceReading {
         }
     }
 
-    /// Reads the next bytes of the content. Returns 0 at the end.
-    pub(super) async fn take(&mut self, into: &mut [u8]) -> Result<usize, Unreadable> {
-        let (reading, opening) = match self {
-            Self::InMemory(bytes) => return Ok(bytes.read(into).unwrap_or(0)),
-            Self::Stored { reading, opening: None } => return reading.take(into).await,
-            Self::Stored { reading, opening: Some(opening) } => (reading, opening),
-        };
-        loop {
-            let count = opening.take(into);
-            if count > 0 {
-                return Ok(count);
-            }
-            let Some(room) = opening.room() else { return Ok(0) };
-            match reading.take(room).await? {
-                0 => return Err(Unreadable::BrokenOff),
-                count => opening.received(count)?,
-            }
+    /// Waits until the first bytes are on their way, and decrypts them if they are encrypted.
+    pub(super) async fn check(&mut self) -> Result<(), Unreadable> {
+        match self {
+            Self::InMemory(_) => Ok(()),
+            Self::Stored { reading, opening: None } => reading.check().await,
+            Self::Stored { reading, opening: Some(opening) } => decrypt(reading, opening).await,
         }
     }
+
+    /// Passes on the next bytes of the content. Returns 0 at the end.
+    pub(super) async fn take(&mut self, sink: &mut Sink<'_>) -> Result<usize, Unreadable> {
+        let put = match self {
+            Self::InMemory(bytes) => sink.put(bytes.as_slices().0).await.inspect(|count| drop(bytes.drain(..*count))),
+            Self::Stored { reading, opening: None } => return reading.take(sink).await,
+            Self::Stored { reading, opening: Some(opening) } => {
+                decrypt(reading, opening).await?;
+                sink.put(opening.take(sink.room(u64::MAX))).await
+            }
+        };
+        put.map_err(|_| Unreadable::ClientGone)
+    }
+}
+
+/// Reads until decrypted bytes are ready, or the range has ended.
+async fn decrypt(reading: &mut Reading, opening: &mut Opening) -> Result<(), Unreadable> {
+    while !opening.is_ready()
+        && let Some(room) = opening.room()
+    {
+        match reading.take(&mut Sink::Buffer(room)).await? {
+            0 => return Err(Unreadable::BrokenOff),
+            count => opening.received(count)?,
+        }
+    }
+    Ok(())
 }

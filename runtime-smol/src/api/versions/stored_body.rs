@@ -13,8 +13,10 @@ use lode_core::transfer::BodyFault;
 use super::super::host::Server;
 use super::super::node::Node;
 use super::reading::Unreadable;
+use super::sink::Sink;
 use super::source_reading::SourceReading;
 use crate::engine::Engine;
+use crate::http::server::BodyWriter;
 use crate::pieces::PieceRoom;
 
 /// When this much of a source is left, the next one is opened, so that the body does not pause between them.
@@ -78,7 +80,7 @@ impl StoredBody {
     /// # Errors
     /// If a version cannot be read completely.
     pub(super) async fn read(&mut self, into: &mut [u8]) -> Result<usize, Unreadable> {
-        let count = self.read_next(into).await?;
+        let count = self.read_next(&mut Sink::Buffer(into)).await?;
         let taken = into.get(..count).unwrap_or_default();
         self.hashers.iter_mut().for_each(|hasher| hasher.update(taken));
         self.taken_bytes += count as u64;
@@ -117,7 +119,32 @@ impl StoredBody {
         Ok(hasher.finish())
     }
 
-    async fn read_next(&mut self, into: &mut [u8]) -> Result<usize, Unreadable> {
+    /// Waits until the first bytes are on their way.
+    ///
+    /// # Errors
+    /// If the first source cannot be read.
+    pub(super) async fn check(&mut self) -> Result<(), Unreadable> {
+        let Readings { current, .. } = self.readings.get_mut().unwrap_or_else(PoisonError::into_inner);
+        begin(&self.server, &mut self.sources, current).await;
+        let Some(reading) = current else { return Ok(()) };
+        reading.check().await
+    }
+
+    /// Sends the whole content to a client. No checksum is computed, so the bytes need not pass through this process.
+    ///
+    /// # Errors
+    /// If a version cannot be read completely, or the client disconnects.
+    pub(super) async fn send_to(mut self, writer: &mut BodyWriter) -> Result<(), Unreadable> {
+        while self.taken_bytes < self.length_bytes {
+            match self.read_next(&mut Sink::Client(writer)).await? {
+                0 => return Err(Unreadable::BrokenOff),
+                count => self.taken_bytes += count as u64,
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_next(&mut self, into: &mut Sink<'_>) -> Result<usize, Unreadable> {
         let Readings { current, next } = self.readings.get_mut().unwrap_or_else(PoisonError::into_inner);
         loop {
             if let Some(reading) = current {

@@ -1,0 +1,121 @@
+//! What a read does when the holders that it knows do not send the blob: it asks the catalog, then all servers, and at last
+//! waits for those that are late.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use super::{GetVersion, Step};
+use crate::address::ServerAddress;
+use crate::api_server::context::Context;
+use crate::api_server::locate_queries::Wanted;
+use crate::catalog::{CatalogRequest, Properties};
+use crate::copies::NextRead;
+use crate::erasure::Code;
+use crate::id::OperationId;
+use crate::locate::{Collect, LocateOutcome};
+use crate::refusal::Refusal;
+
+impl GetVersion {
+    /// Takes the next step of the search.
+    pub(super) fn search(&mut self, context: &mut Context<'_>) {
+        let Some(next) = self.sending.as_mut().map(|sending| sending.read.next_step()) else { return };
+        if next == NextRead::GiveUp && self.waits_for_the_late(context) {
+            return;
+        }
+        let Some(sending) = &self.sending else { return };
+        match next {
+            NextRead::Fetch(server) => self.ask(server, context),
+            NextRead::Locate if sending.head.is_some() => {
+                self.step = Step::Rereading;
+                self.read(context);
+            }
+            // Only this blob will do now. It may no longer be the current version, or have become the part of a copy.
+            NextRead::Locate => {
+                self.step = Step::Rereading;
+                let what = CatalogRequest::Blobs { on: None, after: sending.blob.before(), limit: 1 };
+                context.ask_catalog(self.request, what);
+            }
+            NextRead::GiveUp if sending.head.is_some() => {
+                let failing = sending.out_of_reach();
+                self.refuse(Refusal::NoCopy { failing: failing.into_iter().collect() }, context);
+            }
+            NextRead::GiveUp => self.break_off(context),
+        }
+    }
+
+    /// The catalog now has these entries for the blob.
+    pub(super) fn reread(&mut self, entries: Vec<ServerAddress>, context: &mut Context<'_>) {
+        let Some(sending) = &mut self.sending else { return };
+        if sending.recorded(entries, context) {
+            sending.read.may_locate_again();
+            self.step = Step::Fetching;
+            self.fetch_next(context);
+        } else {
+            self.locate(context);
+        }
+    }
+
+    /// Asks all servers for a copy, and for each shard. A catalog from a backup may not know that the blob was converted, so
+    /// the code of the setting is searched as well.
+    fn locate(&mut self, context: &mut Context<'_>) {
+        let Some(sending) = &mut self.sending else { return };
+        self.step = Step::Locating;
+        let (none, nobody, known_to_fail) = (Properties::default(), BTreeSet::new(), &sending.out_of_reach());
+        let properties = sending.head.as_ref().map_or(&none, |head| head.metadata.properties());
+        let mut codes = sending.shards.codes();
+        codes.extend(context.wanted(&self.path, properties, Some(sending.size_bytes)).code);
+        sending.queries.clear();
+        for shard in [None].into_iter().chain(codes.into_iter().flat_map(Code::shards).map(Some)) {
+            let (stored, known_not_to_hold) = match shard {
+                Some(shard) => (sending.blob.of_shard(shard), &nobody),
+                None => (sending.blob, sending.read.not_holding()),
+            };
+            let wanted = Wanted { name: &stored.name(), collect: Collect::All, known_not_to_hold, known_to_fail };
+            sending.queries.insert(context.locate_for(self.request, &wanted), shard);
+        }
+    }
+
+    /// All servers have answered a query, or their time is over.
+    pub(in crate::api_server) fn located(
+        &mut self,
+        query: OperationId,
+        outcome: LocateOutcome,
+        context: &mut Context<'_>,
+    ) {
+        let Some(sending) = self.sending.as_mut().filter(|_| self.step == Step::Locating) else { return };
+        let Some(shard) = sending.queries.remove(&query) else { return };
+        if let LocateOutcome::Found { holders, .. } = outcome {
+            let servers = holders.into_iter().map(|holder| holder.address);
+            match shard {
+                Some(shard) => servers.for_each(|server| sending.shards.located(shard, server)),
+                None => sending.read.located(servers),
+            }
+        }
+        if sending.queries.is_empty() {
+            self.step = Step::Fetching;
+            self.fetch_next(context);
+        }
+    }
+
+    /// No other server can help, so the late ones are asked again. Returns whether the live servers that are being asked
+    /// would be enough.
+    fn waits_for_the_late(&mut self, context: &mut Context<'_>) -> bool {
+        let Some(sending) = &mut self.sending else { return false };
+        let left = sending.late.time_left(context);
+        let is_alive = |server: &ServerAddress| context.membership.member(server).is_some();
+        let mut again = core::mem::take(&mut sending.late.servers);
+        again.retain(|server| is_alive(server) && !left.is_zero() && sending.late.asked_again.insert(server.clone()));
+        again.iter().for_each(|server| sending.read.again(server));
+        sending.shards.await_late(|server| is_alive(server) && !left.is_zero());
+        let awaits_copy = !again.is_empty() || sending.fetches.iter().any(|(_, server)| is_alive(server));
+        let awaits_shards = sending.shards.can_do_with(is_alive);
+        self.step = Step::Waiting;
+        for server in again {
+            self.fetch(server, left.max(context.config.short_patience), context);
+        }
+        if awaits_shards {
+            self.ask_for_shards(context);
+        }
+        awaits_copy || awaits_shards
+    }
+}
