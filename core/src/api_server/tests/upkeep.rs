@@ -9,6 +9,8 @@ mod rebalancing;
 mod redundancy;
 mod scaling;
 mod scheduling;
+mod shards;
+mod shard_audit;
 mod staleness;
 mod stories;
 mod tombstones;

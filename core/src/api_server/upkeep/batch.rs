@@ -17,11 +17,13 @@ use core::time::Duration;
 use super::Task;
 use super::context::UpkeepContext;
 use super::repair::{Next, Progress, Repair};
-use super::repairs::RepairJob;
+use super::repairs::{Kind, RepairJob};
 use crate::address::ServerAddress;
-use crate::api_server::messages::upkeep::CopyOutcome;
+use crate::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome};
 use crate::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::checksum::Checksum;
+use crate::erasure::Holder;
 use crate::id::{Incarnation, OperationId};
 use crate::inventory::CommittedBlob;
 use crate::time::{Instant, earliest};
@@ -30,7 +32,7 @@ use crate::transfer::{RemoveOutcome, TransferFailure};
 /// How long answers wait for those of slower servers.
 const STRAGGLERS: Duration = Duration::from_millis(250);
 
-/// What the repairs of a batch want done. It is empty between two inputs.
+/// What the repairs of a batch want done. It is empty between two inputs. For data servers, shards have their own ids.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Outbox {
     /// Whether the bandwidth allows transfers. This is decided once for all repairs.
@@ -38,11 +40,24 @@ pub(super) struct Outbox {
     pub(super) asked: Vec<(BlobId, RepairStep)>,
     /// Steps whose answers nobody waits for.
     pub(super) told: Vec<(BlobId, RepairStep)>,
+    /// The repairs that wait for the settings of redundancy.
+    pub(super) settings_for: Vec<BlobId>,
     pub(super) questions: BTreeMap<ServerAddress, Vec<CommittedBlob>>,
     /// By source and target.
     pub(super) copies: BTreeMap<(ServerAddress, ServerAddress), Vec<CommittedBlob>>,
+    pub(super) recodes: Vec<Recode>,
     pub(super) verifications: Vec<(ServerAddress, CommittedBlob)>,
     pub(super) removals: BTreeMap<ServerAddress, Vec<BlobId>>,
+}
+
+/// Pieces to make from others. The length and the checksum are those of the whole blob.
+#[derive(Debug, Clone)]
+pub(super) struct Recode {
+    pub(super) blob: CommittedBlob,
+    pub(super) size_bytes: u64,
+    pub(super) checksum: Checksum,
+    pub(super) from: Vec<Holder>,
+    pub(super) to: Vec<Holder>,
 }
 
 /// The answer to a request of a batch. Outcomes are in the order of its blobs.
@@ -51,6 +66,7 @@ pub(super) enum Answer {
     Catalogued(Result<CatalogAnswer, CatalogFailure>),
     Held(Result<Vec<BlobId>, TransferFailure>),
     Copied(Vec<CopyOutcome>),
+    Recoded(RecodeOutcome),
     Verified(Result<bool, TransferFailure>),
     Removed(Vec<RemoveOutcome>),
 }
@@ -59,7 +75,7 @@ pub(super) enum Answer {
 pub(super) struct Ended {
     pub(super) blob: BlobId,
     pub(super) next: Next,
-    /// The size of the blob, if a copy was to move and has.
+    /// The length of the copy or shard that was to move, if it has.
     pub(super) moved_bytes: Option<u64>,
 }
 
@@ -71,8 +87,7 @@ pub(super) struct Batch {
     pub(super) size: usize,
     /// How many of them have failed.
     pub(super) failed: usize,
-    /// Whether this is for rebalancing.
-    pub(super) is_of_moves: bool,
+    pub(super) kind: Kind,
     pub(super) repairs: BTreeMap<BlobId, Repair>,
     sent: BTreeMap<OperationId, Sent>,
     answers: Vec<(Sent, Answer)>,
@@ -89,13 +104,13 @@ struct Sent {
 }
 
 impl Batch {
-    pub(super) fn begin(task: Task, jobs: Vec<RepairJob>, context: &mut UpkeepContext<'_>) -> Self {
+    pub(super) fn begin(task: Task, kind: Kind, jobs: Vec<RepairJob>, context: &mut UpkeepContext<'_>) -> Self {
         let mut batch = Self {
             task,
             began: context.now,
             size: jobs.len(),
             failed: 0,
-            is_of_moves: jobs.iter().all(|job| job.wanted_move.is_some()),
+            kind,
             repairs: jobs.into_iter().map(|job| (job.blob.blob, Repair::begin(job, context))).collect(),
             sent: BTreeMap::new(),
             answers: Vec::new(),
@@ -114,7 +129,7 @@ impl Batch {
     /// A transfer has read this many bytes of each blob that it has failed to copy.
     pub(super) fn transferred(&mut self, id: OperationId, bytes: u64) {
         for blob in self.sent.get(&id).iter().flat_map(|sent| &sent.blobs) {
-            self.repairs.entry(*blob).and_modify(|repair| repair.transferred(bytes));
+            self.repairs.entry(blob.split_shard().0).and_modify(|repair| repair.transferred(bytes));
         }
     }
 
@@ -149,6 +164,10 @@ impl Batch {
             Answer::Catalogued(Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers)))) => {
                 self.step(&blobs, ended, |repair, at| repair.catalogued(Ok(answers[at].clone()), context));
             }
+            Answer::Catalogued(Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)))) => {
+                context.note_settings(settings);
+                self.step(&blobs, ended, |repair, _| repair.settings_read(context));
+            }
             Answer::Catalogued(outcome) => {
                 self.step(&blobs, ended, |repair, _| repair.catalogued(outcome.clone(), context))
             }
@@ -156,11 +175,13 @@ impl Batch {
                 let Some(server) = server else { unreachable!("a completion matches its effect") };
                 let held = outcome.ok().map(BTreeSet::from_iter);
                 let holds = |at: usize| held.as_ref().map(|held| held.contains(&blobs[at]));
-                self.step(&blobs, ended, |repair, at| repair.asked(&server, holds(at), context));
+                let entry = |at: usize| Holder { server: server.clone(), shard: blobs[at].split_shard().1 }.entry();
+                self.step(&blobs, ended, |repair, at| repair.asked(&entry(at), holds(at), context));
             }
             Answer::Copied(outcomes) => {
                 self.step(&blobs, ended, |repair, at| repair.copied(outcomes[at].clone(), context))
             }
+            Answer::Recoded(outcome) => self.step(&blobs, ended, |repair, _| repair.recoded(outcome.clone(), context)),
             Answer::Verified(outcome) => {
                 self.step(&blobs, ended, |repair, _| repair.verified(outcome.clone(), context))
             }
@@ -168,21 +189,21 @@ impl Batch {
         }
     }
 
-    /// Calls `step` with the repair of each of these blobs, and the index of the blob.
+    /// Calls `step` with the repair of each of these blobs or shards, and its index.
     fn step(&mut self, blobs: &[BlobId], ended: &mut Vec<Ended>, mut step: impl FnMut(&mut Repair, usize) -> Progress) {
-        for (at, blob) in blobs.iter().enumerate() {
-            if let Some(repair) = self.repairs.get_mut(blob)
+        for (at, blob) in blobs.iter().map(|stored| stored.split_shard().0).enumerate() {
+            if let Some(repair) = self.repairs.get_mut(&blob)
                 && let Progress::Over(next) = step(repair, at)
             {
                 self.failed += usize::from(next == Next::TryAgain);
-                ended.push(Ended { blob: *blob, next, moved_bytes: repair.moved_bytes() });
-                self.repairs.remove(blob);
+                ended.push(Ended { blob, next, moved_bytes: repair.moved_bytes() });
+                self.repairs.remove(&blob);
             }
         }
     }
 
     fn send(&mut self, context: &mut UpkeepContext<'_>) {
-        let Outbox { may_transfer: _, asked, told, questions, copies, verifications, removals } =
+        let Outbox { may_transfer: _, asked, told, settings_for, questions, copies, recodes, verifications, removals } =
             take(&mut context.state.outbox);
         let (task, by) = (self.task, context.ids.incarnation());
         let ids = |blobs: &[CommittedBlob]| blobs.iter().map(|blob| blob.blob).collect();
@@ -193,11 +214,17 @@ impl Batch {
         if !asked.is_empty() {
             sent(asked.iter().map(|(blob, _)| *blob).collect(), None, context.ask_catalog(task, request_of(asked, by)));
         }
+        if !settings_for.is_empty() {
+            sent(settings_for, None, context.ask_catalog(task, CatalogRequest::Upkeep(UpkeepRequest::Redundancy)));
+        }
         for (server, blobs) in questions {
             sent(ids(&blobs), Some(server.clone()), context.ask_held(task, server, blobs));
         }
         for ((from, to), blobs) in copies {
             sent(ids(&blobs), None, context.copy(task, blobs, from, to));
+        }
+        for recode in recodes {
+            sent(ids(&[recode.blob]), None, context.recode(task, recode));
         }
         for (server, blob) in verifications {
             sent(ids(&[blob]), None, context.verify(task, blob, server));

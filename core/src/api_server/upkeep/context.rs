@@ -8,7 +8,7 @@ use super::Task;
 use super::absence::Absences;
 use super::agreement::{Agreement, Word};
 use super::backoff::Backoff;
-use super::batch::Outbox;
+use super::batch::{Outbox, Recode};
 use super::leases::Leases;
 use super::pace::Pace;
 use super::report::UpkeepCounters;
@@ -16,6 +16,7 @@ use super::sickness::SickServers;
 use super::staleness::LastCommits;
 use super::throttle::{Priority, Throttle};
 use crate::address::ServerAddress;
+use crate::api_server::known_settings::KnownSettings;
 use crate::api_server::messages::ApiEffect;
 use crate::api_server::messages::upkeep::UpkeepEffect;
 use crate::api_server::messages::versions::{VersionEffect, VersionOperation};
@@ -52,10 +53,13 @@ pub(in crate::api_server) struct UpkeepState {
     /// The API servers whose versions an audit has found in the catalog. In a catalog that was rebuilt from some of the
     /// data servers, they are not registered.
     pub(super) uploaders: BTreeSet<Incarnation>,
+    /// The codes of the shards that sweeps have met. A catalog that was set back may know nothing of them.
+    pub(super) stored_codes: BTreeSet<crate::erasure::Code>,
     /// Servers that are no members and were not forgotten, and on which the catalog lists copies.
     pub(in crate::api_server) absent_holders: BTreeSet<ServerAddress>,
     /// How many versions were written with fewer copies than usual.
     pub(in crate::api_server) short_writes: u64,
+    pub(in crate::api_server) settings: KnownSettings,
     pub(super) pace: Pace,
     pub(super) throttle: Throttle,
     pub(super) leases: Leases,
@@ -158,6 +162,17 @@ impl<'a> UpkeepContext<'a> {
         copy
     }
 
+    /// Starts making copies or shards from others.
+    pub(super) fn recode(
+        &mut self,
+        task: Task,
+        Recode { blob, size_bytes, checksum, from, to }: Recode,
+    ) -> OperationId {
+        let (recode, patience) = (self.await_for(task), self.config.long_patience);
+        self.effects.push(UpkeepEffect::Recode { recode, blob, size_bytes, checksum, from, to, patience }.into());
+        recode
+    }
+
     /// Starts reading a whole copy to verify it.
     pub(super) fn verify(&mut self, task: Task, blob: CommittedBlob, server: ServerAddress) -> OperationId {
         let (verify, patience) = (self.await_for(task), self.config.long_patience);
@@ -216,6 +231,11 @@ impl<'a> UpkeepContext<'a> {
     pub(super) fn live(&self, server: &ServerAddress) -> Option<&'a Member> {
         let member = self.membership.member(server)?;
         (!member.is_of_the_seed() && !self.state.sick.has_given_up(server)).then_some(member)
+    }
+
+    /// Whether the copies and shards on this server count: it is live, and is not being drained.
+    pub(super) fn stays(&self, server: &ServerAddress) -> bool {
+        self.live(server).is_some_and(|member| !member.is_draining())
     }
 
     /// Whether to ask this server. A sick one is not asked, because all others would have to wait for it.

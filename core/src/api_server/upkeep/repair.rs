@@ -7,7 +7,9 @@
 //! | claiming  | the claim is refused              | over                           |
 //! | asking    | all servers have answered         | noting                         |
 //! | noting    | the catalog has updated its notes | depends on the need, see below |
-//! | pacing    | its turn for bandwidth has come   | copying or verifying           |
+//! | reading   | the catalog has told the settings | depends on the need            |
+//! | pacing    | its turn for bandwidth has come   | copying, recoding or verifying |
+//! | recoding  | the pieces were made, or it fails | noting                         |
 //! | copying   | the copy was made, or failed      | noting                         |
 //! | verifying | the copy was read, or failed      | noting                         |
 //! | retiring  | the catalog has retired the copy  | removing                       |
@@ -19,6 +21,12 @@
 //! The next state depends on what the blob needs ([`Need`]): copy → pacing; retire → retiring; remove → removing. If
 //! none of the asked servers holds the blob → asking all other servers, once. Otherwise the repair is over. The catalog
 //! records what is known about the holders before any decision is based on it.
+//!
+//! A blob that has shards, or is to get some, follows a [`plan`](super::plan) through the same states. Each of its holders is an
+//! [entry](Holder::entry) here, which is taken apart where a data server is addressed.
+//!
+//! Another API server may follow newer settings. So they are read again before a sound copy or shard is retired, and before
+//! any work on shards: → reading.
 //!
 //! A blob whose copies are closer together than they need to be gets one more copy. Then the worst placed one is
 //! superfluous. Rebalancing works in the same way, but names both servers.
@@ -35,22 +43,31 @@
 //! copy is retired and removed like a superfluous one. Otherwise the server could forget about the damage at a restart,
 //! and the copy would count again.
 
+mod judge;
 mod known;
+mod movable;
 mod places;
+mod planned;
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+pub(super) use self::judge::{has_shards, is_planned, judge, wanted_for};
 use self::known::{Known, News};
-pub(super) use self::places::is_spare;
-use self::places::{better_place, places};
+pub(super) use self::movable::movable;
+use self::places::{better_place, is_spare, places};
+use super::batch::Recode;
 use super::context::UpkeepContext;
 use super::need::{BlobCopies, Need};
+use super::plan::Evidence;
 use super::repairs::RepairJob;
 use crate::address::ServerAddress;
 use crate::api_server::messages::upkeep::CopyOutcome;
 use crate::catalog::upkeep::RepairStep;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure};
+use crate::copies::Copies;
+use crate::erasure::{Code, Holder, Shard};
+use crate::inventory::CommittedBlob;
 use crate::placement::balance::Move;
 use crate::time::Instant;
 use crate::transfer::{RemoveOutcome, TransferFailure};
@@ -63,14 +80,22 @@ pub(super) struct Repair {
     /// When to renew the claim, if it is still needed then.
     renew_at: Instant,
     known: Known,
+    evidence: Evidence,
     has_asked_everybody: bool,
+    /// Whether the settings were read since the last claim or retirement.
+    has_read_settings: bool,
     /// Whether a copy or verification was attempted since the servers were last asked.
     is_stale: bool,
     failures: usize,
+    transfers: usize,
+    /// Whether a copy or a shard was made.
+    has_stored: bool,
+    /// The bandwidth that the current transfer was given.
+    reserved_bytes: u64,
     /// How many bytes the current transfer has read, if the driver reported it.
     transferred_bytes: Option<u64>,
-    /// Whether the copy that was to move has left its server.
-    has_moved: bool,
+    /// The length of the copy or shard that was to move, once it has left its server.
+    moved_bytes: Option<u64>,
 }
 
 #[derive(Debug, Clone)]
@@ -79,7 +104,9 @@ enum Step {
     Asking { asked: BTreeSet<ServerAddress> },
     Noting,
     Pacing { transfer: Transfer },
-    Copying { from: ServerAddress, to: ServerAddress },
+    ReadingSettings,
+    Copying { from: Holder, to: Holder },
+    Recoding { from: Vec<Holder>, to: Vec<Holder> },
     Verifying { server: ServerAddress },
     Retiring { server: ServerAddress },
     Removing { server: ServerAddress },
@@ -89,8 +116,12 @@ enum Step {
 #[derive(Debug, Clone)]
 enum Transfer {
     Copy {
-        from: ServerAddress,
-        to: ServerAddress,
+        from: Holder,
+        to: Holder,
+    },
+    Recode {
+        from: Vec<Holder>,
+        to: Vec<Holder>,
     },
     /// Read the copy on this server completely to check that it is undamaged.
     Verify {
@@ -128,22 +159,27 @@ impl Repair {
             step: Step::Claiming,
             renew_at: context.now,
             known: Known::default(),
+            evidence: Evidence::default(),
             has_asked_everybody: false,
+            has_read_settings: false,
             is_stale: false,
             failures: 0,
+            transfers: 0,
+            has_stored: false,
+            reserved_bytes: 0,
             transferred_bytes: None,
-            has_moved: false,
+            moved_bytes: None,
         };
         repair.claim(context);
         repair
     }
 
-    /// The size of the blob, if a copy was to move and has.
-    pub(super) fn moved_bytes(&self) -> Option<u64> {
-        self.has_moved.then_some(self.what.size_bytes)
+    /// The length of the copy or shard that was to move, if it has.
+    pub(super) const fn moved_bytes(&self) -> Option<u64> {
+        self.moved_bytes
     }
 
-    /// The size of the blob, as far as it is known.
+    /// About how many bytes the repair writes.
     pub(super) const fn size_bytes(&self) -> u64 {
         self.what.size_bytes
     }
@@ -156,8 +192,15 @@ impl Repair {
     /// When to wake the repair to renew its claim.
     pub(super) const fn renew_at(&self) -> Option<Instant> {
         match &self.step {
-            Step::Pacing { .. } | Step::Copying { .. } | Step::Verifying { .. } => Some(self.renew_at),
-            Step::Claiming | Step::Asking { .. } | Step::Noting | Step::Retiring { .. } | Step::Removing { .. } => None,
+            Step::Pacing { .. } | Step::Copying { .. } | Step::Recoding { .. } | Step::Verifying { .. } => {
+                Some(self.renew_at)
+            }
+            Step::Claiming
+            | Step::ReadingSettings
+            | Step::Asking { .. }
+            | Step::Noting
+            | Step::Retiring { .. }
+            | Step::Removing { .. } => None,
         }
     }
 
@@ -172,17 +215,38 @@ impl Repair {
         if !context.state.outbox.may_transfer {
             return Progress::GoesOn;
         }
-        let (blob, size_bytes) = (self.what.blob, self.what.size_bytes);
+        let (blob, size_bytes) = (self.what.blob, self.what.blob_bytes);
         let transfer = transfer.clone();
-        if matches!(&transfer, Transfer::Copy { to, .. } if !context.takes(to, size_bytes)) {
+        let targets = match &transfer {
+            Transfer::Copy { to, .. } => core::slice::from_ref(to),
+            Transfer::Recode { to, .. } => to,
+            Transfer::Verify { .. } => &[],
+        };
+        if targets.iter().any(|to| !context.takes(&to.server, self.bytes_of(to))) {
             return self.go_on(context);
         }
-        context.state.pace.reserve(context.now, size_bytes);
+        // The rate is one of written bytes, and covers the check of what was written. Other reads must not be free.
+        let is_only_read = targets.is_empty() && !(self.what.is_planned && self.has_stored);
+        self.reserved_bytes = if is_only_read { size_bytes } else { targets.iter().map(|to| self.bytes_of(to)).sum() };
+        context.state.pace.reserve(context.now, self.reserved_bytes);
         self.transferred_bytes = None;
+        self.transfers += 1;
         self.step = match transfer {
             Transfer::Copy { from, to } => {
-                context.state.outbox.copies.entry((from.clone(), to.clone())).or_default().push(blob);
+                let servers = (from.server.clone(), to.server.clone());
+                context.state.outbox.copies.entry(servers).or_default().push(self.stored_as(&from));
                 Step::Copying { from, to }
+            }
+            Transfer::Recode { from, to } => {
+                let Some(checksum) = self.what.checksum else { return self.ends(DONE, context) };
+                context.state.outbox.recodes.push(Recode {
+                    blob,
+                    size_bytes,
+                    checksum,
+                    from: from.clone(),
+                    to: to.clone(),
+                });
+                Step::Recoding { from, to }
             }
             Transfer::Verify { server } => {
                 context.state.outbox.verifications.push((server.clone(), blob));
@@ -205,8 +269,10 @@ impl Repair {
     ) -> Progress {
         match (&self.step, outcome) {
             (Step::Claiming, Ok(CatalogAnswer::Claimed(Some(copies)))) => {
-                self.known.are_noted(copies, |server| context.live(server).is_some());
-                let asked = self.known.worth_asking().into_iter().filter(|server| context.is_asked(server)).collect();
+                self.what.is_planned |= has_shards(copies.holders.iter().chain(&copies.retired));
+                self.known.are_noted(copies, |entry| context.live(&Holder::of(entry).server).is_some());
+                let mut asked = self.known.worth_asking();
+                asked.retain(|entry| context.is_asked(&Holder::of(entry).server));
                 self.ask(asked, context)
             }
             (Step::Claiming, Ok(CatalogAnswer::Claimed(None))) => Progress::Over(Next::SeeWhetherOthersDid),
@@ -222,6 +288,8 @@ impl Repair {
                 Step::Claiming
                 | Step::Asking { .. }
                 | Step::Noting
+                | Step::ReadingSettings
+                | Step::Recoding { .. }
                 | Step::Pacing { .. }
                 | Step::Copying { .. }
                 | Step::Verifying { .. }
@@ -230,6 +298,12 @@ impl Repair {
                 Ok(_),
             ) => unreachable!("the answer of the catalog fits the request"),
         }
+    }
+
+    /// The context has the settings that the catalog has just told.
+    pub(super) fn settings_read(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
+        self.has_read_settings = true;
+        self.go_on(context)
     }
 
     /// A data server has reported whether it holds the blob. `None`: it has failed to.
@@ -253,31 +327,44 @@ impl Repair {
         self.is_stale = true;
         match outcome {
             CopyOutcome::Copied => {
-                context.state.counters.copies_made += 1;
-                context.state.counters.bytes_copied += self.what.size_bytes;
-                context.state.backoff.stored(&to);
-                self.known.is_sound(to);
+                self.stored(&to, context);
+                if self.what.is_planned {
+                    self.evidence.copied(from, to);
+                }
             }
             CopyOutcome::SourceMissing => {
-                self.known.has_no_sound_one(from);
+                self.evidence.forget(&from);
+                self.known.has_no_sound_one(from.entry());
                 self.fails(context);
             }
-            CopyOutcome::SourceFailed(failure) => {
-                if failure == TransferFailure::TimedOut {
-                    context.state.backoff.timed_out(context.now, &from);
-                }
-                self.known.cannot_be_read(from);
-                self.fails(context);
-            }
-            CopyOutcome::TargetFailed(failure) => {
-                if failure == TransferFailure::TimedOut {
-                    context.state.backoff.timed_out(context.now, &to);
-                }
-                self.known.refuses(to);
-                self.fails(context);
-            }
+            CopyOutcome::SourceFailed(failure) => self.source_fails(&from, &failure, context),
+            CopyOutcome::TargetFailed(failure) => self.target_fails(to.server, &failure, context),
         }
         self.note(context)
+    }
+
+    fn stored(&mut self, holder: &Holder, context: &mut UpkeepContext<'_>) {
+        context.state.counters.copies_made += 1;
+        context.state.counters.bytes_copied += self.bytes_of(holder);
+        context.state.backoff.stored(&holder.server);
+        self.known.is_sound(holder.entry());
+        self.has_stored = true;
+    }
+
+    fn source_fails(&mut self, holder: &Holder, failure: &TransferFailure, context: &mut UpkeepContext<'_>) {
+        if *failure == TransferFailure::TimedOut {
+            context.state.backoff.timed_out(context.now, &holder.server);
+        }
+        self.known.cannot_be_read(holder.entry());
+        self.fails(context);
+    }
+
+    fn target_fails(&mut self, server: ServerAddress, failure: &TransferFailure, context: &mut UpkeepContext<'_>) {
+        if *failure == TransferFailure::TimedOut {
+            context.state.backoff.timed_out(context.now, &server);
+        }
+        self.known.refuses(server);
+        self.fails(context);
     }
 
     /// Reading the copy that will remain has ended.
@@ -310,7 +397,11 @@ impl Repair {
         match outcome {
             RemoveOutcome::Removed | RemoveOutcome::NotHeld => {
                 context.state.counters.copies_retired += u64::from(self.known.retired().contains(&server));
-                self.has_moved |= self.what.wanted_move.take_if(|wanted| wanted.from == server).is_some();
+                let holder = Holder::of(&server);
+                if self.what.wanted_move.take_if(|wanted| wanted.from == holder.server).is_some() {
+                    self.moved_bytes = Some(self.bytes_of(&holder));
+                }
+                self.evidence.forget(&holder);
                 self.known.is_removed(server);
                 self.note(context)
             }
@@ -322,7 +413,13 @@ impl Repair {
         self.what.blob.blob
     }
 
+    /// The blob as the server of this holder knows it.
+    fn stored_as(&self, holder: &Holder) -> CommittedBlob {
+        CommittedBlob { blob: holder.stored_id(self.blob()), ..self.what.blob }
+    }
+
     fn claim(&mut self, context: &mut UpkeepContext<'_>) {
+        (self.is_stale, self.has_read_settings) = (false, false);
         let claim = self.next_claim(context);
         context.state.outbox.asked.push(claim);
         self.step = Step::Claiming;
@@ -342,13 +439,14 @@ impl Repair {
 
     /// Returns the bandwidth that a failed transfer has not used.
     fn give_back(&self, context: &mut UpkeepContext<'_>) {
-        let used_bytes = self.transferred_bytes.unwrap_or(self.what.size_bytes);
-        context.state.pace.give_back(self.what.size_bytes.saturating_sub(used_bytes));
+        let used_bytes = self.transferred_bytes.unwrap_or(self.reserved_bytes);
+        context.state.pace.give_back(self.reserved_bytes.saturating_sub(used_bytes));
     }
 
     fn ask(&mut self, asked: BTreeSet<ServerAddress>, context: &mut UpkeepContext<'_>) -> Progress {
-        for server in &asked {
-            context.state.outbox.questions.entry(server.clone()).or_default().push(self.what.blob);
+        for holder in asked.iter().map(Holder::of) {
+            let stored = self.stored_as(&holder);
+            context.state.outbox.questions.entry(holder.server).or_default().push(stored);
         }
         if asked.is_empty() {
             return self.go_on(context);
@@ -359,7 +457,7 @@ impl Repair {
 
     /// Updates the list of holders in the catalog.
     fn note(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
-        self.known.leave_out(|server| context.is_lost(server));
+        self.known.leave_out(|entry| context.is_lost(&Holder::of(entry).server));
         let Some(News { held, gone }) = self.known.take_news() else { return self.go_on(context) };
         context.state.outbox.asked.push((self.blob(), RepairStep::Note { held, gone }));
         self.step = Step::Noting;
@@ -367,28 +465,47 @@ impl Repair {
     }
 
     fn go_on(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
+        let wanted = self.what.wanted(context);
+        self.what.is_planned |= wanted.code.is_some();
+        if self.what.is_planned { self.follow_plan(wanted, context) } else { self.follow_need(wanted.copies, context) }
+    }
+
+    /// Brings up to date what the next step rests on. `None` if that step may be taken.
+    fn refresh(&mut self, retires: bool, context: &mut UpkeepContext<'_>) -> Option<Progress> {
+        if self.is_stale {
+            self.claim(context);
+        } else if !self.has_read_settings && (retires || self.what.is_planned || !context.knows_settings()) {
+            context.state.outbox.settings_for.push(self.blob());
+            self.step = Step::ReadingSettings;
+        } else {
+            return (retires && !context.knows_settings()).then(|| self.ends(AGAIN, context));
+        }
+        Some(Progress::GoesOn)
+    }
+
+    fn follow_need(&mut self, wanted: Copies, context: &mut UpkeepContext<'_>) -> Progress {
         let awaited: BTreeSet<_> = self.known.silent().filter(|server| context.awaits(server)).cloned().collect();
         let refused = self.known.refused().iter().chain(context.state.backoff.avoided(context.now)).cloned().collect();
         let copies = BlobCopies {
-            copies: context.config.copies,
+            copies: wanted,
             held: self.known.held(),
             awaited: &awaited,
             retired: self.known.retired(),
             refused: &refused,
-            ranked: places(self.blob(), self.what.size_bytes, &self.known, &awaited, &refused, context),
+            ranked: places(self.blob(), self.what.blob_bytes, wanted.most(), &self.known, &awaited, &refused, context),
         };
         let membership = context.membership;
         let mut need = copies.need_on(&|server| membership.hardware_of(server));
         if need == Need::Nothing
-            && let Some(to) = better_place(self.blob(), self.what.size_bytes, &self.known, &refused, context)
+            && let Some(to) = better_place(self.blob(), self.what.blob_bytes, &self.known, &refused, context)
         {
             need = Need::Copy { from: self.known.held().iter().cloned().collect(), to };
         }
-        let need = self.need_of_move(&need, &refused, context).unwrap_or(need);
-        if self.is_stale && self.is_to_do(&need) {
-            self.is_stale = false;
-            self.claim(context);
-            return Progress::GoesOn;
+        let need = self.need_of_move(&need, wanted.most(), &refused, context).unwrap_or(need);
+        if self.is_to_do(&need)
+            && let Some(progress) = self.refresh(matches!(need, Need::Retire { .. }), context)
+        {
+            return progress;
         }
         match need {
             Need::Nothing => match self.known.spoilt().first().cloned() {
@@ -401,8 +518,8 @@ impl Repair {
             Need::Patience | Need::Lost => self.ends(DONE, context),
             Need::Room => self.ends(AGAIN, context),
             Need::Copy { .. } if self.failures >= context.config.max_attempts => self.ends(AGAIN, context),
-            Need::Copy { from, to } => match context.best_of(from) {
-                Some(from) => self.wait_for_turn(Transfer::Copy { from, to }, context),
+            Need::Copy { from, to } => match context.best_of(from).map(Holder::of_copy) {
+                Some(from) => self.wait_for_turn(Transfer::Copy { from, to: Holder::of_copy(to) }, context),
                 None => self.ends(AGAIN, context),
             },
             Need::Retire { server, keep } => self.retire(server, keep, context),
@@ -417,6 +534,7 @@ impl Repair {
     fn need_of_move(
         &self,
         need: &Need,
+        copies: usize,
         refused: &BTreeSet<ServerAddress>,
         context: &UpkeepContext<'_>,
     ) -> Option<Need> {
@@ -424,12 +542,12 @@ impl Repair {
         let Move { from, to } = self.what.wanted_move.as_ref().filter(|wanted| held.contains(&wanted.from))?;
         if held.contains(to) {
             let keep = held.iter().filter(|holder| *holder != from).cloned().collect();
-            let fits = matches!(need, Need::Retire { .. }) && is_spare(from, held, context);
+            let fits = matches!(need, Need::Retire { .. }) && is_spare(from, held, copies, context);
             return fits.then(|| Need::Retire { server: from.clone(), keep });
         }
         let is_silent = self.known.silent().any(|silent| silent == to);
-        let takes = !is_silent && !refused.contains(to) && context.takes(to, self.what.size_bytes);
-        let fits = *need == Need::Nothing && takes && is_spare(from, held.iter().chain([to]), context);
+        let takes = !is_silent && !refused.contains(to) && context.takes(to, self.what.blob_bytes);
+        let fits = *need == Need::Nothing && takes && is_spare(from, held.iter().chain([to]), copies, context);
         fits.then(|| Need::Copy { from: [from.clone()].into(), to: to.clone() })
     }
 
@@ -446,8 +564,12 @@ impl Repair {
         self.has_asked_everybody = true;
         // This includes sick servers, because one of them may have the last copy.
         let others = context.membership.members().filter(|(_, member)| !member.is_of_the_seed());
-        let others = others.map(|(server, _)| server).filter(|server| !self.known.has_answered(server));
-        self.ask(others.cloned().collect(), context)
+        let listed = self.known.worth_asking().into_iter().filter_map(|entry| Holder::of(&entry).shard);
+        let codes: BTreeSet<_> = listed.map(Shard::code).chain(self.what.wanted(context).code).collect();
+        let pieces: Vec<_> = codes.into_iter().flat_map(Code::shards).map(Some).chain([None]).collect();
+        let entries =
+            others.flat_map(|(server, _)| pieces.iter().map(|&shard| Holder { server: server.clone(), shard }.entry()));
+        self.ask(entries.filter(|entry| !self.known.has_answered(entry)).collect(), context)
     }
 
     fn wait_for_turn(&mut self, transfer: Transfer, context: &mut UpkeepContext<'_>) -> Progress {
@@ -459,13 +581,25 @@ impl Repair {
         if let Some(server) = self.known.unread_last_one(&keep) {
             return self.wait_for_turn(Transfer::Verify { server }, context);
         }
+        self.ask_to_retire(server, keep, context)
+    }
+
+    fn ask_to_retire(
+        &mut self,
+        server: ServerAddress,
+        keep: Vec<ServerAddress>,
+        context: &mut UpkeepContext<'_>,
+    ) -> Progress {
+        self.has_read_settings = false;
         context.state.outbox.asked.push((self.blob(), RepairStep::Retire { server: server.clone(), keep }));
         self.step = Step::Retiring { server };
         Progress::GoesOn
     }
 
     fn remove(&mut self, server: ServerAddress, context: &mut UpkeepContext<'_>) -> Progress {
-        context.state.outbox.removals.entry(server.clone()).or_default().push(self.blob());
+        let holder = Holder::of(&server);
+        let stored = holder.stored_id(self.blob());
+        context.state.outbox.removals.entry(holder.server).or_default().push(stored);
         self.step = Step::Removing { server };
         Progress::GoesOn
     }

@@ -1,10 +1,11 @@
-//! The queue of blobs to repair, ordered by urgency: blobs with the fewest undamaged copies come first.
+//! The queue of blobs to repair, ordered by urgency: blobs with the fewest undamaged copies come first. A coded blob counts
+//! as one copy, and one more for each spare shard.
 //!
 //! The queue has a fixed capacity. Half of it is reserved for blobs with only one copy left, so that these still fit
 //! when an audit finds very many others. The audit comes back for blobs that did not fit.
 //!
-//! The moves of rebalancing have a queue of their own, which is served while nothing is to be repaired. They wait for
-//! bandwidth in that queue, where they delay no repair and can still be dropped.
+//! Conversions and the moves of rebalancing each have a queue of their own. These take turns while nothing is to be repaired.
+//! Their jobs wait for bandwidth in the queue, where they delay no repair and can still be dropped.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -13,10 +14,12 @@ use core::time::Duration;
 use super::Task;
 use super::batch::{Batch, Ended};
 use super::context::{UpkeepContext, UpkeepState};
-use super::repair::Repair;
+use super::repair::{Repair, has_shards};
 use super::throttle::Priority;
-use crate::catalog::{BlobId, HeldBlob, State, VersionRecord};
+use crate::catalog::{BlobId, HeldBlob, ObjectPath, Properties, State, VersionRecord};
+use crate::checksum::Checksum;
 use crate::config::UpkeepConfig;
+use crate::erasure::Wanted;
 use crate::inventory::CommittedBlob;
 use crate::inventory::bundle::{MAX_BLOB_BYTES, MAX_BUNDLE_BYTES};
 use crate::placement::balance::Move;
@@ -29,18 +32,37 @@ const BURSTS_PER_SECOND: u64 = 10;
 /// If a batch of this size fails as a whole, there may be millions more that cannot be repaired, so the next one waits.
 const FUTILE_SIZE: usize = 50;
 const FUTILE_PAUSE: Duration = Duration::from_millis(500);
-/// Moves begin this long before there is bandwidth for them, to claim their blobs and ask the holders.
-const MOVE_LEAD: Duration = Duration::from_secs(1);
+/// Moves and conversions begin this long before there is bandwidth for them, to claim their blobs and ask the holders.
+const UNHURRIED_LEAD: Duration = Duration::from_secs(1);
 
 /// A blob that may lack copies.
 #[derive(Debug, Clone)]
 pub(super) struct RepairJob {
     pub(super) blob: CommittedBlob,
+    /// About how many bytes will be written.
     pub(super) size_bytes: u64,
-    /// How many servers have confirmed that they hold it.
+    /// The length of the whole blob.
+    pub(super) blob_bytes: u64,
+    /// `None` for a tombstone.
+    pub(super) checksum: Option<Checksum>,
+    /// The path and the properties say which setting applies.
+    path: ObjectPath,
+    properties: Properties,
+    /// How many copies the confirmed pieces are worth.
     pub(super) copies: usize,
+    /// Whether the blob has shards, or is to get some.
+    pub(super) is_planned: bool,
+    is_conversion: bool,
     /// What rebalancing wants, if the blob needs nothing else.
     pub(super) wanted_move: Option<Move>,
+}
+
+/// What a batch is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Kind {
+    Repairs,
+    Conversions,
+    Moves,
 }
 
 /// The running repairs, and the blobs waiting for repair.
@@ -51,8 +73,10 @@ pub(super) struct Repairs {
     /// No batch begins before this time.
     resting_until: Instant,
     moves: BTreeMap<BlobId, RepairJob>,
-    /// Until when the running moves need the bandwidth. The pace learns that only when they copy.
-    moves_until: Instant,
+    conversions: BTreeMap<BlobId, RepairJob>,
+    is_turn_of_moves: bool,
+    /// Until when the running moves and conversions need the bandwidth. The pace learns that only when they copy.
+    unhurried_until: Instant,
     waiting: BTreeMap<Turn, RepairJob>,
     /// The position of each waiting blob in the queue.
     turns: BTreeMap<BlobId, Turn>,
@@ -83,7 +107,51 @@ enum Urgency {
 
 impl RepairJob {
     pub(super) fn of(held: &HeldBlob, copies: usize) -> Self {
-        Self { blob: committed(&held.record), size_bytes: size_of(held), copies, wanted_move: None }
+        let (checksum, properties) = match &held.record.state {
+            State::Object(stored) => (Some(stored.blob_checksum()), stored.metadata.properties().clone()),
+            State::Tombstone => (None, Properties::default()),
+        };
+        let blob_bytes = size_of(held);
+        Self {
+            blob: committed(&held.record),
+            size_bytes: blob_bytes,
+            blob_bytes,
+            checksum,
+            path: held.path.clone(),
+            properties,
+            copies,
+            is_planned: has_shards(&held.holders),
+            is_conversion: false,
+            wanted_move: None,
+        }
+    }
+
+    /// The job follows a plan, which writes about this many bytes.
+    pub(super) fn planned(self, size_bytes: u64) -> Self {
+        Self { size_bytes, is_planned: true, ..self }
+    }
+
+    /// The blob has lost nothing, and only differs from its setting.
+    pub(super) fn unhurried(self) -> Self {
+        Self { is_conversion: true, ..self }
+    }
+
+    pub(super) fn with_move(self, wanted: Move) -> Self {
+        Self { wanted_move: Some(wanted), ..self }
+    }
+
+    pub(super) const fn is_conversion(&self) -> bool {
+        self.is_conversion
+    }
+
+    /// The form that the settings want now.
+    pub(super) fn wanted(&self, context: &UpkeepContext<'_>) -> Wanted {
+        context.wanted(&self.path, &self.properties, Some(self.blob_bytes))
+    }
+
+    /// Whether it can share a batch. Each recoding needs buffers of its own.
+    const fn is_small(&self) -> bool {
+        !self.is_planned && self.size_bytes <= MAX_BLOB_BYTES
     }
 
     const fn urgency(&self) -> Urgency {
@@ -116,7 +184,7 @@ impl Repairs {
     fn running(&self, of_moves: bool) -> impl Iterator<Item = &Repair> {
         self.batches
             .values()
-            .filter(move |batch| batch.is_of_moves == of_moves)
+            .filter(move |batch| (batch.kind == Kind::Moves) == of_moves)
             .flat_map(|batch| batch.repairs.values())
     }
 
@@ -127,6 +195,11 @@ impl Repairs {
     /// Whether anything is being repaired or moved.
     pub(super) fn is_working(&self) -> bool {
         !self.batches.is_empty()
+    }
+
+    /// Whether a job waits or runs that is neither a conversion nor a move.
+    pub(super) fn has_repairs(&self) -> bool {
+        !self.waiting.is_empty() || self.batches.values().any(|batch| batch.kind == Kind::Repairs)
     }
 
     pub(super) fn has_moves(&self) -> bool {
@@ -143,8 +216,9 @@ impl Repairs {
 
     /// Adds a move, unless its blob is being repaired or waits for that.
     pub(super) fn add_move(&mut self, job: RepairJob) {
-        if !self.is_running(job.blob.blob) && !self.turns.contains_key(&job.blob.blob) {
-            self.moves.insert(job.blob.blob, job);
+        let blob = job.blob.blob;
+        if !self.is_running(blob) && !self.turns.contains_key(&blob) && !self.conversions.contains_key(&blob) {
+            self.moves.insert(blob, job);
         }
     }
 
@@ -152,17 +226,22 @@ impl Repairs {
         self.moves.clear();
     }
 
+    /// How many repairs and conversions wait.
     pub(super) fn waiting(&self) -> usize {
+        self.waiting.len() + self.conversions.len()
+    }
+
+    pub(super) fn waiting_repairs(&self) -> usize {
         self.waiting.len()
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.running(false).next().is_none() && self.waiting.is_empty()
+        self.running(false).next().is_none() && self.waiting() == 0
     }
 
     /// How many bytes have yet to be copied, as far as is known.
     pub(super) fn bytes_to_copy(&self) -> u64 {
-        let waiting = self.waiting.values().map(|job| job.size_bytes);
+        let waiting = self.waiting.values().chain(self.conversions.values()).map(|job| job.size_bytes);
         waiting.chain(self.running(false).map(Repair::size_bytes)).sum()
     }
 
@@ -178,6 +257,11 @@ impl Repairs {
 
     /// Whether the queue has room for a large part of what an audit may find.
     pub(super) fn have_room(&self, config: &UpkeepConfig) -> bool {
+        self.has_room_for_repairs(config) && self.conversions.len() <= most_of(Urgency::NoCopy, config) / 2
+    }
+
+    /// The same, however many conversions wait.
+    pub(super) fn has_room_for_repairs(&self, config: &UpkeepConfig) -> bool {
         self.waiting.len() <= most_of(Urgency::NoCopy, config) / 2
     }
 
@@ -187,6 +271,9 @@ impl Repairs {
         if self.is_running(blob) {
             return true;
         }
+        if job.is_conversion {
+            return self.turns.contains_key(&blob) || self.add_conversion(job, config);
+        }
         match self.turns.get(&blob) {
             Some((known, _)) if *known <= urgency => return true,
             Some(turn) => _ = self.waiting.remove(turn),
@@ -194,50 +281,68 @@ impl Repairs {
             None => {}
         }
         self.moves.remove(&blob);
+        self.conversions.remove(&blob);
         self.added += 1;
         self.turns.insert(blob, (urgency, self.added));
         self.waiting.insert((urgency, self.added), job);
         true
     }
 
+    fn add_conversion(&mut self, job: RepairJob, config: &UpkeepConfig) -> bool {
+        let blob = job.blob.blob;
+        let fits = self.conversions.len() < most_of(Urgency::NoCopy, config) || self.conversions.contains_key(&blob);
+        if fits {
+            self.moves.remove(&blob);
+            self.conversions.insert(blob, job);
+        }
+        fits
+    }
+
     pub(super) fn batch(&mut self, id: BatchId) -> Option<&mut Batch> {
         self.batches.get_mut(&id)
     }
 
-    /// When the next batch may begin. Moves leave one place free, if there are several, so that a repair need not wait for
-    /// large ones.
+    /// When the next batch may begin. Moves and conversions leave one place free, if there are several, so that a repair
+    /// need not wait for large ones.
     fn begins_at(&self, state: &UpkeepState) -> Option<Instant> {
         let most = state.config.max_repairs;
         if !self.waiting.is_empty() {
             return (self.batches.len() < most).then_some(self.resting_until);
         }
-        if self.moves.is_empty() || !self.is_idle() || self.batches.len() >= (most - 1).max(1) {
+        if (self.moves.is_empty() && self.conversions.is_empty())
+            || self.has_repairs()
+            || self.batches.len() >= (most - 1).max(1)
+        {
             return None;
         }
-        let free_after = self.moves_until.max(state.pace.free_at()) - Instant::START;
-        Some(self.resting_until.max(Instant::START + free_after.saturating_sub(MOVE_LEAD)))
+        let free_after = self.unhurried_until.max(state.pace.free_at()) - Instant::START;
+        Some(self.resting_until.max(Instant::START + free_after.saturating_sub(UNHURRIED_LEAD)))
     }
 
     /// Starts the most urgent repairs, up to the limit for parallel ones.
     pub(super) fn begin(&mut self, context: &mut UpkeepContext<'_>) {
         while self.begins_at(context.state).is_some_and(|at| at <= context.now) {
             let config = &context.state.config;
-            let jobs = if self.waiting.is_empty() {
-                let (jobs, pace) = (take_batch(&mut self.moves, config), context.state.pace);
+            let (kind, jobs) = if self.waiting.is_empty() {
+                let moves = self.conversions.is_empty() || (self.is_turn_of_moves && !self.moves.is_empty());
+                self.is_turn_of_moves = !moves;
+                let (kind, queue) =
+                    if moves { (Kind::Moves, &mut self.moves) } else { (Kind::Conversions, &mut self.conversions) };
+                let (jobs, pace) = (take_batch(queue, config), context.state.pace);
                 let time = pace.time_for(jobs.iter().map(|job| job.size_bytes).sum());
-                self.moves_until = self.moves_until.max(pace.free_at()).max(context.now) + time;
-                jobs
+                self.unhurried_until = self.unhurried_until.max(pace.free_at()).max(context.now) + time;
+                (kind, jobs)
             } else {
-                take_batch(&mut self.waiting, config)
+                (Kind::Repairs, take_batch(&mut self.waiting, config))
             };
             jobs.iter().for_each(|job| _ = self.turns.remove(&job.blob.blob));
             self.batches_begun += 1;
             let id = BatchId(self.batches_begun);
-            self.batches.insert(id, Batch::begin(Task::Repair(id), jobs, context));
+            self.batches.insert(id, Batch::begin(Task::Repair(id), kind, jobs, context));
         }
     }
 
-    /// Lets the batches go on that are due, repairs before moves. Returns the repairs that have ended.
+    /// Lets the batches go on that are due, repairs first. Returns the repairs that have ended.
     pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) -> Vec<Ended> {
         let (now, mut ended) = (context.now, Vec::new());
         let is_due = |batch: &Batch, free_at| batch.next_deadline(free_at).is_some_and(|at| at <= now);
@@ -245,7 +350,7 @@ impl Repairs {
             .batches
             .values_mut()
             .filter(|batch| is_due(batch, context.state.pace.free_at()))
-            .min_by_key(|batch| batch.is_of_moves)
+            .min_by_key(|batch| batch.kind != Kind::Repairs)
         {
             batch.wake(&mut ended, context);
         }
@@ -254,7 +359,7 @@ impl Repairs {
             if batch.failed >= batch.size.max(FUTILE_SIZE) {
                 self.resting_until = now + FUTILE_PAUSE;
             }
-            if !batch.is_of_moves {
+            if batch.kind != Kind::Moves {
                 let with_rest = context.state.throttle.free_at().max(now) - batch.began;
                 let took = with_rest / u32::try_from(batch.size).unwrap_or(u32::MAX);
                 self.ended += batch.size as u64;
@@ -265,7 +370,7 @@ impl Repairs {
             }
         }
         if self.batches.is_empty() {
-            self.moves_until = Instant::START;
+            self.unhurried_until = Instant::START;
         }
         ended
     }
@@ -283,9 +388,9 @@ fn take_batch<K: Ord>(queue: &mut BTreeMap<K, RepairJob>, config: &UpkeepConfig)
     // The other half of a bundle is for names and metadata.
     let most_bytes = (config.repair_bytes_per_second / BURSTS_PER_SECOND).min(MAX_BUNDLE_BYTES as u64 / 2);
     let (urgency, mut bytes) = (first.urgency(), first.size_bytes);
-    let more = if bytes <= MAX_BLOB_BYTES { config.page - 1 } else { 0 };
+    let more = if first.is_small() { config.page - 1 } else { 0 };
     let others = queue.extract_if(.., |_, job| {
-        let fits = job.urgency() == urgency && job.size_bytes <= MAX_BLOB_BYTES && bytes + job.size_bytes <= most_bytes;
+        let fits = job.urgency() == urgency && job.is_small() && bytes + job.size_bytes <= most_bytes;
         bytes += if fits { job.size_bytes } else { 0 };
         fits
     });
@@ -303,13 +408,15 @@ fn most_of(urgency: Urgency, config: &UpkeepConfig) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalog::Version;
+    use crate::catalog::{Bucket, Version};
     use crate::time::WallTime;
 
     fn job(number: u8, copies: usize) -> RepairJob {
         let blob = BlobId::from_bytes([number; 16]);
-        let blob = CommittedBlob { blob, version: Version::FIRST, written: WallTime::EPOCH };
-        RepairJob { blob, size_bytes: 10, copies, wanted_move: None }
+        let record = VersionRecord { blob, version: Version::FIRST, state: State::Tombstone, written: WallTime::EPOCH };
+        let path = ObjectPath { bucket: Bucket::objects(), key: "a".parse().unwrap() };
+        let held = HeldBlob { path, record, holders: Vec::new(), retired: Vec::new() };
+        RepairJob { size_bytes: 10, ..RepairJob::of(&held, copies) }
     }
 
     fn order(repairs: &Repairs) -> alloc::vec::Vec<u8> {
@@ -326,6 +433,16 @@ mod tests {
         // A blob that has lost another copy since becomes more urgent, and never less.
         assert!(repairs.add(job(5, 1), &config) && repairs.add(job(4, 3), &config));
         assert_eq!((order(&repairs), repairs.bytes_to_copy()), ([4, 5, 3, 2, 1].into(), 50));
+    }
+
+    #[test]
+    fn conversions_keep_no_repair_out_and_become_repairs_after_a_loss() {
+        let config = UpkeepConfig { max_waiting: 6, ..UpkeepConfig::default() };
+        let mut repairs = Repairs::default();
+        assert_eq!((1..=9).filter(|number| repairs.add(job(*number, 3).unhurried(), &config)).count(), 3);
+        assert!(repairs.has_room_for_repairs(&config) && !repairs.have_room(&config));
+        assert!([job(9, 2), job(1, 2), job(9, 3).unhurried()].into_iter().all(|job| repairs.add(job, &config)));
+        assert_eq!((order(&repairs), repairs.waiting()), ([9, 1].into(), 4));
     }
 
     #[test]

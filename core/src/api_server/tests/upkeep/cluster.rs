@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use crate::address::ServerAddress;
 use crate::api_server::ApiServer;
-use crate::api_server::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepInput};
+use crate::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome, UpkeepEffect, UpkeepInput};
 use crate::api_server::messages::versions::{VersionEffect, VersionInput};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation};
 use crate::api_server::tests::bench::{address, of_ours};
@@ -23,6 +23,7 @@ use crate::checksum::Checksum;
 use crate::conditions::Conditions;
 use crate::config::{ApiConfig, UpkeepConfig};
 use crate::copies::Copies;
+use crate::erasure::{Code, Holder, Settings, Shard};
 use crate::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::inventory::{FullEntry, FullPage, InventoryEntry, InventoryPage};
 use crate::machine::{Effects, Machine as _};
@@ -55,6 +56,10 @@ pub(super) struct Cluster {
     pub(super) damaged: BTreeSet<(ServerAddress, BlobId)>,
     /// Copies with damage that is not discovered yet.
     pub(super) rotten: BTreeSet<(ServerAddress, BlobId)>,
+    /// Shards with other bytes than they should have, and a checksum that fits these.
+    pub(super) wrong: BTreeSet<(ServerAddress, BlobId)>,
+    /// The blob and the number of targets of each recoding.
+    pub(super) recodes: Vec<(BlobId, usize)>,
     pub(super) live: BTreeSet<ServerAddress>,
     /// How often each server was restarted.
     starts: BTreeMap<ServerAddress, u64>,
@@ -76,7 +81,7 @@ pub(super) struct Cluster {
     removed: Vec<(ServerAddress, Instant)>,
     /// How much later their space comes back.
     pub(super) freeing_takes: Duration,
-    /// The fewest copies that a removal has left of any version.
+    /// The least [worth](Self::worth) that a removal has left of any version.
     pub(super) fewest_copies: usize,
     /// How long a page of an inventory takes. All else takes no time.
     pub(super) listing_takes: Duration,
@@ -119,7 +124,8 @@ pub(super) fn upkeep() -> UpkeepConfig {
 impl Cluster {
     pub(super) fn of(apis: u64, servers: u8, copies: usize, upkeep: &UpkeepConfig) -> Self {
         let config = ApiConfig { copies: Copies::UpTo(copies), upkeep: Some(upkeep.clone()), ..ApiConfig::default() };
-        let api = |number| ApiServer::new(config.clone(), Incarnation::new(number)).unwrap();
+        let api =
+            |number| ApiServer::new(config.clone(), Incarnation::new(number)).unwrap().with_coded_from_bytes(SIZE);
         let mut cluster = Self {
             apis: (1..=apis).map(api).collect(),
             catalog: Catalog::new(),
@@ -127,6 +133,8 @@ impl Cluster {
             disks: (1..=servers).map(|number| (address(number), BTreeMap::new())).collect(),
             damaged: BTreeSet::new(),
             rotten: BTreeSet::new(),
+            wrong: BTreeSet::new(),
+            recodes: Vec::new(),
             live: (1..=servers).map(address).collect(),
             starts: BTreeMap::new(),
             hung: BTreeSet::new(),
@@ -166,11 +174,38 @@ impl Cluster {
     }
 
     pub(super) fn put_bytes(&mut self, key: &str, on: &[u8], size_bytes: u64) -> BlobId {
-        let blob = self.upload(on);
+        let holders: Vec<_> = on.iter().copied().map(address).map(Holder::of_copy).collect();
+        self.put_pieces(key, &holders, size_bytes)
+    }
+
+    /// Stores the first shards of a code on these servers.
+    pub(super) fn put_shards(&mut self, key: &str, code: &str, on: &[u8]) -> BlobId {
+        let shards = code.parse::<Code>().unwrap().shards().zip(on);
+        let holders: Vec<_> = shards.map(|(shard, number)| Holder::of_shard(address(*number), shard)).collect();
+        self.put_pieces(key, &holders, SIZE)
+    }
+
+    /// Changes the setting of the cluster. The API servers have yet to read it.
+    pub(super) fn set_redundancy(&mut self, to: &str) {
+        self.set(Settings::OF_CLUSTER, to);
+    }
+
+    /// Changes a setting of the bucket that has all objects.
+    pub(super) fn set(&mut self, name: &str, to: &str) {
+        let (name, value) = (name.parse().unwrap(), Some(to.parse().unwrap()));
+        let request = CatalogRequest::SetBucketSetting { bucket: Bucket::objects(), name, value };
+        assert_eq!(self.catalog.answer(self.wall(), &request), CatalogAnswer::Done);
+    }
+
+    pub(super) fn put_pieces(&mut self, key: &str, on: &[Holder], size_bytes: u64) -> BlobId {
+        let blob = self.upload(&[]);
+        for holder in on {
+            self.disks.get_mut(&holder.server).unwrap().insert(holder.stored_id(blob), self.now);
+        }
         let (content_type, metadata) = (None, Metadata::default());
         let state = State::Object(Stored { size_bytes, checksum: Checksum::new([1; 32]), content_type, metadata });
         let path = ObjectPath { bucket: Bucket::objects(), key: key.parse().unwrap() };
-        let (holders, conditions) = (on.iter().copied().map(address).collect(), Conditions::default());
+        let (holders, conditions) = (on.iter().map(Holder::entry).collect(), Conditions::default());
         let commit = CatalogRequest::Commit(Commit { path: path.clone(), blob, state, holders, conditions });
         let CatalogAnswer::Written(written) = self.catalog.answer(self.wall(), &commit) else { panic!("{commit:?}") };
         self.labels.insert(blob, (path, VersionLabel { version: written.version, written: self.wall() }));
@@ -208,7 +243,7 @@ impl Cluster {
             let incarnation = Incarnation::new(self.apis[api].incarnation().number() + 1000);
             let mut config = self.apis[api].config().clone();
             config.upkeep = Some(upkeep());
-            self.apis[api] = ApiServer::new(config, incarnation).unwrap();
+            self.apis[api] = ApiServer::new(config, incarnation).unwrap().with_coded_from_bytes(SIZE);
             self.feed(api, ApiInput::Bus(BusEvent::Up));
         }
     }
@@ -269,6 +304,28 @@ impl Cluster {
     pub(super) fn holders(&self, blob: BlobId) -> Vec<ServerAddress> {
         let holding = self.disks.iter().filter(|(_, disk)| disk.contains_key(&blob));
         holding.map(|(server, _)| server.clone()).collect()
+    }
+
+    /// The copies and shards of the blob on all disks.
+    pub(super) fn pieces(&self, blob: BlobId) -> Vec<Holder> {
+        let all = self.disks.iter().flat_map(|(server, disk)| disk.keys().map(move |id| (server, id.split_shard())));
+        all.filter(|(_, (whole, _))| *whole == blob)
+            .map(|(server, (_, shard))| Holder { server: server.clone(), shard })
+            .collect()
+    }
+
+    /// The number of sound copies, or one more than that of spare shards, whichever is greater.
+    pub(super) fn worth(&self, blob: BlobId) -> usize {
+        let mut pieces = self.pieces(blob);
+        pieces.retain(|holder| {
+            let stored = (holder.server.clone(), holder.stored_id(blob));
+            !self.rotten.contains(&stored) && !self.wrong.contains(&stored)
+        });
+        let shards: BTreeSet<_> = pieces.iter().filter_map(|holder| holder.shard).collect();
+        let worth =
+            |code: Code| (code.shards().filter(|shard| shards.contains(shard)).count() + 1).saturating_sub(code.data());
+        let copies = pieces.iter().filter(|holder| holder.shard.is_none()).count();
+        shards.iter().copied().map(Shard::code).map(worth).fold(copies, usize::max)
     }
 
     /// Returns the blobs of all versions.
@@ -384,12 +441,12 @@ impl Cluster {
         }
         let was_there = self.disks.get_mut(server).unwrap().remove(&blob).is_some();
         self.is_replaced(server, blob);
+        let (blob, _) = blob.split_shard();
         if was_there && self.kept().iter().any(|held| held.record.blob == blob) {
             self.removed.push((server.clone(), self.now));
-            self.fewest_copies = self.fewest_copies.min(self.holders(blob).len());
-            let mut others = self.holders(blob).into_iter();
-            let is_left = others.any(|other| !self.rotten.contains(&(other, blob)));
-            assert!(is_left, "the last sound copy of {blob} was removed");
+            let worth = self.worth(blob);
+            self.fewest_copies = self.fewest_copies.min(worth);
+            assert!(worth > 0, "the last sound copy of {blob} was removed");
         }
         match (trouble, was_there) {
             (Trouble::AnswerLost | Trouble::Fails, _) => failed,
@@ -406,6 +463,7 @@ impl Cluster {
         };
         let input = match effect {
             UpkeepEffect::AskHeld { ask, server, blobs, .. } => {
+                assert!(blobs.len() <= crate::inventory::MAX_BLOBS_AT_A_TIME);
                 self.questions += 1;
                 let is_sound = |blob: &BlobId| !self.damaged.contains(&(server.clone(), *blob));
                 let disk = &self.disks[&server];
@@ -433,6 +491,9 @@ impl Cluster {
             UpkeepEffect::CopyMany { copy, blobs, from, to, .. } => {
                 let outcomes = blobs.iter().map(|blob| self.copy(blob.blob, &from, &to, trouble)).collect();
                 UpkeepInput::CopiedMany { copy, outcomes }
+            }
+            UpkeepEffect::Recode { recode, blob, from, to, .. } => {
+                UpkeepInput::Recoded { recode, outcome: self.recode(blob.blob, &from, &to, trouble).into() }
             }
             UpkeepEffect::RemoveMany { removal, server, blobs, .. } => {
                 let outcomes = blobs.iter().map(|blob| self.remove(&server, *blob, trouble)).collect();
@@ -469,7 +530,7 @@ impl Cluster {
     fn versions_on(&self, server: &ServerAddress, after: Option<BlobId>, limit: usize) -> FullPage {
         let InventoryPage { blobs, next } = page_of(&self.disks[server], self.now, after, limit);
         let entry = |InventoryEntry { blob, .. }| {
-            let (path, label) = self.labels.get(&blob)?;
+            let (path, label) = self.labels.get(&blob.split_shard().0)?;
             let what = Described::Object { content_type: None, metadata: Metadata::default() };
             Some(FullEntry {
                 blob,
@@ -485,6 +546,7 @@ impl Cluster {
 
     fn is_replaced(&mut self, server: &ServerAddress, blob: BlobId) {
         self.damaged.remove(&(server.clone(), blob));
+        self.wrong.remove(&(server.clone(), blob));
         self.rotten.remove(&(server.clone(), blob));
     }
 
@@ -494,6 +556,35 @@ impl Cluster {
             self.damaged.insert((server.clone(), blob));
         }
         self.disks[server].contains_key(&blob) && !self.damaged.contains(&(server.clone(), blob))
+    }
+
+    /// If a target fails, those before it have stored their pieces.
+    fn recode(&mut self, blob: BlobId, from: &[Holder], to: &[Holder], trouble: Trouble) -> RecodeOutcome {
+        self.recodes.push((blob, to.len()));
+        for source in from {
+            if !self.works(&source.server) || self.unreadable.contains(&source.server) {
+                return RecodeOutcome::SourceFailed(source.clone(), TransferFailure::TimedOut);
+            }
+            if !self.verify(&source.server, source.stored_id(blob)) {
+                return RecodeOutcome::SourceMissing(source.clone());
+            }
+        }
+        if from.iter().any(|source| self.wrong.contains(&(source.server.clone(), source.stored_id(blob)))) {
+            return RecodeOutcome::Mismatch;
+        }
+        for target in to {
+            if !self.works(&target.server) || (trouble == Trouble::Fails && Some(target) == to.last()) {
+                return RecodeOutcome::TargetFailed(target.clone(), TransferFailure::Full);
+            }
+            self.disks.get_mut(&target.server).unwrap().insert(target.stored_id(blob), self.now);
+            self.is_replaced(&target.server, target.stored_id(blob));
+        }
+        match trouble {
+            Trouble::None => RecodeOutcome::Done,
+            Trouble::Fails | Trouble::AnswerLost => {
+                RecodeOutcome::SourceFailed(from[0].clone(), TransferFailure::TimedOut)
+            }
+        }
     }
 
     fn copy(&mut self, blob: BlobId, from: &ServerAddress, to: &ServerAddress, trouble: Trouble) -> CopyOutcome {
@@ -508,6 +599,9 @@ impl Cluster {
         }
         self.disks.get_mut(to).unwrap().insert(blob, self.now);
         self.is_replaced(to, blob);
+        if self.wrong.contains(&(from.clone(), blob)) {
+            self.wrong.insert((to.clone(), blob));
+        }
         match trouble {
             Trouble::None | Trouble::Fails => CopyOutcome::Copied,
             Trouble::AnswerLost => CopyOutcome::TargetFailed(TransferFailure::TimedOut),

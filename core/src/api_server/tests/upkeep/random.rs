@@ -42,7 +42,7 @@ fn event(servers: u8) -> impl Strategy<Value = Event> {
     ]
 }
 
-fn trouble() -> impl Strategy<Value = Trouble> {
+pub(super) fn trouble() -> impl Strategy<Value = Trouble> {
     prop_oneof![5 => Just(Trouble::None), 1 => Just(Trouble::Fails), 1 => Just(Trouble::AnswerLost)]
 }
 

@@ -1,4 +1,4 @@
-//! What a repair knows about the copies of its blob.
+//! What a repair knows about the copies of its blob. A shard is like a copy, with its [entry](Holder::entry) for a server.
 //!
 //! | server                            | is listed as holder   | its copy counts       | its copy is a source  |
 //! |-----------------------------------|-----------------------|-----------------------|-----------------------|
@@ -12,7 +12,9 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use crate::address::ServerAddress;
+use crate::api_server::upkeep::plan::Form;
 use crate::catalog::NotedCopies;
+use crate::erasure::Holder;
 
 /// The servers by what is known about their copies.
 #[derive(Debug, Clone, Default)]
@@ -31,6 +33,10 @@ pub(super) struct Known {
     spoilt: BTreeSet<ServerAddress>,
     /// Servers whose copy this repair has written or read completely.
     sound: BTreeSet<ServerAddress>,
+    /// Pieces that are not what they should be, although their servers may confirm them.
+    wrong: BTreeSet<ServerAddress>,
+    /// The targets of a transfer that has failed. Some may have stored their piece.
+    unsure: BTreeSet<ServerAddress>,
 }
 
 /// Changes that the catalog does not know yet.
@@ -56,6 +62,11 @@ impl Known {
         &self.spoilt
     }
 
+    /// Whether the confirmed pieces give the blob.
+    pub(super) fn is_readable(&self) -> bool {
+        Form::is_any_readable(&self.held.iter().map(Holder::of).collect::<Vec<_>>())
+    }
+
     /// Takes over the list of holders from the catalog. Earlier answers of servers are discarded.
     pub(super) fn are_noted(&mut self, copies: NotedCopies, is_live: impl Fn(&ServerAddress) -> bool) {
         self.noted = copies.holders.into_iter().collect();
@@ -68,11 +79,15 @@ impl Known {
 
     /// Servers that may have a readable copy.
     pub(super) fn worth_asking(&self) -> BTreeSet<ServerAddress> {
-        self.noted.union(&self.retired).filter(|server| !self.unreadable.contains(*server)).cloned().collect()
+        let all = self.noted.union(&self.retired).chain(&self.unsure);
+        all.filter(|server| !self.unreadable.contains(*server)).cloned().collect()
     }
 
     /// The server has reported whether it holds a copy that it believes to be undamaged.
     pub(super) fn answers(&mut self, server: ServerAddress, holds: bool) {
+        if holds && self.wrong.contains(&server) {
+            return self.has_no_sound_one(server);
+        }
         match (holds, self.retired.contains(&server)) {
             (true, true) => {}
             (true, false) => {
@@ -102,6 +117,7 @@ impl Known {
     pub(super) fn is_sound(&mut self, server: ServerAddress) {
         self.denied.remove(&server);
         self.spoilt.remove(&server);
+        self.wrong.remove(&server);
         self.sound.insert(server.clone());
         self.held.insert(server);
     }
@@ -115,6 +131,16 @@ impl Known {
         self.denied.insert(server);
     }
 
+    /// This piece counts as damaged until it is written again.
+    pub(super) fn is_wrong(&mut self, entry: ServerAddress) {
+        self.wrong.insert(entry.clone());
+        self.has_no_sound_one(entry);
+    }
+
+    pub(super) fn may_hold(&mut self, entry: ServerAddress) {
+        self.unsure.insert(entry);
+    }
+
     pub(super) fn cannot_be_read(&mut self, server: ServerAddress) {
         self.retired.remove(&server);
         self.held.remove(&server);
@@ -123,7 +149,7 @@ impl Known {
 
     /// Forgotten servers are no longer listed as holders, unless that is the only hint of where the blob was.
     pub(super) fn leave_out(&mut self, is_forgotten: impl Fn(&ServerAddress) -> bool) {
-        if !self.held.is_empty() {
+        if self.noted.iter().any(&is_forgotten) && self.is_readable() {
             self.denied.extend(self.noted.iter().filter(|server| is_forgotten(server)).cloned());
         }
     }

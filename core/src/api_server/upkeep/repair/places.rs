@@ -7,6 +7,7 @@ use super::known::Known;
 use crate::address::ServerAddress;
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::need::Place;
+use crate::api_server::upkeep::plan::Site;
 use crate::catalog::BlobId;
 use crate::membership::{Member, Trust};
 use crate::placement::spread::Spot;
@@ -20,6 +21,7 @@ use crate::placement::{Candidate, Weight, position, rank};
 pub(super) fn places<'a>(
     blob: BlobId,
     size_bytes: u64,
+    copies: usize,
     known: &'a Known,
     awaited: &'a BTreeSet<ServerAddress>,
     refused: &BTreeSet<ServerAddress>,
@@ -42,7 +44,7 @@ pub(super) fn places<'a>(
             && !refused.contains(address)
             && context.takes(address, size_bytes)
     };
-    for _ in counting..context.config.copies.most() {
+    for _ in counting..copies {
         let Some(drawn) = membership.sampler().draw_position(key, &taken, is_fine) else {
             return ranked(key, size_bytes, context.servers().map(|(address, _)| address), context);
         };
@@ -72,15 +74,16 @@ pub(super) fn better_place(
 }
 
 /// Whether the copy on `server` can go: the other `holders` are enough, all count, and are no closer together without it.
-pub(in crate::api_server::upkeep) fn is_spare<'a>(
+pub(super) fn is_spare<'a>(
     server: &ServerAddress,
     holders: impl IntoIterator<Item = &'a ServerAddress>,
+    copies: usize,
     context: &UpkeepContext<'_>,
 ) -> bool {
     let others = holders.into_iter().filter(|holder| *holder != server);
     let others: Vec<_> = others.map(|holder| context.membership.position(holder)).collect();
-    others.len() == context.config.copies.most()
-        && others.iter().all(|other| context.live(other.address()).is_some_and(|member| !member.is_draining()))
+    others.len() == copies
+        && others.iter().all(|other| context.stays(other.address()))
         && !position::is_better(context.membership.position(server), &others)
 }
 
@@ -104,4 +107,26 @@ fn ranked<'a>(
         Place { spot: Spot { address, zone }, takes_it: context.takes(address, size_bytes) }
     };
     ranked.into_iter().map(place).collect()
+}
+
+/// All members, best place for this blob first. Only a server that `works` takes anything.
+pub(super) fn sites<'a>(
+    blob: BlobId,
+    works: impl Fn(&ServerAddress) -> bool,
+    context: &UpkeepContext<'a>,
+) -> Vec<Site<'a>> {
+    let (membership, now) = (context.membership, context.now);
+    let free_bytes = |member: &Member| member.details().map_or(0, |details| details.space.free_bytes);
+    let candidates = membership
+        .members()
+        .map(|(address, member)| Candidate { address, weight: Weight::of_free(free_bytes(member)) });
+    let site = |address: &'a ServerAddress| Site {
+        position: membership.position(address),
+        stays: context.stays(address),
+        free_bytes: context.live(address).filter(|member| member.accepts_writes() && works(address)).map(free_bytes),
+        is_slow: membership.trust(now, address) != Trust::Healthy || context.state.backoff.avoids(now, address),
+    };
+    let mut sites: Vec<_> = rank(blob.name().as_bytes(), candidates).into_iter().map(site).collect();
+    sites.sort_by_key(|site| site.is_slow);
+    sites
 }

@@ -1,0 +1,309 @@
+//! Decides the next step for a blob that has shards, or is to get some. Other blobs only have a [`need`](super::need).
+//!
+//! The *goal* is the wanted form, if that can be completed now. Otherwise it is the best form that the blob has, so a blob that
+//! cannot be converted is still repaired. A *piece* is a copy or a shard. The first line that fits decides:
+//!
+//! | the blob                                                     | step                                       |
+//! |--------------------------------------------------------------|--------------------------------------------|
+//! | cannot be read                                               | wait, or it is lost                        |
+//! | has pieces that did not give its checksum                    | check other sets, then distrust some       |
+//! | has an old form, and the goal passes the [`guards`]          | retire a piece of the old form             |
+//! | lacks pieces of the goal, each on its own server that stays  | recode; copy a piece that is intact        |
+//! | has a retired piece                                          | remove it                                  |
+//! | has a damaged or a superfluous piece                         | retire it                                  |
+//! | could be spread better                                       | copy a piece, which makes one superfluous  |
+//! | has an old form                                              | check the goal                             |
+//! | is to move                                                   | copy a piece, which makes one superfluous  |
+//!
+//! Nothing is retired until the goal is complete without it. So a shard stays on a drained server while each other server has one.
+
+mod evidence;
+mod form;
+mod guards;
+mod matching;
+mod places;
+#[cfg(test)]
+mod tests;
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+pub(super) use self::evidence::Evidence;
+pub(super) use self::form::Form;
+pub(super) use self::places::{Site, compare_move};
+use crate::address::ServerAddress;
+use crate::erasure::{Holder, Shard, Wanted};
+use crate::placement::balance::Move;
+use crate::placement::position::Position;
+use crate::placement::spread::Spot;
+
+/// What is known about the pieces of one blob, and about the cluster.
+#[derive(Debug, Clone)]
+pub(super) struct Situation<'a> {
+    pub(super) wanted: Wanted,
+    pub(super) size_bytes: u64,
+    /// Confirmed by their servers, and listed in the catalog.
+    pub(super) held: Vec<Holder>,
+    /// On silent servers that may come back.
+    pub(super) awaited: Vec<Holder>,
+    /// They never count again, but are sources of last resort.
+    pub(super) retired: Vec<Holder>,
+    /// Listed in the catalog, but missing, damaged or wrong.
+    pub(super) spoilt: Vec<Holder>,
+    pub(super) evidence: &'a Evidence,
+    pub(super) wanted_move: Option<&'a Move>,
+    /// All members, best place first.
+    pub(super) sites: Vec<Site<'a>>,
+}
+
+/// What to do next for a blob.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Plan {
+    Rest(Rest),
+    /// Make these pieces. Without any, this checks the sources.
+    Recode {
+        from: Vec<Holder>,
+        to: Vec<Holder>,
+    },
+    /// Copy a piece as it is.
+    Copy {
+        from: Holder,
+        to: Holder,
+    },
+    /// Treat these pieces as damaged, whatever their servers say.
+    Distrust(Vec<Holder>),
+    Retire {
+        holder: Holder,
+        keep: Vec<Holder>,
+    },
+    Remove(Holder),
+}
+
+/// Why there is nothing to do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Rest {
+    Done,
+    /// Some pieces are on servers that may come back.
+    Patience,
+    /// There are too few servers, or they have too little room.
+    Room,
+    /// Too few pieces are left.
+    Lost,
+    /// There are enough pieces, but no set of them was found that gives the blob.
+    Undecodable,
+}
+
+impl Situation<'_> {
+    pub(super) fn plan(&self) -> Plan {
+        let sources = self.sources();
+        if !Form::is_any_readable(&sources) {
+            return Plan::Rest(if self.awaited.is_empty() { Rest::Lost } else { Rest::Patience });
+        }
+        if let Some(plan) = self.evidence.investigate(&sources) {
+            return plan;
+        }
+        let goal = self.goal();
+        let (keep, old) = (self.kept(goal), self.old(goal));
+        if let Some(plan) = self.drop_old(goal, &keep, &old) {
+            return plan;
+        }
+        if keep.len() < self.total(goal) {
+            return self.complete(goal, &keep);
+        }
+        self.tidy(goal, &keep)
+            .or_else(|| self.spread(goal, &keep))
+            .or_else(|| {
+                self.prove(&keep, &keep)
+                    .filter(|_| !old.is_empty() && self.is_spread(goal, self.positions(&keep), &old))
+            })
+            .or_else(|| self.rebalance(goal, &keep))
+            .unwrap_or_else(|| Plan::Rest(self.rest(goal)))
+    }
+
+    fn rest(&self, goal: Form) -> Rest {
+        let is_wanted = self.wanted_form().is_none_or(|wanted| wanted == goal);
+        if is_wanted && self.held.iter().all(|holder| goal.has(holder)) {
+            Rest::Done
+        } else if self.conversion_waits() {
+            Rest::Patience
+        } else {
+            Rest::Room
+        }
+    }
+
+    fn wanted_form(&self) -> Option<Form> {
+        self.wanted.is_set.then_some(Form(self.wanted.code))
+    }
+
+    /// The servers of a machine that restarts are no members for a while. A new form would be spread without them.
+    fn conversion_waits(&self) -> bool {
+        let is_wanted = |holder| self.wanted_form() == Some(Form::of(holder));
+        self.awaited.iter().any(|holder| is_wanted(holder) || self.site(&holder.server).is_none())
+    }
+
+    fn goal(&self) -> Form {
+        let wanted = self.wanted_form();
+        if let Some(wanted) = wanted.filter(|_| !self.conversion_waits())
+            && self.completed(wanted).is_some_and(|all| self.is_spread(wanted, all, &self.old(wanted)))
+        {
+            return wanted;
+        }
+        let all = [&self.held[..], &self.awaited, &self.retired].concat();
+        let readable = Form::all_of(&all).filter(|form| form.is_readable(&all));
+        let best =
+            readable.max_by_key(|form| (self.completed(*form).is_some(), self.worth(*form), Some(*form) != wanted));
+        let Some(best) = best else { unreachable!("the blob can be read") };
+        best
+    }
+
+    /// What a form is worth once the awaited servers are back.
+    fn worth(&self, form: Form) -> usize {
+        form.worth(&[&self.held[..], &self.awaited].concat())
+    }
+
+    /// How many pieces make a form complete. A small cluster has fewer copies, but never so few that shards were safer.
+    fn total(&self, form: Form) -> usize {
+        let Form(None) = form else { return form.most(self.wanted.copies) };
+        let of_codes = Form::all_of(&self.held).filter(|other| *other != form).map(|code| self.worth(code));
+        self.wanted.copies.among(of_codes.fold(self.sites.iter().filter(|site| site.stays).count(), usize::max))
+    }
+
+    /// The pieces of other forms that the goal replaces. If it is only a fallback, what is better than it stays.
+    fn old(&self, goal: Form) -> Vec<Holder> {
+        let wanted = self.wanted_form();
+        let is_replaced = |form| {
+            let most = if wanted == Some(form) { 0 } else { goal.worth(&self.kept(goal)) };
+            !self.conversion_waits() && (wanted == Some(goal) || self.worth(form) <= most)
+        };
+        let forms = Form::all_of(&self.held).filter(|form| *form != goal && is_replaced(*form));
+        forms.flat_map(|form| form.among(&self.held).cloned()).collect()
+    }
+
+    fn drop_old(&self, goal: Form, kept: &[Holder], old: &[Holder]) -> Option<Plan> {
+        let holder = old.first()?.clone();
+        let staying: Vec<_> = self.staying(goal).cloned().collect();
+        let keep = matching::with_other_shards(kept.to_vec(), &staying);
+        let may_go = guards::is_complete_and_verified(&keep, self.total(goal), self.evidence)
+            && guards::is_on_different_servers(&keep)
+            && guards::is_spread_over_machines(self, goal, &self.positions(&keep), old);
+        may_go.then_some(Plan::Retire { holder, keep })
+    }
+
+    /// The pieces to make. Shards that exist nowhere come first. `None` stands for a copy.
+    fn missing(&self, form: Form, keep: &[Holder]) -> Vec<Option<Shard>> {
+        let there = || keep.iter().chain(form.among(&self.awaited));
+        let Form(Some(code)) = form else { return (there().count()..self.total(form)).map(|_| None).collect() };
+        let is_missing = |shard: &Option<Shard>| there().all(|holder| holder.shard != *shard);
+        let mut missing: Vec<_> = code.shards().map(Some).filter(is_missing).collect();
+        missing.sort_by_key(|shard| self.held.iter().any(|holder| holder.shard == *shard));
+        missing
+    }
+
+    fn complete(&self, goal: Form, keep: &[Holder]) -> Plan {
+        let missing = self.missing(goal, keep);
+        if missing.is_empty() {
+            return Plan::Rest(Rest::Patience);
+        }
+        let is_clear = |server: &ServerAddress| goal.among(&self.retired).all(|holder| holder.server != *server);
+        let mut places = self.new_places(goal, keep, missing.len(), is_clear);
+        if places.is_empty() {
+            places = self.new_places(goal, keep, missing.len(), |_| true);
+        }
+        let new = places.iter().zip(missing).map(|(place, shard)| Holder { server: place.address().clone(), shard });
+        // The removal of a retired piece may be on its way, and would hit a new one with the same name.
+        let (in_the_way, mut to): (Vec<_>, Vec<_>) = new.partition(|holder| self.retired.contains(holder));
+        let Some(first) = to.first().cloned() else {
+            return in_the_way.first().map_or(Plan::Rest(Rest::Room), |holder| self.clear(holder));
+        };
+        let sources = self.sources();
+        let twin = |new: &Holder| sources.iter().find(|holder| holder.shard == new.shard && self.held.contains(holder));
+        if let Some(from) = twin(&first) {
+            return Plan::Copy { from: from.clone(), to: first };
+        }
+        to.retain(|new| twin(new).is_none());
+        self.evidence.untried(&sources).map_or(Plan::Rest(Rest::Undecodable), |from| Plan::Recode { from, to })
+    }
+
+    /// Removes a retired piece from a blob that is not complete, once the others have shown that they are enough.
+    fn clear(&self, retired: &Holder) -> Plan {
+        if self.evidence.proves_readable(&self.held) {
+            return Plan::Remove(retired.clone());
+        }
+        self.evidence.untried(&self.held).map_or(Plan::Rest(Rest::Room), Plan::check)
+    }
+
+    /// Gives up what the complete goal does not need. The only piece of its kind that stays may have damage that nobody has
+    /// found, so it is read first.
+    fn tidy(&self, goal: Form, keep: &[Holder]) -> Option<Plan> {
+        let surplus = goal.among(&self.held).filter(|holder| !keep.contains(holder));
+        let holder = self.retired.iter().chain(&self.spoilt).chain(surplus).next()?.clone();
+        let twins: Vec<_> = keep.iter().filter(|kept| kept.shard == holder.shard || keep.len() == 1).cloned().collect();
+        let is_needed = |twin| !self.spoilt.contains(&holder) && !self.evidence.is_copy_of(twin, &holder);
+        if matches!(&twins[..], [twin] if is_needed(twin))
+            && let Some(check) = self.prove(&twins, keep)
+        {
+            return Some(check);
+        }
+        Some(if self.retired.contains(&holder) {
+            Plan::Remove(holder)
+        } else {
+            Plan::Retire { holder, keep: keep.to_vec() }
+        })
+    }
+
+    /// The next check, unless all these pieces are proven. Parity comes first.
+    fn prove(&self, pieces: &[Holder], keep: &[Holder]) -> Option<Plan> {
+        let is_open = |holder: &Holder| pieces.contains(holder) && !self.evidence.is_proven(holder);
+        let mut others = keep.to_vec();
+        others.sort_by_key(|holder| (!is_open(holder), holder.shard.is_some_and(Shard::is_data)));
+        let first = others.first().filter(|holder| is_open(holder))?;
+        Some(self.evidence.untried_with(first, &others).map_or(Plan::Rest(Rest::Undecodable), Plan::check))
+    }
+
+    fn spread(&self, goal: Form, keep: &[Holder]) -> Option<Plan> {
+        let (at, to) = places::better_place(goal, &self.positions(keep), 0, &self.takers(goal))?;
+        Some(Plan::copy(&keep[at], to))
+    }
+
+    fn rebalance(&self, goal: Form, keep: &[Holder]) -> Option<Plan> {
+        let (Move { from, to }, positions) = (self.wanted_move?, self.positions(keep));
+        let at = keep.iter().position(|holder| holder.server == *from)?;
+        let to = self.takers(goal).into_iter().find(|taker| taker.address() == to && !taker.is_among(&positions))?;
+        compare_move(goal, &positions, at, to).is_ge().then(|| Plan::copy(&keep[at], to))
+    }
+
+    /// All that can be read, best first. Copies and data shards need no decoding.
+    fn sources(&self) -> Vec<Holder> {
+        let mut sources = [&self.held[..], &self.retired].concat();
+        sources.sort_by_cached_key(|holder| {
+            (self.retired.contains(holder), self.site(&holder.server).is_none_or(|site| site.is_slow), holder.shard)
+        });
+        sources
+    }
+
+    fn site(&self, server: &ServerAddress) -> Option<&Site<'_>> {
+        self.sites.iter().find(|site| site.position.address() == server)
+    }
+
+    fn position<'s>(&'s self, server: &'s ServerAddress) -> Position<'s> {
+        self.site(server).map_or_else(|| Spot { address: server, zone: None }.into(), |site| site.position)
+    }
+
+    fn positions<'s>(&'s self, holders: impl IntoIterator<Item = &'s Holder>) -> Vec<Position<'s>> {
+        holders.into_iter().map(|holder| self.position(&holder.server)).collect()
+    }
+}
+
+impl Plan {
+    const fn check(from: Vec<Holder>) -> Self {
+        Self::Recode { from, to: Vec::new() }
+    }
+
+    fn copy(from: &Holder, to: Position<'_>) -> Self {
+        Self::Copy { from: from.clone(), to: Holder { server: to.address().clone(), shard: from.shard } }
+    }
+}
+
+fn count_distinct<T: Ord>(values: impl Iterator<Item = T>) -> usize {
+    values.collect::<BTreeSet<_>>().len()
+}

@@ -1,0 +1,33 @@
+//! What the new form of a blob must be before a piece of the old one is retired.
+
+use super::places::better_place;
+use super::{Evidence, Form, Situation, count_distinct};
+use crate::erasure::Holder;
+use crate::placement::position::Position;
+
+/// All pieces are there, and have given the checksum of the blob. Each parity shard was decoded for that.
+pub(super) fn is_complete_and_verified(new: &[Holder], total: usize, evidence: &Evidence) -> bool {
+    new.len() >= total && new.iter().all(|holder| evidence.is_proven(holder))
+}
+
+/// No server has two pieces.
+pub(super) fn is_on_different_servers(new: &[Holder]) -> bool {
+    count_distinct(new.iter().map(|holder| &holder.server)) == new.len()
+}
+
+/// No piece has a better place. If the new form survives less than the old one, servers that are full or failing count as
+/// places, too: the conversion waits for them.
+pub(super) fn is_spread_over_machines(
+    situation: &Situation<'_>,
+    form: Form,
+    new: &[Position<'_>],
+    old: &[Holder],
+) -> bool {
+    let is_weaker = Form::all_of(old).any(|other| {
+        let pieces = other.distinct(&[old, &situation.awaited].concat());
+        let before = other.spread(&situation.positions(&pieces));
+        before.least(form.spread(new)) != before
+    });
+    let places = if is_weaker { situation.stayers() } else { situation.takers(form) };
+    better_place(form, new, 0, &places).is_none()
+}

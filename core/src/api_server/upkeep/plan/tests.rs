@@ -1,0 +1,263 @@
+//! Plans are followed to their end in random clusters, from random pieces.
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+
+use super::*;
+use crate::copies::Copies;
+use crate::erasure::{Code, Redundancy};
+use crate::placement::position::OwnedPosition;
+use crate::placement::position::tests::servers;
+
+const FORMS: [&str; 7] = ["1", "2", "3", "2+1", "2+2", "3+2", "4+2"];
+
+#[derive(Debug, Clone)]
+struct World {
+    wanted: Wanted,
+    servers: Vec<OwnedPosition>,
+    /// These three are indexes of servers.
+    drained: Vec<usize>,
+    full: Vec<usize>,
+    silent: Vec<usize>,
+    listed: BTreeSet<Holder>,
+    retired: BTreeSet<Holder>,
+    spoilt: BTreeSet<Holder>,
+    wrong: BTreeSet<Holder>,
+    evidence: Evidence,
+    wanted_move: Option<Move>,
+}
+
+impl World {
+    fn new(servers: Vec<OwnedPosition>, setting: Option<&str>) -> Self {
+        let wanted = Wanted::by(setting.map(|text| text.parse().unwrap()), Copies::Exactly(3));
+        let (drained, full, silent, listed, retired, spoilt, wrong, evidence, wanted_move) = Default::default();
+        Self { wanted, servers, drained, full, silent, listed, retired, spoilt, wrong, evidence, wanted_move }
+    }
+
+    fn server(&self, at: usize) -> ServerAddress {
+        self.servers[at % self.servers.len()].get().address().clone()
+    }
+
+    fn pieces(&self, form: &str, on: impl IntoIterator<Item = usize>) -> Vec<Holder> {
+        let form: Redundancy = form.parse().unwrap();
+        let piece =
+            |(index, at)| Holder { server: self.server(at), shard: form.code().and_then(|code| code.shard(index)) };
+        (0..form.servers()).zip(on).map(piece).collect()
+    }
+
+    fn situation(&self) -> Situation<'_> {
+        let is_silent = |holder: &Holder| self.silent.iter().any(|at| self.server(*at) == holder.server);
+        let (awaited, held) = self.listed.iter().cloned().partition(is_silent);
+        let sites = self.servers.iter().enumerate().map(|(at, server)| Site {
+            position: server.get(),
+            stays: !self.drained.contains(&at),
+            free_bytes: Some(if self.full.contains(&at) { 10 } else { 1000 }),
+            is_slow: false,
+        });
+        Situation {
+            wanted: self.wanted,
+            size_bytes: 1000,
+            held,
+            awaited,
+            retired: self.retired.iter().cloned().collect(),
+            spoilt: self.spoilt.iter().cloned().collect(),
+            evidence: &self.evidence,
+            wanted_move: self.wanted_move.as_ref(),
+            sites: sites.filter(|site| !is_silent(&Holder::of_copy(site.position.address().clone()))).collect(),
+        }
+    }
+
+    /// The fewest servers whose loss leaves nothing readable, up to 3. All sets of servers are tried.
+    fn worth(&self) -> usize {
+        let is_fatal = |lost: &[usize]| {
+            let is_left = |holder: &&Holder| lost.iter().all(|at| self.server(*at) != holder.server);
+            !Form::is_any_readable(&self.listed.difference(&self.wrong).filter(is_left).cloned().collect::<Vec<_>>())
+        };
+        let pairs = || (0..self.servers.len()).flat_map(|a| (0..=a).map(move |b| [a, b]));
+        (0..3).find(|count| pairs().any(|pair| is_fatal(&pair[..*count]))).unwrap_or(3)
+    }
+
+    fn store(&mut self, holder: Holder) {
+        let site = self.situation().site(&holder.server).map(|site| (site.stays, site.free_bytes)).unwrap();
+        assert_eq!(site, (true, Some(1000)));
+        assert!(!self.retired.contains(&holder));
+        self.spoilt.remove(&holder);
+        self.wrong.remove(&holder);
+        assert!(self.listed.insert(holder));
+    }
+
+    fn retire(&mut self, holder: Holder, keep: &[Holder]) {
+        let (form, before) = (Form::of(&keep[0]), self.worth());
+        assert!(form.is_exactly(keep, self.wanted.copies) && !keep.contains(&holder), "{keep:?}");
+        assert!(keep.iter().all(|kept| self.listed.contains(kept)));
+        let was_listed = self.listed.remove(&holder);
+        // Pieces that were not read are only as good as they seem. Those that replace another form are all read.
+        if self.wrong.is_empty() || !form.has(&holder) {
+            assert!(self.worth() >= before.min(form.worth(keep)), "{holder} for {keep:?}");
+        }
+        assert!(was_listed || self.spoilt.remove(&holder));
+        self.retired.insert(holder);
+    }
+
+    /// Follows the plans and checks each step. Returns their end and the steps.
+    fn run(&mut self) -> (Rest, Vec<Plan>) {
+        let mut steps = Vec::new();
+        loop {
+            let plan = self.situation().plan();
+            match plan.clone() {
+                Plan::Rest(rest) => return (rest, steps),
+                Plan::Recode { from, .. } if from.iter().any(|holder| self.wrong.contains(holder)) => {
+                    self.evidence.mismatched(from)
+                }
+                Plan::Recode { from, to } => {
+                    let form = Form::of(&from[0]);
+                    assert!(from.len() == form.needed() && form.is_readable(&from));
+                    self.evidence.matched(&from, &to);
+                    to.into_iter().for_each(|holder| self.store(holder));
+                }
+                Plan::Copy { from, to } => {
+                    self.store(to.clone());
+                    self.wrong.extend(self.wrong.contains(&from).then(|| to.clone()));
+                    self.evidence.copied(from, to);
+                }
+                Plan::Distrust(holders) => {
+                    for holder in holders {
+                        self.evidence.forget(&holder);
+                        assert!(self.listed.remove(&holder) || self.retired.remove(&holder));
+                        self.spoilt.insert(holder);
+                    }
+                }
+                Plan::Retire { holder, keep } => self.retire(holder, &keep),
+                Plan::Remove(holder) => {
+                    assert!(self.retired.remove(&holder));
+                    self.wanted_move.take_if(|wanted| wanted.from == holder.server);
+                    self.evidence.forget(&holder);
+                }
+            }
+            steps.push(plan);
+            assert!(steps.len() < 200, "no end: {:?}", &steps[190..]);
+        }
+    }
+
+    fn machines_to_lose(&self, form: Form) -> usize {
+        form.spread(&self.situation().positions(&self.listed)).machines
+    }
+}
+
+fn any_world() -> impl Strategy<Value = World> {
+    let (form, some) = (|| prop::sample::select(&FORMS[..]), || vec(0_usize..12, 0..3));
+    let name = |names: &'static [&'static str]| prop::sample::select(names);
+    let places = vec([name(&["", "a", "b"]), name(&["", "m", "n", "o", "p"]), name(&["", "x", "y"])], 1..10);
+    let forms = vec((form(), vec(0_usize..10, 1..9)), 1..4);
+    let faults = (some(), some(), prop::option::weighted(0.2, 0_usize..10), some(), some());
+    (places, prop::option::weighted(0.8, form()), forms, faults, some()).prop_map(
+        |(places, setting, forms, faults, moved)| {
+            let (drained, full, silent, retired, wrong) = faults;
+            let mut world =
+                World { drained, full, silent: Vec::from_iter(silent), ..World::new(servers(&places), setting) };
+            let all: Vec<_> = forms.into_iter().flat_map(|(form, on)| world.pieces(form, on)).collect();
+            let pick = |which: Vec<usize>| which.into_iter().filter_map(|at| all.get(at).cloned()).collect();
+            (world.retired, world.wrong) = (pick(retired), pick(wrong));
+            world.listed = all.into_iter().filter(|holder| !world.retired.contains(holder)).collect();
+            if let [from, to] = moved[..] {
+                world.wanted_move = Some(Move { from: world.server(from), to: world.server(to) });
+            }
+            world
+        },
+    )
+}
+
+/// A server for each letter, which names its machine.
+fn on(machines: &str, setting: &str) -> World {
+    let places: Vec<_> = (0..machines.len()).map(|at| ["", &machines[at..=at], ""]).collect();
+    World::new(servers(&places), Some(setting))
+}
+
+proptest! {
+    #[test]
+    fn plans_end_and_no_step_lowers_what_is_survived(mut world in any_world()) {
+        world.run();
+    }
+
+    #[test]
+    fn a_blob_ends_no_weaker_than_it_was_or_is_wanted(mut world in any_world()) {
+        world.wrong.clear();
+        let held = world.situation().held;
+        let had = Form::all_of(&held).map(|form| form.worth(&held)).max().unwrap_or(0);
+        prop_assert!(had.min(3) <= world.worth());
+        world.run();
+        prop_assert!(world.worth() >= had.min(world.wanted.copies.most()));
+    }
+
+    #[test]
+    fn with_enough_servers_only_the_wanted_form_is_left(world in any_world()) {
+        let mut world = World { full: Vec::new(), silent: Vec::new(), wrong: BTreeSet::new(), ..world };
+        let Wanted { copies, code, is_set } = world.wanted;
+        if is_set && world.worth() > 0 && world.situation().stayers().len() >= Form(code).most(copies) {
+            prop_assert_eq!(world.run().0, Rest::Done);
+            let end = world.situation();
+            prop_assert!(Form(code).is_exactly(&end.held, copies) && end.retired.is_empty());
+            prop_assert_eq!(end.staying(Form(code)).count(), end.held.len());
+        }
+    }
+
+    #[test]
+    fn a_wrong_source_is_found_in_any_code(data in 2_usize..13, parity in 2_usize..5, which in 0_usize..12) {
+        let code = alloc::format!("{data}+{parity}");
+        let mut world = on(&"a".repeat(data + parity), &code);
+        let pieces = world.pieces(&code, 0..data + parity - 1);
+        let wrong = pieces[which % data].clone();
+        (world.listed, world.wrong) = (pieces.into_iter().collect(), [wrong.clone()].into());
+        let (rest, steps) = world.run();
+        prop_assert!(rest == Rest::Done && steps.contains(&Plan::Distrust([wrong].into())));
+        prop_assert!(world.listed.is_disjoint(&world.wrong) && steps.len() <= data + 8, "{steps:?}");
+    }
+}
+
+#[test]
+fn copies_go_after_one_decoding_with_all_parity() {
+    let mut world = on("aabbcc", "4+2");
+    world.listed.extend(world.pieces("3", [0, 2, 4]));
+    let (_, steps) = world.run();
+    let [Plan::Recode { to: made, .. }, Plan::Recode { from, to }, Plan::Retire { .. }, ..] = &steps[..] else {
+        panic!("{steps:?}")
+    };
+    assert!(made.len() == 6 && to.is_empty() && from.ends_with(&made[4..]), "{steps:?}");
+}
+
+#[test]
+fn copies_stay_while_the_machine_that_shards_need_is_full() {
+    let mut world = World { full: [6, 7].into(), ..on("aaabbbcc", "4+2") };
+    world.listed.extend(world.pieces("3", [0, 3, 6]));
+    assert_eq!(world.run(), (Rest::Room, Vec::new()));
+    world.listed.extend(world.pieces("4+2", 0..6));
+    assert_eq!(world.run(), (Rest::Room, Vec::new()));
+    world.full.clear();
+    assert_eq!((world.run().0, world.machines_to_lose(Form(Code::for_disks(6)))), (Rest::Done, 2));
+}
+
+#[test]
+fn a_zone_with_one_machine_gets_no_more_shards_than_may_be_lost() {
+    let places = [["a", "m"], ["a", "m"], ["a", "m"], ["b", "n"], ["b", "n"], ["b", "o"], ["b", "o"]];
+    let mut world = World::new(servers(&places.map(|[zone, machine]| [zone, machine, ""])), None);
+    world.listed.extend(world.pieces("4+2", 0..6));
+    assert_eq!((world.run().0, world.machines_to_lose(Form(Code::for_disks(6)))), (Rest::Done, 2));
+}
+
+#[test]
+fn nothing_is_blamed_if_nothing_matches() {
+    let mut world = on("aaa", "2+1");
+    world.listed.extend(world.pieces("3", 0..3));
+    world.wrong = world.listed.clone();
+    assert_eq!((world.run().0, world.listed.len()), (Rest::Undecodable, 3));
+}
+
+#[test]
+fn of_a_shard_that_exists_twice_the_right_one_stays() {
+    for at in [2, 3] {
+        let mut world = on("aaaa", "2+1");
+        world.listed.extend([2, 3].map(|last| world.pieces("2+1", [0, 1, last])).concat());
+        world.wrong.extend(world.pieces("2+1", [0, 1, at]).pop());
+        assert_eq!((world.run().0, world.listed.len(), world.worth()), (Rest::Done, 3, 2));
+    }
+}
