@@ -38,6 +38,15 @@ impl Copies {
         }
     }
 
+    /// Another number, with the same rule for too few servers.
+    #[must_use]
+    pub const fn with_number(self, copies: usize) -> Self {
+        match self {
+            Self::UpTo(_) => Self::UpTo(copies),
+            Self::Exactly(_) => Self::Exactly(copies),
+        }
+    }
+
     /// The number of copies if this many servers accept objects.
     #[must_use]
     pub fn among(self, servers: usize) -> usize {

@@ -17,12 +17,14 @@
 //! [`CatalogStep`] says what happens to the catalog after that.
 
 mod recovery;
+mod redundancy;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
 pub use self::recovery::{CatalogFile, CatalogStep};
+pub use self::redundancy::Devices;
 use crate::address::DiskId;
 use crate::catalog::stale::CatalogId;
 use crate::copies::Copies;
@@ -207,7 +209,7 @@ impl DiskSet {
         Self { store, revision: 0, disks: BTreeMap::new(), replaced: BTreeSet::new(), catalog }
     }
 
-    /// The copies of each object. Missing disks count, so that a failure does not lower the number.
+    /// The copies of each object, unless the catalog has a setting. Missing disks count, so that a failure does not lower the number.
     #[must_use]
     pub fn copies(&self) -> Copies {
         let disks = self.disks.len().saturating_sub(self.replaced.len());

@@ -9,16 +9,23 @@
 //!
 //! The driver computes the parity, because the bytes of objects never enter the core.
 
+mod change;
 mod code;
+mod enough;
 mod holder;
 mod layout;
 mod note;
+mod read;
 mod setting;
 #[cfg(test)]
 mod tests;
 
+pub use change::{Change, ChangeRefusal};
 pub use code::{Code, CodeError, MAX_SHARDS, Shard};
+pub use enough::is_readable;
 pub use holder::{Holder, HolderError};
 pub use layout::{CELL_BYTES, Cell, Layout};
 pub use note::ShardNote;
+pub(crate) use read::ShardRead;
+pub(crate) use setting::Wanted;
 pub use setting::{CODED_FROM_BYTES, Redundancy, RedundancyError, Settings};

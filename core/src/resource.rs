@@ -8,6 +8,7 @@ pub mod keys;
 pub mod maintenance;
 pub mod operation;
 pub mod parameters;
+pub mod redundancy;
 pub mod routes;
 pub mod s3_call;
 pub mod s3_passage;

@@ -2,6 +2,8 @@
 
 use alloc::collections::BTreeMap;
 
+use crate::erasure::{Code, Redundancy};
+
 /// The space on the file system where a data server stores its objects, at the time of the query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Space {
@@ -12,7 +14,7 @@ pub struct Space {
     pub total_bytes: u64,
 }
 
-/// How many bytes of objects fit into some folders, if each object has all its copies.
+/// How many bytes of objects fit into some folders, if each object has all its copies or shards.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Capacity {
@@ -20,8 +22,10 @@ pub struct Capacity {
     pub usable_bytes: u64,
     /// What still fits.
     pub free_bytes: u64,
-    /// The copies of each object that these figures assume.
+    /// The copies of each object that is not coded.
     pub copies: usize,
+    /// If there is a code, the figures assume that all objects are large enough for it.
+    pub code: Option<Code>,
 }
 
 impl Capacity {
@@ -32,6 +36,12 @@ impl Capacity {
     /// only if there are fewer file systems than copies. So three copies on 1, 1 and 10 TB hold 1 TB.
     #[must_use]
     pub fn of<Id: Ord>(folders: impl IntoIterator<Item = (Id, Space)>, copies: usize) -> Self {
+        Self::with(folders, Redundancy::Copies(copies))
+    }
+
+    /// Like [`of`](Self::of), also for a code. Shards are placed as copies are.
+    #[must_use]
+    pub fn with<Id: Ord>(folders: impl IntoIterator<Item = (Id, Space)>, form: Redundancy) -> Self {
         let (mut whole, mut free) = (FileSystems::default(), FileSystems::default());
         let (mut numbers, mut count) = (BTreeMap::new(), 0_usize);
         for (id, space) in folders {
@@ -41,9 +51,11 @@ impl Capacity {
             free.add(number, space.free_bytes);
             count += 1;
         }
-        let copies = copies.min(count).max(1);
-        let usable_bytes = whole.hold(copies);
-        Self { usable_bytes, free_bytes: free.hold(copies).min(usable_bytes), copies }
+        let form = form.among(count);
+        let [pieces, copies] = [form.servers(), form.copies()].map(|wanted| wanted.min(count).max(1));
+        let data = form.code().map_or(1, Code::data) as u64;
+        let [usable_bytes, free_bytes] = [whole, free].map(|room| room.hold(pieces).saturating_mul(data));
+        Self { usable_bytes, free_bytes: free_bytes.min(usable_bytes), copies, code: form.code() }
     }
 }
 
@@ -93,6 +105,15 @@ mod tests {
 
     fn usable(disks: &[u64], copies: usize) -> u64 {
         Capacity::of(disks.iter().copied().map(empty).enumerate(), copies).usable_bytes
+    }
+
+    #[test]
+    fn a_code_holds_more_while_there_are_disks_for_it() {
+        let usable = |disks: &[u64]| {
+            Capacity::with(disks.iter().copied().map(empty).enumerate(), "4+2".parse().unwrap()).usable_bytes
+        };
+        assert_eq!([9, 6, 5, 4].map(|disks| usable(&[90; 9][..disks])), [540, 360, 360, 120]);
+        assert_eq!(usable(&[90, 90, 90, 90, 90, 900]), 360);
     }
 
     #[test]

@@ -37,6 +37,7 @@ mod progress;
 mod put;
 mod rebalance;
 mod rebuild;
+mod redundancy;
 mod remove;
 mod root_key;
 mod s3_answer;
@@ -102,6 +103,7 @@ fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
         Command::Scrub(args) => smol::block_on(scrub::run(&args, output)),
         Command::Drain(args) => smol::block_on(drain::run(&args, output)),
         Command::Rebalance(args) => smol::block_on(rebalance::run(&args, output)),
+        Command::Redundancy(args) => smol::block_on(redundancy::run(&args, output)),
         Command::Forget(args) => smol::block_on(forget::run(&args, output)),
         Command::Unpack(args) => unpack::run(&args, output),
         Command::Catalog(args) => catalog::run(&args, output),
@@ -125,6 +127,7 @@ fn output_args(command: &Command) -> OutputArgs {
         Command::Scrub(args) => args.output,
         Command::Drain(args) => args.output,
         Command::Rebalance(args) => args.output,
+        Command::Redundancy(args) => args.output(),
         Command::Forget(args) => args.output,
         Command::Unpack(args) => args.output,
         Command::Catalog(args) => args.output(),

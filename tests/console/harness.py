@@ -166,7 +166,7 @@ def shared_server():
     folder = scratch()
     (folder / "encryption.key").write_bytes(subprocess.check_output([LODE, "encryption-key"], stderr=subprocess.DEVNULL))
     options = ["--audit-log", "audit.log", "--encryption-key", "encryption.key"]
-    server = Server("server", "d1", "d2", "d3", *options, folder=folder).ready()
+    server = Server("server", "d1", "d2", "d3", "--copies", "3", *options, folder=folder).ready()
     atexit.register(server.kill)
     return server
 

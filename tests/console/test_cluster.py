@@ -90,6 +90,15 @@ class Cluster(Browsing):
         for target in ["/", "/session", "/console/s3?/photos/7"]:
             self.assertEqual(other.send("GET", target, {**session, **password(ROOT)}, port=other.plain).status, 404)
 
+    def test_the_code_of_a_new_store_is_drawn(self):
+        self.server = self.own(Server("server", "d{1...6}", "--buckets", "photos")).ready()
+        self.server.put("photos", "large", os.urandom(1 << 20))
+        self.log_in()
+        self.sees("Any 4 of these 6 shards")
+        expect(self.page.locator(".shards li")).to_have_text(["data"] * 4 + ["parity"] * 2)
+        self.sees("1 piece with 2 spare")
+        self.check("overview-code")
+
     def test_a_server_that_lacks_its_parts_says_so(self):
         self.expected_errors.append("status of 503")
         nowhere = f"127.0.0.1:{free_port()}"

@@ -2,6 +2,7 @@
 
 use super::ApiServer;
 use crate::address::ServerAddress;
+use crate::erasure::Redundancy;
 use crate::membership::{Member, Trust};
 use crate::placement::hardware::HardwareName;
 use crate::space::{Capacity, Space};
@@ -35,6 +36,9 @@ impl ApiServer {
             Some((Sharing::of(address, member), Space { free_bytes, ..space }))
         });
         // Without a catalog there is no upkeep, and each object has one copy.
-        Capacity::of(folders, if self.upkeep.is_some() { self.config.copies.most() } else { 1 })
+        Capacity::with(
+            folders,
+            if self.upkeep.is_some() { self.usually_wanted().form() } else { Redundancy::Copies(1) },
+        )
     }
 }

@@ -61,10 +61,11 @@ impl Context<'_> {
         self.trust(server) != Trust::Healthy || self.second_tries.take()
     }
 
-    pub(super) fn locate_for(&mut self, request: RequestId, wanted: &Wanted<'_>) {
+    pub(super) fn locate_for(&mut self, request: RequestId, wanted: &Wanted<'_>) -> OperationId {
         let query = self.locate_queries.begin(self.now, wanted, self.membership, self.ids, self.effects);
         self.pending.waits(query, Owner::Request(request));
         self.counters.queries += 1;
+        query
     }
 
     /// Whether this server is registered in the catalog, so that the catalog recognizes its uploads as its own. Always
@@ -80,7 +81,8 @@ impl Context<'_> {
             return Some(of_catalog);
         }
         // Without data servers the catalog is never compared with them, so waiting would not help.
-        let of_servers = obstacle(self.now, self.config, self.membership);
+        let copies = Upkeep::usually_wanted(self.upkeep.as_deref(), self.config.copies).copies;
+        let of_servers = obstacle(self.now, self.config, copies, self.membership);
         Some(of_servers.filter(|refusal| matches!(refusal, Refusal::Distrusted { .. })).unwrap_or(of_catalog))
     }
 

@@ -16,7 +16,7 @@ pub enum Unhealthy {
     /// Requests would be refused.
     #[error(transparent)]
     Refuses(Refusal),
-    /// So many data servers have failed that they may have all copies of an object.
+    /// So many data servers have failed that they may have all copies of an object, or too many of its shards.
     #[error(
         "some objects may have no copy that can be read (copies of each: {copies}, data servers that have failed or are \
          gone: {failed}): bring the servers back, or run `lode forget` for those that are lost"
@@ -54,10 +54,10 @@ impl ApiServer {
         }
     }
 
-    /// How many copies a PUT must have on disk now to succeed.
+    /// How many copies a PUT must have on disk now to succeed. With too few servers for a code, it makes copies.
     #[must_use]
     pub fn write_quorum(&self, now: Instant) -> usize {
-        quorum_of(copies_now(now, &self.config, &self.membership, takes_versions))
+        quorum_of(copies_now(now, &self.config, self.copies(), &self.membership, takes_versions))
     }
 
     /// Why a PUT would fail, while that may only be because this server has just started. Scripts create buckets and
@@ -78,7 +78,9 @@ impl ApiServer {
     }
 
     fn lack_of_copies(&self) -> Option<Unhealthy> {
-        let copies = usual_copies(&self.config, &self.membership, &self.upkeep.as_ref()?.state.absent_holders);
+        let weakest =
+            self.redundancy().map_or(self.config.copies, |settings| settings.fewest_copies(self.config.copies));
+        let copies = usual_copies(weakest, &self.membership, &self.upkeep.as_ref()?.state.absent_holders);
         let broken = self.membership.members().filter(|(_, member)| !can_be_read(member)).count();
         let failed = broken + self.missing_servers().len();
         (failed >= copies.max(1)).then_some(Unhealthy::MayLackObjects { failed, copies })

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::config::ApiConfig;
-use crate::copies::quorum_of;
+use crate::copies::{Copies, quorum_of};
 use crate::membership::{Member, Membership};
 use crate::refusal::Refusal;
 use crate::time::Instant;
@@ -19,26 +19,27 @@ use crate::time::Instant;
 pub(super) fn copies_now(
     now: Instant,
     config: &ApiConfig,
+    copies: Copies,
     membership: &Membership,
     fits: impl Fn(&Member) -> bool,
 ) -> usize {
     let counts = |member: &Member| fits(member) || (member.health().has_stuck_disk() && !member.is_draining());
     // There is no need to count more servers than copies.
-    let servers = membership.members().filter(|(_, member)| counts(member)).take(config.copies.most()).count();
+    let servers = membership.members().filter(|(_, member)| counts(member)).take(copies.most()).count();
     let all_were_heard = membership.longest_up(now) >= config.timing.introduction();
-    if all_were_heard { config.copies.among(servers) } else { config.copies.most() }
+    if all_were_heard { copies.among(servers) } else { copies.most() }
 }
 
 /// Returns the reason why a PUT would fail now, if there is one.
-pub(super) fn obstacle(now: Instant, config: &ApiConfig, membership: &Membership) -> Option<Refusal> {
-    let lack = lack(now, config, membership)?;
+pub(super) fn obstacle(now: Instant, config: &ApiConfig, copies: Copies, membership: &Membership) -> Option<Refusal> {
+    let lack = lack(now, config, copies, membership)?;
     let distrusted = membership.distrusted(now).map(|(server, failure)| (server.clone(), failure.clone()));
     let servers: Vec<_> = distrusted.collect();
     Some(if servers.is_empty() { lack } else { Refusal::Distrusted { servers } })
 }
 
 /// Returns what the data servers lack for a PUT, if anything.
-fn lack(now: Instant, config: &ApiConfig, membership: &Membership) -> Option<Refusal> {
+fn lack(now: Instant, config: &ApiConfig, copies: Copies, membership: &Membership) -> Option<Refusal> {
     if membership.is_empty() {
         return Some(Refusal::NoDataServer);
     }
@@ -47,7 +48,7 @@ fn lack(now: Instant, config: &ApiConfig, membership: &Membership) -> Option<Ref
     let fits = |member: &Member| member.accepts_writes() && !(has_versions && member.is_of_the_seed());
     // A PUT wants copies on distrusted servers too, and fails without them.
     let known = membership.members().filter(|(_, member)| fits(member) && member.health().distrust().is_none()).count();
-    let needed = if has_versions { quorum_of(copies_now(now, config, membership, fits)) } else { 1 };
+    let needed = if has_versions { quorum_of(copies_now(now, config, copies, membership, fits)) } else { 1 };
     match known {
         0 => Some(Refusal::NoSpace),
         known if known < needed => Some(Refusal::TooFewDataServers { known, needed }),

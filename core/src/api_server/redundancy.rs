@@ -9,13 +9,13 @@ use super::context::Context;
 use super::readiness::copies_now;
 use super::upkeep::report::Backlog;
 use crate::address::ServerAddress;
-use crate::config::ApiConfig;
-use crate::copies::quorum_of;
-use crate::membership::{Member, Membership};
+use crate::copies::{Copies, quorum_of};
+use crate::erasure::{Code, Redundancy};
+use crate::membership::{Member, Membership, Trust};
 use crate::placement::domains::Domains;
 use crate::time::Instant;
 
-/// How many disks, or machines, or zones may be lost now, whichever they are, before a version loses its last copy. It
+/// How many disks, or machines, or zones may be lost now, whichever they are, before a version cannot be read. It
 /// holds for the versions of the last count and for new ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
@@ -53,15 +53,37 @@ impl fmt::Display for Shortfall {
     }
 }
 
+/// Fewer data servers take objects than a code has shards. The text says what new versions get.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShardShortfall {
+    pub code: Code,
+    pub servers: usize,
+}
+
+impl fmt::Display for ShardShortfall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { code, servers } = *self;
+        let outcome = if servers < code.quorum() { "are stored as copies" } else { "lack shards" };
+        write!(
+            f,
+            "the code {code} has only {servers} of {} disks to write to, so new large objects {outcome}",
+            code.total()
+        )
+    }
+}
+
 impl ApiServer {
     /// What the cluster survives. `None` without a catalog, before the first count of all copies, and if nothing is or
     /// can be stored.
     #[must_use]
     pub fn survival(&self, now: Instant) -> Option<Survival> {
         let stored = self.upkeep.as_ref()?.least_spread(now, &self.membership)?;
-        let copies = copies_now(now, &self.config, &self.membership, takes_versions);
-        let best: Vec<_> = self.membership.sampler().furthest_apart().take(copies).collect();
-        let new = (best.len() >= quorum_of(copies)).then(|| Domains::at_least(&best));
+        let new = self.all_wanted().flat_map(|wanted| {
+            let copies = copies_now(now, &self.config, wanted.copies, &self.membership, takes_versions);
+            let of_shards = wanted.code.and_then(|code| self.best_spread(Redundancy::Code(code), code.quorum()));
+            self.best_spread(Redundancy::Copies(copies), quorum_of(copies)).into_iter().chain(of_shards)
+        });
         let spare = stored.into_iter().chain(new).reduce(Domains::least)?.without(Domains::ONE);
         let ours = || self.membership.members().map(|(_, member)| member).filter(|member| !member.is_of_the_seed());
         Some(Survival {
@@ -72,11 +94,26 @@ impl ApiServer {
         })
     }
 
+    /// The least loss that makes a new blob of this form unreadable. `None` if too few servers take one.
+    fn best_spread(&self, form: Redundancy, quorum: usize) -> Option<Domains> {
+        let best: Vec<_> = self.membership.sampler().furthest_apart().take(form.servers()).collect();
+        (best.len() >= quorum).then(|| Domains::to_lose(&best, form.needed()))
+    }
+
+    /// Whether the widest code of the settings lacks servers. `None` also while nothing can be written.
+    #[must_use]
+    pub fn shard_shortfall(&self, now: Instant) -> Option<ShardShortfall> {
+        let code = self.all_wanted().filter_map(|wanted| wanted.code).max_by_key(|code| code.total())?;
+        let works = |member: &Member| takes_versions(member) && self.membership.trust_in(now, member) != Trust::Sick;
+        let servers = self.membership.members().filter(|(_, member)| works(member)).count();
+        (servers < code.total() && self.obstacle(now).is_none()).then_some(ShardShortfall { code, servers })
+    }
+
     /// Whether new versions get fewer copies than usual. `None` also without a catalog, and if no server takes any.
     #[must_use]
     pub fn shortfall(&self, now: Instant) -> Option<Shortfall> {
-        let usual = usual_copies(&self.config, &self.membership, &self.upkeep.as_ref()?.state.absent_holders);
-        let copies = copies_now(now, &self.config, &self.membership, takes_versions);
+        let usual = usual_copies(self.copies(), &self.membership, &self.upkeep.as_ref()?.state.absent_holders);
+        let copies = copies_now(now, &self.config, self.copies(), &self.membership, takes_versions);
         let is_written = self.membership.members().any(|(_, member)| takes_versions(member));
         (copies < usual && is_written).then_some(Shortfall { copies, usual })
     }
@@ -105,10 +142,10 @@ impl ApiServer {
 
 impl Context<'_> {
     /// A version was written that was to have this many copies.
-    pub(super) fn note_written(&mut self, copies: usize) {
-        if copies < self.config.copies.most()
+    pub(super) fn note_written(&mut self, copies: usize, wanted: Copies) {
+        if copies < wanted.most()
             && let Some(upkeep) = &mut self.upkeep
-            && copies < usual_copies(self.config, self.membership, &upkeep.state.absent_holders)
+            && copies < usual_copies(wanted, self.membership, &upkeep.state.absent_holders)
         {
             upkeep.state.short_writes += 1;
         }
@@ -116,11 +153,11 @@ impl Context<'_> {
 }
 
 /// How many copies a version has while all data servers of the cluster work.
-pub(super) fn usual_copies(config: &ApiConfig, membership: &Membership, absent: &BTreeSet<ServerAddress>) -> usize {
+pub(super) fn usual_copies(copies: Copies, membership: &Membership, absent: &BTreeSet<ServerAddress>) -> usize {
     let members = membership.members().filter(|(_, member)| !member.is_of_the_seed() && !member.is_draining());
     let missed = membership.missed_of_ours().filter(|server| !absent.contains(*server));
     let servers = members.map(|(server, _)| server).chain(absent).chain(missed);
-    config.copies.among(servers.take(config.copies.most()).count())
+    copies.among(servers.take(copies.most()).count())
 }
 
 pub(super) fn takes_versions(member: &Member) -> bool {

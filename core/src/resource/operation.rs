@@ -42,8 +42,20 @@ impl Operation {
 }
 
 /// The query parameters of both interfaces that say which version is meant, or what is changed. Others may contain secrets.
-const LOGGED: [&str; 10] =
-    ["version", "versionId", "key", "enabled", "rights", "bucket", "prefix", "public", "quota", "old_versions"];
+const LOGGED: [&str; 12] = [
+    "version",
+    "versionId",
+    "key",
+    "enabled",
+    "rights",
+    "bucket",
+    "prefix",
+    "public",
+    "quota",
+    "old_versions",
+    "to",
+    "confirm",
+];
 
 /// The parameters of this target that belong in a log, as they were sent. `None` if it has none.
 #[must_use]

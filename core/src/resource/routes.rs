@@ -86,6 +86,7 @@ pub enum Handler {
     Link,
     Traffic,
     Rebalancing,
+    Redundancy,
 }
 
 /// What a server must have to offer a route.

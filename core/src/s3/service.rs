@@ -11,6 +11,7 @@
 mod acls;
 mod answer;
 mod auth;
+mod borrowing;
 mod buckets;
 mod change_log;
 mod complete;

@@ -2,6 +2,7 @@
 //! scripts that go through all buckets stumble over it. So an endpoint can leave it out of ListBuckets until it is used.
 
 use crate::catalog::BucketSettings;
+use crate::erasure::Settings;
 use crate::resource::access::KEY_REQUIRED;
 
 /// The name and value of a setting of `objects`, which says that a client has asked to create this bucket.
@@ -10,7 +11,8 @@ pub const CREATED: (&str, &str) = ("created", "true");
 /// Whether the bucket with these settings is empty, and nobody has created it or changed its settings.
 #[must_use]
 pub fn is_unused(settings: &BucketSettings) -> bool {
-    // That setting is about the whole plain interface, and is only kept here.
-    let has_settings = settings.values.keys().any(|name| name.as_str() != KEY_REQUIRED);
+    // These settings are about the whole cluster, and are only kept here.
+    let has_settings =
+        settings.values.keys().any(|name| ![KEY_REQUIRED, Settings::OF_CLUSTER].contains(&name.as_str()));
     !has_settings && settings.record.versioning.is_none() && settings.size.is_some_and(|size| size.objects == 0)
 }

@@ -4,6 +4,7 @@ import { h, name, plainName, svg } from "../lib/dom.js";
 import { counted, duration, number, sentence, size } from "../lib/format.js";
 import { icon } from "../lib/icons.js";
 import { badge, bar, gauge } from "../lib/widgets.js";
+import { drawRedundancy } from "./redundancy.js";
 
 /** @typedef {import("./state.js").Cluster} Cluster */
 /** @typedef {import("./state.js").Server} Server */
@@ -31,7 +32,7 @@ export class Picture {
       nameOf(one).localeCompare(nameOf(other), "en", { numeric: true }),
     );
     const drawn = ordered.map((disks) => this.#machine(cluster, disks, isLocal ? "This machine" : nameOf(disks)));
-    return [parts(cluster), h("div", { class: "machines" }, drawn), this.repair(cluster)];
+    return [parts(cluster), h("div", { class: "machines" }, drawn), drawRedundancy(cluster.redundancy), this.repair(cluster)];
   }
 
   /** The progress of the repair, if one is running or waiting, or else of rebalancing. @param {Cluster} cluster */
@@ -42,7 +43,7 @@ export class Picture {
     const awaited = upkeep?.counted?.awaited;
     if (!left && !awaited) return rebalancing(upkeep);
     if (!upkeep || !left) {
-      const waiting = `${counted(awaited ?? 0, "piece lacks", "pieces lack")} a copy. The repair waits, because the disks may come back.`;
+      const waiting = `${counted(awaited ?? 0, "piece lacks", "pieces lack")} a copy or a shard. The repair waits, because the disks may come back.`;
       return h("div", { class: "repair" }, h("p", {}, h("strong", {}, "Repair"), h("span", { class: "muted" }, waiting)));
     }
     const { bytes_to_copy, time_left_ms, time_is_known } = upkeep.repair;

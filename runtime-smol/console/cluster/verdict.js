@@ -50,7 +50,7 @@ function ofService({ catalog, api, bus, upkeep }, servers) {
     const age = upkeep.counted?.outdated ? " This is the last count; the next one may find them." : "";
     return [
       "bad",
-      `Some data cannot be read: ${counted(lost, "piece has", "pieces have")} no copy on a working disk.`,
+      `Some data cannot be read: ${counted(lost, "piece has", "pieces have")} no copy or too few shards on working disks.`,
       advice.trim() + age,
     ];
   }
@@ -98,7 +98,7 @@ function ofServers({ bus, strangers, space, upkeep }, servers) {
 }
 
 /** @param {Cluster} cluster @param {Server[]} servers @returns {Verdict | undefined} */
-function ofUpkeep({ shortfall, space, upkeep }, servers) {
+function ofUpkeep({ redundancy, shortfall, space, upkeep }, servers) {
   const [full, damaged, doubted] = [having(servers, "Full"), having(servers, "Damaged"), having(servers, "Doubted")];
   const [draining, drained] = [having(servers, "Draining"), having(servers, "Drained")];
   const short = upkeep?.counted?.short;
@@ -111,8 +111,14 @@ function ofUpkeep({ shortfall, space, upkeep }, servers) {
     return ["warning", `${subject(damaged)} damaged in places.`, "The copies are replaced. If this repeats, replace the disk."];
   if (doubted[0])
     return ["warning", `${subject(doubted)} not reliable now.`, `${sentence(doubted[0].why)} Requests go to the others.`];
+  const stuck = redundancy?.stored?.lack_room;
+  const widen = "Add a disk, or choose fewer shards with `lode redundancy set`.";
+  if (redundancy?.warning) return ["warning", "The code lacks disks.", `${sentence(redundancy.warning)} ${widen}`];
+  if (stuck) return ["warning", `Too few disks have room for ${counted(stuck, "piece")}.`, widen];
   if (draining[0])
     return ["busy", `${subject(draining)} being drained.`, "Leave it running until it is empty. Servers shows the progress."];
+  if (redundancy?.conversion?.left.blobs && !short)
+    return ["busy", "Objects are being converted.", "They can be read all the time. Leave all disks running."];
   if (upkeep?.repair.blobs_left)
     return ["busy", "Missing copies are being replaced.", "There is nothing to do. Leave all disks running."];
   if (short && upkeep.counted?.outdated)

@@ -1,5 +1,6 @@
 // The cards on the page of an object: its tags, its lock, its versions, and where its copies lie.
 
+import { formOf } from "../cluster/redundancy.js";
 import { readCluster, serversOf } from "../cluster/state.js";
 import { objectPage } from "../lib/address.js";
 import { fill, h, name } from "../lib/dom.js";
@@ -146,7 +147,8 @@ export function versionsCard({ refresh, signal }, place, first, may) {
  * @typedef {object} Holders
  * @property {number} parts
  * @property {number} searched
- * @property {number} fewest_copies
+ * @property {number} fewest_copies For shards, one more than are spare.
+ * @property {string[]} [codes]
  * @property {{ address: string, parts: number }[]} holders
  * @property {string[]} unanswered
  */
@@ -160,7 +162,7 @@ export function copiesCard({ session, signal }, place) {
       isOperator(session.key) ? readCluster(signal) : null,
     ]);
     /** @type {Holders} */
-    const { parts, searched, fewest_copies, holders, unanswered } = JSON.parse(answer.responseText);
+    const { parts, searched, fewest_copies, codes = [], holders, unanswered } = JSON.parse(answer.responseText);
     const servers = new Map((cluster ? serversOf(cluster) : []).map((server) => [server.address, server]));
     const label = (/** @type {string} */ address) => servers.get(address)?.label ?? address;
     const hasMachines = new Set([...servers.values()].map(({ endpoint }) => endpoint).filter(Boolean)).size > 1;
@@ -168,13 +170,18 @@ export function copiesCard({ session, signal }, place) {
       const details = [hasMachines && servers.get(address)?.host, parts > 1 && counted(held, "part")].filter(Boolean).join(" · ");
       return h("li", {}, icon("server"), name(label(address)), h("span", { class: "muted" }, details));
     };
-    const wanted = cluster?.upkeep?.wanted ?? 1;
-    const copies = counted(fewest_copies, "copy", "copies");
+    const own = new Map(Object.entries(cluster?.redundancy?.buckets ?? {})).get(place.bucket);
+    const wanted = formOf(own ?? cluster?.redundancy?.effective ?? "1").spare + 1;
+    const shards = (/** @type {number} */ worth) => (worth ? counted(worth - 1, "spare shard") : "too few shards");
+    const copies = codes.length
+      ? `the code ${codes.join(" or ")}, with ${shards(fewest_copies)}`
+      : counted(fewest_copies, "copy", "copies");
+    const advice = `It should have ${codes.length ? shards(wanted) : wanted}.`;
     const sample = searched < parts ? `the ${number(searched)} that were checked of ` : "";
     const told = parts > 1 ? `Each of ${sample}its ${number(parts)} parts has ${copies} or more.` : `It has ${copies}.`;
     fill(
       shown,
-      fewest_copies >= wanted ? h("p", {}, told) : notice(fewest_copies ? "warning" : "bad", `${told} It should have ${wanted}.`),
+      fewest_copies >= wanted ? h("p", {}, told) : notice(fewest_copies ? "warning" : "bad", `${told} ${advice}`),
       h(
         "ul",
         { class: "holders" },

@@ -39,7 +39,7 @@ function openDoor({ api: { address } }) {
 
 /** @param {Cluster} cluster */
 function figures(cluster) {
-  const { used_bytes, objects, usable_bytes, free_bytes, copies } = cluster.space;
+  const { used_bytes, objects, usable_bytes, free_bytes, copies, code } = cluster.space;
   /** @param {string} title @param {string} value @param {...import("../lib/dom.js").Content} more */
   const figure = (title, value, ...more) =>
     h("li", { class: "card" }, h("span", { class: "muted" }, title), h("strong", {}, value), ...more);
@@ -53,7 +53,7 @@ function figures(cluster) {
     figure(
       "Used",
       used_bytes === null ? "–" : size(used_bytes),
-      note(`with ${counted(copies, "copy", "copies")} of each object`),
+      note(code ? `with the code ${code}` : `with ${counted(copies, "copy", "copies")} of each object`),
     ),
     figure(
       "Free",
@@ -75,7 +75,7 @@ function survival({ survives, catalog, space }) {
   if (!survives) return catalog ? ["–", "the copies are being counted"] : ["No disk", "each object has one copy"];
   const { disks, machines, zones } = survives;
   const any = (/** @type {number} */ count, /** @type {string} */ what) => `Any ${counted(count, what)}`;
-  if (!disks) return ["No disk", space.copies > 1 ? "some data has all its copies on one device" : "each object has one copy"];
+  if (!disks) return ["No disk", space.copies > 1 ? "some data depends on one device" : "each object has one copy"];
   if (!machines) return [any(disks, "disk"), "but not of a machine"];
   return [any(disks, "disk"), `or ${any(machines, "machine")}${zones ? `, or ${any(zones, "zone")}` : ""}`.toLowerCase()];
 }

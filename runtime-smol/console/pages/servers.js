@@ -1,6 +1,7 @@
 // The data servers, and what operators do with them: drain, scrub and forget.
 
 import { Picture } from "../cluster/picture.js";
+import { formOf } from "../cluster/redundancy.js";
 import { serversOf, watchCluster, workOn } from "../cluster/state.js";
 import { verdict } from "../cluster/verdict.js";
 import { fill, h, name, patch, plainName } from "../lib/dom.js";
@@ -76,12 +77,13 @@ export async function open({ signal, show }) {
   const [shown, work, picture] = [h("div", { class: "stack" }), new Work(), new Picture()];
   /** @type {Server[]} */
   let servers = [];
-  let copies = 0;
+  let needed = 0;
   const hasRoom = (/** @type {string} */ address) =>
-    servers.filter((other) => other.accepts_writes && other.address !== address).length >= copies;
+    servers.filter((other) => other.accepts_writes && other.address !== address).length >= needed;
   await watchCluster(signal, (cluster, failure) => {
     servers = serversOf(cluster);
-    copies = cluster.upkeep?.wanted ?? 0;
+    const settings = cluster.redundancy ? [cluster.redundancy.effective, ...Object.values(cluster.redundancy.buckets)] : [];
+    needed = Math.max(0, ...settings.map((setting) => formOf(setting).disks));
     const rows = servers.map((server) => [
       title(server),
       condition(server, work, hasRoom(server.address)),
@@ -172,7 +174,8 @@ function beginDrain({ address, label }, work, hasRoom) {
       {},
       "It takes no new objects, and its copies move to the other disks. Clients notice nothing. You can cancel at any time.",
     ),
-    !hasRoom && notice("warning", "The other disks are too few for all copies. The drain cannot end until you add one."),
+    !hasRoom &&
+      notice("warning", "The other disks are too few for all copies and shards. The drain cannot end until you add one."),
   );
 }
 

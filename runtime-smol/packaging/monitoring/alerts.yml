@@ -64,7 +64,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} blobs have no copy on a disk that works"
+          summary: "{{ $value }} blobs cannot be read from the disks that work"
           description: Bring the disks back that `lode status` shows as gone. Do not wipe them.
 
       - alert: LodeCopiesMissing
@@ -72,8 +72,24 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} blobs have too few copies"
+          summary: "{{ $value }} blobs have too few copies or shards"
           description: Repairs are slow, or have no disk to copy to. `lode status` shows their progress.
+
+      - alert: LodeNoSpareShard
+        expr: max by (job) (lode_coded_blobs_without_spare) > 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} blobs cannot lose another shard"
+          description: Bring back or replace the disks that `lode status` shows as gone.
+
+      - alert: LodeTooFewDisks
+        expr: max by (job) (lode_blobs_lacking_room) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} blobs cannot be repaired, converted or drained"
+          description: Too few disks have room. Add one, or choose fewer shards with `lode redundancy set`.
 
       - alert: LodeRequestsFail
         expr: >-

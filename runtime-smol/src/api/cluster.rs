@@ -15,6 +15,7 @@ pub(super) use self::totals::usage;
 use self::totals::{Totals, Usage};
 use self::upkeep::Upkeep;
 use super::node::CatalogView;
+use super::redundancy::Redundancy;
 use crate::clock::{millis, since_ms};
 
 /// The cluster from the point of view of one API server.
@@ -23,6 +24,8 @@ pub(super) struct Cluster {
     bus: Bus,
     api: Api,
     space: Totals,
+    /// `None` without a catalog, and until that has answered.
+    redundancy: Option<Redundancy>,
     /// How many copies the stored blobs have. `None` without a catalog.
     upkeep: Option<Upkeep>,
     /// `None` without a catalog. There are no versions or copies then.
@@ -194,6 +197,7 @@ impl Cluster {
                 obstacle: machine.obstacle(now).map(|obstacle| obstacle.to_string()),
             },
             space: machine.capacity(now).into(),
+            redundancy: Redundancy::of(machine, now),
             upkeep: machine
                 .upkeep()
                 .zip(machine.backlog())
@@ -205,7 +209,7 @@ impl Cluster {
                 warning: machine.foreign_copies().map(|copies| copies.to_string()),
                 is_lost: machine.is_catalog_lost(),
                 is_stale: machine.catalog_standing().is_some_and(|standing| standing.is_stale),
-                copies: copies(machine.config().copies),
+                copies: copies(machine.copies()),
             }),
             data_servers: data_servers(machine, now),
             gone: missed(machine, now),

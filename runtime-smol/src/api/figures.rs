@@ -12,6 +12,7 @@ use lode_core::time::Instant;
 use lode_core::wire::DiskTrouble;
 
 use super::node::{CatalogView, Node};
+use super::redundancy::Redundancy;
 use crate::engine::Engine;
 use crate::metrics::{DiskState, Figures, Trouble};
 
@@ -97,6 +98,9 @@ pub(super) fn of(engine: &Engine<Node>, is_ready: bool, catalog: Option<&Catalog
             .gauge("lode_catalog_up", "Whether the catalog answers.", catalog.trouble.is_none().into())
             .gauge("lode_catalog_stale", "Whether the catalog is older than the data.", is_stale.into());
     }
+    if let Some(redundancy) = engine.driver.look(Redundancy::of) {
+        figures = redundancy.add_to(figures);
+    }
     let figures = match &engine.own.audit {
         Some(audit) => {
             figures.counter("lode_audit_lines_lost", "Requests that are not in the audit log.", audit.lost_lines())
@@ -169,7 +173,7 @@ fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {
         .gauge("lode_repairs_under_way", "Blobs being repaired.", report.under_repair as u64)
         .gauge("lode_repairs_waiting", "Blobs waiting for repair.", report.waiting as u64)
         .gauge("lode_repair_bytes", "Bytes that repairs still have to copy.", report.bytes_to_copy)
-        .counter("lode_copies_made", "Copies made by repairs.", counters.copies_made)
+        .counter("lode_copies_made", "Copies and shards made by repairs.", counters.copies_made)
         .counter("lode_copy_bytes", "Bytes copied by repairs.", counters.bytes_copied)
         .counter("lode_copies_failed", "Copies that repairs could not make.", counters.copies_failed)
         .counter("lode_surplus_copies_removed", "Surplus copies removed.", counters.copies_retired)
@@ -188,10 +192,10 @@ fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {
     let Some(audited) = &report.audited else { return figures };
     figures
         .gauge("lode_blobs", "Blobs of versions, at the last audit.", audited.tally.blobs)
-        .gauge("lode_blobs_short", "Blobs with too few copies on live servers, at the last audit.", audited.tally.short)
+        .gauge("lode_blobs_short", "Blobs with too few copies or shards, at the last audit.", audited.tally.short)
         .gauge(
             "lode_blobs_without_copy",
-            "Blobs without any copy on live servers, at the last audit.",
+            "Blobs that the live servers cannot give back, at the last audit.",
             audited.tally.without_copy,
         )
 }

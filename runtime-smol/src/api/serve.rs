@@ -19,7 +19,7 @@ use super::console::{self, Console};
 use super::node::Node;
 use super::places::Class;
 use super::s3_handler::S3Handler;
-use super::{bucket_figures, buckets, figures, keys, maintenance, uncatalogued, versions};
+use super::{bucket_figures, buckets, figures, keys, maintenance, redundancy, uncatalogued, versions};
 use crate::audit::Interface;
 use crate::engine::Engine;
 use crate::http::server::{Answered, Exchange, Handler, Noted, Operation, REQUEST_ID, ResponseHead};
@@ -195,6 +195,7 @@ impl Service {
             Routing::Cluster => self.cluster().await,
             Routing::Maintenance => maintenance::answer(engine, exchange).await?,
             Routing::Rebalancing => maintenance::pause_rebalancing(engine, exchange).await?,
+            Routing::Redundancy => self.logged(exchange, redundancy::answer(engine, exchange).await?).await,
             Routing::Buckets => self.logged(exchange, buckets::answer(engine, exchange).await?).await,
             Routing::Keys => self.logged(exchange, keys::answer(engine, exchange).await?).await,
             Routing::Access => match AccessResource::parse(exchange.target().as_bytes()) {

@@ -16,6 +16,7 @@ mod list;
 mod operate;
 mod proxy;
 mod rebuild;
+mod redundancy;
 mod server;
 mod tls;
 mod values;
@@ -46,6 +47,7 @@ pub(super) use self::operate::{
     DrainArgs, ForgetArgs, RebalanceAction, RebalanceArgs, RouteArgs, ScrubArgs, UnpackArgs,
 };
 pub(super) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
+pub(super) use self::redundancy::{RedundancyAction, RedundancyArgs};
 pub(super) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
 pub(super) use self::tls::{CommandTlsArgs, Interfaces};
 pub(super) use self::values::{ListenAddress, ObjectsUrl};
@@ -108,6 +110,7 @@ pub(super) enum Command {
     Key(KeyArgs),
     Status(StatusArgs),
     Health(HealthArgs),
+    Redundancy(RedundancyArgs),
     Drain(DrainArgs),
     Forget(ForgetArgs),
     Rebalance(RebalanceArgs),

@@ -14,6 +14,7 @@ mod pattern;
 mod peers;
 mod ports;
 mod recovery;
+mod redundancy;
 mod settings;
 mod store;
 mod survey;
@@ -28,6 +29,7 @@ use async_io::Timer;
 use futures::FutureExt as _;
 use futures::future::join3;
 use lode_core::config::ApiConfig;
+use lode_core::erasure::Redundancy;
 use lode_smol::api::{ApiServer, Readiness};
 use lode_smol::audit::AuditLog;
 use lode_smol::catalog::Catalog;
@@ -62,6 +64,8 @@ struct Started {
     store: Store,
     disks: RunningDisks,
     catalog: Opened,
+    /// The setting of the whole store.
+    redundancy: Option<Redundancy>,
     root: Root,
     audit: Option<Arc<AuditLog>>,
 }
@@ -121,6 +125,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
 /// `None` if a signal has interrupted it.
 fn start(args: &ServerArgs, settings: &Settings, disks: Disks, process: &Process) -> Result<Option<Started>, Failure> {
     let mut store = Store::plan(survey::all(&settings.folders)?, settings.cluster.is_some())?;
+    settings.redundancy.check(&store)?;
     let shared = settings.cluster.as_ref().map(|cluster| open_catalog::open_or_await(&cluster.catalog)).transpose()?;
     if let Some((id, catalog)) = store.moved_catalog.zip(shared.as_ref().and_then(|shared| shared.catalog.as_deref())) {
         smol::block_on(recovery::assert_moved_to(catalog, id))?;
@@ -140,7 +145,9 @@ fn start(args: &ServerArgs, settings: &Settings, disks: Disks, process: &Process
         }
     };
     let root = kept_key::settle(&mut store, settings.root.clone())?;
-    Ok(Some(Started { store, disks, catalog, root, audit }))
+    let redundancy =
+        catalog.catalog.as_deref().and_then(|catalog| smol::block_on(settings.redundancy.compare(&store, catalog)));
+    Ok(Some(Started { store, disks, catalog, redundancy, root, audit }))
 }
 
 /// Opens the catalog on the store's own disks, gives it the wanted buckets, and has it watched.
@@ -151,8 +158,12 @@ async fn own_catalog(
     disks: &RunningDisks,
     process: &Process,
 ) -> Result<Arc<dyn Catalog>, Failure> {
-    let copies = settings.copies(store);
-    let catalog = recovery::recover(store, disks.client(), copies, args.disks.recover_without_missing_disks).await?;
+    let terms = recovery::Terms {
+        copies: settings.copies(store),
+        wish: settings.redundancy,
+        may_lack_objects: args.disks.recover_without_missing_disks,
+    };
+    let catalog = recovery::recover(store, disks.client(), terms).await?;
     let wanted: Vec<_> = settings.buckets.iter().cloned().chain(store.buckets.drain(..).map(Into::into)).collect();
     if let Err(error) = buckets::create(&*catalog, &wanted).await {
         // A store that is full must start, so that objects can be deleted.
@@ -171,7 +182,7 @@ fn api_server(
     args: &ServerArgs,
     settings: &Settings,
     ports: Ports,
-    Started { store, disks, catalog, root, audit }: &Started,
+    Started { store, disks, catalog, root, audit, .. }: &Started,
     process: &Process,
 ) -> Result<ApiServer, Failure> {
     let console_address = ports.console.address();

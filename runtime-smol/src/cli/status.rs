@@ -1,6 +1,7 @@
 //! `lode status`: the cluster as an API server sees it.
 
 mod one_machine;
+mod redundancy;
 mod survival;
 mod totals;
 mod upkeep;
@@ -13,6 +14,7 @@ use lode_smol::http::client::Request;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+pub(super) use self::redundancy::Redundancy;
 use self::survival::Survival;
 use self::totals::Totals;
 use self::upkeep::Upkeep;
@@ -26,7 +28,7 @@ use super::progress::size;
 use super::table::{Cell, Table, Tone};
 
 /// The maximum size of the answer in bytes. Enough for more than ten thousand data servers.
-const VIEW_BYTES: usize = 16 * 1024 * 1024;
+pub(super) const VIEW_BYTES: usize = 16 * 1024 * 1024;
 
 /// Carries out the command.
 pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure> {
@@ -52,6 +54,7 @@ struct View {
     api: Api,
     /// `None` from older servers.
     space: Option<Totals>,
+    redundancy: Option<Redundancy>,
     /// `None` without a catalog, and from older servers that do not count copies.
     upkeep: Option<Upkeep>,
     /// `None` if the cluster has no catalog.
@@ -178,6 +181,7 @@ impl View {
         text += &api.render_obstacle(colours);
         match catalog {
             None => text += "catalog      none: objects have one copy and are found by asking all data servers\n",
+            Some(catalog) if self.used_redundancy().is_some() => text += &catalog.render_state(colours),
             Some(catalog) => text += &catalog.render(colours),
         }
         text += &self.render_objects(colours);
@@ -204,12 +208,19 @@ impl View {
             text += &format!("dead bytes   {} of deleted copies, not yet compacted\n", size(dead_bytes));
         }
         text += &survives.as_ref().map(|survives| survives.render(colours)).unwrap_or_default();
+        text.extend(self.used_redundancy().map(|redundancy| redundancy.render_briefly(colours)));
         let sick = data_servers.iter().filter(|server| server.health.as_deref() == Some("sick"));
         let losses = upkeep::Losses {
             gone_ms: gone.iter().map(|gone| gone.last_heard_ms).min(),
             sick_ms: sick.filter_map(|server| server.trouble_ms).min(),
         };
-        text + &upkeep.as_ref().map(|upkeep| upkeep.render(losses, colours)).unwrap_or_default()
+        let is_uniform = self.used_redundancy().is_none();
+        text + &upkeep.as_ref().map(|upkeep| upkeep.render(losses, is_uniform, colours)).unwrap_or_default()
+    }
+
+    /// `None` if all versions are to have the copies of the configuration.
+    fn used_redundancy(&self) -> Option<&Redundancy> {
+        self.redundancy.as_ref().filter(|redundancy| redundancy.is_used())
     }
 
     fn table(&self) -> Table {
@@ -280,16 +291,20 @@ impl Strangers {
 
 impl Catalog {
     fn render(&self, colours: bool) -> String {
+        let Copies { number, fewer_with_fewer_servers } = self.copies;
+        let copies = counted(number, "copy", "copies");
+        let fewer = if fewer_with_fewer_servers { ", fewer with fewer data servers" } else { "" };
+        format!("{}wanted       {copies} of each version{fewer}\n", self.render_state(colours))
+    }
+
+    fn render_state(&self, colours: bool) -> String {
         let state = match &self.trouble {
             None => Tone::Good.paint("up", colours),
             Some(trouble) => Tone::Bad.paint(&format!("down: {trouble}"), colours),
         };
-        let Copies { number, fewer_with_fewer_servers } = self.copies;
-        let copies = counted(number, "copy", "copies");
-        let fewer = if fewer_with_fewer_servers { ", fewer with fewer data servers" } else { "" };
         let warning = self.warning.as_ref().map(|warning| Tone::Doubtful.paint(warning, colours));
         let warning = warning.map(|warning| format!("warning      {warning}\n")).unwrap_or_default();
-        format!("catalog      {} is {state}\n{warning}wanted       {copies} of each version{fewer}\n", self.place)
+        format!("catalog      {} is {state}\n{warning}", self.place)
     }
 }
 

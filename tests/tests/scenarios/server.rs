@@ -2,11 +2,13 @@
 
 mod disks;
 mod first_start;
+mod forgetting;
 mod in_process;
 mod moving;
 mod packed;
 mod rebalancing;
 mod recovery;
+mod redundancy;
 mod refusals;
 
 use std::process::Output;
@@ -16,7 +18,11 @@ use lode_tests::{folder, wait};
 
 /// A running store with the bucket `photos`, which has the objects `0` to `9`.
 fn filled(folders: usize) -> OneMachine {
-    let mut store = OneMachine::with_folders(folders).and(&["--buckets", "photos"]);
+    filled_with(folders, &[])
+}
+
+fn filled_with(folders: usize, options: &[&str]) -> OneMachine {
+    let mut store = OneMachine::with_folders(folders).and(&["--buckets", "photos"]).and(options);
     store.start();
     fill(&store, 0..10);
     store

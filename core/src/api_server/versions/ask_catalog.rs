@@ -6,7 +6,9 @@
 use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
 use super::context::refusal_of;
-use crate::catalog::{Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Retention};
+use crate::catalog::upkeep::UpkeepAnswer;
+use crate::catalog::{Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Retention, SettingName, SettingValue};
+use crate::erasure::Settings;
 use crate::id::RequestId;
 use crate::refusal::Refusal;
 
@@ -16,19 +18,26 @@ pub(in super::super) struct AskCatalog {
     request: RequestId,
     /// The bucket to delete, if that is the request.
     deletes: Option<Bucket>,
+    /// The setting of redundancy to store, if that is the request.
+    sets: Option<(Bucket, SettingName, Option<SettingValue>)>,
 }
 
 impl AskCatalog {
     pub(in super::super) fn begin(request: RequestId, what: CatalogRequest, context: &mut Context<'_>) -> Self {
         let deletes = if let CatalogRequest::DeleteBucket { bucket } = &what { Some(bucket.clone()) } else { None };
+        let sets = if let CatalogRequest::SetBucketSetting { bucket, name, value } = &what {
+            Settings::is_name(name.as_str()).then(|| (bucket.clone(), name.clone(), value.clone()))
+        } else {
+            None
+        };
         context.ask_catalog(request, what);
-        Self { request, deletes }
+        Self { request, deletes, sets }
     }
 
     /// Creates a request that is refused before the catalog is asked.
     pub(in super::super) fn refused(request: RequestId, refusal: Refusal, context: &mut Context<'_>) -> Self {
         context.refuse(request, refusal);
-        Self { request, deletes: None }
+        Self { request, deletes: None, sets: None }
     }
 
     /// Sets how many old versions a bucket keeps, if the bucket exists.
@@ -45,12 +54,31 @@ impl AskCatalog {
         Self::begin(request, CatalogRequest::SetRetention { bucket, retention }, context)
     }
 
+    /// What this server reads or changes of the settings holds for its next write.
+    fn note_redundancy(&self, answer: Option<&CatalogAnswer>, context: &mut Context<'_>) {
+        if let Some(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings))) = answer {
+            context.note_settings(settings.clone());
+        }
+        let is_done = matches!(answer, Some(CatalogAnswer::Done | CatalogAnswer::BucketDeleted));
+        if let Some((bucket, name, value)) = &self.sets {
+            context.change_settings(|settings| {
+                if is_done {
+                    settings.note(bucket, name.as_str(), value.as_ref().map_or("", SettingValue::as_str));
+                }
+            });
+        }
+        if let Some(bucket) = self.deletes.as_ref().filter(|_| is_done) {
+            context.change_settings(|settings| _ = settings.buckets.remove(bucket));
+        }
+    }
+
     /// The catalog has answered.
     pub(in super::super) fn catalogued(
         &self,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut Context<'_>,
     ) {
+        self.note_redundancy(outcome.as_ref().ok(), context);
         match (outcome, &self.deletes) {
             (Ok(CatalogAnswer::BucketShrunk), Some(bucket)) => {
                 context.ask_catalog(self.request, CatalogRequest::DeleteBucket { bucket: bucket.clone() });

@@ -12,6 +12,7 @@ const NO_SERVER: (u16, &str) = (404, "`no_such_server`: there is no such data se
 const DRAIN: Answers = &[(200, "`{draining, kept, blobs, objects}`: what the server still has."), NO_SERVER];
 const SCRUB: Answers = &[(200, "`{running, folder, folders, files, bytes, damaged, unreadable, found}`"), NO_SERVER];
 const IS_LIVE: (u16, &str) = (409, "`server_is_live`: drain it, or stop it first.");
+const SETTINGS: (u16, &str) = (200, "`{cluster, effective, buckets, coded_from_bytes, warning, stored, conversion}`");
 const OF_S3: Answers = &[(200, "The answer of S3. Its errors are XML.")];
 
 /// All routes. The busiest come first.
@@ -75,6 +76,18 @@ pub static ROUTES: &[Route] = &[
         .told("Pause the moving of copies to emptier disks", &[(204, "All API servers follow within 5 s.")]),
     route("DELETE", "/rebalancing/pause", Right::OperatorAlways, "rebalancing", Rebalancing, Catalog)
         .told("Resume the moving of copies to emptier disks", &[(204, "All API servers follow within 5 s.")]),
+    route("GET", "/redundancy", Right::Operator, "redundancy", Redundancy, Catalog)
+        .told("Read whether objects have copies or a code, and how far their conversion is", &[SETTINGS]),
+    route("PUT", "/redundancy", Right::OperatorAlways, "redundancy", Redundancy, Catalog)
+        .told(
+            "Set the copies or the code of the cluster or of a bucket",
+            &[SETTINGS, (404, "There is no such bucket."), (409, "`needs_confirmation`, `too_few_disks` or `reserved_bucket`.")],
+        )
+        .with(&[
+            ("to", "A code such as `4+2`, a number of copies, or `inherit`. Required."),
+            ("bucket", "By default the whole cluster."),
+            ("confirm", "`true` accepts that objects survive less than before."),
+        ]),
 
     route("GET", "/buckets", Right::Operator, "buckets", Buckets, Catalog)
         .told("List the buckets", &[(200, "`{buckets: [{name, old_versions, public}]}`, or `[{name, objects, bytes, quota}]`.")])

@@ -297,7 +297,7 @@ impl Service {
             let place = self.new_place(upload, path, part.number)?;
             let name = place.key.as_str().strip_prefix(&parts_prefix(upload)).and_then(|name| name.parse().ok());
             let length_bytes = wanted.stored.length_bytes;
-            self.store(new_part(place, length_bytes), wanted.sources(), Vec::new()).await?;
+            self.store(new_part(place, &path.bucket, length_bytes), wanted.sources(), Vec::new()).await?;
             part.content = PartContent::Stored { name: name.ok_or_else(answer::unexpected)?, length_bytes };
         }
         Manifest::of_upload_listing(upload, &uploaded, self.most_listed()).map_err(|error| {

@@ -1,6 +1,6 @@
 //! Copies objects. The copy of an object that consists of pieces refers to the same pieces, whatever its size. Other large
 //! objects are [shared](super::sharing) first. The data of small ones is read and stored again. So is the data of encrypted
-//! objects, unless the copy has the same key.
+//! objects, unless the copy has the same key, and of those in a bucket with [another redundancy](super::borrowing).
 
 use alloc::borrow::ToOwned as _;
 use alloc::string::ToString as _;
@@ -142,6 +142,7 @@ impl Service {
         let kept_algorithm = kept_sum.map(|sum| sum.checksum.algorithm());
         // A checksum that the source does not have requires reading the data.
         let can_refer = can_refer && checksum.is_none_or(|wanted| Some(wanted) == kept_algorithm);
+        let can_refer = can_refer && self.borrow_data(&from, &source.path.bucket, &path.bucket).await?;
         let from = if can_refer { self.share(&source.path, from).await? } else { from };
         let copied = match self.manifest(&source.path, &from).await? {
             Some(manifest) if can_refer => {
@@ -221,7 +222,7 @@ impl Service {
         let (written, sums) = match new.declared_bytes {
             Some(length_bytes) if encrypting.is_some() && self.needs_part(Some(length_bytes)) => {
                 let part = self.begin_part(&new).await?;
-                let (version, sealing) = part.version(Some(length_bytes), encrypting);
+                let (version, sealing) = part.version(&path.bucket, Some(length_bytes), encrypting);
                 let (stored, sums) = self.store_encrypted(version, sources, algorithms, sealing).await?;
                 (self.finish_part(part, new, &stored, sums.as_ref()).await?, sums)
             }

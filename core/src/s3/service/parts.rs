@@ -12,7 +12,7 @@ use super::{Context, Permit, Reply, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::catalog::pieces::parts_prefix;
 use crate::catalog::{
-    Bucket, Key, Metadata, ObjectPath, State, Stored, Upload, UploadRecord, Version, VersionRecord, query,
+    Bucket, Key, Metadata, ObjectPath, Properties, State, Stored, Upload, UploadRecord, Version, VersionRecord, query,
 };
 use crate::conditions::Conditions;
 use crate::s3::answer::{self as documents, ListedPart, ObjectPartsPage};
@@ -126,7 +126,7 @@ impl Service {
         }
         self.check_quota(&path.bucket, body.declared_bytes()).await?;
         let encrypting = self.encrypting_part(&begun, client.as_ref())?;
-        let new = new_part(self.new_place(&upload, &path, part)?, 0);
+        let new = new_part(self.new_place(&upload, &path, part)?, &path.bucket, 0);
         let sealing = encrypting.as_ref().map(|encrypting| encrypting.of_part(&new.path));
         let stored = |bytes| sealing.as_ref().map_or(bytes, |sealing| sealing.stored_bytes(bytes));
         let new = NewVersion { declared_bytes: body.declared_bytes().map(stored), ..new };
@@ -183,12 +183,13 @@ impl Service {
         let copied =
             |etag, sum| Document::from(documents::copied(true, &etag, self.host.time_of_day(), sum)).copied_from(id);
         let can_refer = length_bytes > self.config.max_copied_bytes && opened.is_none() && encrypting.is_none();
+        let can_refer = can_refer && self.borrow_data(&from, &source.path.bucket, bucket).await?;
         let from = if can_refer { self.share(&source.path, from).await? } else { from };
         let manifest = self.manifest(&source.path, &from).await?;
         if let Some(manifest) = manifest.as_ref().filter(|_| can_refer) {
             let manifest = manifest.of_copy_listing(part, (first, length_bytes), self.most_listed());
             let manifest = manifest.map_err(|_| answer::unexpected())?;
-            let etag = self.refer_from_part(to, &manifest).await?;
+            let etag = self.refer_from_part(to, bucket, &manifest).await?;
             return Ok(copied(etag, None));
         }
         let algorithm = kept::checksum(from.metadata.properties()).map(|sum| sum.checksum.algorithm());
@@ -203,11 +204,11 @@ impl Service {
         };
         let sealing = encrypting.map(|encrypting| encrypting.of_part(&to));
         let stored_bytes = sealing.as_ref().map_or(length_bytes, |sealing| sealing.stored_bytes(length_bytes));
-        let (written, sums) = match self.store_encrypted(new_part(to, stored_bytes), sources, algorithms, sealing).await
-        {
-            Ok(stored) => stored,
-            Err(error) => return Err(self.unless_shared(&source.path, &from, error).await),
-        };
+        let (written, sums) =
+            match self.store_encrypted(new_part(to, bucket, stored_bytes), sources, algorithms, sealing).await {
+                Ok(stored) => stored,
+                Err(error) => return Err(self.unless_shared(&source.path, &from, error).await),
+            };
         let VersionResponse::Written { checksum, .. } = written else { return Err(answer::unexpected()) };
         let etag = sums.as_ref().and_then(BodySums::etag).unwrap_or(S3ETag::Checksum(checksum));
         let sum = sums.and_then(|sums| sums.object_checksum());
@@ -215,12 +216,14 @@ impl Service {
     }
 
     /// Stores a part that refers to the pieces of other uploads. Returns its entity tag.
-    async fn refer_from_part(&self, to: ObjectPath, manifest: &Manifest) -> Result<S3ETag, S3Error> {
+    async fn refer_from_part(&self, to: ObjectPath, bucket: &Bucket, manifest: &Manifest) -> Result<S3ETag, S3Error> {
         let text = manifest.to_string().into_bytes();
         let etag = manifest.tag_of_part();
         let pieces = manifest.described(text.len() as u64).map_err(|_| answer::unexpected())?;
-        let properties = kept::of_body(Some(&etag), None)?.with_pieces(&pieces).map_err(|_| answer::unexpected())?;
-        let new = new_part(to, text.len() as u64);
+        let mut properties =
+            kept::of_body(Some(&etag), None)?.with_pieces(&pieces).map_err(|_| answer::unexpected())?;
+        let new = new_part(to, bucket, text.len() as u64);
+        properties.extend(new.metadata.properties()).map_err(|_| answer::unexpected())?;
         let new = NewVersion { metadata: new.metadata.with_properties(properties), ..new };
         self.store(new, vec![Source::Bytes(text)], Vec::new()).await?;
         Ok(etag)
@@ -294,7 +297,9 @@ impl Service {
     }
 }
 
-pub(super) fn new_part(path: ObjectPath, length_bytes: u64) -> NewVersion {
-    let (conditions, content_type, metadata) = (Conditions::default(), None, Metadata::default());
+/// A part for an object in this bucket.
+pub(super) fn new_part(path: ObjectPath, bucket: &Bucket, length_bytes: u64) -> NewVersion {
+    let (conditions, content_type) = (Conditions::default(), None);
+    let metadata = Metadata::default().with_properties(Properties::of_part_for(bucket));
     NewVersion { path, declared_bytes: Some(length_bytes), conditions, content_type, metadata }
 }

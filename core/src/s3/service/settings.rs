@@ -184,7 +184,7 @@ impl Service {
         if may_be_behind { self.fresh_settings(bucket).await } else { Ok(settings) }
     }
 
-    async fn fresh_settings(&self, bucket: &Bucket) -> Result<Arc<KnownSettings>, S3Error> {
+    pub(super) async fn fresh_settings(&self, bucket: &Bucket) -> Result<Arc<KnownSettings>, S3Error> {
         // Boxed, because most callers find what they need in memory.
         Box::pin(self.learn_settings(bucket))
             .await

@@ -50,7 +50,7 @@ impl Service {
         if is_shared { ErrorCode::NoSuchUpload.into() } else { error }
     }
 
-    fn is_shared_by_a_copy(&self, head: &VersionHead) -> bool {
+    pub(super) fn is_shared_by_a_copy(&self, head: &VersionHead) -> bool {
         size_of(&head.object.content) >= self.config.large_object_bytes && can_be_shared(head.metadata.properties())
     }
 

@@ -40,15 +40,16 @@ impl SinglePart {
         Some(Self { path: part_path(&upload)?, upload, name, bucket_created: None })
     }
 
-    /// The version to store the data as, if its content has this length, and how to encrypt it.
+    /// The version to store the data of an object in this bucket as, if its content has this length, and how to encrypt it.
     pub(super) fn version(
         &self,
+        bucket: &Bucket,
         content_bytes: Option<u64>,
         encrypting: Option<&Encrypting>,
     ) -> (NewVersion, Option<Sealing>) {
         let sealing = encrypting.map(|encrypting| encrypting.of_part(&self.path));
         let stored = |bytes| sealing.as_ref().map_or(bytes, |sealing| sealing.stored_bytes(bytes));
-        let new = NewVersion { declared_bytes: content_bytes.map(stored), ..new_part(self.path.clone(), 0) };
+        let new = NewVersion { declared_bytes: content_bytes.map(stored), ..new_part(self.path.clone(), bucket, 0) };
         (new, sealing)
     }
 
@@ -70,7 +71,7 @@ impl Service {
     ) -> Result<Reply, S3Error> {
         let part = self.begin_part(&new).await?;
         let path = new.path.clone();
-        let (content, sealing) = part.version(body.declared_bytes(), encrypting);
+        let (content, sealing) = part.version(&path.bucket, body.declared_bytes(), encrypting);
         let (stored, sums) = self.receive_version(cx, content, body, sealing).await?;
         let written = self.finish_part(part, new, &stored, sums.as_ref()).await?;
         self.reply_of_put(&path, &written, sums.as_ref()).await

@@ -22,13 +22,21 @@ pub(super) struct Totals {
     pub(super) objects: Option<u64>,
     usable_bytes: u64,
     free_bytes: u64,
-    /// The copies of each object that the last two assume.
+    /// The copies of each object that the last two assume, unless they assume a code.
     copies: usize,
+    code: Option<String>,
 }
 
 impl From<Capacity> for Totals {
-    fn from(Capacity { usable_bytes, free_bytes, copies, .. }: Capacity) -> Self {
-        Self { used_bytes: None, objects: None, usable_bytes, free_bytes, copies }
+    fn from(Capacity { usable_bytes, free_bytes, copies, code, .. }: Capacity) -> Self {
+        Self {
+            used_bytes: None,
+            objects: None,
+            usable_bytes,
+            free_bytes,
+            copies,
+            code: code.map(|code| code.to_string()),
+        }
     }
 }
 

@@ -18,6 +18,7 @@ static FILES: &[(&str, &str)] = embedded![
     "buckets/rules.js",
     "cluster/charts.js",
     "cluster/picture.js",
+    "cluster/redundancy.js",
     "cluster/state.js",
     "cluster/verdict.js",
     "icon.svg",

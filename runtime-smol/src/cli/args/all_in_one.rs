@@ -9,6 +9,7 @@ use clap::Args;
 use humantime::Duration;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::Bucket;
+use lode_core::erasure::Redundancy;
 use lode_core::placement::hardware::HardwareName;
 use lode_core::placement::spread::Zone;
 use lode_core::resource::console::S3Url;
@@ -28,9 +29,11 @@ use crate::cli::failure::Failure;
 
 /// Run a store for S3 clients on this machine's disks, alone or together with other machines
 ///
-/// Give one folder for each disk. One folder keeps one copy of each object, two keep two, and more keep three. Each disk is
-/// known by an id in its folder, so their order and paths may change. Add a folder to grow, and put an empty one in the place
-/// of a dead disk.
+/// Give one folder for each disk. One folder keeps one copy of each object, and two keep two. A new store with more
+/// gets an erasure code: see `lode redundancy`.
+///
+/// Each disk is known by an id in its folder, so their order and paths may change. Add a folder to grow, and put an empty one
+/// in the place of a dead disk.
 ///
 /// Every request needs a key. Set the root key with LODE_ROOT_KEY and LODE_ROOT_SECRET, or with MinIO's variables. Otherwise the
 /// first start makes one, shows it, and keeps it in DIR/lode.sys/root.key.
@@ -190,9 +193,15 @@ impl StoreTlsArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Disks")]
 pub(in crate::cli) struct DiskArgs {
-    /// Number of copies of each object [default: one on each disk, and at most 3; with several machines 3]
+    /// Code or number of copies of a new store on one machine [default: 2+1, 2+2, 3+2 or 4+2 for 3, 4, 5 or more disks]
     ///
-    /// A write needs more than half of this number, however many disks have failed.
+    /// After the first start, `lode redundancy set` changes it.
+    #[arg(long, value_name = "K+M|N", env = "LODE_REDUNDANCY", conflicts_with = "copies")]
+    pub(in crate::cli) redundancy: Option<Redundancy>,
+
+    /// Number of copies while no redundancy is set [default: one on each disk, and at most 3; with several machines 3]
+    ///
+    /// With this option, a new store gets no code. A write needs more than half of this number, however many disks have failed.
     #[arg(long, value_name = "N")]
     pub(in crate::cli) copies: Option<usize>,
 
@@ -285,6 +294,7 @@ Variables of MinIO that count if the setting is not made in another way:
   MINIO_ADDRESS, MINIO_CONSOLE_ADDRESS   --address, --console-address
   MINIO_DOMAIN                           --s3-domain
   MINIO_SERVER_URL                       --s3-url
+  MINIO_STORAGE_CLASS_STANDARD=EC:N      --redundancy with N parity shards, over all disks
   MINIO_BROWSER=off                      --no-console
 With any of them, --cors-origin is every origin by default.
 ";

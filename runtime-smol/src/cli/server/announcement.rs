@@ -1,9 +1,10 @@
 //! What a server says once it is ready: where it listens, how much it holds, and what it survives.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::AsFd as _;
 
+use lode_core::erasure::{Code, Redundancy};
 use lode_core::space::Capacity;
 use lode_smol::s3::Region;
 use serde_json::json;
@@ -44,20 +45,23 @@ struct Listener {
 
 impl Announcement {
     pub(super) fn new(args: &ServerArgs, settings: &Settings, ports: &Ports, started: &Started) -> Self {
-        let Started { store, root, .. } = started;
-        let (is_alone, copies) = (settings.cluster.is_none(), settings.copies(store).among(store.disks.len()));
+        let Started { store, root, redundancy, .. } = started;
+        let (is_alone, configured) = (settings.cluster.is_none(), settings.copies(store));
+        let copies =
+            redundancy.map_or(configured, |setting| configured.with_number(setting.copies())).among(store.disks.len());
+        let form = redundancy.unwrap_or(Redundancy::Copies(copies));
         let spaces = store.disks.iter().map(|disk| (disk.dir.device(), disk.dir.space()));
-        let mut capacity = Capacity::of(spaces, if is_alone { copies } else { 1 });
+        let mut capacity = Capacity::with(spaces, if is_alone { form } else { Redundancy::Copies(1) });
         if !is_alone {
-            (capacity.free_bytes, capacity.copies) = (capacity.free_bytes / copies as u64, copies);
+            capacity.free_bytes = capacity.free_bytes / form.servers() as u64 * form.needed() as u64;
+            (capacity.copies, capacity.code) = (copies, form.code());
         }
-        let devices: BTreeSet<_> = store.disks.iter().map(|disk| disk.dir.hardware()).collect();
         let facts = Facts {
             api: Listener { address: ports.s3.address(), has_tls: settings.tls.is_some() },
             console: Listener { address: ports.console.address(), has_tls: settings.console_tls.is_some() },
             disks: store.disks.len(),
             capacity,
-            spare_disks: is_alone.then(|| copies.min(devices.len()).saturating_sub(1)),
+            spare_disks: is_alone.then(|| store.devices().survive(form)),
             root,
             secret: matches!(root.source, Source::Made(_) if !args.anonymous && !is_journal())
                 .then(|| root.key.secret().expose()),
@@ -107,6 +111,7 @@ impl Facts<'_> {
             "console": self.console.url(),
             "disks": self.disks,
             "copies": self.capacity.copies,
+            "code": self.capacity.code.map(|code| code.to_string()),
             "free_bytes": self.capacity.free_bytes,
             "survives_disks": self.spare_disks,
             "access_key": self.root.key.access_key(),
@@ -119,19 +124,21 @@ impl Facts<'_> {
     fn capacity(&self) -> String {
         let (free, disks) = (size(self.capacity.free_bytes), counted(self.disks, "disk", "disks"));
         let copies = counted(self.capacity.copies, "copy", "copies");
+        let form = self.capacity.code.map_or_else(|| format!("{copies} of each"), |code| format!("the code {code}"));
         match self.spare_disks {
-            Some(_) => format!("{free} free for objects, with {copies} of each on {disks}"),
-            None => format!("this machine adds {free} for objects with {copies} of each, on {disks}"),
+            Some(_) => format!("{free} free for objects, with {form} on {disks}"),
+            None => format!("this machine adds {free} for objects with {form}, on {disks}"),
         }
     }
 
     fn survival(&self) -> String {
         let copies = self.capacity.copies;
+        let machines = self.capacity.code.map_or(copies, Code::total);
         let loss = match self.spare_disks {
             Some(0) => "but not the loss of a disk".to_owned(),
             Some(spare) => format!("and the loss of any {}", counted(spare, "disk", "disks")),
             None if copies == 1 => "but not the loss of a disk".to_owned(),
-            None => format!("and among {copies} or more machines the loss of any {}", copies - 1),
+            None => format!("and among {machines} or more machines the loss of any {}", copies - 1),
         };
         format!("a crash or a power cut, {loss}")
     }
@@ -173,10 +180,9 @@ fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
         ));
     }
     if store.is_new && copies == 1 && settings.cluster.is_none() {
-        warnings.push(
-            "this store keeps one copy of each object, so it is only as safe as its disk: add a folder on another disk to keep two"
-                .to_owned(),
-        );
+        let advice =
+            if store.disks.len() == 1 { "add a folder on another disk to keep two" } else { "see `lode redundancy`" };
+        warnings.push(format!("this store keeps one copy of each object, so it is only as safe as its disk: {advice}"));
     }
     warnings
 }

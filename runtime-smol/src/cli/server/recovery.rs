@@ -21,6 +21,7 @@ use lode_smol::rebuild::{self, AskError};
 use lode_smol::recovery::{Recoverer, new_id};
 
 use super::folder::Dir;
+use super::redundancy::{self, Wish};
 use super::store::{Disk, Store};
 use super::survey::cannot_write;
 use super::systemd;
@@ -31,6 +32,14 @@ use crate::cli::settings_copy::source_of;
 /// How often long work is reported.
 const REPORT_EVERY: Duration = Duration::from_secs(5);
 
+/// What the operator has asked for.
+#[derive(Clone, Copy)]
+pub(super) struct Terms {
+    pub(super) copies: Copies,
+    pub(super) wish: Wish,
+    pub(super) may_lack_objects: bool,
+}
+
 /// Returns a catalog that knows all that the working disks hold, and says in the log what that took.
 ///
 /// # Errors
@@ -38,23 +47,16 @@ const REPORT_EVERY: Duration = Duration::from_secs(5);
 pub(super) async fn recover(
     store: &mut Store,
     client: &HttpClient,
-    copies: Copies,
-    may_lack_objects: bool,
+    terms: Terms,
 ) -> Result<Arc<SqliteCatalog>, Failure> {
-    let Some(own) = store.set.catalog.own() else { return create(store).await.map(Arc::new) };
+    let Some(own) = store.set.catalog.own() else { return create(store, terms.wish).await.map(Arc::new) };
     loop {
         let opened = open(store, own, client).await?;
         let file = opened.as_ref().map_or(CatalogFile::Lost, |(_, standing)| CatalogFile::Found(*standing));
         let (working, disks) = (store.working(), store.disks.len());
-        let opened = match (store.set.catalog_step(file, copies, &working, &store.unread), opened) {
+        let opened = match (store.set.catalog_step(file, terms.copies, &working, &store.unread), opened) {
             (CatalogStep::Use, Ok((catalog, _))) => return Ok(Arc::new(catalog)),
-            (CatalogStep::Wait, Err(Lost(reason))) if !may_lack_objects => {
-                let absent = store.names(store.set.disks.keys().copied().filter(|disk| !working.contains(disk)));
-                return Err(Failure::Start(format!(
-                    "the catalog is lost, because {reason}, and objects may have all their copies on the absent disks \
-                     {absent}: bring one of them back, or add --recover-without-missing-disks"
-                )));
-            }
+            (CatalogStep::Wait, Err(lost)) if !terms.may_lack_objects => return Err(too_many_absent(store, &lost)),
             (_, opened) => opened,
         };
         match &opened {
@@ -63,7 +65,7 @@ pub(super) async fn recover(
                 tracing::warn!("the catalog is lost, because {reason}: rebuilding it from {disks} disks")
             }
         }
-        if let Some(catalog) = mend(store, client, opened.ok().map(|(catalog, _)| catalog)).await? {
+        if let Some(catalog) = mend(store, client, opened.map(|(catalog, _)| catalog), terms).await? {
             return Ok(Arc::new(catalog));
         }
     }
@@ -103,6 +105,15 @@ pub(super) async fn assert_moved_to(catalog: &dyn Catalog, id: CatalogId) -> Res
 /// Why there is no catalog.
 struct Lost(String);
 
+fn too_many_absent(store: &Store, Lost(reason): &Lost) -> Failure {
+    let working = store.working();
+    let absent = store.names(store.set.disks.keys().copied().filter(|disk| !working.contains(disk)));
+    Failure::Start(format!(
+        "the catalog is lost, because {reason}, and objects may have all their copies on the absent disks {absent}: bring \
+         one of them back, or add --recover-without-missing-disks"
+    ))
+}
+
 /// Opens the catalog, and compares it with what the disks remember.
 async fn open(
     store: &Store,
@@ -138,8 +149,9 @@ async fn open(
 }
 
 /// Makes the first catalog of a store.
-async fn create(store: &mut Store) -> Result<SqliteCatalog, Failure> {
+async fn create(store: &mut Store, wish: Wish) -> Result<SqliteCatalog, Failure> {
     let (catalog, disk, dir) = begin(store)?;
+    wish.apply(store, &catalog).await?;
     finish(store, &catalog, disk, &dir).await.map(|()| catalog)
 }
 
@@ -148,11 +160,12 @@ async fn create(store: &mut Store) -> Result<SqliteCatalog, Failure> {
 async fn mend(
     store: &mut Store,
     client: &HttpClient,
-    opened: Option<SqliteCatalog>,
+    opened: Result<SqliteCatalog, Lost>,
+    terms: Terms,
 ) -> Result<Option<SqliteCatalog>, Failure> {
     let (catalog, new) = match opened {
-        Some(catalog) => (catalog, None),
-        None => begin(store).map(|(catalog, disk, dir)| (catalog, Some((disk, dir))))?,
+        Ok(catalog) => (catalog, None),
+        Err(lost) => begin(store).map(|(catalog, disk, dir)| (catalog, Some((disk, dir, lost))))?,
     };
     let progress = Mutex::new(Progress::new());
     let tell = |what: &'static str, done: u64| {
@@ -184,7 +197,17 @@ async fn mend(
     recovery.survey(source).await?.mend(choices, id).await?;
 
     let report = reporter.take();
-    if let Some((disk, dir)) = new {
+    if let Some((disk, dir, lost)) = new {
+        // Only now is it known whether a setting gave objects fewer copies.
+        let copies = redundancy::read(&catalog).await?.fewest_copies(terms.copies);
+        let step = store.set.catalog_step(CatalogFile::Lost, copies, &store.working(), &store.unread);
+        if step == CatalogStep::Wait && copies.most() < terms.copies.most() && !terms.may_lack_objects {
+            return Err(too_many_absent(store, &lost));
+        }
+        // The first start may have ended just before its catalog was finished.
+        if store.missing().is_empty() {
+            terms.wish.apply(store, &catalog).await?;
+        }
         finish(store, &catalog, disk, &dir).await?;
         let generation = store.set.catalog.own().map_or(0, |own| own.generation);
         tracing::warn!(

@@ -19,6 +19,7 @@ use lode_smol::tls::ServerTls;
 use super::buckets::Wanted;
 use super::minio::Variables;
 use super::pattern;
+use super::redundancy::Wish;
 use super::store::Store;
 use crate::cli::args::{DiskArgs, Interfaces, PortAddress, ServerArgs};
 use crate::cli::failure::Failure;
@@ -47,6 +48,7 @@ pub(super) struct Settings {
     pub(super) console_tls: Option<ServerTls>,
     pub(super) encryption_keys: Option<Arc<OperatorKeys>>,
     pub(super) config: ApiConfig,
+    pub(super) redundancy: Wish,
     pub(super) bus: Arc<dyn Bus>,
     /// On one machine this is a random key, which never leaves the process.
     pub(super) credentials: Credentials,
@@ -79,6 +81,7 @@ impl Settings {
         let domains = minio.or_list(args.s3.domains.clone(), "MINIO_DOMAIN")?;
         let buckets =
             minio.or_list(args.buckets.iter().cloned().map(Wanted::from).collect(), "MINIO_DEFAULT_BUCKETS")?;
+        let redundancy = Wish::of(args, &mut minio)?;
         let mut cors = minio.or_list(args.cors.origins.clone(), "MINIO_API_CORS_ALLOW_ORIGIN")?;
         let is_cors_of_minio = cors.is_empty() && minio.is_any_read();
         if is_cors_of_minio {
@@ -109,6 +112,7 @@ impl Settings {
             console_tls: tls().filter(|_| args.tls.interfaces == Interfaces::All),
             encryption_keys,
             config: config(args)?,
+            redundancy,
             bus,
             credentials,
             cluster,
@@ -117,7 +121,7 @@ impl Settings {
         })
     }
 
-    /// The copies of each object: as many as were asked for, or as suit the disks.
+    /// The copies of each object without a setting in the catalog: as many as were asked for, or as suit the disks.
     pub(super) fn copies(&self, store: &Store) -> Copies {
         if self.config.copies == Copies::default() { store.set.copies() } else { self.config.copies }
     }

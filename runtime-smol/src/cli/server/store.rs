@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use lode_core::address::{DiskId, ServerAddress};
 use lode_core::catalog::Bucket;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::disk_set::{CatalogHome, DiskSet, Folder, Objection, Plan, Role, follow_move};
+use lode_core::disk_set::{CatalogHome, Devices, DiskSet, Folder, Objection, Plan, Role, follow_move};
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::cluster_key::random_secret;
 use lode_smol::http::client::HttpClient;
@@ -195,6 +195,10 @@ impl Store {
 
     pub(super) fn working(&self) -> BTreeSet<DiskId> {
         self.disks.iter().map(|disk| disk.id).collect()
+    }
+
+    pub(super) fn devices(&self) -> Devices {
+        Devices::of(self.disks.iter().map(|disk| disk.dir.hardware()))
     }
 
     pub(super) fn dirs(&self) -> Vec<Dir> {

@@ -27,7 +27,7 @@ impl View {
         );
         text += &api.render_obstacle(colours);
         let ailing = catalog.iter().filter(|catalog| catalog.trouble.is_some() || catalog.warning.is_some());
-        text.extend(ailing.map(|catalog| catalog.render(colours)));
+        text.extend(ailing.map(|catalog| catalog.render_state(colours)));
         text += &self.render_objects(colours);
         format!(
             "{}\n{}{}",

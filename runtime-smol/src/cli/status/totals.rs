@@ -16,6 +16,7 @@ pub(super) struct Totals {
     usable_bytes: u64,
     free_bytes: u64,
     copies: u64,
+    code: Option<String>,
 }
 
 impl Totals {
@@ -28,7 +29,9 @@ impl Totals {
         };
         let free = tone.paint(&format!("{} free", size(self.free_bytes)), colours);
         let (usable, copies) = (size(self.usable_bytes), counted(self.copies, "copy", "copies"));
-        format!("space        {used}{free} of {usable} usable, with {copies} of each object\n")
+        let form =
+            self.code.as_ref().map_or_else(|| format!("{copies} of each object"), |code| format!("the code {code}"));
+        format!("space        {used}{free} of {usable} usable, with {form}\n")
     }
 }
 
@@ -38,7 +41,8 @@ mod tests {
 
     #[test]
     fn what_is_not_known_is_left_out() {
-        let totals = Totals { used_bytes: Some(2048), usable_bytes: 3 << 30, free_bytes: 1 << 30, copies: 3 };
+        let totals =
+            Totals { used_bytes: Some(2048), usable_bytes: 3 << 30, free_bytes: 1 << 30, copies: 3, code: None };
         let told = "space        2.0 KiB used, 1.0 GiB free of 3.0 GiB usable, with 3 copies of each object\n";
         assert_eq!(totals.render(false), told);
         assert!(Totals { used_bytes: None, ..totals }.render(false).starts_with("space        1.0 GiB free of"));

@@ -82,11 +82,12 @@ pub(super) struct Losses {
 
 impl Upkeep {
     /// Renders one line each for the last count of copies, for repairs in progress, for uneven disks, and for data that was set aside.
-    pub(super) fn render(&self, losses: Losses, colours: bool) -> String {
+    /// `is_uniform` says that all versions are to have the same number of copies.
+    pub(super) fn render(&self, losses: Losses, is_uniform: bool, colours: bool) -> String {
         let Self { wanted, counted, counting, repair, set_aside, rebalancing } = self;
         let rebalancing = rebalancing.as_ref().map(|rebalancing| rebalancing.render(colours)).unwrap_or_default();
         let copies = match (counted, counting) {
-            (Some(counted), _) => counted.render(*wanted, *counting, losses, colours),
+            (Some(counted), _) => counted.render(is_uniform.then_some(*wanted), *counting, losses, colours),
             (None, Some(blobs)) => format!("being counted, {blobs} versions so far"),
             (None, None) => "not counted yet".to_owned(),
         };
@@ -117,14 +118,17 @@ impl Rebalancing {
 }
 
 impl Counted {
-    fn render(&self, wanted: usize, counting: Option<u64>, losses: Losses, colours: bool) -> String {
+    fn render(&self, wanted: Option<usize>, counting: Option<u64>, losses: Losses, colours: bool) -> String {
         let Self { ago_ms, blobs, short, without_copy, awaited: _, outdated, by_copies } = self;
         let state = match (short, without_copy) {
             (0, _) => Tone::Good.paint("all copies present", colours),
             (_, 0) => Tone::Doubtful.paint(&format!("{short} with too few copies"), colours),
             (_, _) => Tone::Bad.paint(&format!("{short} with too few copies, {without_copy} without any"), colours),
         };
-        let parts = by_copies.iter().map(|AtCopies { copies, blobs }| format!(", {blobs} at {copies} of {wanted}"));
+        let parts = by_copies.iter().map(|AtCopies { copies, blobs }| match wanted {
+            Some(wanted) => format!(", {blobs} at {copies} of {wanted}"),
+            None => copies.checked_sub(1).map(|spare| format!(", {blobs} with {spare} spare")).unwrap_or_default(),
+        });
         let parts = parts.collect::<String>();
         let is_later = |event_ms: Option<u64>| event_ms.is_some_and(|event_ms| event_ms < *ago_ms);
         let since = match counting {
@@ -187,7 +191,7 @@ mod tests {
     use super::*;
 
     fn render(json: &str) -> String {
-        serde_json::from_str::<Upkeep>(json).unwrap().render(Losses { gone_ms: Some(1000), sick_ms: None }, false)
+        serde_json::from_str::<Upkeep>(json).unwrap().render(Losses { gone_ms: Some(1000), sick_ms: None }, true, false)
     }
 
     const REPAIR: &str = r#""repair": {"under_way": 2, "waiting": 3, "bytes_to_copy": 1048576, "time_left_ms": 2100,
@@ -200,7 +204,7 @@ mod tests {
             "without_copy": 0, "by_copies": []}}}}"#
         );
         let upkeep: Upkeep = serde_json::from_str(&json).unwrap();
-        let warns = |sick_ms| upkeep.render(Losses { gone_ms: None, sick_ms }, false).contains("become sick");
+        let warns = |sick_ms| upkeep.render(Losses { gone_ms: None, sick_ms }, true, false).contains("become sick");
         assert_eq!([Some(999), Some(1001), None].map(warns), [true, false, false]);
     }
 

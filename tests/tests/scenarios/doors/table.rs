@@ -51,6 +51,8 @@ pub(super) const PLAIN: Table = &[
     ("POST /cluster/data.test%3A1/forget", OPERATORS),
     ("POST /rebalancing/pause", OPERATORS),
     ("DELETE /rebalancing/pause", OPERATORS),
+    ("GET /redundancy", OPERATORS),
+    ("PUT /redundancy?to=inherit", OPERATORS),
     ("GET /buckets", OPERATORS),
     ("GET /buckets?sizes", OPERATORS),
     ("GET /buckets/photos", OPERATORS),

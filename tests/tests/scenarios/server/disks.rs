@@ -7,9 +7,9 @@ use lode_tests::disk::Disk;
 use lode_tests::server::{LIMIT, OneMachine};
 use lode_tests::{folder, wait};
 
-use super::{assert_holds, assert_says, await_copies, fill, filled, printed};
+use super::{assert_holds, assert_says, await_copies, fill, filled, filled_with, printed};
 
-fn id_of(store: &OneMachine, at: usize) -> String {
+pub(super) fn id_of(store: &OneMachine, at: usize) -> String {
     let file = fs::read(store.folders[at].join("lode.sys/disk.json")).expect("it is a disk");
     let file: serde_json::Value = serde_json::from_slice(&file).expect("it is JSON");
     file["disk"].as_str().expect("it has an id").to_owned()
@@ -35,7 +35,7 @@ fn order_and_paths_may_change_and_a_new_folder_gets_copies() {
 
 #[test]
 fn a_missing_disk_is_complained_of_until_it_is_replaced() {
-    let mut store = filled(3);
+    let mut store = filled_with(3, &["--redundancy", "3"]);
     let (blobs, dead) = (await_copies(&store, 3), id_of(&store, 2));
     store.stop();
     fs::remove_dir_all(&store.folders[2]).expect("it can be removed");
@@ -63,7 +63,7 @@ fn a_missing_disk_is_complained_of_until_it_is_replaced() {
 #[test]
 fn a_forgotten_disk_is_missed_no_longer() {
     let mut store = filled(3);
-    await_copies(&store, 3);
+    await_copies(&store, 2);
     let dead = id_of(&store, 2);
     store.stop();
     store.folders.pop();
@@ -135,7 +135,7 @@ fn a_full_store_starts_and_deletes() {
 #[test]
 #[ignore = "takes minutes: tests/run --all"]
 fn a_disk_that_hangs_ends_the_server_only_if_it_has_the_catalog_and_stops_no_start() {
-    let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos"]);
+    let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos", "--copies", "3"]);
     let disks = [0, 1].map(|at| Disk::mount(&store.folders[at]));
     store.start();
     fill(&store, 0..10);

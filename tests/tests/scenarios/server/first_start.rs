@@ -111,7 +111,7 @@ fn minios_variables_and_folders_are_understood() {
     ];
     store.variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
     store.start();
-    assert_says(&store.printed(), &["3 copies of each on 3 disks", "minio, from MINIO_ROOT_USER"]);
+    assert_says(&store.printed(), &["the code 2+1 on 3 disks", "minio, from MINIO_ROOT_USER"]);
     assert_says(&store.log(), &["ignored: MINIO_UPDATE\n", "every origin", "on one file system"]);
     let _no_console = store.page("/").expect(404);
     let buckets = store.send("GET", "/", "").expect(200).text();

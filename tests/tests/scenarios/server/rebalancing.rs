@@ -24,7 +24,7 @@ fn put(store: &OneMachine, number: usize) -> u16 {
 #[test]
 fn a_new_disk_makes_room_on_full_ones() {
     let disks = [32, 32, 32, 32, 48].map(|mib| SmallDisk::mount(mib << 20));
-    let mut store = OneMachine::with_folders(0).and(&["--reserve", "4MiB"]);
+    let mut store = OneMachine::with_folders(0).and(&["--reserve", "4MiB", "--copies", "3"]);
     store.folders = disks[..4].iter().map(|disk| disk.path().to_owned()).collect();
     store.start();
     printed(&store.lode(&["rebalance", "pause"]));
@@ -42,6 +42,7 @@ fn a_new_disk_makes_room_on_full_ones() {
     let needed_bytes = upkeep()["rebalancing"]["left_bytes"].as_u64().expect("a number");
 
     printed(&store.lode(&["rebalance", "resume"]));
+    assert_ne!(upkeep()["rebalancing"]["state"], "paused");
     let resumed = Instant::now();
     wait::until_true(Duration::from_secs(60), "writes work again", || put(&store, refused) == 200);
     println!("writes work again after {:?}", resumed.elapsed());

@@ -62,7 +62,7 @@ fn every_acknowledged_object_outlives_a_kill_and_any_one_of_six_disks() {
     }
 }
 
-/// Waits until an audit has found three copies of everything.
+/// Waits until an audit has found all copies and shards.
 fn await_all_copies(store: &OneMachine) {
     wait::until_true(LIMIT, "all copies are made", || {
         let counted = &store.page("/cluster").expect(200).json()["upkeep"]["counted"];

@@ -1,0 +1,295 @@
+//! Keeps the [settings of redundancy](Settings) at hand, so that no write has to ask the catalog for them.
+//!
+//! | the settings are | event                                                    | next    |
+//! |------------------|----------------------------------------------------------|---------|
+//! | any              | the catalog answers; it is asked every few seconds       | fresh   |
+//! | fresh            | it has not answered for [`FRESH_FOR`]                    | old     |
+//! | fresh            | this server changes them, or the catalog may be replaced | old     |
+//!
+//! At the start they are unknown, and writes wait for them with the check of the catalog. Old settings serve for writes.
+//! Only fresh ones justify the removal of a copy or a shard.
+
+use core::time::Duration;
+
+use super::ApiServer;
+use super::context::Context;
+use super::upkeep::{Upkeep, UpkeepContext};
+use crate::catalog::{ObjectPath, Properties};
+use crate::copies::Copies;
+use crate::erasure::{CODED_FROM_BYTES, Redundancy, Settings, Wanted};
+use crate::time::Instant;
+
+const ASK_EVERY: Duration = Duration::from_secs(5);
+const FRESH_FOR: Duration = Duration::from_secs(15);
+/// The first pause after a failure. It doubles up to [`ASK_EVERY`].
+const RETRY_AFTER: Duration = Duration::from_millis(250);
+
+/// What an API server knows of the settings.
+#[derive(Debug, Clone)]
+pub(super) struct KnownSettings {
+    settings: Option<Settings>,
+    fresh_until: Instant,
+    asking: Asking,
+    retry_after: Duration,
+    is_catalog_trusted: bool,
+    /// Whether the audit has yet to hear of a change.
+    has_changed: bool,
+    coded_from_bytes: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Asking {
+    At(Instant),
+    Since(Instant),
+    /// The answer that is on its way may be from before a change.
+    InVain,
+}
+
+impl KnownSettings {
+    pub(super) const fn new(first_at: Instant) -> Self {
+        Self {
+            settings: None,
+            fresh_until: Instant::START,
+            asking: Asking::At(first_at),
+            retry_after: RETRY_AFTER,
+            is_catalog_trusted: false,
+            has_changed: false,
+            coded_from_bytes: CODED_FROM_BYTES,
+        }
+    }
+
+    /// The settings, however old they are.
+    pub(super) const fn get(&self) -> Option<&Settings> {
+        self.settings.as_ref()
+    }
+
+    pub(super) const fn next_deadline(&self) -> Option<Instant> {
+        match self.asking {
+            Asking::At(at) => Some(at),
+            Asking::Since(_) | Asking::InVain => None,
+        }
+    }
+
+    /// Whether the caller is to ask the catalog now.
+    pub(super) fn begins_to_ask(&mut self, now: Instant) -> bool {
+        let is_due = self.next_deadline().is_some_and(|at| at <= now);
+        if is_due {
+            self.asking = Asking::Since(now);
+        }
+        is_due
+    }
+
+    /// The catalog has answered, or has failed.
+    pub(super) fn answered(&mut self, now: Instant, settings: Option<Settings>) {
+        let pause = match (self.asking, settings) {
+            (Asking::Since(asked), Some(settings)) => {
+                self.replace(settings);
+                (self.fresh_until, self.retry_after) = (asked + FRESH_FOR, RETRY_AFTER);
+                ASK_EVERY
+            }
+            (Asking::Since(_), None) => {
+                let next = (self.retry_after * 2).min(ASK_EVERY);
+                core::mem::replace(&mut self.retry_after, next)
+            }
+            (Asking::InVain, _) => Duration::ZERO,
+            (Asking::At(_), _) => unreachable!("an answer follows a question"),
+        };
+        self.asking = Asking::At(now + pause);
+    }
+
+    /// Ends the pause before the next question.
+    pub(super) const fn hurry(&mut self, now: Instant) {
+        if let Asking::At(at) = &mut self.asking {
+            *at = now;
+        }
+    }
+
+    /// The catalog may have other settings by now.
+    pub(super) const fn doubt(&mut self, now: Instant) {
+        self.fresh_until = Instant::START;
+        self.asking = match self.asking {
+            Asking::At(_) => Asking::At(now),
+            Asking::Since(_) | Asking::InVain => Asking::InVain,
+        };
+    }
+
+    /// A catalog that has lost commits may have lost a setting, too. Its recovery brings that back.
+    pub(super) const fn trust_catalog(&mut self, now: Instant, is_trusted: bool) {
+        if is_trusted && !self.is_catalog_trusted {
+            self.doubt(now);
+        }
+        self.is_catalog_trusted = is_trusted;
+    }
+
+    /// Whether the settings have changed since the last call.
+    pub(super) fn take_change(&mut self) -> bool {
+        core::mem::take(&mut self.has_changed)
+    }
+
+    /// Takes settings that another request has read or written. Answers can overtake each other, so a difference is
+    /// asked about once more.
+    fn note(&mut self, now: Instant, settings: Settings) {
+        if self.replace(settings) {
+            self.doubt(now);
+        }
+    }
+
+    /// Returns whether that makes a difference.
+    fn replace(&mut self, settings: Settings) -> bool {
+        let differs = !settings.mean_the_same(&self.settings.take().unwrap_or_default());
+        self.has_changed |= differs;
+        self.settings = Some(settings);
+        differs
+    }
+
+    fn are_fresh(&self, now: Instant) -> bool {
+        self.is_catalog_trusted && now < self.fresh_until
+    }
+
+    fn wanted(&self, configured: Copies, path: &ObjectPath, properties: &Properties, bytes: Option<u64>) -> Wanted {
+        let wanted = Wanted::by(self.get().and_then(|settings| settings.of(path, properties, configured)), configured);
+        let is_large = bytes.is_none_or(|bytes| bytes >= self.coded_from_bytes);
+        Wanted { code: wanted.code.filter(|_| is_large), ..wanted }
+    }
+
+    fn of_cluster(&self) -> Option<Redundancy> {
+        self.get()?.cluster
+    }
+}
+
+impl Upkeep {
+    /// What the setting of the cluster wants for a large blob.
+    pub(super) fn usually_wanted(upkeep: Option<&Self>, configured: Copies) -> Wanted {
+        Wanted::by(upkeep.and_then(|upkeep| upkeep.state.settings.of_cluster()), configured)
+    }
+}
+
+impl ApiServer {
+    /// Codes blobs from this length on, in place of [`CODED_FROM_BYTES`]. All API servers of a cluster need the same value.
+    #[must_use]
+    pub fn with_coded_from_bytes(mut self, bytes: u64) -> Self {
+        if let Some(upkeep) = &mut self.upkeep {
+            upkeep.state.settings.coded_from_bytes = bytes.max(1);
+        }
+        self
+    }
+
+    /// The settings of redundancy as this server has last read them. `None` before that, and without a catalog.
+    #[must_use]
+    pub fn redundancy(&self) -> Option<&Settings> {
+        self.upkeep.as_ref()?.state.settings.get()
+    }
+
+    /// The copies of a blob that is not coded, unless its bucket has a setting.
+    #[must_use]
+    pub fn copies(&self) -> Copies {
+        self.usually_wanted().copies
+    }
+
+    /// What each setting wants for a large blob.
+    pub(super) fn all_wanted(&self) -> impl Iterator<Item = Wanted> {
+        self.redundancy().unwrap_or(&Settings::default()).all().map(|setting| Wanted::by(setting, self.config.copies))
+    }
+
+    /// What the setting of the cluster wants for a large blob.
+    pub(super) fn usually_wanted(&self) -> Wanted {
+        Upkeep::usually_wanted(self.upkeep.as_deref(), self.config.copies)
+    }
+}
+
+impl Context<'_> {
+    /// The form for a blob of this length, if that is known. A tombstone has the length 0.
+    pub(super) fn wanted(&self, path: &ObjectPath, properties: &Properties, blob_bytes: Option<u64>) -> Wanted {
+        match &self.upkeep {
+            Some(upkeep) => upkeep.state.settings.wanted(self.config.copies, path, properties, blob_bytes),
+            None => Wanted::by(None, self.config.copies),
+        }
+    }
+
+    pub(super) fn coded_from_bytes(&self) -> u64 {
+        self.upkeep.as_ref().map_or(CODED_FROM_BYTES, |upkeep| upkeep.state.settings.coded_from_bytes)
+    }
+
+    /// A request has read the settings from the catalog.
+    pub(super) fn note_settings(&mut self, settings: Settings) {
+        if let Some(upkeep) = &mut self.upkeep {
+            upkeep.state.settings.note(self.now, settings);
+        }
+    }
+
+    /// A request may have changed the settings in the catalog. `change` does what is known to have happened.
+    pub(super) fn change_settings(&mut self, change: impl FnOnce(&mut Settings)) {
+        let Some(known) = self.upkeep.as_mut().map(|upkeep| &mut upkeep.state.settings) else { return };
+        if let Some(mut settings) = known.settings.clone() {
+            change(&mut settings);
+            known.replace(settings);
+        }
+        known.doubt(self.now);
+    }
+}
+
+impl UpkeepContext<'_> {
+    /// The form for a blob of this length. A tombstone has the length 0.
+    pub(super) fn wanted(&self, path: &ObjectPath, properties: &Properties, blob_bytes: Option<u64>) -> Wanted {
+        self.state.settings.wanted(self.config.copies, path, properties, blob_bytes)
+    }
+
+    /// What the setting of the cluster wants for a large blob.
+    pub(super) fn usually_wanted(&self) -> Wanted {
+        Wanted::by(self.state.settings.of_cluster(), self.config.copies)
+    }
+
+    pub(super) const fn coded_from_bytes(&self) -> u64 {
+        self.state.settings.coded_from_bytes
+    }
+
+    /// Whether the settings are fresh.
+    pub(super) fn knows_settings(&self) -> bool {
+        self.state.settings.are_fresh(self.now)
+    }
+
+    /// A task has read the settings from the catalog.
+    pub(super) fn note_settings(&mut self, settings: Settings) {
+        self.state.settings.note(self.now, settings);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOW: Instant = Instant::START;
+
+    fn copies(copies: usize) -> Settings {
+        let mut settings = Settings::default();
+        settings.cluster = Some(Redundancy::Copies(copies));
+        settings
+    }
+
+    fn asking() -> KnownSettings {
+        let mut known = KnownSettings::new(NOW);
+        known.trust_catalog(NOW, true);
+        assert!(known.begins_to_ask(NOW) && !known.are_fresh(NOW));
+        known
+    }
+
+    #[test]
+    fn an_answer_from_before_a_change_does_not_undo_it() {
+        let mut known = asking();
+        known.note(NOW, copies(4));
+        known.answered(NOW, Some(copies(1)));
+        assert_eq!(known.get(), Some(&copies(4)));
+        assert!(!known.are_fresh(NOW) && known.begins_to_ask(NOW));
+    }
+
+    #[test]
+    fn settings_age_from_their_question_on_and_with_their_catalog() {
+        let mut known = asking();
+        known.answered(NOW + ASK_EVERY, Some(copies(1)));
+        assert!(known.are_fresh(NOW + ASK_EVERY) && !known.are_fresh(NOW + FRESH_FOR));
+        for is_trusted in [false, true] {
+            known.trust_catalog(NOW + ASK_EVERY, is_trusted);
+            assert!(!known.are_fresh(NOW + ASK_EVERY));
+        }
+    }
+}

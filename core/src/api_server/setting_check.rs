@@ -1,0 +1,56 @@
+//! Decides whether a setting of redundancy may be changed.
+
+use alloc::vec::Vec;
+
+use super::ApiServer;
+use crate::erasure::{Change, ChangeRefusal, Redundancy, Settings, Wanted};
+use crate::placement::domains::Domains;
+use crate::placement::position::{self, Position};
+
+impl ApiServer {
+    /// Checks a change of these settings, which the caller has just read from the catalog.
+    ///
+    /// # Errors
+    /// If the data servers are too few for it, or if objects would survive less and that is not confirmed.
+    pub fn check_change(&self, settings: &Settings, change: &Change) -> Result<(), ChangeRefusal> {
+        let (from, to) = match &change.bucket {
+            Some(bucket) if bucket.is_hidden() => return Err(ChangeRefusal::HiddenBucket),
+            Some(bucket) => (settings.of_bucket(bucket), change.to.or(settings.cluster)),
+            None => (settings.cluster, change.to),
+        };
+        let [from, to] = [from, to].map(|setting| Wanted::by(setting, self.config.copies).form());
+        // Full disks count: a code is the way to make room on them.
+        let staying = self.membership.members().filter(|(_, member)| !member.is_of_the_seed() && !member.is_draining());
+        let servers: Vec<_> = staying.map(|(address, _)| self.membership.position(address)).collect();
+        if change.to.is_some() && to.servers() > servers.len() {
+            return Err(ChangeRefusal::TooFewServers { to, servers: servers.len() });
+        }
+        if change.is_confirmed {
+            return Ok(());
+        }
+        let [old, new] = [from, to].map(|form| survived(form, &servers));
+        let figures = [
+            ("disks", from.survives(), to.survives()),
+            ("disks", old.disks, new.disks),
+            ("machines", old.machines, new.machines),
+            ("zones", old.zones, new.zones),
+        ];
+        match figures.into_iter().find(|(_, before, after)| after < before) {
+            Some((domains, before, after)) => Err(ChangeRefusal::Weaker { from, to, domains, before, after }),
+            None if to.needed() > from.needed() && !self.missing_servers().is_empty() => {
+                Err(ChangeRefusal::MayBeWeaker { from, to })
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+/// What a blob of this form survives if it is spread over these servers as well as possible.
+fn survived(form: Redundancy, servers: &[Position<'_>]) -> Domains {
+    let form = form.among(servers.len());
+    let mut taken = Vec::new();
+    for _ in 0..form.servers() {
+        taken.extend(position::next(servers.iter().copied(), &taken));
+    }
+    Domains::to_lose(&taken, form.needed()).without(Domains::ONE)
+}

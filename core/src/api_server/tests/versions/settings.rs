@@ -1,0 +1,72 @@
+//! The settings of redundancy: when a server learns them, and which changes it allows.
+
+use alloc::format;
+use alloc::string::ToString as _;
+use core::time::Duration;
+
+use super::super::bench::of_ours;
+use super::cluster::Cluster;
+use crate::api_server::messages::ApiInput;
+use crate::api_server::messages::versions::VersionOperation;
+use crate::bus::BusEvent;
+use crate::catalog::CatalogRequest;
+use crate::catalog::upkeep::UpkeepRequest;
+use crate::erasure::{Change, ChangeRefusal, Settings};
+use crate::placement::hardware::Hardware;
+
+/// Without a bucket it is for the cluster.
+fn change(bucket: &str, to: &str) -> Change {
+    Change::new(bucket.parse().ok(), to.parse().ok())
+}
+
+fn copies_of_put(cluster: &mut Cluster, key: &str) -> usize {
+    let checksum = cluster.put(key, &[]);
+    cluster.stored.values().filter(|stored| **stored == checksum).count()
+}
+
+#[test]
+fn the_first_write_follows_the_setting_and_no_write_asks_for_it() {
+    let mut cluster = Cluster::of(0);
+    cluster.catalog.answer(cluster.clock, &change("", "5").request());
+    cluster.restart(6);
+    cluster.asked.clear();
+    assert_eq!(copies_of_put(&mut cluster, "a"), 5);
+    assert!(!cluster.asked.contains(&CatalogRequest::Upkeep(UpkeepRequest::Redundancy)));
+}
+
+#[test]
+fn a_change_holds_at_once_on_its_server_and_within_seconds_on_others() {
+    let mut cluster = Cluster::kept_up(6);
+    cluster.request(VersionOperation::AskCatalog(change("objects", "2+3").request()));
+    assert_eq!(copies_of_put(&mut cluster, "a"), 4);
+    cluster.catalog.answer(cluster.clock, &change("objects", "inherit").request());
+    cluster.pass(Duration::from_secs(5));
+    assert_eq!(copies_of_put(&mut cluster, "b"), 3);
+}
+
+#[test]
+fn a_change_needs_its_disks_and_a_weaker_one_a_confirmation() {
+    let mut cluster = Cluster::kept_up(6);
+    for number in 1..=6 {
+        let hardware = Hardware::new(format!("m{}", number % 3).parse().unwrap(), format!("d{number}").parse().ok());
+        let mut heartbeat = of_ours(number).to_message();
+        hardware.tell(&mut heartbeat);
+        cluster.bench.feed(ApiInput::Bus(BusEvent::Heartbeat(heartbeat.into())));
+    }
+    let mut settings = Settings::default();
+    settings.note(&"vault".parse().unwrap(), Settings::OF_BUCKET, "4");
+    for (bucket, to, refusal) in [
+        ("", "2+4", ""),
+        ("", "inherit", ""),
+        ("", "4+2", "fewer machines may fail with the code 4+2 (1) than with 3 copies (2)"),
+        ("photos", "1", "fewer disks may fail with 1 copy (0) than with 3 copies (2)"),
+        ("vault", "inherit", "fewer disks may fail with 3 copies (2) than with 4 copies (3)"),
+        ("", "4+3", "7 disks are needed for the code 4+3, and the store has 6 in service"),
+        ("lode.uploads", "4", &ChangeRefusal::HiddenBucket.to_string()),
+    ] {
+        let check =
+            |is_confirmed| cluster.bench.server.check_change(&settings, &Change { is_confirmed, ..change(bucket, to) });
+        assert_eq!(check(false).err().map(|refusal| refusal.to_string()).unwrap_or_default(), refusal);
+        assert_eq!(check(true).is_ok(), refusal.is_empty() || refusal.starts_with("fewer"), "{to}");
+    }
+}

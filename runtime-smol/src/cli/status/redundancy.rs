@@ -1,0 +1,157 @@
+//! The settings of redundancy, the shards of the stored data, and its conversion.
+
+use std::collections::BTreeMap;
+
+use lode_core::erasure;
+use serde::Deserialize;
+
+use super::counted;
+use crate::cli::progress::size;
+use crate::cli::table::Tone;
+
+/// `lode status` lists the settings of so many buckets.
+const BUCKETS_IN_STATUS: usize = 5;
+
+/// The answer to `GET /redundancy`.
+#[derive(Debug, Deserialize)]
+pub(in crate::cli) struct Redundancy {
+    cluster: Option<String>,
+    effective: String,
+    buckets: BTreeMap<String, String>,
+    coded_from_bytes: u64,
+    warning: Option<String>,
+    stored: Option<Stored>,
+    conversion: Option<Conversion>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Stored {
+    by_code: BTreeMap<String, u64>,
+    by_spare: BTreeMap<u64, u64>,
+    short: u64,
+    unreadable: u64,
+    lack_room: u64,
+}
+
+#[derive(Debug, Deserialize)]
+struct Conversion {
+    done: Amount,
+    left: Amount,
+}
+
+#[derive(Debug, Deserialize)]
+struct Amount {
+    blobs: u64,
+    bytes: u64,
+}
+
+impl Redundancy {
+    /// Whether the cluster has a setting.
+    pub(in crate::cli) const fn is_set(&self) -> bool {
+        self.cluster.is_some()
+    }
+
+    /// Whether there is more to tell than the copies of the configuration.
+    pub(super) fn is_used(&self) -> bool {
+        self.is_set()
+            || !self.buckets.is_empty()
+            || self.stored.as_ref().is_some_and(|stored| !stored.by_code.is_empty())
+    }
+
+    /// All of it.
+    pub(in crate::cli) fn render(&self, colours: bool) -> String {
+        let conversion = self.conversion.as_ref().map_or_else(|| "not counted yet".to_owned(), Conversion::render);
+        format!("{}{}conversion   {conversion}\n", self.render_settings(usize::MAX), self.render_shards(colours))
+    }
+
+    /// The lines for `lode status`.
+    pub(super) fn render_briefly(&self, colours: bool) -> String {
+        let mut text = self.render_settings(BUCKETS_IN_STATUS) + &self.render_shards(colours);
+        let running = self.conversion.iter().filter(|conversion| conversion.left.blobs > 0);
+        text.extend(running.map(|conversion| format!("conversion   {}\n", conversion.render())));
+        text
+    }
+
+    pub(in crate::cli) fn render_settings(&self, most_buckets: usize) -> String {
+        let origin = if self.is_set() { "" } else { " (not set)" };
+        let mut text = format!("redundancy   {}{origin}\n", self.explain(&self.effective));
+        for (bucket, setting) in self.buckets.iter().take(most_buckets) {
+            text += &format!("bucket       {bucket}: {}\n", self.explain(setting));
+        }
+        if self.buckets.len() > most_buckets {
+            text += &format!("             and {} more: see `lode redundancy`\n", self.buckets.len() - most_buckets);
+        }
+        text
+    }
+
+    fn explain(&self, setting: &str) -> String {
+        match setting.parse::<erasure::Redundancy>() {
+            Ok(form) if form.code().is_some() => {
+                format!("{form:#}, and {} copies of objects below {}", form.copies(), size(self.coded_from_bytes))
+            }
+            Ok(form) => format!("{form:#}"),
+            Err(_of_a_later_release) => setting.to_owned(),
+        }
+    }
+
+    fn render_shards(&self, colours: bool) -> String {
+        let warn = |warning: &str| format!("warning      {}\n", Tone::Doubtful.paint(warning, colours));
+        let mut text = self.warning.as_deref().map(warn).unwrap_or_default();
+        let Some(Stored { by_code, by_spare, short, unreadable, lack_room }) = &self.stored else { return text };
+        if !by_code.is_empty() {
+            let codes = by_code.iter().map(|(code, blobs)| format!("{} as {code}", versions(*blobs)));
+            let spares = by_spare.iter().rev().map(|(spare, blobs)| format!("{blobs} with {spare} spare"));
+            let state = match (short, unreadable) {
+                (0, _) => Tone::Good.paint("all shards present", colours),
+                (_, 0) => Tone::Doubtful.paint(&format!("{short} with too few shards"), colours),
+                (_, _) => Tone::Bad.paint(&format!("{short} with too few shards, {unreadable} unreadable"), colours),
+            };
+            text += &format!("shards       {}: {state}\n", codes.chain(spares).collect::<Vec<_>>().join(", "));
+        }
+        if *lack_room > 0 {
+            let versions = versions(*lack_room);
+            text +=
+                &warn(&format!("too few disks have room for {versions}: add a disk, or set fewer shards or copies"));
+        }
+        text
+    }
+}
+
+impl Conversion {
+    fn render(&self) -> String {
+        let Self { done, left } = self;
+        if left.blobs == 0 {
+            return "nothing to do".to_owned();
+        }
+        format!("{} done, {} in {} to go", size(done.bytes), size(left.bytes), versions(left.blobs))
+    }
+}
+
+fn versions(count: u64) -> String {
+    counted(count, "version", "versions")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spare_shards_and_the_conversion_are_told() {
+        let told = serde_json::json!({
+            "cluster": "4+2", "effective": "4+2", "buckets": {"cache": "1"}, "coded_from_bytes": 1024,
+            "stored": {"by_code": {"4+2": 9}, "by_spare": {"0": 1, "2": 7}, "short": 2, "unreadable": 1, "lack_room": 1},
+            "conversion": {"done": {"blobs": 9, "bytes": 2048}, "left": {"blobs": 3, "bytes": 1024}}
+        });
+        let expected = "\
+redundancy   the code 4+2, and 3 copies of objects below 1.0 KiB
+bucket       cache: 1 copy
+shards       9 versions as 4+2, 7 with 2 spare, 1 with 0 spare: 2 with too few shards, 1 unreadable
+warning      too few disks have room for 1 version: add a disk, or set fewer shards or copies
+conversion   2.0 KiB done, 1.0 KiB in 3 versions to go
+";
+        let mut redundancy = Redundancy::deserialize(&told).unwrap();
+        assert_eq!([redundancy.render(false), redundancy.render_briefly(false)], [expected; 2]);
+        redundancy.conversion = None;
+        assert!(redundancy.render(false).ends_with("conversion   not counted yet\n"));
+    }
+}
