@@ -216,7 +216,13 @@ impl Scrubber {
                 None
             }
         };
+        let at = self.report.found.len();
         self.tell(failure);
+        // The catalog knows only the id of the whole blob.
+        if let (Some(told), Some((whole, Some(shard)))) = (self.report.found.get_mut(at), blob.map(BlobId::split_shard))
+        {
+            *told = alloc::format!("shard {shard} of {whole}: {told}");
+        }
         damage
     }
 

@@ -14,6 +14,7 @@ use core::time::Duration;
 
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogRequest};
+use crate::erasure::Holder;
 use crate::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::membership::Membership;
 use crate::time::Instant;
@@ -60,7 +61,8 @@ impl Polling {
     pub fn servers_in(&mut self, page: CatalogAnswer) -> BTreeSet<ServerAddress> {
         let CatalogAnswer::Blobs(blobs) = page else { return BTreeSet::new() };
         self.after = blobs.last().filter(|_| blobs.len() == MAX_BLOBS_AT_A_TIME).map(|held| held.record.blob);
-        blobs.into_iter().flat_map(|held| held.holders.into_iter().chain(held.retired)).collect()
+        let entries = blobs.iter().flat_map(|held| held.holders.iter().chain(&held.retired));
+        entries.map(|entry| Holder::of(entry).server).collect()
     }
 }
 

@@ -1,6 +1,6 @@
 //! `/cluster/<address>/forget`: ends the membership of a data server that is lost or drained.
 //!
-//! GET tells what only that server has, a page at a time. POST forgets the server, whatever it has.
+//! GET tells what cannot be read without that server, a page at a time. POST forgets the server, whatever it has.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,6 +10,7 @@ use http_types::StatusCode;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::catalog::{BlobId, CatalogFailure, HeldBlob, query};
+use lode_core::erasure::{Holder, is_readable};
 use lode_core::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use lode_core::refusal::Refusal;
 use lode_core::transfer::TransferFailure;
@@ -78,7 +79,7 @@ async fn forget(engine: &Engine<Node>, server: &ServerAddress) -> Reply {
     Reply::json(StatusCode::Ok, &json!({ "not_told": untold }))
 }
 
-/// One page of the versions that the catalog lists on this server, and which of them no live server has.
+/// One page of the versions that the catalog lists on this server, and which of them are lost without it.
 async fn losses(engine: &Engine<Node>, server: &ServerAddress, after: Option<BlobId>) -> Result<Reply, Refusal> {
     let page = listed(engine, server, after).await?;
     let is_unlisted = after.is_none() && page.is_empty();
@@ -88,8 +89,8 @@ async fn losses(engine: &Engine<Node>, server: &ServerAddress, after: Option<Blo
     }
     // After a recovery without this server, the catalog lists only the copies that it knew before.
     let is_unknown = after.is_none() && may_hold_unlisted(engine, server).await?;
-    let held = held_elsewhere(engine, &page).await;
-    let lost: Vec<_> = page.iter().filter(|version| !held.contains(&version.record.blob)).collect();
+    let readable = readable_elsewhere(engine, &page).await;
+    let lost: Vec<_> = page.iter().filter(|version| !readable.contains(&version.record.blob)).collect();
     let named = lost.iter().take(NAMED).map(|HeldBlob { path, record, .. }| {
         json!({ "bucket": path.bucket.as_str(), "name": path.key.as_str(), "version": record.version.number() })
     });
@@ -138,21 +139,30 @@ async fn may_hold_unlisted(engine: &Engine<Node>, server: &ServerAddress) -> Res
     Ok(reading.is_some_and(|reading| !reading.servers.contains(server)))
 }
 
-/// The blobs of which a live server confirms a copy.
-async fn held_elsewhere(engine: &Engine<Node>, page: &[HeldBlob]) -> BTreeSet<BlobId> {
+/// The blobs of which live servers confirm a copy, or enough shards.
+async fn readable_elsewhere(engine: &Engine<Node>, page: &[HeldBlob]) -> BTreeSet<BlobId> {
     let servers = engine.driver.look(working).into_iter();
     let mut questions: BTreeMap<_, Vec<CommittedBlob>> = servers.map(|server| (server, Vec::new())).collect();
     for HeldBlob { record, holders, .. } in page {
-        for holder in holders {
-            if let Some(blobs) = questions.get_mut(holder) {
-                blobs.push(CommittedBlob { blob: record.blob, version: record.version, written: record.written });
+        for holder in holders.iter().map(Holder::of) {
+            if let Some(blobs) = questions.get_mut(&holder.server) {
+                let blob = holder.stored_id(record.blob);
+                blobs.push(CommittedBlob { blob, version: record.version, written: record.written });
             }
         }
     }
-    questions.retain(|_, blobs| !blobs.is_empty());
-    let answers: Vec<_> =
-        questions.iter().map(|(server, blobs)| ask_held(&engine.own.client, server, blobs, PATIENCE)).collect();
-    join_all(answers).await.into_iter().flatten().flatten().collect()
+    let mut answers = Vec::new();
+    for (server, blobs) in &questions {
+        // During a conversion, a server has several forms of a blob.
+        for blobs in blobs.chunks(MAX_BLOBS_AT_A_TIME) {
+            answers.push(ask_held(&engine.own.client, server, blobs, PATIENCE));
+        }
+    }
+    let mut left: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for (blob, shard) in join_all(answers).await.into_iter().flatten().flatten().map(BlobId::split_shard) {
+        left.entry(blob).or_default().push(shard);
+    }
+    left.into_iter().filter_map(|(blob, left)| is_readable(left).then_some(blob)).collect()
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]

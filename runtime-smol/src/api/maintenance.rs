@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use http_types::{Method, StatusCode};
 use lode_core::address::ServerAddress;
+use lode_core::api_server::messages::ApiInput;
 use lode_core::catalog::upkeep::LeaseRequest;
 use lode_core::refusal::Refusal;
 use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
@@ -62,6 +63,7 @@ pub(super) async fn pause_rebalancing(engine: &Engine<Node>, exchange: &Exchange
     let is_paused = request::command_method(exchange)? == CommandMethod::Begin;
     Ok(match engine.own.ask_catalog(LeaseRequest::PauseRebalancing(is_paused).into()).await {
         Ok(_) => {
+            engine.feed(ApiInput::RebalancingPaused { is_paused });
             tracing::info!("an operator has {} rebalancing", if is_paused { "paused" } else { "resumed" });
             Reply::empty(StatusCode::NoContent)
         }

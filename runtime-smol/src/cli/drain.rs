@@ -72,8 +72,8 @@ async fn wait(data_server: &DataServer<'_>, output: Output) -> Result<Report, Fa
         } else if !has_told && moved.elapsed() >= STANDSTILL {
             has_told = true;
             progress.remark(&format!(
-                "nothing has left {server} for {} seconds. If the cluster has only as many data servers as copies of each \
-                 version (--copies), start another one. `lode status` shows the repair",
+                "nothing has left {server} for {} seconds. If the cluster has only as many data servers as a version has \
+                 copies or shards, start another one, or choose fewer with `lode redundancy set`. `lode status` shows the repair",
                 STANDSTILL.as_secs()
             ));
         }

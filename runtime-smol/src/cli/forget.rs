@@ -22,7 +22,7 @@ const NAMED: usize = 10;
 #[derive(Debug, Default, Deserialize)]
 struct Losses {
     versions: u64,
-    /// How many of them no live server has.
+    /// How many of them cannot be read from the live servers.
     without_copy: u64,
     examples: Vec<Example>,
     content_is_unknown: bool,
@@ -61,8 +61,10 @@ pub(super) async fn run(args: &ForgetArgs, output: Output) -> Result<(), Failure
     let told = match (loss, args.dry_run) {
         (Some(loss), true) => format!("{loss}\n"),
         (Some(loss), false) => format!("{server} is forgotten, although {loss}\n"),
-        (None, true) => format!("nothing would be lost: all {versions} versions on {server} have another copy\n"),
-        (None, false) => format!("{server} is forgotten. Nothing is lost, and its {versions} copies are replaced\n"),
+        (None, true) => format!("nothing would be lost: all {versions} versions on {server} can be read without it\n"),
+        (None, false) => {
+            format!("{server} is forgotten. Nothing is lost, and its {versions} copies or shards are replaced\n")
+        }
     };
     let json = json!({
         "server": server.as_str(), "dry_run": args.dry_run, "versions": versions, "without_copy": without_copy,
@@ -115,7 +117,7 @@ impl Losses {
         let more = if self.without_copy > self.examples.len() as u64 { ", …" } else { "" };
         (self.without_copy > 0).then(|| {
             format!(
-                "no live data server has a copy of {} of the {} versions on {server}: {}{more}",
+                "the live data servers have no copy and too few shards of {} of the {} versions on {server}: {}{more}",
                 self.without_copy,
                 self.versions,
                 named.collect::<Vec<_>>().join(", ")

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::api_servers::ApiServers;
 use super::args::{RebalanceAction, RebalanceArgs};
+use super::cluster::small_body;
 use super::failure::Failure;
 use super::output::Output;
 
@@ -16,6 +17,6 @@ pub(super) async fn run(args: &RebalanceArgs, output: Output) -> Result<(), Fail
         RebalanceAction::Pause => (Method::Post, "rebalancing is paused: the last moves begin within 5 s\n"),
         RebalanceAction::Resume => (Method::Delete, "rebalancing goes on: `lode status` shows its progress\n"),
     };
-    ApiServers::new(&args.cluster).send(&Request::new(method, REBALANCING_PAUSE_TARGET)).await?;
+    small_body(ApiServers::new(&args.cluster).send(&Request::new(method, REBALANCING_PAUSE_TARGET)).await?).await?;
     output.done(text, &json!({ "paused": method == Method::Post }))
 }

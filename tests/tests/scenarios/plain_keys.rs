@@ -314,6 +314,7 @@ fn lode_takes_its_key_from_the_environment_or_a_file() {
     }
     assert_eq!(std::fs::read(&file).expect("the file"), std::fs::read(&copy).expect("its copy"));
     assert!(!doors.lode(Some("a"), &["status"]).status.success());
+    assert!(!doors.lode(Some("a"), &["rebalance", "pause"]).status.success());
     let measured = doors.lode(Some("full"), &["bench", "mixed", "--duration", "1s", "--keys", "5"]);
     assert!(measured.status.success(), "{}", said(&measured));
     let root_key = doors.folder.join("root/s3-root-key").display().to_string();

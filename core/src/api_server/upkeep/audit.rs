@@ -1,5 +1,5 @@
-//! The audit counts copies. It reads the blobs of all versions from the catalog, page by page, and asks the data
-//! servers which of them they hold.
+//! The audit counts copies and shards. It reads the blobs of all versions from the catalog, page by page, and asks the
+//! data servers which of them they hold.
 //!
 //! | state   | deadline  | page     | empty page, catalog error | all servers have answered or failed      |
 //! |---------|-----------|----------|---------------------------|------------------------------------------|
@@ -7,11 +7,13 @@
 //! | listing | -         | → asking | → resting                 | -                                        |
 //! | asking  | -         | -        | -                         | → resting; → asking once more, see below |
 //!
-//! If some blobs of the page have no copy on their listed holders, all other servers are asked once.
+//! If some blobs of the page cannot be read from their listed holders, all other servers are asked once.
 //!
-//! `agenda.rs` decides what to check, and in which order. `page.rs` counts the copies of one page; for a blob that
+//! `agenda.rs` decides what to check, and in which order. `page.rs` asks, and `verdict.rs` judges; for a blob that
 //! needs nothing this takes a few comparisons. All other blobs are queued for repair. If the queue is full, the audit
 //! continues anyway, so that it soon finds blobs with only one copy left, and comes back to the others later.
+//!
+//! New settings of redundancy start the count over. It queues the blobs to convert like repairs.
 //!
 //! One API server counts, or checks a data server, for all of them (`leases`). It gives that up when holders are silent or much
 //! must be repaired. Then each server looks for itself, and they divide the repairs by their claims.
@@ -20,7 +22,9 @@
 
 mod agenda;
 mod census;
+mod conversion;
 mod page;
+mod verdict;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -29,17 +33,21 @@ use core::time::Duration;
 
 use serde_json::Value;
 
-use self::agenda::{Agenda, Scope};
+use self::agenda::{Agenda, Room, Scope};
 use self::census::Census;
+use self::conversion::Progress;
 use self::page::Page;
+use self::verdict::Verdict;
 use super::Task;
 use super::context::UpkeepContext;
 use super::leases::{Duty, Turn};
+use super::repair::Next;
 use super::repairs::Repairs;
-use super::report::Audited;
+use super::report::{Audited, CodingReport, CodingTally};
 use super::throttle::{Priority, least_period};
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath};
+use crate::config::UpkeepConfig;
 use crate::id::OperationId;
 use crate::membership::Membership;
 use crate::placement::domains::Domains;
@@ -69,6 +77,9 @@ pub(super) struct Audit {
     changed_at: Instant,
     /// What the leases have said during the present page.
     turns: Vec<(Option<ServerAddress>, Turn)>,
+    /// Whether the count starts over after the present page.
+    has_new_settings: bool,
+    conversion: Progress,
 }
 
 #[derive(Debug, Clone)]
@@ -90,7 +101,7 @@ struct Count {
 
 impl Audit {
     /// Creates the audit. It first runs at this time.
-    pub(super) const fn new(first_at: Instant) -> Self {
+    pub(super) fn new(first_at: Instant) -> Self {
         Self {
             step: Step::Resting { until: first_at },
             agenda: Agenda::new(first_at),
@@ -101,6 +112,8 @@ impl Audit {
             page_began: first_at,
             changed_at: Instant::START,
             turns: Vec::new(),
+            has_new_settings: false,
+            conversion: Progress::default(),
         }
     }
 
@@ -135,6 +148,20 @@ impl Audit {
         }
     }
 
+    /// The settings of redundancy have changed, so any blob may have to be converted.
+    pub(super) fn settings_change(&mut self, now: Instant) {
+        self.has_new_settings = true;
+        self.figures_change(now);
+    }
+
+    /// A sweep has met shards of another code. Blobs that seem to be lost may be stored in it.
+    pub(super) fn code_was_found(&mut self, now: Instant) {
+        let misses_blobs = self.censuses().any(|census| census.tally().without_copy > 0);
+        if misses_blobs || matches!(&self.step, Step::Asking(_, page) if page.is_searching()) {
+            self.figures_change(now);
+        }
+    }
+
     /// This member is healthy. If the last count had to do without it, a new one follows.
     pub(super) fn works(&mut self, server: &ServerAddress, now: Instant) {
         if self.count.is_none() && self.last.as_mut().is_some_and(|(last, _)| last.census.unheard.remove(server)) {
@@ -143,7 +170,15 @@ impl Audit {
     }
 
     /// The repair of this blob has ended. If it was counted with too few copies, that may be wrong by now.
-    pub(super) fn repair_has_ended(&mut self, blob: BlobId, now: Instant, most: usize) {
+    pub(super) fn repair_has_ended(&mut self, blob: BlobId, next: Next, now: Instant, most: usize) {
+        // A repair may also end because it has to wait. Then it has changed nothing.
+        let has_changed = self.last.as_ref().is_none_or(|(last, _)| last.is_outdated);
+        let is_counted = self.count.as_ref().is_some_and(|count| Some(blob) <= count.census.reached);
+        self.conversion.has_ended(blob, next == Next::Nothing && has_changed, is_counted);
+        // A repair that has failed must not start again so soon.
+        if next == Next::TryAgain {
+            return;
+        }
         if self.censuses().map(|census| census.takes_second_look(blob)).fold(false, |any, takes| any | takes) {
             self.agenda.add_blob_at(now + RECOUNT_AFTER, blob, most);
         }
@@ -176,6 +211,21 @@ impl Audit {
         Some(Audited { at: *at, took: *at - *began, tally: census.tally(), is_outdated: *is_outdated })
     }
 
+    pub(super) fn coding(&self) -> CodingReport {
+        let tally = self.last.as_ref().map(|(last, _)| last.census.coding());
+        CodingReport { tally, conversion: self.conversion.report().filter(|_| !self.has_new_settings) }
+    }
+
+    /// Whether a count has met blobs that are coded, or lack the room for that. Any new server may help them.
+    pub(super) fn has_met_codes(&mut self) -> bool {
+        self.censuses().any(|census| census.coding() != CodingTally::default())
+    }
+
+    /// Whether the copies are counted, and nothing has changed for this long.
+    pub(super) fn is_calm_for(&self, time: Duration, now: Instant) -> bool {
+        self.last.is_some() && now - self.changed_at >= time
+    }
+
     /// See [`Census::least_spread`]. `None` before the first count has ended.
     pub(super) fn least_spread(&self, now: Instant, membership: &Membership) -> Option<Option<Domains>> {
         self.last.as_ref().map(|(last, _)| last.census.least_spread(now, membership))
@@ -183,7 +233,7 @@ impl Audit {
 
     /// Whether blobs that are not in the repair queue may need a repair.
     pub(super) fn may_find_more(&self) -> bool {
-        !self.has_checked_servers()
+        !self.has_checked_servers() || self.agenda.has_conversions()
     }
 
     /// About how many of the blobs that the last count has found still need a repair, and their bytes. `ended` is the
@@ -242,26 +292,33 @@ impl Audit {
         context.pass_ends(&Duty::Audit(on), findings);
     }
 
-    /// When to wake the audit next. `has_room` says whether the repair queue has room.
-    pub(super) fn next_deadline(&self, has_room: bool) -> Option<Instant> {
+    /// When to wake the audit next.
+    pub(super) fn next_deadline(&self, repairs: &Repairs, config: &UpkeepConfig) -> Option<Instant> {
         let Step::Resting { until } = self.step else { return None };
-        if !self.turns.is_empty() {
+        if !self.turns.is_empty() || self.has_new_settings {
             return Some(until);
         }
         let silent_until = self.silent.as_ref().map(|(_, until)| *until);
-        earliest(self.agenda.next_at(self.count.is_some(), has_room), silent_until).map(|at| until.max(at))
+        earliest(self.agenda.next_at(self.count.is_some(), Room::of(repairs, config)), silent_until)
+            .map(|at| until.max(at))
     }
 
     /// Requests the next page if it is due.
-    pub(super) fn wake(&mut self, has_room: bool, context: &mut UpkeepContext<'_>) {
+    pub(super) fn wake(&mut self, repairs: &Repairs, context: &mut UpkeepContext<'_>) {
         if self.silent.as_ref().is_some_and(|(_, until)| *until <= context.now) {
             self.figures_change(context.now);
         }
-        if self.next_deadline(has_room).is_none_or(|at| at > context.now) {
+        if self.next_deadline(repairs, &context.state.config).is_none_or(|at| at > context.now) {
             return;
         }
+        if core::mem::take(&mut self.has_new_settings) {
+            self.release(None, None, context);
+            (self.count, self.conversion) = (None, Progress::default());
+            self.agenda.start_over(context.now);
+        }
         self.take_turns(context);
-        let Some(scope) = self.agenda.next(context.now, self.count.is_some(), has_room) else { return };
+        let room = Room::of(repairs, &context.state.config);
+        let Some(scope) = self.agenda.next(context.now, self.count.is_some(), room) else { return };
         if scope == Scope::All(None) && self.count.is_none() {
             self.silent = None;
             self.count =
@@ -284,7 +341,7 @@ impl Audit {
         if !self.tombstones.is_empty() {
             // The configured age allows for two sweeps. In a large store they are further apart.
             let blobs = self.censuses().map(|census| census.tally().blobs).max().unwrap_or(0);
-            let (config, copies) = (&context.state.config, blobs.saturating_mul(context.config.copies.most() as u64));
+            let (config, copies) = (&context.state.config, blobs.saturating_mul(context.most_holders() as u64));
             let delay = least_period(copies).saturating_sub(config.garbage_age).saturating_mul(2);
             let (paths, age) = (core::mem::take(&mut self.tombstones), config.tombstone_age().saturating_add(delay));
             context.write_for_audit(CatalogRequest::ExpireTombstones { paths, age });
@@ -344,7 +401,7 @@ impl Audit {
             return;
         }
         // Repairs must not run out of work.
-        let is_awaited = !repairs.is_idle() && repairs.have_room(&context.state.config);
+        let is_awaited = repairs.has_repairs() && repairs.has_room_for_repairs(&context.state.config);
         let priority = match (is_awaited, is_for_retries) {
             (true, false) => Priority::High,
             (false, false) => Priority::Normal,
@@ -355,26 +412,39 @@ impl Audit {
         if scope.is_all() {
             self.tombstones = page.tombstones();
         }
-        let (sightings, jobs) = page.count(context);
-        for (blob, seen) in &sightings {
+        let verdicts = page.verdicts(context);
+        for Verdict { blob, seen, .. } in &verdicts {
             self.censuses().for_each(|census| census.correct(*blob, Some(*seen)));
         }
-        let mut can_be_shared = jobs.is_empty();
+        // A drain that stands still changes no copy, but the figures must show why.
+        let lacks_room = verdicts.iter().any(|verdict| verdict.seen.lacks_room);
+        if lacks_room && !scope.is_all() && self.censuses().all(|census| census.coding().lack_room == 0) {
+            self.figures_change(context.now);
+        }
+        let mut can_be_shared = !lacks_room && verdicts.iter().all(|verdict| verdict.job.is_none());
         if let Some(Count { census, repairs_before, .. }) = self.count.as_mut().filter(|_| scope.is_all()) {
             repairs_before.get_or_insert(repairs.ended());
-            sightings.into_iter().for_each(|(blob, seen)| census.count(blob, seen));
+            verdicts.iter().for_each(|verdict| census.count(verdict));
             page.note_servers(census, context);
-            jobs.iter().for_each(|job| census.needs_repair(job.blob.blob, job.size_bytes));
             can_be_shared = census.can_be_shared();
         }
         if matches!(scope, Scope::All(_) | Scope::On(..)) && !(can_be_shared && page.is_conclusive()) {
             self.release(scope.place().0, None, context);
         }
-        let retry_at = context.now + context.state.config.claim_lasts;
-        for job in jobs {
-            let blob = job.blob.blob;
-            if !repairs.add(job, &context.state.config) {
-                self.agenda.leave_out(&scope, blob, retry_at, context.state.config.max_waiting);
+        self.queue(&scope, verdicts, repairs, context);
+    }
+
+    fn queue(&mut self, scope: &Scope, verdicts: Vec<Verdict>, repairs: &mut Repairs, context: &UpkeepContext<'_>) {
+        let config = &context.state.config;
+        for Verdict { blob, bytes_to_convert, job, .. } in verdicts {
+            let Some(job) = job else { continue };
+            match (job.is_conversion(), repairs.add(job, config)) {
+                (true, true) => bytes_to_convert.into_iter().for_each(|bytes| self.conversion.is_queued(blob, bytes)),
+                (true, false) => self.agenda.leave_out_conversion(scope, blob),
+                (false, true) => {}
+                (false, false) => {
+                    self.agenda.leave_out(scope, blob, context.now + config.claim_lasts, config.max_waiting)
+                }
             }
         }
     }
@@ -384,6 +454,14 @@ impl Audit {
         let Some(count) = self.count.take() else { return };
         let is_outdated = count.is_outdated;
         self.agenda.all_by(at + context.state.config.audit_every.max(least_period(count.census.tally().blobs)));
+        let unfinished = count.census.to_convert.blobs.saturating_add(count.census.coding().lack_room);
+        self.conversion.counted(count.census.to_convert, count.census.blocked);
+        if let Some(stands_since) = self.conversion.stands_since(at, unfinished) {
+            // No event tells of the work of other API servers, or of new room. Without progress, each pause is twice as long.
+            let pause = RECOUNT_AFTER.max((at - count.began) * TIMES_AS_LONG).max(at - stands_since);
+            self.agenda.all_by(at + pause);
+            self.changed_at = self.changed_at.max(at);
+        }
         self.last = Some((count, at));
         if is_outdated {
             self.figures_change(context.now);

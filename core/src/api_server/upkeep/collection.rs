@@ -29,7 +29,9 @@ use super::leases::Duty;
 use super::throttle::Priority;
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Garbage};
+use crate::erasure::Holder;
 use crate::id::OperationId;
+use crate::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::time::Instant;
 use crate::transfer::RemoveOutcome;
 
@@ -64,7 +66,9 @@ enum Step {
         page: Vec<Garbage>,
     },
     Removing {
+        /// The server of each removal, and the ids under which it stores the copies and shards.
         removals: BTreeMap<OperationId, (ServerAddress, Vec<BlobId>)>,
+        /// Whole blobs, by their entry in the catalog.
         gone: BTreeMap<ServerAddress, Vec<BlobId>>,
     },
     Forgetting,
@@ -148,10 +152,12 @@ impl Collection {
     ) {
         let Step::Removing { removals, gone } = &mut self.step else { return };
         let Some((server, blobs)) = removals.remove(&removal) else { return };
-        for (blob, outcome) in blobs.into_iter().zip(outcomes) {
+        for ((blob, shard), outcome) in blobs.into_iter().map(BlobId::split_shard).zip(outcomes) {
             context.state.counters.garbage_removed += u64::from(*outcome == RemoveOutcome::Removed);
             match outcome {
-                RemoveOutcome::Removed | RemoveOutcome::NotHeld => gone.entry(server.clone()).or_default().push(blob),
+                RemoveOutcome::Removed | RemoveOutcome::NotHeld => {
+                    gone.entry(Holder { server: server.clone(), shard }.entry()).or_default().push(blob);
+                }
                 RemoveOutcome::CannotDelete => {}
                 // It may work for another API server.
                 RemoveOutcome::Failed(_) => context.pass_ends(&Duty::Collection, None),
@@ -165,20 +171,26 @@ impl Collection {
         let mut held: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
         let mut gone: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
         for Garbage { blob, holders } in page {
-            for holder in holders {
-                if context.state.last_commits.awaits(&holder) {
+            for entry in holders {
+                let holder = Holder::of(&entry);
+                if context.state.last_commits.awaits(&holder.server) {
                     // This server may know that the catalog is stale. Its copy stays listed until the next collection.
-                } else if context.is_asked(&holder) {
-                    held.entry(holder).or_default().push(blob);
-                } else if !context.awaits(&holder) {
-                    gone.entry(holder).or_default().push(blob);
+                } else if context.is_asked(&holder.server) {
+                    held.entry(holder.server.clone()).or_default().push(holder.stored_id(blob));
+                } else if !context.awaits(&holder.server) {
+                    gone.entry(entry).or_default().push(blob);
                 }
             }
         }
-        let removals = held
-            .into_iter()
-            .map(|(server, blobs)| (context.remove(Task::Collection, server.clone(), blobs.clone()), (server, blobs)));
-        self.step = Step::Removing { removals: removals.collect(), gone };
+        let mut removals = BTreeMap::new();
+        for (server, blobs) in held {
+            // A server may have several forms of each blob of the page.
+            for blobs in blobs.chunks(MAX_BLOBS_AT_A_TIME) {
+                let removal = context.remove(Task::Collection, server.clone(), blobs.to_vec());
+                removals.insert(removal, (server.clone(), blobs.to_vec()));
+            }
+        }
+        self.step = Step::Removing { removals, gone };
         self.note_when_all_are_removed(context);
     }
 

@@ -11,6 +11,7 @@ use super::Task;
 use super::context::UpkeepContext;
 use crate::address::ServerAddress;
 use crate::catalog::rebuild::LATE;
+use crate::erasure::Holder;
 use crate::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use crate::time::Instant;
 
@@ -30,12 +31,13 @@ pub(super) struct Labels {
 }
 
 impl Labels {
-    /// Schedules a label for these servers, which hold a committed blob.
+    /// Schedules a label for each copy or shard of a committed blob. `holders` are entries of the catalog.
     pub(super) fn add(&mut self, now: Instant, blob: CommittedBlob, holders: &[ServerAddress]) {
         let mut is_time = self.is_ending;
-        for holder in holders {
-            let blobs = self.to_tell.entry(holder.clone()).or_default();
-            blobs.push(blob);
+        for holder in holders.iter().map(Holder::of) {
+            let label = CommittedBlob { blob: holder.stored_id(blob.blob), ..blob };
+            let blobs = self.to_tell.entry(holder.server).or_default();
+            blobs.push(label);
             is_time |= blobs.len() >= MAX_BLOBS_AT_A_TIME;
         }
         self.at = if is_time { Some(now) } else { self.at.or(Some(now + DELAY)) };
@@ -66,8 +68,9 @@ impl Labels {
             if !context.is_asked(&server) {
                 continue;
             }
-            assert!(blobs.len() <= MAX_BLOBS_AT_A_TIME, "a server with this many labels gets them in the same step");
-            context.ask_held(Task::Labels, server, blobs);
+            for blobs in blobs.chunks(MAX_BLOBS_AT_A_TIME) {
+                context.ask_held(Task::Labels, server.clone(), blobs.to_vec());
+            }
         }
     }
 }
@@ -108,5 +111,14 @@ mod tests {
         assert_eq!(labels.next_deadline(), None);
         add(&mut labels, 1);
         assert_eq!(labels.next_deadline(), Some(Instant::START));
+    }
+
+    #[test]
+    fn a_shard_is_labeled_under_its_own_id() {
+        let (mut labels, holder) = (Labels::default(), "10.0.0.1:1/4+2.3".parse::<Holder>().unwrap());
+        let blob =
+            CommittedBlob { blob: BlobId::from_bytes([0; 16]), version: Version::FIRST, written: WallTime::EPOCH };
+        labels.add(Instant::START, blob, &[holder.entry()]);
+        assert_eq!(labels.to_tell[&holder.server], [CommittedBlob { blob: holder.stored_id(blob.blob), ..blob }]);
     }
 }

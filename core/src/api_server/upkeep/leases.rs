@@ -10,8 +10,8 @@
 //! | running     | stays       | stays                           | → waiting | → over  | → over; lease released   |
 //! | waiting     | stays       | → running                       | stays     | → over  | → over, if it ends       |
 //!
-//! Servers rely on each other only while they have the same *view* of the data servers. So one with a bad link, or one that has
-//! missed an event, keeps nobody from working.
+//! Servers rely on each other only while they have the same *view* of the data servers and of the settings of redundancy. So
+//! one with a bad link, or one that has missed an event, keeps nobody from working.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -195,6 +195,7 @@ impl UpkeepContext<'_> {
     /// A hash of what the findings of a pass depend on, beside the blobs.
     fn view(&self) -> u64 {
         let mut hasher = SipHasher13::new_with_keys(self.config.copies.most() as u64, 0);
+        hasher.write(format!("{:?}", self.state.settings.get()).as_bytes());
         for (server, member) in self.servers() {
             hasher.write(server.as_str().as_bytes());
             hasher.write(&[self.is_asked(server), member.is_draining(), member.accepts_writes()].map(u8::from));

@@ -5,16 +5,17 @@ use alloc::vec::Vec;
 use super::Tasks;
 use super::context::UpkeepContext;
 use crate::address::ServerAddress;
+use crate::erasure::Redundancy;
 use crate::membership::Trust;
 use crate::placement::domains::Domains;
 
 impl Tasks {
     /// A data server was removed from the members because its heartbeats stopped.
     pub(in crate::api_server) fn expired(&mut self, server: ServerAddress, context: &mut UpkeepContext<'_>) {
-        // With fewer servers than copies, new versions lack some. Only a count finds these.
+        // With fewer servers than copies or shards, new versions lack some. Only a count finds these.
         let mut takers =
             context.membership.members().filter(|(_, member)| member.accepts_writes() && !member.is_of_the_seed());
-        match takers.nth(context.config.copies.most().saturating_sub(1)) {
+        match takers.nth(context.most_holders().saturating_sub(1)) {
             Some(_) => self.audit.misses(server.clone(), context.now, context.now + context.config.timing.expiry()),
             None => self.audit.figures_change(context.now),
         }
@@ -45,7 +46,7 @@ impl Tasks {
             // It is the same process, so only its heartbeats were lost for a while. It still holds the same blobs.
             return;
         }
-        if self.has_other_places(context) {
+        if self.audit.has_met_codes() || self.has_other_places(context) {
             self.audit.figures_change(context.now);
         }
         if let Some(process) = process {
@@ -62,8 +63,7 @@ impl Tasks {
     /// Whether copies can be spread differently than they were counted, for example because there is a new machine.
     fn has_other_places(&self, context: &UpkeepContext<'_>) -> bool {
         self.audit.least_spread(context.now, context.membership).flatten().is_some_and(|counted| {
-            let best: Vec<_> =
-                context.membership.sampler().furthest_apart().take(context.config.copies.most()).collect();
+            let best: Vec<_> = context.membership.sampler().furthest_apart().take(context.most_holders()).collect();
             Domains::at_least(&best) != counted
         })
     }
@@ -109,12 +109,29 @@ impl Tasks {
         if gone_at > context.now {
             return;
         }
-        if self.repairs.is_idle() && self.audit.has_checked_servers() {
+        if !self.repairs.has_repairs() && self.audit.has_checked_servers() {
             context.state.sick.all_are_replaced();
         }
         if context.state.sick.gives_up(server, context.membership.len(), word) {
             self.audit.look_at(server.clone());
             self.audit.figures_change(context.now);
         }
+    }
+}
+
+impl UpkeepContext<'_> {
+    /// The most servers that the settings want for one blob.
+    pub(super) fn most_holders(&self) -> usize {
+        self.forms().map(Redundancy::servers).max().unwrap_or_default()
+    }
+
+    /// The fewest servers that the settings want for one blob.
+    pub(super) fn fewest_holders(&self) -> usize {
+        self.forms().map(Redundancy::copies).min().unwrap_or_default()
+    }
+
+    fn forms(&self) -> impl Iterator<Item = Redundancy> {
+        let of_buckets = self.state.settings.get().into_iter().flat_map(|settings| settings.buckets.values().copied());
+        of_buckets.chain([self.usually_wanted().form()])
     }
 }

@@ -1,4 +1,4 @@
-//! Moves copies from full disks to empty ones.
+//! Moves copies and shards from full disks to empty ones.
 //!
 //! One API server at a time does this, by a lease. It pages through the blobs in the catalog, and a [`Balance`] chooses the
 //! moves. Each is a repair that makes the new copy first, and retires the old one only when all others are confirmed. Repairs
@@ -7,28 +7,30 @@
 //! | state     | event                                                                           | next                       |
 //! |-----------|---------------------------------------------------------------------------------|----------------------------|
 //! | watching  | the disks are uneven, there is no pause, and the lease is granted               | choosing                   |
-//! | choosing  | the disks will be level, or the blobs are at their end                          | finishing                  |
+//! | choosing  | the disks will be level or halfway there, or the blobs are at their end         | finishing                  |
 //! | choosing  | a pause, the lease is lost, or servers come or go: waiting moves are dropped    | finishing                  |
 //! | choosing  | [`ROUND`] has passed: waiting moves are dropped                                 | finishing                  |
 //! | finishing | the same, a pause, a lost lease or a new disk: waiting moves are dropped        | finishing                  |
 //! | finishing | the last move has ended                                                         | settling; watching if none |
 //! | settling  | [`SETTLING`] has passed, or there is a new disk, which writes may need          | watching                   |
 //!
+//! Heartbeats tell of new copies late, and those of other API servers show nowhere else. So a round that begins while repairs
+//! may fill a disk goes only half of the way. The next one measures what is really left.
+//!
 //! If a pass over all blobs moves next to nothing, the next one has the other [`Aim`]. If that does no better, the disks are as
 //! even as they can be. Then nothing is tried until they change, or until the next audit is due. A round whose space
 //! does not come back, as under snapshots, is followed by a longer rest of this kind.
 
 use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Task;
+use super::audit::Audit;
 use super::context::UpkeepContext;
-use super::repair::is_spare;
-use super::repairs::{RepairJob, Repairs, size_of};
+use super::repair::movable;
+use super::repairs::{RepairJob, Repairs};
 use super::report::{Rebalancing, RebalancingState};
 use super::throttle::Priority;
-use crate::address::ServerAddress;
 use crate::api_server::capacity::Sharing;
 use crate::catalog::upkeep::{LeaseRequest, MoveProgress, UpkeepAnswer};
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob};
@@ -42,6 +44,8 @@ const LEASE_LASTS: Duration = Duration::from_secs(15);
 const ROUND: Duration = Duration::from_secs(900);
 /// The space of a removed copy is free within a minute. Then it must be measured, and told in a heartbeat.
 const SETTLING: Duration = Duration::from_secs(75);
+/// A heartbeat tells what was measured after the one before it, and stays the latest for another period.
+const PERIODS_TO_SHOW: u32 = 3;
 /// For how many periods of the audit nothing moves after a round that has freed no space.
 const AUDITS_TO_AWAIT_SPACE: u32 = 4;
 
@@ -57,6 +61,8 @@ pub(super) struct Rebalance {
     before_round: Option<(Balance, u64)>,
     /// `None` while the catalog is asked.
     poll_at: Option<Instant>,
+    /// Whether the answer that is on its way may be from before a pause, or before its end.
+    is_poll_outdated: bool,
     is_listing: bool,
     is_paused: bool,
     /// The disks at the last poll.
@@ -78,6 +84,8 @@ enum Step {
     Choosing {
         balance: Balance,
         page_at: Instant,
+        /// The round ends early when no more than this is left to move.
+        halfway_bytes: Option<u64>,
     },
     Finishing {
         left_bytes: u64,
@@ -114,6 +122,7 @@ impl Rebalance {
             round_until: first_at,
             before_round: None,
             poll_at: Some(first_at),
+            is_poll_outdated: false,
             is_listing: false,
             is_paused: false,
             measured: None,
@@ -177,12 +186,13 @@ impl Rebalance {
         }
         self.advance(&measured, repairs, context);
         self.stuck.take_if(|(then, until)| *until <= context.now || !then.resembles(&measured));
-        if measured.servers().len() <= context.config.copies.most() {
+        if measured.servers().len() <= context.fewest_holders() {
             self.stuck = Some((measured.clone(), context.now));
         }
         let left_bytes = match &self.step {
             Step::Watching => {
-                let may_begin = is_catalog_current && !self.is_paused && self.stuck.is_none() && repairs.waiting() == 0;
+                let may_begin =
+                    is_catalog_current && !self.is_paused && self.stuck.is_none() && repairs.waiting_repairs() == 0;
                 (may_begin && measured.is_uneven()).then(|| measured.excess_bytes())
             }
             Step::Choosing { balance, .. } => Some(balance.excess_bytes()),
@@ -235,17 +245,40 @@ impl Rebalance {
         }
     }
 
+    /// An operator has begun or ended a pause through this server. The catalog is asked at once what follows from that.
+    pub(super) fn paused(&mut self, is_paused: bool, repairs: &mut Repairs, now: Instant) {
+        self.is_paused = is_paused;
+        if is_paused {
+            self.interrupt(repairs);
+        }
+        match &mut self.poll_at {
+            // The first poll waits until all data servers are known.
+            Some(_) if self.measured.is_none() => {}
+            Some(at) => *at = now,
+            None => self.is_poll_outdated = true,
+        }
+    }
+
     /// The catalog has told who has the lease, and whether there is a pause.
     pub(super) fn polled(
         &mut self,
         outcome: &Result<CatalogAnswer, CatalogFailure>,
+        audit: &Audit,
         repairs: &mut Repairs,
         context: &UpkeepContext<'_>,
     ) {
+        if core::mem::take(&mut self.is_poll_outdated) {
+            self.poll_at = Some(context.now);
+            return;
+        }
         self.poll_at = Some(context.now + POLL_EVERY);
         let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Rebalancing { is_paused, holder })) = *outcome else {
             return self.interrupt(repairs);
         };
+        if self.is_paused && !is_paused {
+            // This poll has not asked for the lease.
+            self.poll_at = Some(context.now);
+        }
         (self.is_paused, self.progress) = (is_paused, holder.map(|(_, progress)| progress));
         self.moved_bytes = self.moved_bytes.max(self.progress.unwrap_or_default().moved_bytes);
         if is_paused || holder.is_none_or(|(holder, _)| holder != context.ids.incarnation()) {
@@ -255,7 +288,10 @@ impl Rebalance {
             self.servers = balance.servers().len();
             self.before_round = Some((balance.clone(), self.own_bytes));
             self.round_until = context.now + ROUND;
-            self.step = Step::Choosing { balance, page_at: context.now };
+            let lag = context.config.timing.heartbeat_period() * PERIODS_TO_SHOW;
+            let is_certain = repairs.is_idle() && audit.is_calm_for(lag, context.now);
+            let halfway_bytes = (!is_certain).then(|| balance.excess_bytes() / 2);
+            self.step = Step::Choosing { balance, page_at: context.now, halfway_bytes };
         }
     }
 
@@ -289,20 +325,26 @@ impl Rebalance {
         context: &mut UpkeepContext<'_>,
     ) {
         self.is_listing = false;
-        let Step::Choosing { balance, page_at } = &mut self.step else { return };
+        let Step::Choosing { balance, page_at, halfway_bytes } = &mut self.step else { return };
         let Ok(CatalogAnswer::Blobs(page)) = outcome else {
             *page_at = context.rested(true);
             return;
         };
-        for job in page.iter().filter_map(|held| choose(balance, self.pass.aim, held, context)) {
+        let mut is_halfway = false;
+        for held in &page {
+            self.pass.after = Some(held.record.blob);
+            let Some(job) = choose(balance, self.pass.aim, held, context) else { continue };
             self.pass.chosen_copies += 1;
             self.pass.chosen_bytes = self.pass.chosen_bytes.saturating_add(job.size_bytes);
             repairs.add_move(job);
+            is_halfway = halfway_bytes.is_some_and(|bytes| balance.excess_bytes() <= bytes);
+            if is_halfway {
+                break;
+            }
         }
-        self.pass.after = page.last().map(|held| held.record.blob);
         *page_at = context.rest_after(*page_at, if repairs.has_moves() { Priority::High } else { Priority::Normal });
         let is_pass_over = page.is_empty() || balance.is_level();
-        if is_pass_over {
+        if is_pass_over || is_halfway {
             self.step = Step::Finishing { left_bytes: to_move(balance), is_pass_over };
         }
     }
@@ -327,16 +369,9 @@ fn measure(context: &UpkeepContext<'_>) -> Balance {
     }))
 }
 
-/// Chooses a move for this blob. One with too few or too many copies is left to the audit.
+/// Chooses a move for this blob. One with too few or too many copies or shards is left to the audit.
 fn choose(balance: &mut Balance, aim: Aim, held: &HeldBlob, context: &UpkeepContext<'_>) -> Option<RepairJob> {
-    let holders: Vec<_> = held.holders.iter().filter(|holder| context.live(holder).is_some()).cloned().collect();
-    if holders.len() != context.config.copies.most() {
-        return None;
-    }
-    let is_allowed = |from: &ServerAddress, to: &ServerAddress| {
-        let takes = context.takes(to, size_of(held)) && !context.state.backoff.avoids(context.now, to);
-        takes && is_spare(from, holders.iter().chain([to]), context)
-    };
-    let chosen = balance.choose(aim, &holders, size_of(held), is_allowed)?;
-    Some(RepairJob { wanted_move: Some(chosen), ..RepairJob::of(held, holders.len()) })
+    let blob = movable(held, context)?;
+    let chosen = balance.choose(aim, &blob.servers, blob.bytes, |from, to| blob.allows(from, to, context))?;
+    Some(blob.job(held, chosen))
 }

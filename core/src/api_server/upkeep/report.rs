@@ -6,9 +6,13 @@ use core::num::NonZeroU64;
 use core::time::Duration;
 
 use crate::catalog::upkeep::MoveProgress;
+use crate::erasure::Code;
 use crate::time::Instant;
 
 /// The copies of the blobs of all versions.
+///
+/// A coded blob counts as the copies that survive as many faults: one more than its spare shards. If it has too few shards
+/// to be read, it has no copy.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
     /// The number of blobs.
@@ -21,6 +25,63 @@ pub struct Tally {
     pub without_copy: u64,
     /// How many of the blobs with too few or no copies wait for silent data servers that may come back.
     pub awaited: u64,
+}
+
+/// The coded blobs, and the conversion between copies and codes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CodingReport {
+    /// The result of the last full audit; `None` before the first one has ended.
+    pub tally: Option<CodingTally>,
+    /// `None` until all blobs were counted under the present settings.
+    pub conversion: Option<Conversion>,
+}
+
+/// The shards of all coded blobs. These blobs are also part of the [`Tally`].
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CodingTally {
+    /// The number of blobs by their code.
+    pub by_code: BTreeMap<Code, u64>,
+    /// The number of readable blobs by how many more shards they may lose.
+    pub by_spare: BTreeMap<usize, u64>,
+    /// The number of blobs that lack shards, with the unreadable ones.
+    pub short: u64,
+    /// The number of blobs with too few shards on live servers to be read.
+    pub unreadable: u64,
+    /// The number of blobs that cannot be completed, converted or drained, because too few servers have room for them.
+    pub lack_room: u64,
+}
+
+/// How far blobs are brought into a code, or out of one. Another number of copies is part of the [`Backlog`] only.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Conversion {
+    /// What is still to be converted.
+    pub left: Amount,
+    /// By how much that has shrunk since this server first counted it, through any API server.
+    pub done: Amount,
+    /// The part of `left` for which too few servers have room.
+    pub blocked: Amount,
+}
+
+/// A number of blobs, and the length of their content.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Amount {
+    pub blobs: u64,
+    pub bytes: u64,
+}
+
+impl Amount {
+    pub(super) const fn count(&mut self, size_bytes: u64) {
+        self.blobs = self.blobs.saturating_add(1);
+        self.bytes = self.bytes.saturating_add(size_bytes);
+    }
+
+    pub(super) fn each(self, other: Self, combine: fn(u64, u64) -> u64) -> Self {
+        Self { blobs: combine(self.blobs, other.blobs), bytes: combine(self.bytes, other.bytes) }
+    }
 }
 
 /// The last completed audit of all blobs.

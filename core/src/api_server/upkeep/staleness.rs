@@ -238,7 +238,7 @@ impl Staleness {
         let Ok(page) = outcome else { return self.has_failed(&server, context) };
         let version = |entry: crate::inventory::FullEntry| {
             let version = entry.label?.version;
-            Some(HeldVersion { path: entry.description.path, version, blob: entry.blob })
+            Some(HeldVersion { path: entry.description.path, version, blob: entry.blob.split_shard().0 })
         };
         let next = page.next.map(|last| Check::Versions(Some(last)));
         let versions: Vec<HeldVersion> = page.blobs.into_iter().filter_map(version).collect();

@@ -10,7 +10,7 @@
 //! | listing     | the page has no blobs to check           | resting                                              |
 //! | listing     | the data server fails                    | resting, then the next data server                   |
 //! | judging     | the catalog has judged the blobs         | settling; resting, if all were set aside             |
-//! | settling    | the catalog has settled the blobs        | resting                                              |
+//! | settling    | the catalog has settled the blobs        | settling, for each kind of shard; then resting       |
 //! | any         | the catalog fails                        | resting                                              |
 //!
 //! Each data server has a lease of its own, so several API servers sweep different ones.
@@ -20,6 +20,8 @@
 //! registers before each sweep. If a blob was a version once and is garbage now, the catalog records its holder, and
 //! the next collection removes it. Young blobs are left alone, because their upload may be about to be committed.
 //! Nothing depends on the exact age, since a settled blob can no longer be committed.
+//!
+//! A shard shares the fate of its whole blob. The catalog is told the id of that, and the shard as part of the holder.
 //!
 //! Blobs of uploaders that the catalog does not know belong to another catalog. They are left alone and counted,
 //! because that catalog may be lost, and this one may be an empty replacement. If this catalog was rebuilt or
@@ -47,6 +49,7 @@ use super::throttle::{Priority, least_period};
 use crate::address::ServerAddress;
 use crate::catalog::stale::CatalogId;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate};
+use crate::erasure::{Holder, Shard};
 use crate::id::{Incarnation, OperationId};
 use crate::inventory::{InventoryEntry, InventoryPage};
 use crate::space::Space;
@@ -95,10 +98,17 @@ enum Step {
     /// settled afterwards, with their holder.
     Judging {
         server: ServerAddress,
-        others: Vec<BlobId>,
+        young: Found,
+        others: Found,
     },
-    Settling,
+    Settling {
+        server: ServerAddress,
+        rest: Found,
+    },
 }
+
+/// The ids of whole blobs, by what a server has of them: a shard, or a copy.
+type Found = BTreeMap<Option<Shard>, BTreeSet<BlobId>>;
 
 /// A disk is nearly full if less than one part in this many is free. Then nothing is set aside on it.
 const NEARLY_FULL: u64 = 20;
@@ -240,6 +250,8 @@ impl Sweep {
             self.listed.remove(&server);
             self.foreign.begin(&server);
         }
+        let shards = page.blobs.iter().filter_map(|entry| entry.blob.split_shard().1);
+        context.state.stored_codes.extend(shards.map(Shard::code));
         let foreign = page.blobs.iter().filter(|entry| self.is_foreign(entry, context)).count();
         self.foreign.add(&server, foreign);
         *self.listed.entry(server.clone()).or_default() += page.blobs.len() as u64;
@@ -252,23 +264,24 @@ impl Sweep {
         }
         let belongs = |blob: &BlobId| self.uploaders.as_ref().is_some_and(|known| known.contains(&blob.uploader()));
         let set_aside_for = set_aside_for(&server, context);
-        let (mut others, mut young) = (BTreeSet::new(), BTreeSet::new());
+        let (mut others, mut young) = (Found::new(), Found::new());
         for entry in
             page.blobs.iter().filter(|entry| entry.age >= context.state.config.garbage_age && belongs(&entry.blob))
         {
             if context.state.last_commits.protects(context.now, &server, entry.age) {
                 continue;
             }
-            if entry.age < set_aside_for { &mut young } else { &mut others }.insert(entry.blob);
+            let (blob, shard) = entry.blob.split_shard();
+            if entry.age < set_aside_for { &mut young } else { &mut others }.entry(shard).or_default().insert(blob);
         }
-        let others = others.into_iter().collect();
         if young.is_empty() {
             return self.settle(server, others, context);
         }
         // Settling them without a holder prevents a later commit, but does not have them collected.
-        let what = CatalogRequest::Settle { blobs: young.into_iter().collect(), held_on: None };
+        let blobs: BTreeSet<_> = young.values().flatten().copied().collect();
+        let what = CatalogRequest::Settle { blobs: blobs.into_iter().collect(), held_on: None };
         context.ask_catalog(Task::Sweep, what);
-        self.step = Step::Judging { server, others };
+        self.step = Step::Judging { server, young, others };
     }
 
     /// The catalog has registered this server, or judged the blobs of a page.
@@ -277,21 +290,29 @@ impl Sweep {
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) {
+        if let (Step::Settling { server, rest }, Ok(_)) = (&mut self.step, &outcome) {
+            let (server, rest) = (server.clone(), core::mem::take(rest));
+            return self.settle(server, rest, context);
+        }
         let until =
             if outcome.is_ok() { context.rest_after(self.page_began, Priority::Low) } else { context.rested(true) };
         match (core::mem::replace(&mut self.step, Step::Resting { until }), outcome) {
-            (Step::Judging { server, mut others }, Ok(CatalogAnswer::Settled(fates))) => {
+            (Step::Judging { server, young, mut others }, Ok(CatalogAnswer::Settled(fates))) => {
                 for (blob, fate) in fates {
-                    match fate {
-                        Fate::Kept(_) | Fate::Gone(_) => others.push(blob),
-                        Fate::Condemned | Fate::Forgotten => self.sets_aside(&server, blob, context),
+                    for (&shard, _) in young.iter().filter(|(_, blobs)| blobs.contains(&blob)) {
+                        match fate {
+                            Fate::Kept(_) | Fate::Gone(_) => _ = others.entry(shard).or_default().insert(blob),
+                            Fate::Condemned | Fate::Forgotten => {
+                                self.sets_aside(&server, shard.map_or(blob, |shard| blob.of_shard(shard)), context);
+                            }
+                        }
                     }
                 }
                 self.settle(server, others, context);
             }
             (_, Ok(CatalogAnswer::Uploaders(uploaders))) => self.uploaders = Some(uploaders.into_iter().collect()),
             (
-                Step::Resting { .. } | Step::Registering | Step::Listing | Step::Judging { .. } | Step::Settling,
+                Step::Resting { .. } | Step::Registering | Step::Listing | Step::Judging { .. } | Step::Settling { .. },
                 Ok(_) | Err(_),
             ) => {}
         }
@@ -334,13 +355,14 @@ impl Sweep {
     }
 
     /// Records in the catalog that this server holds the blobs. Blobs that belong to no version become garbage.
-    fn settle(&mut self, server: ServerAddress, blobs: Vec<BlobId>, context: &mut UpkeepContext<'_>) {
-        if blobs.is_empty() {
+    fn settle(&mut self, server: ServerAddress, mut rest: Found, context: &mut UpkeepContext<'_>) {
+        let Some((shard, blobs)) = rest.pop_first() else {
             self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Low) };
             return;
-        }
-        context.ask_catalog(Task::Sweep, CatalogRequest::Settle { blobs, held_on: Some(server) });
-        self.step = Step::Settling;
+        };
+        let held_on = Some(Holder { server: server.clone(), shard }.entry());
+        context.ask_catalog(Task::Sweep, CatalogRequest::Settle { blobs: blobs.into_iter().collect(), held_on });
+        self.step = Step::Settling { server, rest };
     }
 
     fn rest(&mut self, context: &UpkeepContext<'_>) {

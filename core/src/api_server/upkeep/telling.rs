@@ -19,6 +19,7 @@ use super::staleness::LastCommits;
 use crate::address::ServerAddress;
 use crate::catalog::BlobId;
 use crate::catalog::stale::CatalogId;
+use crate::erasure::Holder;
 use crate::id::OperationId;
 use crate::time::Instant;
 
@@ -42,7 +43,7 @@ pub(super) struct Telling {
 }
 
 impl Telling {
-    /// This API server has committed a blob that these data servers hold.
+    /// This API server has committed a blob with these entries as its holders.
     pub(super) fn committed(
         &mut self,
         now: Instant,
@@ -55,20 +56,21 @@ impl Telling {
         holders.iter().for_each(|holder| self.holds(now, blob, holder, commits));
     }
 
-    /// This data server holds a committed blob. Its copy may have been completed long after the commit.
-    pub(super) fn holds(&mut self, now: Instant, blob: BlobId, holder: &ServerAddress, commits: &LastCommits) {
+    /// A data server holds a copy or shard of a committed blob. It may have been completed long after the commit.
+    pub(super) fn holds(&mut self, now: Instant, blob: BlobId, entry: &ServerAddress, commits: &LastCommits) {
+        let holder = Holder::of(entry).server;
         // Data servers remember commits under the id of the catalog, and a reconciled catalog has a new one.
         if self.catalog != commits.catalog() {
             self.catalog = commits.catalog();
             self.informed.clear();
             self.on_their_way.clear();
         }
-        let (is_latest, is_informed) = (commits.own().next() == Some(blob), self.informed.contains(holder));
+        let (is_latest, is_informed) = (commits.own().next() == Some(blob), self.informed.contains(&holder));
         if is_latest {
             self.latest.push(holder.clone());
         }
         if !is_informed {
-            self.uninformed.insert(holder.clone());
+            self.uninformed.insert(holder);
         }
         if is_latest || !is_informed {
             self.at.get_or_insert(if self.is_ending { now } else { now + DELAY });

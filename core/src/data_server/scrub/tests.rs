@@ -142,6 +142,14 @@ fn a_small_file_counts_for_as_much_as_it_takes_a_disk_to_come_to_it() {
 }
 
 #[test]
+fn a_damaged_shard_is_told_with_its_blob() {
+    let (mut bench, blob) = (Bench::new(ended(WEEK), &[vec![rotten()]]), BlobId::from_bytes(7_u128.to_be_bytes()));
+    bench.files[0].0.file = blob.of_shard("4+2.5".parse().unwrap()).to_string();
+    bench.run(100);
+    assert_eq!(bench.scrubber.report().found, [format!("shard 4+2.5 of {blob}: a block")]);
+}
+
+#[test]
 fn damage_is_told_and_what_cannot_be_read_is_passed_over() {
     let mut bench = Bench::never(&[vec![Ok(1)], vec![Ok(1), rotten(), Ok(1)], vec![unreadable()], vec![Ok(1)]]);
     assert_eq!(bench.scrubber.next_deadline(), None);

@@ -2,15 +2,18 @@
 
 use alloc::format;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use proptest::prelude::*;
 
 use super::cluster::{Cluster, FOOTPRINT, upkeep};
 use super::stories::MINUTE;
+use crate::api_server::messages::ApiInput;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::RebalancingState::{self, Even, Limited, Moving, Paused};
 use crate::catalog::upkeep::LeaseRequest;
 use crate::config::UpkeepConfig;
+use crate::erasure::{Code, Holder};
 use crate::placement::hardware::Hardware;
 
 /// Disks with room for so many blobs. The first four have 150 each. Ten blobs move in a second.
@@ -121,4 +124,38 @@ fn space_that_does_not_come_back_is_not_given_again_in_the_next_round() {
     cluster.pass(8 * MINUTE);
     assert!((1..=120).contains(&copies_made(&cluster)), "{:?}", held(&cluster));
     assert_eq!(states(&cluster), [Limited]);
+}
+
+#[test]
+fn a_disk_that_repairs_have_just_filled_does_not_get_too_much() {
+    let mut cluster = disks_with(&[170, 170, 170, 170, 250], 1 << 30, 2);
+    for number in 0..40 {
+        cluster.put(&format!("short{number}"), &[0, 1].map(|copy| (number + copy) % 4 + 1));
+    }
+    cluster.pass(8 * MINUTE);
+    assert_eq!((copies_made(&cluster), states(&cluster)), (held(&cluster)[4], [Even; 2].into()));
+}
+
+#[test]
+fn the_server_that_takes_a_pause_shows_it_at_once() {
+    let mut cluster = disks(&[200; 5]);
+    for (is_paused, state) in [(true, Paused), (false, Moving), (true, Paused)] {
+        cluster.catalog.answer(cluster.wall(), &LeaseRequest::PauseRebalancing(is_paused).into());
+        cluster.feed(0, ApiInput::RebalancingPaused { is_paused });
+        cluster.pass(if cluster.apis[0].rebalancing().is_none() { MINUTE * 21 / 60 } else { Duration::ZERO });
+        assert_eq!(states(&cluster)[0], state);
+    }
+}
+
+#[test]
+fn shards_move_by_their_own_size() {
+    let mut cluster = Cluster::of(1, 7, 3, &UpkeepConfig { page: 20, max_waiting: 100, ..upkeep() });
+    cluster.sizes = (1..=7).map(|number| (address(number), 100 * FOOTPRINT)).collect();
+    let shards = Code::new(4, 2).unwrap().shards();
+    let holders: Vec<_> = (1..).zip(shards).map(|(number, shard)| Holder::of_shard(address(number), shard)).collect();
+    (0..70).for_each(|number| _ = cluster.put_pieces(&format!("o{number}"), &holders, 4 * 1024));
+    cluster.pass(4 * MINUTE);
+    assert!(held(&cluster).iter().all(|held| held.abs_diff(60) <= 3), "{:?}", held(&cluster));
+    assert_eq!((copies_made(&cluster), cluster.fewest_copies), (held(&cluster)[6], 3));
+    assert_eq!(cluster.apis[0].rebalancing().unwrap().own_moved_bytes, held(&cluster)[6] * 1024);
 }

@@ -1,6 +1,6 @@
 //! Decides what the audit checks next.
 //!
-//! There are four reasons to check blobs. They take turns, one page each, so that no reason has to wait for another to
+//! There are five reasons to check blobs. They take turns, one page each, so that no reason has to wait for another to
 //! finish.
 //!
 //! | reason                                                         | what is checked                        |
@@ -9,15 +9,24 @@
 //! | a server joined, was given up, is drained, or has found damage | the blobs that the catalog lists on it |
 //! | the regular full count                                         | all blobs                              |
 //! | the repair queue was full                                      | the rest, from the first skipped blob  |
+//! | the share of conversions in that queue was full                | the same                               |
+//!
+//! A conversion may take weeks, and many counts run meanwhile. Its position never goes back before it has reached the end.
+//! Otherwise a blob that fails again and again would have all converted ones checked each time.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use crate::address::ServerAddress;
+use crate::api_server::upkeep::repairs::Repairs;
 use crate::catalog::{BlobId, HeldBlob};
+use crate::config::UpkeepConfig;
 use crate::time::{Instant, earliest};
 
-/// The blobs to check. A position is the last blob that was checked; `None` is the beginning.
+/// The last blob that was checked; `None` is the beginning.
+type Position = Option<BlobId>;
+
+/// The blobs to check.
 #[derive(Debug, Clone)]
 pub(super) struct Agenda {
     blobs: BTreeSet<BlobId>,
@@ -34,6 +43,10 @@ pub(super) struct Agenda {
     left_out: BTreeMap<Option<ServerAddress>, Option<BlobId>>,
     /// The checks that wait for another API server, with the same keys.
     suspended: BTreeSet<Option<ServerAddress>>,
+    /// The position of the search for conversions, if one is running.
+    converting: Option<Position>,
+    /// Where the next search begins, if a conversion before that position was skipped.
+    converting_again: Option<Position>,
     last: Reason,
     last_server: Option<ServerAddress>,
 }
@@ -44,6 +57,20 @@ enum Reason {
     Servers,
     All,
     LeftOut,
+    Conversions,
+}
+
+/// What the repair queue has room for.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Room {
+    pub(super) for_repairs: bool,
+    pub(super) for_conversions: bool,
+}
+
+impl Room {
+    pub(super) fn of(repairs: &Repairs, config: &UpkeepConfig) -> Self {
+        Self { for_repairs: repairs.has_room_for_repairs(config), for_conversions: repairs.have_room(config) }
+    }
 }
 
 /// The reason for a page, and the blob after which the page starts.
@@ -53,6 +80,7 @@ pub(super) enum Scope {
     On(ServerAddress, Option<BlobId>),
     All(Option<BlobId>),
     LeftOut(Option<ServerAddress>, Option<BlobId>),
+    Conversions(Option<BlobId>),
 }
 
 impl Scope {
@@ -61,7 +89,7 @@ impl Scope {
         match self {
             Self::Blobs(blobs) => (None, blobs.first().and_then(|first| first.before())),
             Self::On(server, after) => (Some(server.clone()), *after),
-            Self::All(after) => (None, *after),
+            Self::All(after) | Self::Conversions(after) => (None, *after),
             Self::LeftOut(server, after) => (server.clone(), *after),
         }
     }
@@ -83,6 +111,8 @@ impl Agenda {
             has_counted: false,
             left_out: BTreeMap::new(),
             suspended: BTreeSet::new(),
+            converting: None,
+            converting_again: None,
             // This makes the full count come first. It covers the blobs on all servers.
             last: Reason::Servers,
             last_server: None,
@@ -140,25 +170,37 @@ impl Agenda {
         !self.servers.is_empty() || !self.left_out.is_empty()
     }
 
+    /// Whether conversions wait for room in the repair queue.
+    pub(super) const fn has_conversions(&self) -> bool {
+        self.converting.is_some()
+    }
+
+    /// Ends the search for conversions, and lets a full count begin.
+    pub(super) fn start_over(&mut self, now: Instant) {
+        (self.converting, self.converting_again) = (None, None);
+        self.all_by(now);
+    }
+
     /// When there is something to check.
-    pub(super) fn next_at(&self, is_counting: bool, has_room: bool) -> Option<Instant> {
+    pub(super) fn next_at(&self, is_counting: bool, room: Room) -> Option<Instant> {
         let is_now = (is_counting && !self.suspended.contains(&None))
             || !self.blobs.is_empty()
             || self.ready_servers().next().is_some()
-            || (has_room && !self.left_out.is_empty());
+            || (room.for_repairs && !self.left_out.is_empty())
+            || (room.for_conversions && self.has_conversions());
         let later = self.blobs_later.first().map(|(at, _)| *at);
         if is_now { Some(Instant::START) } else { earliest((!is_counting).then_some(self.all_at), later) }
     }
 
     /// Returns the next page; `None` if there is nothing to check now.
-    pub(super) fn next(&mut self, now: Instant, is_counting: bool, has_room: bool) -> Option<Scope> {
+    pub(super) fn next(&mut self, now: Instant, is_counting: bool, room: Room) -> Option<Scope> {
         while self.blobs_later.first().is_some_and(|(at, _)| *at <= now)
             && let Some((_, blob)) = self.blobs_later.pop_first()
         {
             self.due.remove(&blob);
             self.blobs.insert(blob);
         }
-        for _ in 0..4 {
+        for _ in 0..5 {
             self.last = self.last.next();
             let scope = match self.last {
                 Reason::Blobs if self.blobs.is_empty() => None,
@@ -167,10 +209,11 @@ impl Agenda {
                 Reason::All if is_counting => (!self.suspended.contains(&None)).then_some(Scope::All(self.all)),
                 Reason::All if self.all_at <= now => Some(self.begin_count()),
                 Reason::All => None,
-                Reason::LeftOut if has_room => {
+                Reason::LeftOut if room.for_repairs => {
                     self.left_out.pop_first().map(|(server, after)| Scope::LeftOut(server, after))
                 }
                 Reason::LeftOut => None,
+                Reason::Conversions => self.converting.filter(|_| room.for_conversions).map(Scope::Conversions),
             };
             if scope.is_some() {
                 return scope;
@@ -203,7 +246,7 @@ impl Agenda {
         match scope {
             Scope::Blobs(blobs) => self.blobs.extend(blobs),
             Scope::On(server, after) => _ = self.servers.entry(server).or_insert(after),
-            Scope::All(_) => {}
+            Scope::All(_) | Scope::Conversions(_) => {}
             Scope::LeftOut(server, after) => self.goes_on(server, after),
         }
     }
@@ -226,6 +269,8 @@ impl Agenda {
             Scope::On(server, _) if last.is_some() => _ = self.servers.entry(server.clone()).or_insert(last),
             Scope::LeftOut(server, _) if last.is_some() => self.goes_on(server.clone(), last),
             Scope::All(_) => self.all = last,
+            Scope::Conversions(_) if last.is_some() => self.converting = Some(last),
+            Scope::Conversions(_) => self.converting = self.converting_again.take(),
             Scope::On(..) | Scope::LeftOut(..) => {}
         }
         Vec::new()
@@ -237,8 +282,19 @@ impl Agenda {
         match scope {
             Scope::Blobs(_) => self.add_blob_at(again_at, blob, most),
             Scope::On(server, _) => self.goes_on(Some(server.clone()), blob.before()),
-            Scope::All(_) => self.goes_on(None, blob.before()),
+            Scope::All(_) | Scope::Conversions(_) => self.goes_on(None, blob.before()),
             Scope::LeftOut(server, _) => self.goes_on(server.clone(), blob.before()),
+        }
+    }
+
+    /// The repair queue had no room for the conversion of this blob.
+    pub(super) fn leave_out_conversion(&mut self, scope: &Scope, blob: BlobId) {
+        let after = blob.before();
+        let position = self.converting.get_or_insert(after);
+        if matches!(scope, Scope::Conversions(_)) {
+            *position = after.min(*position);
+        } else if after < *position {
+            self.converting_again = Some(self.converting_again.map_or(after, |again| again.min(after)));
         }
     }
 
@@ -254,7 +310,8 @@ impl Reason {
             Self::Blobs => Self::Servers,
             Self::Servers => Self::All,
             Self::All => Self::LeftOut,
-            Self::LeftOut => Self::Blobs,
+            Self::LeftOut => Self::Conversions,
+            Self::Conversions => Self::Blobs,
         }
     }
 }
@@ -264,6 +321,7 @@ mod tests {
     use super::*;
 
     const NOW: Instant = Instant::START;
+    const ROOM: Room = Room { for_repairs: true, for_conversions: true };
 
     fn server(number: u8) -> ServerAddress {
         alloc::format!("10.0.0.{number}:22345").parse().unwrap()
@@ -276,11 +334,11 @@ mod tests {
     /// Returns the next pages, assuming that each of them contains blobs.
     fn pages(agenda: &mut Agenda, count: usize) -> Vec<Scope> {
         let pages = (0..count).filter_map(|_| {
-            let scope = agenda.next(NOW, agenda.has_counted, true)?;
+            let scope = agenda.next(NOW, agenda.has_counted, ROOM)?;
             match &scope {
                 Scope::On(server, _) => _ = agenda.servers.insert(server.clone(), Some(blob(9))),
                 Scope::LeftOut(server, _) => agenda.goes_on(server.clone(), Some(blob(9))),
-                Scope::Blobs(_) | Scope::All(_) => {}
+                Scope::Blobs(_) | Scope::All(_) | Scope::Conversions(_) => {}
             }
             Some(scope)
         });
@@ -312,7 +370,20 @@ mod tests {
         for number in [7, 5, 6] {
             agenda.leave_out(&scope, blob(number), NOW, 9);
         }
-        assert_eq!(agenda.next_at(false, true), Some(NOW));
+        assert_eq!(agenda.next_at(false, ROOM), Some(NOW));
         assert_eq!(agenda.left_out.pop_first(), Some((Some(server(1)), blob(5).before())));
+    }
+
+    #[test]
+    fn a_count_does_not_set_the_conversion_back_but_what_it_skips_comes_afterwards() {
+        let mut agenda = Agenda::new(Instant::MAX);
+        [5, 7, 2, 3].into_iter().for_each(|number| agenda.leave_out_conversion(&Scope::All(None), blob(number)));
+        assert_eq!(agenda.next(NOW, false, Room { for_conversions: false, ..ROOM }), None);
+        for first in [5, 2] {
+            let scope = agenda.next(NOW, false, ROOM).unwrap();
+            assert_eq!(scope, Scope::Conversions(blob(first).before()));
+            agenda.turned(&scope, &mut Vec::new(), true);
+        }
+        assert_eq!(agenda.next(NOW, false, ROOM), None);
     }
 }

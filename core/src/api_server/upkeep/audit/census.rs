@@ -5,16 +5,18 @@
 //! figures are corrected whenever the audit sees them again.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::ToString;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::str::FromStr;
 
 use serde_json::{Value, from_value, json};
 
+use super::verdict::Verdict;
 use crate::address::ServerAddress;
 use crate::api_server::upkeep::context::UpkeepContext;
-use crate::api_server::upkeep::report::Tally;
+use crate::api_server::upkeep::report::{Amount, CodingTally, Tally};
 use crate::catalog::BlobId;
+use crate::erasure::Code;
 use crate::id::Incarnation;
 use crate::membership::{Membership, Trust};
 use crate::placement::domains::Domains;
@@ -29,23 +31,28 @@ const MOST_SHARED: usize = 100;
 /// What the audit has seen of one blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Sighting {
-    /// How many live servers have confirmed a copy.
+    /// How many live servers have confirmed a copy. Shards count as in the [`Tally`].
     pub(super) copies: usize,
     pub(super) wanted: usize,
     /// Whether silent servers may have more.
     pub(super) awaits_others: bool,
     pub(super) spread: Domains,
+    /// Its strongest form, unless that is copies.
+    pub(super) code: Option<Code>,
+    pub(super) lacks_room: bool,
 }
 
 impl Sighting {
     fn to_json(self) -> Value {
-        let Self { copies, wanted, awaits_others, spread: Domains { disks, machines, zones } } = self;
-        json!([copies, wanted, awaits_others, disks, machines, zones])
+        let Self { copies, wanted, awaits_others, spread: Domains { disks, machines, zones }, code, lacks_room } = self;
+        json!([copies, wanted, awaits_others, disks, machines, zones, code.map(|code| code.to_string()), lacks_room])
     }
 
     fn from_json(value: &Value) -> Option<Self> {
-        let (copies, wanted, awaits_others, disks, machines, zones) = from_value(value.clone()).ok()?;
-        Some(Self { copies, wanted, awaits_others, spread: Domains { disks, machines, zones } })
+        let (copies, wanted, awaits_others, disks, machines, zones, code, lacks_room) =
+            from_value(value.clone()).ok()?;
+        let code = Option::map(code, |code: String| code.parse()).transpose().ok()?;
+        Some(Self { copies, wanted, awaits_others, spread: Domains { disks, machines, zones }, code, lacks_room })
     }
 }
 
@@ -64,6 +71,11 @@ pub(super) struct Census {
     pub(super) bytes_to_repair: u64,
     /// The first of these blobs.
     pub(super) suspects: Vec<BlobId>,
+    /// The blobs that are not in their wanted form, and those of them that lack room.
+    pub(super) to_convert: Amount,
+    pub(super) blocked: Amount,
+    /// The last blob that was counted.
+    pub(super) reached: Option<BlobId>,
 }
 
 impl Census {
@@ -79,7 +91,29 @@ impl Census {
         tally
     }
 
-    pub(super) fn needs_repair(&mut self, blob: BlobId, size_bytes: u64) {
+    pub(super) fn coding(&self) -> CodingTally {
+        let mut tally = CodingTally::default();
+        for (seen, blobs) in &self.sightings {
+            tally.lack_room += blobs * u64::from(seen.lacks_room);
+            let Some(code) = seen.code else { continue };
+            *tally.by_code.entry(code).or_default() += blobs;
+            tally.short += blobs * u64::from(seen.copies < seen.wanted);
+            match seen.copies.checked_sub(1) {
+                Some(spare) => *tally.by_spare.entry(spare).or_default() += blobs,
+                None => tally.unreadable += blobs,
+            }
+        }
+        tally
+    }
+
+    const fn needs_conversion(&mut self, size_bytes: u64, is_blocked: bool) {
+        self.to_convert.count(size_bytes);
+        if is_blocked {
+            self.blocked.count(size_bytes);
+        }
+    }
+
+    fn needs_repair(&mut self, blob: BlobId, size_bytes: u64) {
         self.to_repair += 1;
         self.bytes_to_repair += size_bytes;
         if self.can_be_shared() {
@@ -99,10 +133,11 @@ impl Census {
         let sightings: Value = self.sightings.iter().map(|(seen, blobs)| json!([seen.to_json(), blobs])).collect();
         let short =
             self.suspects.iter().filter_map(|blob| Some(json!([blob.to_string(), self.short.get(blob)?.0.to_json()])));
+        let conversion = [self.to_convert, self.blocked].map(|amount| [amount.blobs, amount.bytes]);
         json!({
             "sightings": sightings, "short": short.collect::<Value>(), "suspects": texts(&self.suspects),
             "holders": texts(self.holders.keys()), "absent": texts(&context.state.absent_holders),
-            "uploaders": texts(&context.state.uploaders),
+            "uploaders": texts(&context.state.uploaders), "conversion": conversion,
         })
     }
 
@@ -112,6 +147,8 @@ impl Census {
             texts.as_array()?.iter().map(|text| text.as_str()?.parse().ok()).collect()
         }
         let mut census = Self { suspects: parsed(&findings["suspects"])?, ..Self::default() };
+        let conversion: [[u64; 2]; 2] = from_value(findings["conversion"].clone()).ok()?;
+        [census.to_convert, census.blocked] = conversion.map(|[blobs, bytes]| Amount { blobs, bytes });
         for pair in findings["sightings"].as_array()? {
             census.sightings.insert(Sighting::from_json(&pair[0])?, pair[1].as_u64().filter(|blobs| *blobs > 0)?);
         }
@@ -127,7 +164,15 @@ impl Census {
         Some(census)
     }
 
-    pub(super) fn count(&mut self, blob: BlobId, seen: Sighting) {
+    pub(super) fn count(&mut self, verdict: &Verdict) {
+        let Verdict { blob, seen, .. } = *verdict;
+        if let Some(job) = &verdict.job {
+            self.needs_repair(blob, job.size_bytes);
+        }
+        if let Some(size_bytes) = verdict.bytes_to_convert {
+            self.needs_conversion(size_bytes, seen.lacks_room);
+        }
+        self.reached = Some(blob);
         self.add(seen);
         if seen.copies < seen.wanted && self.short.len() < MOST_REMEMBERED {
             self.short.insert(blob, (seen, false));
@@ -158,7 +203,7 @@ impl Census {
         self.short.get_mut(&blob).is_some_and(|(_, is_scheduled)| !core::mem::replace(is_scheduled, true))
     }
 
-    /// Over how many disks, machines and zones each blob is spread at least; `None` if no blob has a copy. Holders that
+    /// How many disks, machines or zones must fail at least for a blob to be lost; `None` if none is readable. Holders that
     /// have failed since the count are assumed to have hit the same blob.
     pub(super) fn least_spread(&self, now: Instant, membership: &Membership) -> Option<Domains> {
         let least =

@@ -1,0 +1,28 @@
+//! `lode forget` counts shards.
+
+use lode_tests::server::OneMachine;
+use serde_json::Value;
+
+use super::disks::id_of;
+use super::printed;
+
+#[test]
+fn a_coded_object_would_be_lost_only_with_more_disks_than_it_has_parity_shards() {
+    let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos", "--redundancy", "2+2"]);
+    store.start();
+    let file = store.scratch.join("large");
+    std::fs::write(&file, vec![7; 1 << 20]).expect("it can be written");
+    let _ = store.send_with("/photos/large", &["-T", &file.to_string_lossy()]).expect(200);
+    let catalog = store.catalog_folder();
+    store.folders.swap(0, catalog);
+    let dead = id_of(&store, 3);
+    for disks in [2, 1] {
+        store.stop();
+        store.folders.truncate(disks);
+        store.start();
+        let told = printed(&store.lode(&["forget", &dead, "--dry-run", "--json"]));
+        let told: Value = serde_json::from_str(&told).expect("it is JSON");
+        let is_named = told["examples"].as_array().expect("a list").iter().any(|lost| lost["name"] == "large");
+        assert_eq!(is_named, disks == 1, "{told}");
+    }
+}
