@@ -302,6 +302,32 @@ points! {
         UpkeepSettles = "settle what a server holds",
         UpkeepNotesRemoved = "note garbage removed",
     }
+    "shards": {
+        RedundancyChanged = "a setting of redundancy changed",
+        ReadsAhead = "read ahead in a body of unknown length",
+        ReadAheadEnded = "the body has ended meanwhile",
+        ReadAheadGoesOn = "the body goes on",
+        ShardsUploaded = "upload shards",
+        ShardsNotBegun = "too few targets for shards have accepted",
+        ShardsCommitted = "committed with all shards",
+        ShardsCommittedShort = "committed with fewer shards",
+        ShardFetched = "fetch a shard",
+        ShardsRelay = "relay shards",
+        ShardsRelayTheRest = "relay the rest from shards",
+        ShardsReadAsCells = "read from data shards",
+        ShardsDecoded = "read by decoding",
+        ShardsRelayed = "shards relayed",
+        ShardsRelayFailedClient = "shards not relayed: client failed",
+        ShardsRelayFailedServer = "shards not relayed: server failed",
+        RecodesToShards = "make shards of a copy",
+        RecodesToCopies = "make copies of shards",
+        RecodesToAnotherCode = "make shards of another code",
+        RecodesLostShards = "make lost shards again",
+        RecodesToVerify = "verify a new form",
+        Recoded = "recoded",
+        RecodeSourceFailed = "not recoded: source missing or failed",
+        RecodeTargetFailed = "not recoded: target failed",
+    }
     "data input": {
         DataDeadline = "deadline reached",
         DataBusUp = "bus up",
@@ -432,6 +458,8 @@ points! {
         CheckedSetBack = "nothing_lost",
         CheckedCore = "the core was asked while other servers stayed broken",
         CheckedRemoval = "a copy of a version was removed",
+        CheckedConversion = "an old form was retired for shards",
+        CheckedCodedRemoval = "a copy or shard of a coded version was removed",
     }
     "undecided": {
         Undecided = "a history that is too complex to check",

@@ -10,6 +10,7 @@
 //! on the number of operations or on what happens to data-2.
 
 mod cluster;
+mod codes;
 mod faults;
 mod flapping;
 mod lanes;
@@ -45,6 +46,14 @@ pub const LASTING_SEEDS: Range<u64> = 1_000_000_000_000..2_000_000_000_000;
 
 #[must_use]
 pub fn from_seed(seed: u64) -> Plan {
+    let mut plan = without_codes(seed);
+    codes::add_to(&mut plan, &mut SeedStreams::new(seed).stream("codes", 0));
+    plan
+}
+
+/// The plan of a seed before it may get erasure codes, with the servers and the upkeep that these need.
+#[must_use]
+pub fn without_codes(seed: u64) -> Plan {
     let mut streams_seed = seed;
     loop {
         let mut plan = draw(seed, &mut SeedStreams::new(streams_seed));

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use lode_core::erasure::{Code, Shard};
 use lode_core::time::Instant;
 
 use self::s3::S3History;
@@ -22,7 +23,8 @@ impl ContentId {
     pub const NOTHING: Self = Self(u32::MAX - 1);
 }
 
-/// The name of an object or a blob. Objects have the number from the plan; blobs get a number during the run.
+/// The name of an object or a blob. Objects have the number from the plan; blobs get a number during the run. The
+/// name of a shard is that of its blob, with the code and the index in the highest three hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NameId(pub u32);
 
@@ -37,6 +39,33 @@ impl NameId {
     #[must_use]
     pub const fn is_blob(self) -> bool {
         self.0 >= Self::FIRST_BLOB.0
+    }
+
+    /// The name of a shard of this blob, or of a whole copy.
+    pub(crate) fn with(self, shard: Option<Shard>) -> Self {
+        let digits = shard.map_or(0, |shard| shard.code().data() << 8 | shard.code().parity() << 4 | shard.index());
+        Self(self.0 | u32::try_from(digits).unwrap_or(0) << SHARD_SHIFT)
+    }
+
+    /// Which shard this is, if it is one.
+    pub(crate) fn shard(self) -> Option<Shard> {
+        let digits = (self.0 >> SHARD_SHIFT) as usize;
+        Code::new(digits >> 8, digits >> 4 & 0xf).ok()?.shard(digits & 0xf)
+    }
+
+    /// For a shard, the name of its blob.
+    pub(crate) fn whole(self) -> Self {
+        if self.shard().is_some() { Self(self.0 % (1 << SHARD_SHIFT)) } else { self }
+    }
+}
+
+/// The number of a whole blob has at most this many bits.
+pub(crate) const SHARD_SHIFT: u32 = 20;
+
+impl fmt::Display for NameId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "o{}", self.whole().0)?;
+        self.shard().map_or(Ok(()), |shard| write!(f, "/{shard}"))
     }
 }
 
@@ -235,7 +264,7 @@ pub struct Body {
     pub size_bytes: Option<u64>,
 }
 
-/// A period in which a blob was visible on a data server.
+/// A period in which a blob was visible on a data server. A shard has the content of its whole blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Holding {
     pub node: Node,

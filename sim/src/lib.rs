@@ -44,6 +44,7 @@ pub mod scale;
 pub mod scenario;
 pub mod shrink;
 pub mod steady;
+mod survival;
 pub mod swarm;
 pub mod trace;
 mod world;

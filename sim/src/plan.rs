@@ -8,14 +8,18 @@
 mod catalog;
 pub mod kind;
 mod outside;
+mod redundancy;
 mod s3;
 mod usual;
 pub mod validate;
 
+use lode_core::erasure::Redundancy;
 use serde::{Deserialize, Serialize};
 
 pub use self::catalog::{CatalogSetup, Condition, UpkeepSetup};
 pub use self::outside::{Ability, Demands, FOREVER_US};
+pub(crate) use self::redundancy::CODED_FROM_BYTES;
+pub use self::redundancy::Scope;
 pub(crate) use self::s3::SECOND_BUCKET_FROM;
 pub use self::s3::{BucketChange, COPIED_BYTES, LifecycleRule, S3Action, S3Lock, S3Policy, S3Retention, UploadEnd};
 use crate::node::Node;
@@ -178,6 +182,12 @@ pub enum Action {
     PauseRebalancing,
     /// An operator ends that pause.
     ResumeRebalancing,
+    /// An operator sets copies or a code through an API server, or removes the setting. Needs a catalog with upkeep.
+    SetRedundancy {
+        of: Scope,
+        #[serde(with = "redundancy")]
+        to: Option<Redundancy>,
+    },
 }
 
 impl Action {
@@ -198,11 +208,12 @@ impl Action {
             | Self::Scrub
             | Self::ResizeDisk { .. }
             | Self::PauseRebalancing
-            | Self::ResumeRebalancing => 0,
+            | Self::ResumeRebalancing
+            | Self::SetRedundancy { .. } => 0,
         }
     }
 
-    /// Whether the action is about a data server instead of an object.
+    /// Whether the action is about a data server or a setting instead of an object.
     #[must_use]
     pub const fn is_of_an_operator(&self) -> bool {
         match self {
@@ -211,7 +222,8 @@ impl Action {
             | Self::Scrub
             | Self::ResizeDisk { .. }
             | Self::PauseRebalancing
-            | Self::ResumeRebalancing => true,
+            | Self::ResumeRebalancing
+            | Self::SetRedundancy { .. } => true,
             Self::Put { .. }
             | Self::Get { .. }
             | Self::Head

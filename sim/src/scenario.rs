@@ -29,6 +29,7 @@ mod answers;
 mod bus;
 mod catalog;
 mod disks;
+mod erasure;
 /// The sixteen observed failures of the seed (core/docs/seed.md §4), each replayed with Lode instead.
 mod failures {
     pub(super) mod bus;
@@ -182,6 +183,13 @@ pub const ALL: &[Scenario] = &[
     rebalancing::NEW_DISK,
     rebalancing::PAUSED,
     rebalancing::INTERRUPTED,
+    erasure::TWO_GONE,
+    erasure::THREE_GONE,
+    erasure::ONE_HANGS,
+    erasure::THERE_AND_BACK,
+    erasure::NOT_APART,
+    erasure::NOT_COMPLETE,
+    erasure::ONE_MACHINE,
     lasting::DISK_HANGS,
     lasting::NO_QUORUM,
     lasting::HALF_OPEN,

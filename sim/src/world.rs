@@ -18,6 +18,7 @@ mod ending;
 mod exchange;
 mod fault;
 mod faults;
+mod forms;
 mod label;
 mod members;
 mod names;
@@ -388,6 +389,15 @@ pub(crate) fn checksum_of(content: ContentId) -> Checksum {
     let mut hash = [0x5a; 32];
     for (byte, digit) in hash.iter_mut().zip(content.0.to_be_bytes()) {
         *byte = digit;
+    }
+    Checksum::new(hash)
+}
+
+/// The checksum of a file. That of a shard belongs to no content.
+fn stored_checksum(file: disk::File) -> Checksum {
+    let mut hash = *checksum_of(file.content).as_bytes();
+    if file.name.shard().is_some() {
+        hash[4..8].copy_from_slice(&file.name.0.to_be_bytes());
     }
     Checksum::new(hash)
 }

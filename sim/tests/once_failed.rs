@@ -36,7 +36,7 @@ const LASTING_SEEDS: [u64; 19] = [
 #[test]
 fn seeds_that_once_failed_hold() {
     for seed in SEEDS.into_iter().chain(LASTING_SEEDS.map(|seed| 1_000_000_000_000 + seed)) {
-        let violations = run::run(&draw::from_seed(seed), Keep::Nothing).violations;
+        let violations = run::run(&draw::without_codes(seed), Keep::Nothing).violations;
         assert!(violations.is_empty(), "seed {seed}: {violations:?}");
     }
 }

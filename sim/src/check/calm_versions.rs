@@ -6,6 +6,8 @@
 //! list it. If every copy was on a disk that was replaced by an empty one, or has a flipped bit, the right answer is
 //! 503, never 404.
 //!
+//! Any `k` different shards of one code count as a copy.
+//!
 //! A copy at a shared address does not count, because it may belong to a process that is gone. A copy on a server
 //! outside the healthy core does not count either.
 
@@ -14,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::facts::{Facts, content_seen, is_our_data_server};
 use super::verdict::{Span, Verdict};
 use crate::history::{Asked, Call, Catalogued, Committed, NameId, Outcome};
+use crate::survival::is_readable;
 
 /// Checks the final reads.
 #[must_use]
@@ -60,13 +63,14 @@ fn current(catalogued: &Catalogued) -> BTreeMap<NameId, &Committed> {
 }
 
 fn has_good_copy(facts: &Facts<'_>, commit: &Committed, span: Span) -> bool {
-    facts.holdings_of(commit.blob).any(|holding| {
+    let good = facts.holdings_of(commit.blob).filter(|holding| {
         let lies_there = holding.until.is_none() && holding.durable.is_some_and(|durable| durable <= span.began);
         let is_sound = holding.rotten.is_none_or(|rotten| rotten > span.ended);
         let is_found =
             is_our_data_server(holding.node) && !facts.is_shared(holding.node) && !facts.is_outside(holding.node);
         lies_there && is_sound && is_found
-    })
+    });
+    is_readable(good.map(|holding| holding.name))
 }
 
 #[cfg(test)]
@@ -100,6 +104,16 @@ mod tests {
         overwritten().last_read(AFTERWARDS, refused("no_copy")).is_caught(check, "with a good copy");
         let deleted = overwritten().committed(6, 3, None, &[]).gone(6, 2);
         deleted.last_read(AFTERWARDS, body(2)).told(2).is_caught(check, "there is no object");
+    }
+
+    #[test]
+    fn enough_different_shards_must_be_read() {
+        let with = |shard| {
+            let two = overwritten().of_shard("2+1.0").copy(Node::Data(2), 2, 2, (3, None)).of_shard(shard);
+            two.last_read(AFTERWARDS, refused("no_copy"))
+        };
+        with("2+1.2").is_caught(check, "with a good copy");
+        with("2+1.0").passes(check);
     }
 
     #[test]

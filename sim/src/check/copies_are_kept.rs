@@ -8,7 +8,7 @@
 //! enough copies. Additional copies may be removed, because an API server treats a copy as failed if the data server
 //! did not confirm it in time.
 //!
-//! At a shared address, the records do not say which of the two disks held a copy.
+//! All this holds for shards, too. At a shared address, the records do not say which of the two disks held a copy.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ pub fn check(facts: &Facts<'_>) -> Verdict {
         }
     }
     for holding in facts.names().flat_map(|name| name.holdings()).filter(|holding| holding.name.is_blob()) {
-        verdict.judge_holding(holding, judge_content(holding, made_for.get(&holding.name).copied()));
+        verdict.judge_holding(holding, judge_content(holding, made_for.get(&holding.name.whole()).copied()));
     }
     verdict
 }
@@ -108,6 +108,13 @@ mod tests {
             retired.is_caught(check, "although the version still existed");
         }
         committed(3, Some((9, HoldingEnd::PowerLost))).is_caught(check, "lost in a power failure");
+    }
+
+    #[test]
+    fn a_shard_stays_unless_it_is_retired_itself() {
+        committed(3, None).of_shard("2+1.0").passes(check);
+        let removed = committed(3, Some((9, HoldingEnd::Removed))).of_shard("2+1.0");
+        removed.retired(8, 1, DATA).is_caught(check, "although the version still existed");
     }
 
     #[test]

@@ -13,6 +13,8 @@ use crate::node::Node;
 pub struct Facts<'a> {
     pub(super) history: &'a History,
     names: BTreeMap<NameId, Name<'a>>,
+    /// The shards of each blob that were on disks.
+    shards: BTreeMap<NameId, Vec<&'a Holding>>,
     puts: BTreeMap<ContentId, Put<'a>>,
     beliefs: Vec<&'a Belief>,
 }
@@ -76,7 +78,13 @@ impl<'a> Facts<'a> {
     /// Collects the facts of a history.
     #[must_use]
     pub fn of(history: &'a History) -> Self {
-        let mut facts = Self { history, names: BTreeMap::new(), puts: BTreeMap::new(), beliefs: Vec::new() };
+        let mut facts = Self {
+            history,
+            names: BTreeMap::new(),
+            shards: BTreeMap::new(),
+            puts: BTreeMap::new(),
+            beliefs: Vec::new(),
+        };
         facts.sort_calls();
         facts.sort_holdings();
         for name in &history.tainted {
@@ -92,9 +100,10 @@ impl<'a> Facts<'a> {
         self.names.values()
     }
 
-    /// The contents that Lode data servers held under this name.
+    /// The contents that Lode data servers held under this name, and the shards of a blob with this name.
     pub(super) fn holdings_of(&self, name: NameId) -> impl Iterator<Item = &'a Holding> {
-        self.names.get(&name).into_iter().flat_map(Name::holdings)
+        let shards = self.shards.get(&name).into_iter().flatten().copied();
+        self.names.get(&name).into_iter().flat_map(Name::holdings).chain(shards)
     }
 
     /// The PUT that introduced this content.
@@ -162,6 +171,9 @@ impl<'a> Facts<'a> {
 
     fn sort_holdings(&mut self) {
         for holding in &self.history.holdings {
+            if holding.name.shard().is_some() {
+                self.shards.entry(holding.name.whole()).or_default().push(holding);
+            }
             let name = self.name_mut(holding.name);
             name.holdings.push(holding);
             name.tainted |= !is_ours(holding.node);

@@ -14,6 +14,7 @@ use lode_core::time::Instant;
 use super::facts::Facts;
 use super::verdict::{Span, Verdict};
 use crate::history::{Asked, Call, Catalogued, Committed, ContentId, HoldingEnd, NameId, Outcome};
+use crate::survival::is_readable;
 
 /// How long it takes without faults until data servers learn of a commit.
 const TOLD_AFTER: Duration = Duration::from_secs(3);
@@ -47,10 +48,13 @@ fn judge_copies(facts: &Facts<'_>, commit: &Committed, set_back: Instant) -> Res
     let held: Vec<_> =
         facts.holdings_of(commit.blob).filter(|held| held.durable.is_some() && then(held.until)).collect();
     // A surplus copy may be removed. If a fault destroys the remaining one later, no server is to blame.
-    let last_end = held.iter().filter_map(|held| held.until).max();
-    let removed = held.iter().find(|held| held.ended_by == Some(HoldingEnd::Removed) && held.until == last_end);
+    let is_readable_after = |at: &Instant| {
+        is_readable(held.iter().filter(|held| held.until.is_none_or(|until| until > *at)).map(|held| held.name))
+    };
+    let lost_at = held.iter().filter_map(|held| held.until).filter(|at| !is_readable_after(at)).min();
+    let removed = held.iter().find(|held| held.ended_by == Some(HoldingEnd::Removed) && held.until == lost_at);
     match removed {
-        Some(removed) if held.iter().all(|held| held.until.is_some()) => Err(format!(
+        Some(removed) if is_readable(held.iter().map(|held| held.name)) => Err(format!(
             "its last copy was removed from {} at {:?}, but no client has overwritten or removed it",
             removed.node, removed.until
         )),
@@ -106,6 +110,14 @@ mod tests {
     #[test]
     fn a_last_copy_that_is_collected_is_caught() {
         set_back(Some((30, HoldingEnd::Removed))).is_caught(check, "its last copy was removed from data-1");
+    }
+
+    #[test]
+    fn a_needed_shard_that_is_collected_is_caught() {
+        let removed = set_back(Some((30, HoldingEnd::Removed))).of_shard("2+1.0");
+        let one_left = removed.copy(Node::Data(2), 1, 1, (3, None)).of_shard("2+1.1");
+        one_left.is_caught(check, "was removed from data-1");
+        one_left.copy(Node::Data(3), 1, 1, (3, None)).of_shard("2+1.2").passes(check);
     }
 
     #[test]

@@ -236,6 +236,13 @@ impl Sample {
         sample
     }
 
+    /// The last copy is only this shard.
+    pub(super) fn of_shard(mut self, shard: &str) -> Self {
+        let holding = self.last_holding();
+        holding.name = holding.name.with(Some(shard.parse().unwrap()));
+        self
+    }
+
     pub(super) fn tainted(mut self) -> Self {
         self.history.tainted.push(NAME);
         self

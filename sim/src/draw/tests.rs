@@ -41,7 +41,10 @@ fn check(plan: &Plan) -> Result<(), TestCaseError> {
     let cluster = &plan.cluster;
     prop_assert!(cluster.apis + cluster.seed_apis <= 6 && cluster.datas + cluster.seed_datas <= 12);
     let (operations, faults) = (u64::try_from(plan.operations.len()), u64::try_from(plan.faults.len()));
-    prop_assert!(operations.unwrap() <= MOST_OPERATIONS + s3::MOST_OPERATIONS && faults.unwrap() <= MOST_FAULTS);
+    prop_assert!(
+        operations.unwrap() <= MOST_OPERATIONS + s3::MOST_OPERATIONS + codes::MOST_OPERATIONS
+            && faults.unwrap() <= MOST_FAULTS
+    );
     prop_assert!(plan.calm_at_us <= LATEST_CALM_US);
     Ok(())
 }
@@ -125,6 +128,9 @@ fn every_action_occurs_and_most_are_absent_somewhere() {
     {
         tally.check(word, PLANS);
     }
+    for word in ["code", "copies", "no-setting", "Cluster", "Objects", "S3Bucket"] {
+        tally.check(word, PLANS);
+    }
     for word in ["put", "get", "undeclared", "declared"] {
         assert!(tally.occurrences[word] > PLANS && tally.plans[word] < PLANS, "{word}");
     }
@@ -154,6 +160,10 @@ fn words(action: &Action) -> Vec<String> {
         Action::CancelDrain => vec!["cancel-drain"],
         Action::Scrub => vec!["scrub"],
         Action::ResizeDisk { .. } | Action::PauseRebalancing | Action::ResumeRebalancing => vec!["rebalancing"],
+        Action::SetRedundancy { of, to } => {
+            let form = to.map_or("no-setting", |to| if to.code().is_some() { "code" } else { "copies" });
+            return vec![form.to_owned(), format!("{of:?}")];
+        }
         Action::S3(_) => vec!["s3"],
     };
     words.into_iter().map(str::to_owned).collect()
@@ -163,7 +173,7 @@ fn words(action: &Action) -> Vec<String> {
 fn plans_are_of_the_size_that_was_meant() {
     let (mut operations, mut faults, mut seconds) = (0, 0, 0);
     let (mut single, mut unmixed, mut default_timing, mut outlasting) = (0, 0, 0, 0);
-    let (mut catalogs, mut kept_up) = (0, 0);
+    let (mut catalogs, mut kept_up, mut coded) = (0, 0, 0);
     for seed in 0..PLANS {
         let plan = from_seed(u64::from(seed));
         operations += plan.operations.len();
@@ -173,6 +183,7 @@ fn plans_are_of_the_size_that_was_meant() {
         single += u32::from(cluster.datas + cluster.seed_datas == 1);
         catalogs += u32::from(cluster.catalog.is_some());
         kept_up += u32::from(cluster.catalog.is_some_and(|setup| setup.upkeep.is_some()));
+        coded += u32::from(plan.sets_redundancy());
         unmixed += u32::from(cluster.seed_apis + cluster.seed_datas == 0);
         let timing = (cluster.heartbeat_period_us, cluster.expiry_us, cluster.locate_deadline_us);
         default_timing += u32::from(timing == (5_000_000, 10_000_000, 1_000_000));
@@ -184,7 +195,7 @@ fn plans_are_of_the_size_that_was_meant() {
     let within = |count: u32, percent: std::ops::Range<u32>| percent.contains(&(count * 100 / PLANS));
     println!("{catalogs} with a catalog, {kept_up} of them kept up");
     assert!(within(single, 6..12) && within(unmixed, 83..92) && within(default_timing, 50..60));
-    assert!(within(catalogs, 45..55) && within(kept_up, 20..30));
+    assert!(within(catalogs, 45..55) && within(kept_up, 30..37) && within(coded, 15..19));
     assert!((200_000..450_000).contains(&operations) && (50_000..120_000).contains(&faults));
     assert!((200_000..450_000).contains(&seconds));
     assert!(outlasting > faults / 10);

@@ -91,6 +91,8 @@ fn action(operation: &Operation) -> String {
         Action::ResizeDisk { total_bytes } => format!("RESIZE: the disk now has {total_bytes} bytes"),
         Action::PauseRebalancing => "PAUSE: pauses rebalancing".to_owned(),
         Action::ResumeRebalancing => "RESUME: resumes rebalancing".to_owned(),
+        Action::SetRedundancy { of, to: Some(to) } => format!("REDUNDANCY: sets {to} for {of}"),
+        Action::SetRedundancy { of, to: None } => format!("REDUNDANCY: removes the setting of {of}"),
         Action::Scrub => "SCRUB: starts a scrub of the server".to_owned(),
         Action::S3(action) => format!("S3: {action} object {name}"),
     }
@@ -120,6 +122,7 @@ pub(super) const fn verb(action: &Action) -> &'static str {
         Action::ResizeDisk { .. } => "RESIZE",
         Action::PauseRebalancing => "PAUSE",
         Action::ResumeRebalancing => "RESUME",
+        Action::SetRedundancy { .. } => "REDUNDANCY",
         Action::Scrub => "SCRUB",
         Action::S3(_) => "S3",
     }

@@ -177,7 +177,7 @@ fn check_operation(plan: &Plan, earliest_us: u64, operation: &Operation) -> Resu
     check_versions(plan.cluster.catalog.is_some(), operation)
 }
 
-/// Operator commands need a Lode data server and a cluster with upkeep.
+/// Operator commands need a cluster with upkeep. A setting goes to an API server, and all else to a Lode data server.
 fn check_operator(cluster: &Cluster, operation: &Operation) -> Result<(), OperationError> {
     let node = operation.server;
     if operation.only_if.is_some() {
@@ -188,6 +188,7 @@ fn check_operator(cluster: &Cluster, operation: &Operation) -> Result<(), Operat
     }
     match cluster.catalog.and_then(|setup| setup.upkeep) {
         None => Err(OperationError::NoUpkeep),
+        Some(_) if matches!(operation.action, Action::SetRedundancy { .. }) => check_versions(true, operation),
         Some(_) if !matches!(node, Node::Data(_)) => Err(OperationError::NotOfOperators { node }),
         Some(_) => Ok(()),
     }
@@ -206,7 +207,8 @@ fn check_versions(has_catalog: bool, operation: &Operation) -> Result<(), Operat
         | Action::Scrub
         | Action::ResizeDisk { .. }
         | Action::PauseRebalancing
-        | Action::ResumeRebalancing => (false, false, false),
+        | Action::ResumeRebalancing
+        | Action::SetRedundancy { .. } => (false, false, false),
         Action::Versions | Action::List { .. } | Action::S3(_) => (false, false, true),
     };
     if only_if.is_some() && !takes_condition {
@@ -245,6 +247,7 @@ fn check_action(action: &Action, server: Node) -> Result<(), OperationError> {
         | Action::ResizeDisk { .. }
         | Action::PauseRebalancing
         | Action::ResumeRebalancing
+        | Action::SetRedundancy { .. }
         | Action::S3(_) => Ok(()),
     }
 }

@@ -1,8 +1,10 @@
 //! Simplifies the entries of a plan, so that it is easier to read.
 
+use lode_core::erasure::{Code, Redundancy};
+
 use super::{Search, settings};
 use crate::plan::kind::{ALWAYS, Measure};
-use crate::plan::{Action, BodyFlaw, Fault, Operation, Plan};
+use crate::plan::{Action, BodyFlaw, Fault, Operation, Plan, Scope};
 
 /// Number of bisection steps between a value that fails and one that does not. More steps would only make the result
 /// more exact.
@@ -56,7 +58,17 @@ const SIMPLER_OPERATION: [fn(&mut Operation); 2] =
     [|operation| operation.only_if = None, |operation| operation.version = None];
 
 /// Changes that may simplify an action.
-const SIMPLER: [fn(&mut Action); 5] = [
+const SIMPLER: [fn(&mut Action); 7] = [
+    |action| {
+        if let Action::SetRedundancy { of, .. } = action {
+            *of = Scope::Cluster;
+        }
+    },
+    |action| {
+        if let Action::SetRedundancy { to: to @ Some(Redundancy::Code(_)), .. } = action {
+            *to = Code::new(2, 1).ok().map(Redundancy::Code);
+        }
+    },
     |action| {
         if let Action::Put { flaw, .. } = action {
             *flaw = BodyFlaw::None;

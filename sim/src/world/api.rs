@@ -3,6 +3,7 @@
 
 mod batches;
 mod outcomes;
+mod recode;
 mod relay;
 mod upkeep;
 mod upload;
@@ -22,7 +23,7 @@ use lode_core::select::Selection;
 use lode_core::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
 
 use self::upkeep::Copying;
-use self::versions::{VersionedTask, relayed};
+use self::versions::VersionedTask;
 use super::World;
 use super::exchange::{Answer, Ask, BodyEnd, Exchange, ExchangeId, Owner, Party, PutBody, VersionedAsk};
 use super::queue::Event;
@@ -31,6 +32,7 @@ use super::window::Window;
 use crate::coverage::Point;
 use crate::history::NameId;
 use crate::node::Node;
+use crate::plan::CODED_FROM_BYTES;
 use crate::trace::Record;
 
 /// One API server.
@@ -43,6 +45,7 @@ pub(crate) struct ApiNode {
     /// The blobs that are being copied from one data server to another.
     copying: BTreeMap<OperationId, Copying>,
     batches: batches::Batches,
+    recodings: BTreeMap<OperationId, recode::Recoding>,
 }
 
 /// The task that serves one request.
@@ -62,6 +65,8 @@ struct Task {
     versioned: Option<VersionedTask>,
     /// What the state machine must learn about the body before a copy is complete.
     described: Option<Properties>,
+    /// Whether it has learned that.
+    is_described: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -100,7 +105,8 @@ impl World<'_> {
     pub(crate) fn api_starts(&mut self, node: Node) {
         let incarnation = self.fresh_incarnation(node);
         let config = self.api_config.clone();
-        let machine = ApiServer::new(config, incarnation).ok();
+        let machine =
+            ApiServer::new(config, incarnation).ok().map(|machine| machine.with_coded_from_bytes(CODED_FROM_BYTES));
         let slot = self.slot(node);
         if let Some(api) = self.apis.get_mut(slot) {
             *api = ApiNode { machine, ..ApiNode::default() };
@@ -247,6 +253,7 @@ impl World<'_> {
             fetched: None,
             relay: None,
             client_gone: false,
+            is_described: false,
             versioned: self.has_catalog().then(VersionedTask::default),
             described: if let Ask::Put { new: Some(put), .. } = &ask { put.described.clone() } else { None },
         };
@@ -303,16 +310,17 @@ impl World<'_> {
         }
         let Some(task) = self.task(node, request) else { return };
         let (relay, fetched, is_versioned) = (task.relay, task.fetched, task.versioned.is_some());
+        let left = relay.map(|relay| task.relayed(relay, Err(RelayFailure::Client)));
         // The uploads of a versioned request are independent tasks once the whole body has arrived.
         let uploads = if is_versioned { Vec::new() } else { task.uploads.clone() };
         let at_once = self.chance.of(node, crate::chance::Purpose::Choice).bool();
-        if let Some(relay) = relay {
+        if let Some(left) = left {
             self.hit(Point::ClientLeftRelay);
             self.forget_task(node, request);
             if let Some(fetched) = fetched {
                 self.abandon(fetched);
             }
-            self.feed_api(node, relayed(relay, Err(RelayFailure::Client), is_versioned));
+            self.feed_api(node, left);
         } else if at_once {
             self.hit(Point::RequestGone);
             self.forget_task(node, request);
@@ -333,8 +341,12 @@ impl World<'_> {
         answer: Answer,
     ) {
         let input = match owner {
-            Owner::Upload { request, upload } => {
-                if let Some(properties) = self.task(node, request).and_then(|task| task.described.take()) {
+            Owner::Upload { request, upload, size_bytes } => {
+                let sent = sent.map(|sent| PutBody { size_bytes, ..sent });
+                if let Some(task) = self.task(node, request)
+                    && !std::mem::replace(&mut task.is_described, true)
+                    && let Some(properties) = task.described.clone()
+                {
                     self.feed_api(node, VersionInput::Described { request, properties }.into());
                 }
                 let input = self.upload_answered(node, request, upload, sent, &answer);
@@ -347,6 +359,8 @@ impl World<'_> {
                 }
                 self.fetch_answered(node, exchange, request, fetch, &answer)
             }
+            Owner::FetchShard { request, fetch } => self.shard_answered(node, exchange, request, fetch, &answer),
+            Owner::Recode(recode, index) => return self.recode_answered(node, recode, index, &answer),
             Owner::Ask(ask) => {
                 self.abandon(exchange);
                 ApiInput::AnsweredDirectly { ask, answer: outcomes::direct_answer(&answer) }
@@ -380,14 +394,20 @@ impl World<'_> {
     /// An exchange with a data server has failed.
     pub(crate) fn api_exchange_broke(&mut self, node: Node, open: &Exchange, failure: TransferFailure) {
         let input = match open.owner {
-            Owner::Upload { request, upload } => {
+            Owner::Upload { request, upload, .. } => {
                 let resendable = self.upload_ended(node, request, upload);
                 let outcome = UploadOutcome::Failed { failure, resendable };
                 self.feed_api(node, ApiInput::Uploaded { upload, outcome });
                 return self.end_held_back_request(node, request);
             }
             Owner::Fetch { request, .. } if open.answered => return self.relay_broke(node, request, open, failure),
-            Owner::Fetch { fetch, .. } => ApiInput::Fetched { fetch, outcome: FetchOutcome::Failed(failure) },
+            Owner::FetchShard { request, fetch } if open.answered => {
+                return self.shard_broke(node, request, fetch, open, failure);
+            }
+            Owner::Recode(recode, index) => return self.recode_broke(node, recode, index, failure),
+            Owner::Fetch { fetch, .. } | Owner::FetchShard { fetch, .. } => {
+                ApiInput::Fetched { fetch, outcome: FetchOutcome::Failed(failure) }
+            }
             Owner::Ask(ask) => ApiInput::AnsweredDirectly { ask, answer: DirectAnswer::Failed(failure) },
             Owner::Remove(removal) => ApiInput::Removed { removal, outcome: RemoveOutcome::Failed(failure) },
             Owner::Marker(upload) => {
@@ -400,6 +420,7 @@ impl World<'_> {
     }
 
     fn forget_task(&mut self, node: Node, request: RequestId) {
+        self.close_shard_bodies(node, request);
         let slot = self.slot(node);
         if let Some(api) = self.apis.get_mut(slot) {
             api.tasks.remove(request.0);

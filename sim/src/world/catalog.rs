@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Description, HeldBlob};
+use lode_core::erasure::Settings;
 use lode_core::id::{Incarnation, OperationId};
 use lode_core::name::ObjectName;
 use lode_core::time::{Instant, WallTime};
@@ -30,9 +31,10 @@ use lode_core::time::{Instant, WallTime};
 use super::World;
 use super::ending::recovered::Snapshot;
 use super::exchange::Party;
+use super::forms::Place;
 use super::window::Window;
 use crate::coverage::Point;
-use crate::history::NameId;
+use crate::history::{NameId, SHARD_SHIFT};
 use crate::node::Node;
 use crate::plan::{CatalogSetup, Plan};
 use crate::trace::MarkKind;
@@ -68,7 +70,15 @@ pub(crate) struct CatalogNode {
     next_request: u64,
     /// The ids of the blobs, and their names.
     blobs: BTreeMap<BlobId, NameId>,
-    blob_names: Vec<ObjectName>,
+    blob_names: BTreeMap<NameId, ObjectName>,
+    /// The shards of each blob that were ever sent to a data server.
+    shards: BTreeMap<NameId, BTreeSet<NameId>>,
+    /// The settings of redundancy, each with the time from which it held.
+    pub(crate) settings: Vec<(Instant, Settings)>,
+    /// For each retired copy or shard, when the repair began that last retired it.
+    pub(crate) retiring_since: BTreeMap<Place, Instant>,
+    /// The parity shards from which a recoding has got their blob.
+    pub(crate) decoded: BTreeSet<Place>,
     committed: BTreeSet<BlobId>,
     /// The description stored with each blob.
     descriptions: BTreeMap<NameId, Description>,
@@ -173,7 +183,11 @@ impl CatalogNode {
             requests: Window::default(),
             next_request: 0,
             blobs: BTreeMap::new(),
-            blob_names: Vec::new(),
+            blob_names: BTreeMap::new(),
+            shards: BTreeMap::new(),
+            settings: vec![(Instant::START, Settings::default())],
+            retiring_since: BTreeMap::new(),
+            decoded: BTreeSet::new(),
             committed: BTreeSet::new(),
             descriptions: BTreeMap::new(),
             claims: BTreeMap::new(),
@@ -219,13 +233,17 @@ impl World<'_> {
         self.history.catalog.as_ref().is_some_and(|catalogued| catalogued.set_back.is_some())
     }
 
-    /// The id of a blob. A blob that has none yet gets a new one.
+    /// The id of a blob or a shard. One that has none yet gets a new one.
     pub(crate) fn blob_id(&mut self, blob: BlobId) -> NameId {
+        let (whole, shard) = blob.split_shard();
+        let of_shard = shard.map(|_| self.blob_id(whole).with(shard));
         let Some(catalog) = &mut self.catalog else { return NameId(u32::MAX) };
         let next = u32::try_from(catalog.blob_names.len()).unwrap_or(u32::MAX - NameId::FIRST_BLOB.0);
         *catalog.blobs.entry(blob).or_insert_with(|| {
-            catalog.blob_names.push(blob.name());
-            NameId(NameId::FIRST_BLOB.0 + next)
+            assert!(NameId::FIRST_BLOB.0 + next < 1 << SHARD_SHIFT, "a run has fewer than a million blobs");
+            let name = of_shard.unwrap_or(NameId(NameId::FIRST_BLOB.0 + next));
+            catalog.blob_names.insert(name, blob.name());
+            name
         })
     }
 
@@ -236,8 +254,12 @@ impl World<'_> {
     }
 
     pub(crate) fn blob_name(&self, blob: NameId) -> Option<&ObjectName> {
-        let index = blob.0.checked_sub(NameId::FIRST_BLOB.0)?;
-        self.catalog.as_ref()?.blob_names.get(usize::try_from(index).ok()?)
+        self.catalog.as_ref()?.blob_names.get(&blob)
+    }
+
+    /// The names of all shards that were ever made of this blob.
+    pub(crate) fn shards_of(&self, blob: NameId) -> impl Iterator<Item = NameId> {
+        self.catalog.iter().filter_map(move |catalog| catalog.shards.get(&blob)).flatten().copied()
     }
 
     /// The description of the blob, if the name belongs to one.
@@ -248,6 +270,9 @@ impl World<'_> {
     pub(crate) fn describe(&mut self, name: NameId, description: Description) {
         if let Some(catalog) = &mut self.catalog {
             catalog.descriptions.insert(name, description);
+            if name.shard().is_some() {
+                catalog.shards.entry(name.whole()).or_default().insert(name);
+            }
         }
     }
 
@@ -261,6 +286,9 @@ impl World<'_> {
         let before = matches!(what, CatalogRequest::ExpireTombstones { .. }).then(|| self.kept_blobs());
         let answer = self.look_into_catalog(what)?;
         self.note_transaction(what, &answer);
+        if matches!(what, CatalogRequest::SetBucketSetting { .. } | CatalogRequest::DeleteBucket { .. }) {
+            self.note_settings();
+        }
         for held in before.unwrap_or_default() {
             if self.kept_after(held.record.blob.before(), 1).first() != Some(&held) {
                 self.hit(Point::S3TombstoneExpired);
@@ -285,6 +313,7 @@ impl World<'_> {
         let Some(backup) = &catalog.backup else { return };
         catalog.model = backup.clone();
         catalog.claims.values_mut().for_each(|claim| claim.released = true);
+        self.note_settings();
         let after: BTreeSet<BlobId> = self.kept_blobs().iter().map(|held| held.record.blob).collect();
         let lost = before.difference(&after).count();
         if let Some(catalog) = &mut self.catalog {

@@ -295,6 +295,7 @@ fn asked(name: NameId, content: ContentId, action: &Action) -> (Asked, Ask) {
         | Action::ResizeDisk { .. }
         | Action::PauseRebalancing
         | Action::ResumeRebalancing
+        | Action::SetRedundancy { .. }
         | Action::S3(_) => {
             unreachable!("operators ask for no object, and S3 clients make calls of their own")
         }
@@ -361,6 +362,7 @@ impl World<'_> {
                     .into_iter()
                     .for_each(|data| data.disk.total_bytes = total_bytes);
             }
+            Action::SetRedundancy { of, to } => return self.operator_sets(operation, of, to),
             action @ (Action::PauseRebalancing | Action::ResumeRebalancing) => {
                 self.look_into_catalog(&LeaseRequest::PauseRebalancing(action == Action::PauseRebalancing).into());
                 return;

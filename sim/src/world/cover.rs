@@ -1,11 +1,12 @@
 //! Records for the coverage table what a step has exercised.
 
-use lode_core::api_server::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepInput};
+use lode_core::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome, UpkeepEffect, UpkeepInput};
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, RelayBody, RelayFailure};
 use lode_core::bus::{BusCommand, BusEvent, ReplyRoute};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate};
 use lode_core::data_server::messages::{DataEffect, DataInput, DataOperation, ReceiveFailure, SendFailure};
+use lode_core::erasure::{Holder, Shard};
 use lode_core::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, UploadOutcome};
 use lode_core::wire::Hello;
 
@@ -40,6 +41,7 @@ impl World<'_> {
             ApiInput::RequestGone { .. } => Point::ApiRequestGone,
             ApiInput::Challenged { .. } => unreachable!("there is no cluster key here"),
             ApiInput::Forget { .. } => unreachable!("no server is forgotten here"),
+            ApiInput::RebalancingPaused { .. } => unreachable!("the operator writes to the catalog here"),
             ApiInput::Ending => Point::ApiEnding,
             ApiInput::AnsweredDirectly { answer, .. } => match answer {
                 DirectAnswer::Held { .. } => Point::ApiAskedHeld,
@@ -216,13 +218,18 @@ impl World<'_> {
     }
 }
 
-const fn upkeep_input(input: &UpkeepInput) -> Point {
+fn upkeep_input(input: &UpkeepInput) -> Point {
     match input {
         UpkeepInput::Held { outcome: Ok(_), .. } => Point::UpkeepHeld,
         UpkeepInput::Held { outcome: Err(_), .. } => Point::UpkeepHeldFailed,
         UpkeepInput::Listed { outcome: Ok(_), .. } => Point::UpkeepListed,
         UpkeepInput::Listed { outcome: Err(_), .. } => Point::UpkeepListFailed,
         UpkeepInput::Copied { outcome, .. } => copied(outcome),
+        UpkeepInput::Recoded { outcome, .. } if **outcome == RecodeOutcome::Done => Point::Recoded,
+        UpkeepInput::Recoded { outcome, .. } if matches!(**outcome, RecodeOutcome::TargetFailed(..)) => {
+            Point::RecodeTargetFailed
+        }
+        UpkeepInput::Recoded { .. } => Point::RecodeSourceFailed,
         UpkeepInput::CopiedMany { .. } => Point::UpkeepCopiesMany,
         UpkeepInput::RemovedMany { .. } => Point::UpkeepRemovesMany,
         UpkeepInput::Transferred { .. } => Point::UpkeepTransferred,
@@ -248,7 +255,18 @@ const fn copied(outcome: &CopyOutcome) -> Point {
     }
 }
 
-const fn upkeep_effect(effect: &UpkeepEffect) -> Point {
+fn recodes(from: &[Holder], to: &[Holder]) -> Point {
+    let code = |holders: &[Holder]| holders.first()?.shard.map(Shard::code);
+    match (code(from), code(to)) {
+        _ if to.is_empty() => Point::RecodesToVerify,
+        (_, None) => Point::RecodesToCopies,
+        (None, Some(_)) => Point::RecodesToShards,
+        (old, new) if old == new => Point::RecodesLostShards,
+        (Some(_), Some(_)) => Point::RecodesToAnotherCode,
+    }
+}
+
+fn upkeep_effect(effect: &UpkeepEffect) -> Point {
     match effect {
         UpkeepEffect::AskHeld { .. } | UpkeepEffect::ExchangeCommits { .. } => Point::UpkeepAsksHeld,
         UpkeepEffect::ListBlobs { .. }
@@ -258,6 +276,7 @@ const fn upkeep_effect(effect: &UpkeepEffect) -> Point {
         UpkeepEffect::Copy { .. } => Point::UpkeepCopies,
         UpkeepEffect::CopyMany { .. } => Point::UpkeepCopiesMany,
         UpkeepEffect::RemoveMany { .. } => Point::UpkeepRemovesMany,
+        UpkeepEffect::Recode { from, to, .. } => recodes(from, to),
         UpkeepEffect::Verify { .. } => Point::UpkeepVerifies,
     }
 }
@@ -285,6 +304,11 @@ fn version_input(input: &VersionInput) -> Point {
             RelayFailure::Client => Point::VersionRelayFailedClient,
             RelayFailure::Server(_) => Point::VersionRelayFailedServer,
         },
+        VersionInput::ReadAhead { whole_bytes: Some(_), .. } => Point::ReadAheadEnded,
+        VersionInput::ReadAhead { whole_bytes: None, .. } => Point::ReadAheadGoesOn,
+        VersionInput::RelayedShards { outcome: Ok(()), .. } => Point::ShardsRelayed,
+        VersionInput::RelayedShards { failed: None, .. } => Point::ShardsRelayFailedClient,
+        VersionInput::RelayedShards { failed: Some(_), .. } => Point::ShardsRelayFailedServer,
         VersionInput::Catalogued { outcome, .. } => catalog_outcome(outcome),
     }
 }
@@ -334,6 +358,11 @@ const fn version_effect(effect: &VersionEffect) -> Point {
         VersionEffect::Fetch { .. } => Point::VersionFetches,
         VersionEffect::Relay { head: Some(_), .. } => Point::VersionRelays,
         VersionEffect::Relay { head: None, .. } => Point::VersionRelaysTheRest,
+        VersionEffect::ReadAhead { .. } => Point::ReadsAhead,
+        VersionEffect::UploadShards { .. } => Point::ShardsUploaded,
+        VersionEffect::FetchShard { .. } => Point::ShardFetched,
+        VersionEffect::RelayShards { head: Some(_), .. } => Point::ShardsRelay,
+        VersionEffect::RelayShards { head: None, .. } => Point::ShardsRelayTheRest,
         VersionEffect::BreakOff { .. } => Point::VersionBreaksOff,
     }
 }

@@ -458,5 +458,5 @@ fn digests_of(body: &PutBody) -> RequestedDigests {
 }
 
 fn info_of(blob: &Blob) -> BlobInfo {
-    BlobInfo { size_bytes: blob.file.size_bytes, checksum: super::checksum_of(blob.file.content) }
+    BlobInfo { size_bytes: blob.file.size_bytes, checksum: super::stored_checksum(blob.file) }
 }

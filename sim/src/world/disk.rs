@@ -121,9 +121,9 @@ pub(crate) struct Blob {
     /// `None` if the folder was synced after the rename. Otherwise the time of the rename, and the durable file that
     /// was there before.
     pub(crate) pending: Option<Pending>,
-    /// Whether a bit has flipped, and whether the server has noticed it.
+    /// Whether a bit has flipped, and when the server has noticed it.
     pub(crate) rotten: bool,
-    pub(crate) rot_is_found: bool,
+    pub(crate) rot_found_at: Option<Instant>,
     /// Whether the sync of its folder failed. Until its next start, the server does not report such a blob as held.
     pub(crate) is_doubtful: bool,
     /// When the blob was written, by the server's wall clock.

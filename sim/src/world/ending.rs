@@ -3,6 +3,7 @@
 mod balance;
 mod core;
 pub(super) mod recovered;
+mod shards;
 mod upkeep;
 
 use std::time::Duration;

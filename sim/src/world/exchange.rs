@@ -77,8 +77,14 @@ pub(crate) enum Owner {
     Upload {
         request: RequestId,
         upload: OperationId,
+        /// The length of the whole body, also if the server gets a shard.
+        size_bytes: u64,
     },
     Fetch {
+        request: RequestId,
+        fetch: OperationId,
+    },
+    FetchShard {
         request: RequestId,
         fetch: OperationId,
     },
@@ -90,7 +96,9 @@ pub(crate) enum Owner {
     Marker(OperationId),
     /// Upkeep by an API server.
     Upkeep(Keeping),
-    /// An operator's command to a data server.
+    /// The source or target of a recoding with this index. The sources come first.
+    Recode(OperationId, usize),
+    /// An operator's command.
     Operator,
     /// A step of an S3 client or handler.
     S3(u64),
@@ -275,6 +283,8 @@ impl World<'_> {
             Owner::Call(call) => self.client_broke(call, open.answered),
             Owner::Upload { .. }
             | Owner::Fetch { .. }
+            | Owner::FetchShard { .. }
+            | Owner::Recode(..)
             | Owner::Ask(_)
             | Owner::Remove(_)
             | Owner::Marker(_)

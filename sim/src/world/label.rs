@@ -23,19 +23,19 @@ pub(crate) fn ask(ask: &Ask) -> String {
         }
         Ask::Put { name, body, only_if, .. } => {
             let condition = only_if.map(|required| format!(" if {required}")).unwrap_or_default();
-            format!("PUT o{}{condition} ({} bytes, content {})", name.0, body.size_bytes, body.content.0)
+            format!("PUT {name}{condition} ({} bytes, content {})", body.size_bytes, body.content.0)
         }
         Ask::Versioned(asked) => versions::ask(asked),
         Ask::OfDataServer(asked) => upkeep::question(asked),
         Ask::Commits { catalog, told } => format!("tell {} commits to catalog {catalog}", told.len()),
-        Ask::Get { name, selection } if selection.head_only => format!("HEAD o{}", name.0),
+        Ask::Get { name, selection } if selection.head_only => format!("HEAD {name}"),
         Ask::Get { name, selection } => match selection.range {
-            Some(range) => format!("GET o{} ({range})", name.0),
-            None => format!("GET o{}", name.0),
+            Some(range) => format!("GET {name} ({range})"),
+            None => format!("GET {name}"),
         },
-        Ask::Delete { name } => format!("DELETE o{}", name.0),
-        Ask::Locate { name, collect: Collect::First } => format!("locate o{}", name.0),
-        Ask::Locate { name, collect: Collect::All } => format!("locate all of o{}", name.0),
+        Ask::Delete { name } => format!("DELETE {name}"),
+        Ask::Locate { name, collect: Collect::First } => format!("locate {name}"),
+        Ask::Locate { name, collect: Collect::All } => format!("locate all of {name}"),
     }
 }
 
@@ -88,6 +88,7 @@ pub(crate) fn api_input(input: &ApiInput) -> String {
         ApiInput::BodyHeld { request } => format!("the body of request {} is held in memory", request.0),
         ApiInput::Challenged { .. } => "challenged".to_owned(),
         ApiInput::Forget { server } => format!("forget {server}"),
+        ApiInput::RebalancingPaused { is_paused } => format!("rebalancing is paused: {is_paused}"),
         ApiInput::Ending => "shut down".to_owned(),
         ApiInput::AnsweredDirectly { answer, .. } => match answer {
             DirectAnswer::Held { .. } => "asked directly: held".to_owned(),

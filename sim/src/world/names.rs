@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use lode_core::address::ServerAddress;
+use lode_core::erasure::Holder;
 use lode_core::name::ObjectName;
 
 use super::World;
@@ -35,7 +36,10 @@ impl World<'_> {
 
     /// The node that has this address in the plan.
     pub(super) fn owner_of(&self, address: &ServerAddress) -> Node {
-        self.addresses.get(address).copied().unwrap_or(Node::Broker)
+        self.addresses.get(address).copied().unwrap_or_else(|| {
+            assert!(Holder::of(address).shard.is_none(), "an entry of the catalog is taken for an address");
+            Node::Broker
+        })
     }
 
     pub(super) fn address_of(&self, node: Node) -> ServerAddress {

@@ -27,6 +27,7 @@ use lode_core::catalog::changes::Subject;
 use lode_core::catalog::{Bucket, CatalogAnswer, CatalogFailure, ObjectPath, Version};
 use lode_core::checksum::Checksum;
 use lode_core::config::ApiConfig;
+use lode_core::erasure::Redundancy;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::s3::service::{Host as _, Service};
 
@@ -46,7 +47,7 @@ use crate::coverage::Point;
 use crate::history::NameId;
 use crate::node::Node;
 use crate::plan::kind::Kind;
-use crate::plan::{Action, BodyFlaw, BucketChange, FaultKind, Operation, Plan, S3Action};
+use crate::plan::{Action, BodyFlaw, BucketChange, FaultKind, Operation, Plan, S3Action, Scope};
 use crate::s3_log::{Bytes, Call, DAY, Log, Signer, Told};
 
 /// Everything about S3 in a world.
@@ -98,6 +99,13 @@ impl World<'_> {
         let client = self.s3_client(operation.server, operation.name, &operation.at_us.to_string());
         self.s3.tasks.spawn(operation.client, client.act(action));
         self.s3_goes_on();
+    }
+
+    /// An operator changes a setting of redundancy.
+    pub(crate) fn operator_sets(&mut self, operation: &Operation, of: Scope, to: Option<Redundancy>) {
+        let sent = Rc::new(Sent::Operator(operator::Command::Redundancy(operation.name, of, to)));
+        let (asker, ask) = (Party { node: operation.client, run: 0 }, Ask::Versioned(VersionedAsk::S3(sent)));
+        self.open_exchange(asker, operation.server, ask, Owner::Operator, Some(self.longest_request));
     }
 
     fn s3_client(&self, server: Node, key: u16, name: &str) -> Client {

@@ -67,7 +67,7 @@ impl World<'_> {
             self.end_holding(node, blob.holding, HoldingEnd::Removed);
             if name.is_blob() {
                 self.label_is_gone(node, name);
-                self.watch_removal(node, name);
+                self.watch_removal(node, &blob);
             }
         }
         self.feed_data(node, DataInput::Removed { removal, outcome: Ok(blob.is_some()) });
@@ -91,10 +91,10 @@ impl World<'_> {
         if let Some(data) = self.data_mut(node) {
             data.disk.blobs.insert(
                 file.name,
-                Blob { file, holding, pending, rotten: false, rot_is_found: false, is_doubtful: false, stored_wall_us },
+                Blob { file, holding, pending, rotten: false, rot_found_at: None, is_doubtful: false, stored_wall_us },
             );
         }
-        self.mark(node, MarkKind::Disk, || format!("{} is visible as content {}", Shown(file.name), file.content.0));
+        self.mark(node, MarkKind::Disk, || format!("{} is visible as content {}", file.name, file.content.0));
         holding
     }
 
@@ -113,7 +113,7 @@ impl World<'_> {
             // already durable.
             *before = Some((File { synced: true, ..file }, holding, rotten));
         }
-        self.mark(node, MarkKind::Disk, || format!("{} is durable as content {}", Shown(file.name), file.content.0));
+        self.mark(node, MarkKind::Disk, || format!("{} is durable as content {}", file.name, file.content.0));
     }
 
     /// Power loss: recent renames that were not synced may be undone, and files that were not synced may be damaged.
@@ -201,7 +201,7 @@ impl World<'_> {
             let stored_wall_us = blob.stored_wall_us;
             data.disk.blobs.insert(
                 name,
-                Blob { file, holding, pending: None, rotten, rot_is_found: false, is_doubtful: false, stored_wall_us },
+                Blob { file, holding, pending: None, rotten, rot_found_at: None, is_doubtful: false, stored_wall_us },
             );
         }
     }
@@ -234,13 +234,14 @@ impl World<'_> {
         if let Some(entry) = self.history.holdings.get_mut(holding) {
             entry.rotten.get_or_insert(now);
         }
-        self.mark(node, MarkKind::Disk, || format!("{} is damaged", Shown(name)));
+        self.mark(node, MarkKind::Disk, || format!("{name} is damaged"));
     }
 
     /// The server has found the flipped bit, and no longer treats the blob as intact.
     pub(super) fn rot_is_found(&mut self, node: Node, name: NameId) {
+        let now = self.now;
         if let Some(blob) = self.data_mut(node).and_then(|data| data.disk.blobs.get_mut(&name)) {
-            blob.rot_is_found = blob.rotten;
+            blob.rot_found_at = blob.rot_found_at.or(blob.rotten.then_some(now));
         }
     }
 
@@ -261,7 +262,7 @@ impl World<'_> {
         entry.until = Some(now);
         entry.ended_by = Some(end);
         let (name, content) = (entry.name, entry.content);
-        self.mark(node, MarkKind::Disk, || format!("{} is no longer content {}: {end:?}", Shown(name), content.0));
+        self.mark(node, MarkKind::Disk, || format!("{name} is no longer content {}: {end:?}", content.0));
     }
 
     pub(super) fn sync_fails(&mut self, node: Node) -> bool {
@@ -280,13 +281,4 @@ impl World<'_> {
 
 pub(super) fn write_error() -> DiskFailure {
     DiskFailure::Write { reason: "EIO".to_owned() }
-}
-
-/// Prints the name of an object.
-struct Shown(NameId);
-
-impl std::fmt::Display for Shown {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "o{}", self.0.0)
-    }
 }

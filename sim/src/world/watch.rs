@@ -10,6 +10,8 @@
 //! | `heartbeats` | a connected data server sends a heartbeat at least once per period, and never two at once |
 //! | `bounds` | requests, members and queries stay within their limits |
 
+mod conversion;
+mod shards;
 mod upkeep;
 mod versions;
 
@@ -20,6 +22,7 @@ use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::versions::VersionOperation;
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation};
 use lode_core::bus::BusEvent;
+use lode_core::erasure::Shard;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::machine::Effects;
 use lode_core::membership::{Member, Membership};
@@ -28,6 +31,7 @@ use lode_core::time::Instant;
 use self::versions::{Copies, Sending};
 use super::World;
 use super::bus::Heard;
+use super::forms::stored_bytes;
 use super::members::{Change, Members};
 use crate::assertion::Assertion;
 use crate::history::{Belief, NameId, Violation};
@@ -109,6 +113,7 @@ impl Noticed {
             | ApiInput::Upkeep(_)
             | ApiInput::Challenged { .. }
             | ApiInput::Forget { .. }
+            | ApiInput::RebalancingPaused { .. }
             | ApiInput::Ending => Self::Nothing,
         }
     }
@@ -244,7 +249,7 @@ impl World<'_> {
             ApiEffect::Version(effect) => self.watch_version_effect(node, watch, effect),
             ApiEffect::Upkeep(effect) => self.watch_upkeep_effect(node, effect),
             ApiEffect::Upload { request, server, .. } => {
-                self.watch_upload(node, watch, *request, server);
+                self.watch_upload(node, watch, *request, server, None);
             }
             ApiEffect::Respond { request, .. } => match watch.open.remove(request) {
                 None => self.violated("answered_once", node, format!("request {} is answered twice", request.0)),
@@ -277,12 +282,19 @@ impl World<'_> {
     }
 
     /// A batch of the change log may go to a full disk, but not to one that is being drained.
-    fn watch_upload(&mut self, node: Node, watch: &mut ApiWatch, request: RequestId, server: &ServerAddress) {
+    fn watch_upload(
+        &mut self,
+        node: Node,
+        watch: &mut ApiWatch,
+        request: RequestId,
+        server: &ServerAddress,
+        shard: Option<Shard>,
+    ) {
         let Some(open) = watch.open.get_mut(&request) else {
             return self.violated("answered_once", node, format!("request {} uploads after its end", request.0));
         };
         let is_new = open.uploaded_to.insert(server.clone());
-        let declared = open.declared_bytes.unwrap_or(0);
+        let declared = stored_bytes(shard, open.declared_bytes.unwrap_or(0));
         let Some(machine) = self.api(node).and_then(|api| api.machine.as_ref()) else { return };
         let wrong = match machine.membership().member(server) {
             None => Some("is no member"),

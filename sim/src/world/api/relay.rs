@@ -7,7 +7,6 @@ use lode_core::id::{OperationId, RequestId};
 use lode_core::select::ObjectHead;
 use lode_core::transfer::TransferFailure;
 
-use super::versions::relayed;
 use crate::coverage::Point;
 use crate::node::Node;
 use crate::world::World;
@@ -72,9 +71,10 @@ impl World<'_> {
             Some((Fate::ResetLate | Fate::Truncated | Fate::Stalls | Fate::NoBodies | Fate::AnswerLost, _))
         );
         let outcome = if client_gone || breaks || fate.is_none() { Err(RelayFailure::Client) } else { Ok(()) };
+        let relayed = self.task(node, request).zip(relay).map(|(task, relay)| task.relayed(relay, outcome));
         self.forget_task(node, request);
-        if let Some(relay) = relay {
-            self.feed_api(node, relayed(relay, outcome, is_versioned));
+        if let Some(relayed) = relayed {
+            self.feed_api(node, relayed);
         }
     }
 

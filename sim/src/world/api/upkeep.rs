@@ -14,6 +14,7 @@ use lode_core::select::Selection;
 use lode_core::transfer::TransferFailure;
 
 use super::outcomes::{failure_of, status_of};
+use super::recode::Order;
 use crate::coverage::Point;
 use crate::history::NameId;
 use crate::node::Node;
@@ -22,7 +23,7 @@ use crate::world::World;
 use crate::world::exchange::{Answer, AnswerBody, Ask, ExchangeId, Keeping, Owner, Party, PutBody};
 
 /// Minimum time that a data server gets to make a copy durable. Same as `SYNC_PATIENCE` in the runtime.
-const SYNC_PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const SYNC_PATIENCE: Duration = Duration::from_secs(60);
 
 /// A blob that is being copied from one data server to another.
 #[derive(Debug)]
@@ -84,6 +85,9 @@ impl World<'_> {
                         ApiEffect::Remove { removal, server: server.clone(), name: blob.name(), patience },
                     );
                 }
+            }
+            UpkeepEffect::Recode { recode, blob, size_bytes, checksum, from, to, patience } => {
+                self.begin_recode(asker, recode, Order { blob, size_bytes, checksum, from, to, patience });
             }
             UpkeepEffect::Verify { verify, blob, server, patience } => {
                 let (name, target) = (self.blob_id(blob.blob), self.owner_of(&server));
@@ -234,7 +238,7 @@ impl World<'_> {
 }
 
 /// Whether the source has no copy, or knows that its copy is damaged.
-const fn has_no_sound_one(answer: &Answer) -> bool {
+pub(super) const fn has_no_sound_one(answer: &Answer) -> bool {
     matches!(answer, Answer::Refused(Refusal::NotFound | Refusal::Corrupt { .. }))
 }
 

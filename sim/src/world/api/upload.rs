@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use lode_core::api_server::messages::ApiInput;
+use lode_core::api_server::messages::versions::VersionInput;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
@@ -13,6 +14,7 @@ use crate::node::Node;
 use crate::plan::BodyFlaw;
 use crate::world::World;
 use crate::world::exchange::{Answer, Ask, BodyEnd, ExchangeId, ExchangeStep, Fate, Owner, Party, PutBody};
+use crate::world::forms::stored_bytes;
 use crate::world::queue::Event;
 
 impl World<'_> {
@@ -23,7 +25,10 @@ impl World<'_> {
         let is_held = upload.terms.hold_up_to_bytes > 0 && body.body.size_bytes <= upload.terms.hold_up_to_bytes;
         match body.end {
             Some(BodyEnd::Whole) if !body.gone => {
-                let is_first = task.uploads.is_empty();
+                let is_first = match &mut task.versioned {
+                    Some(versioned) => !std::mem::replace(&mut versioned.is_held, is_held),
+                    None => task.uploads.is_empty(),
+                };
                 self.send_body(asker, request, &upload, is_held, true);
                 if is_held && is_first {
                     // Scheduled after the uploads of the same step.
@@ -44,6 +49,28 @@ impl World<'_> {
         }
     }
 
+    /// Tells whether a body ends within this many bytes, as soon as that can be seen.
+    pub(super) fn read_ahead(&mut self, asker: Party, request: RequestId, read: OperationId, bytes: u64) {
+        let Some(task) = self.task(asker.node, request) else { return };
+        let (Some(body), Some(versioned)) = (task.body, &mut task.versioned) else { return };
+        let size_bytes = body.body.size_bytes;
+        // A body with a flaw has it in the middle.
+        let prompt_bytes = if body.body.flaw == BodyFlaw::None { size_bytes } else { size_bytes / 2 };
+        let (after, whole_bytes) = match body.end {
+            None if prompt_bytes < bytes => {
+                versioned.reading_ahead = Some((read, bytes));
+                return;
+            }
+            None => (self.body_time(bytes), None),
+            Some(BodyEnd::Broken) => (Duration::ZERO, Some(size_bytes / 2)),
+            Some(BodyEnd::Whole | BodyEnd::WrongDigest) => {
+                (Duration::ZERO, Some(size_bytes).filter(|size_bytes| *size_bytes < bytes))
+            }
+        };
+        let input = Box::new(VersionInput::ReadAhead { read, whole_bytes }.into());
+        self.queue.push(self.now + after, Event::Api { node: asker.node, run: asker.run, input });
+    }
+
     fn send_body(&mut self, asker: Party, request: RequestId, upload: &Upload, is_held: bool, whole: bool) {
         let Some(body) = self.task(asker.node, request).and_then(|task| task.body) else { return };
         let body = PutBody { flaw: BodyFlaw::None, whole, ..body.body };
@@ -51,7 +78,8 @@ impl World<'_> {
         let patience = if is_held { terms.held_patience } else { terms.streamed_patience };
         // The timeout starts when the whole request has been sent. A body that is streamed has its own timeout.
         let patience = whole.then(|| patience + self.body_time(body.size_bytes));
-        let owner = Owner::Upload { request, upload: upload.upload };
+        let owner = Owner::Upload { request, upload: upload.upload, size_bytes: body.size_bytes };
+        let body = PutBody { size_bytes: stored_bytes(upload.name.shard(), body.size_bytes), ..body };
         let ask = Ask::Put { name: upload.name, body, only_if: None, label: None, new: None };
         let exchange = self.open_exchange(asker, upload.target, ask, owner, patience);
         if let Some(task) = self.task(asker.node, request) {
@@ -65,6 +93,9 @@ impl World<'_> {
         let Some(task) = self.task(node, request) else { return };
         if let Some(body) = &mut task.body {
             body.end = Some(end);
+        }
+        if let Some((read, bytes)) = task.versioned.as_mut().and_then(|versioned| versioned.reading_ahead.take()) {
+            return self.read_ahead(asker, request, read, bytes);
         }
         let waiting = std::mem::take(&mut task.waiting);
         if !waiting.is_empty() {
@@ -161,16 +192,36 @@ impl World<'_> {
     pub(super) fn upload_ended(&mut self, node: Node, request: RequestId, upload: OperationId) -> bool {
         let Some(task) = self.task(node, request) else { return false };
         task.uploads.retain(|(other, _)| *other != upload);
-        task.body.is_some_and(|body| !body.gone)
+        let resendable = task.body.is_some_and(|body| !body.gone);
+        if resendable && task.versioned.as_ref().is_some_and(|versioned| versioned.consents > task.uploads.len()) {
+            let others = std::mem::take(&mut task.uploads);
+            self.give_up_uploads(node, others);
+        }
+        resendable
     }
 
-    /// A part of a streamed body has left this server, so the body cannot be sent to another server any more.
-    pub(crate) fn body_is_leaving(&mut self, owner: Owner, asker: Node) {
+    /// Too few targets are left for the body to begin.
+    fn give_up_uploads(&mut self, node: Node, uploads: Vec<(OperationId, ExchangeId)>) {
+        self.hit(Point::ShardsNotBegun);
+        let asker = Party { node, run: self.process(node).run };
+        for (upload, exchange) in uploads {
+            self.abandon(exchange);
+            let outcome = UploadOutcome::Failed { failure: TransferFailure::GivenUp, resendable: true };
+            self.complete_api(asker, ApiInput::Uploaded { upload, outcome });
+        }
+    }
+
+    /// A data server has accepted a request. Once a part of a streamed body has left, the body cannot be sent to another server.
+    pub(crate) fn upload_is_accepted(&mut self, owner: Owner, asker: Node) {
         let Owner::Upload { request, .. } = owner else { return };
-        if let Some(body) = self.task(asker, request).and_then(|task| task.body.as_mut())
-            && body.end.is_none()
-        {
-            body.gone = true;
+        let Some(task) = self.api(asker).and_then(|api| api.tasks.get(request.0)) else { return };
+        let open = task.uploads.iter().filter_map(|(_, exchange)| self.exchanges.get(exchange.0));
+        let leaves = match task.versioned.as_ref().map_or(0, |versioned| versioned.consents) {
+            0 => task.body.is_some_and(|body| body.end.is_none()),
+            consents => open.filter(|open| open.accepted.is_some()).count() >= consents,
+        };
+        if let Some(body) = self.task(asker, request).and_then(|task| task.body.as_mut()) {
+            body.gone |= leaves;
         }
     }
 }

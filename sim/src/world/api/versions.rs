@@ -1,7 +1,9 @@
 //! Requests about versions. Does what `runtime-smol/src/api/versions.rs` and its submodules do.
 
 mod fetch;
+mod shards;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lode_core::address::ServerAddress;
@@ -10,13 +12,14 @@ use lode_core::api_server::messages::versions::{
 };
 use lode_core::api_server::messages::{ApiInput, ApiOperation, RelayFailure, UploadTerms};
 use lode_core::catalog::listing::ListQuery;
-use lode_core::catalog::{BlobId, Bucket, CatalogRequest, Key, Metadata, ObjectPath, Version};
+use lode_core::catalog::{BlobId, Bucket, CatalogRequest, Description, Key, Metadata, ObjectPath, Version};
 use lode_core::conditions::Conditions;
+use lode_core::erasure::Holder;
 use lode_core::etag::ETag;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::select::Content;
 
-use super::Upload;
+use super::{Task, Upload};
 use crate::coverage::Point;
 use crate::history::{ContentId, NameId, Required};
 use crate::node::Node;
@@ -40,15 +43,26 @@ pub(super) struct VersionedTask {
     got: Option<AnswerBody>,
     /// The answer, held back while the rest of the client's body is still being forwarded to data servers.
     held_back: Option<Answer>,
+    /// The effect that waits for this many bytes of the client's body, or for its end.
+    pub(super) reading_ahead: Option<(OperationId, u64)>,
+    /// How many targets of shards must accept their requests before a streamed body begins to flow; 0 if nothing waits for that.
+    pub(super) consents: usize,
+    /// Whether the state machine was told that the body is held.
+    pub(super) is_held: bool,
+    shards: BTreeMap<OperationId, shards::ShardFetch>,
+    /// The running relay, if it is one of shards.
+    coded: Option<shards::CodedRelay>,
 }
 
-/// The input that reports the end of a relay. Requests about versions have their own input type.
-pub(super) fn relayed(relay: OperationId, outcome: Result<(), RelayFailure>, is_versioned: bool) -> ApiInput {
-    if is_versioned {
+impl Task {
+    /// The input that reports the end of a relay. Each kind of relay has its own.
+    pub(super) fn relayed(&self, relay: OperationId, outcome: Result<(), RelayFailure>) -> ApiInput {
+        let Some(versioned) = &self.versioned else { return ApiInput::Relayed { relay, outcome } };
         let outcome = outcome.map_err(|failure| BrokenRelay { failure, passed_on_bytes: 0 });
-        VersionInput::Relayed { relay, outcome }.into()
-    } else {
-        ApiInput::Relayed { relay, outcome }
+        match versioned.coded {
+            Some(_) => VersionInput::RelayedShards { relay, outcome, failed: None }.into(),
+            None => VersionInput::Relayed { relay, outcome }.into(),
+        }
     }
 }
 
@@ -57,14 +71,25 @@ impl World<'_> {
         match effect {
             VersionEffect::AskCatalog { ask, what } => self.ask_catalog(asker, Waiter::Machine(ask), what),
             VersionEffect::UploadCopies { request, copies, blob, description, quorum: _, terms } => {
-                let name = self.blob_id(blob);
-                // Data servers get these properties behind the body.
-                let mut properties = description.properties().clone();
-                if let Some(later) = self.task(asker.node, request).and_then(|task| task.described.as_ref()) {
-                    let _is_refused_if_too_long = properties.extend(later);
-                }
-                self.describe(name, description.with_properties(properties));
-                self.begin_copies(asker, request, copies, blob, terms);
+                let targets = copies.into_iter().map(|(upload, server)| (upload, Holder::of_copy(server)));
+                self.begin_uploads(asker, request, targets, blob, description, terms);
+                self.stream_after(asker.node, request, terms, 0);
+            }
+            VersionEffect::UploadShards { request, shards, blob, description, quorum, terms } => {
+                let targets =
+                    shards.into_iter().map(|(upload, server, shard)| (upload, Holder::of_shard(server, shard)));
+                self.begin_uploads(asker, request, targets, blob, description, terms);
+                self.stream_after(asker.node, request, terms, quorum);
+            }
+            VersionEffect::ReadAhead { read, request, bytes } => self.read_ahead(asker, request, read, bytes),
+            VersionEffect::FetchShard { fetch, request, server, blob, note, first, length_bytes, patience } => {
+                let (target, name) = (self.owner_of(&server), self.blob_id(blob.of_shard(note.shard)));
+                let wanted = shards::Wanted { name, note, range: first..first + length_bytes };
+                self.fetch_shard(asker, target, request, fetch, wanted, patience);
+            }
+            VersionEffect::RelayShards { relay, request, head, layout, first, length_bytes, fetches, patience } => {
+                let coded = shards::CodedRelay { layout, range: first..first + length_bytes, fetches, patience };
+                self.relay_shards(asker, request, relay, head, coded);
             }
             VersionEffect::StoreMarker { copies, blob, description, patience } => {
                 let name = self.blob_id(blob);
@@ -86,29 +111,40 @@ impl World<'_> {
         }
     }
 
-    /// Sends one body to several data servers, either after the whole body is buffered or as it arrives.
-    fn begin_copies(
+    /// Sends one body or its shards to several data servers, either after the whole body is buffered or as it arrives.
+    fn begin_uploads(
         &mut self,
         asker: Party,
         request: RequestId,
-        copies: Vec<(OperationId, ServerAddress)>,
+        targets: impl Iterator<Item = (OperationId, Holder)>,
         blob: BlobId,
+        description: Description,
         terms: UploadTerms,
     ) {
         let name = self.blob_id(blob);
+        // Data servers get these properties behind the body.
+        let mut properties = description.properties().clone();
+        if let Some(later) = self.task(asker.node, request).and_then(|task| task.described.as_ref()) {
+            let _is_refused_if_too_long = properties.extend(later);
+        }
+        self.describe(name, description.with_properties(properties));
         let Some(body) = self.task(asker.node, request).and_then(|task| task.body) else { return };
         if let Some(catalogued) = &mut self.history.catalog {
             catalogued.blobs.push((name, body.body.content));
         }
-        for (upload, server) in copies {
-            let target = self.owner_of(&server);
+        for (upload, holder) in targets {
+            let (target, name) = (self.owner_of(&holder.server), self.blob_id(holder.stored_id(blob)));
+            self.describe_shard(name, body.body.size_bytes, crate::world::checksum_of(body.body.content));
             self.begin_upload(asker, request, Upload { upload, target, name, terms });
         }
-        // A streamed body counts as gone as soon as the streaming begins.
+    }
+
+    /// A body that is not held counts as gone when this many targets have accepted their requests.
+    fn stream_after(&mut self, node: Node, request: RequestId, terms: UploadTerms, consents: usize) {
+        let Some(Task { body: Some(body), versioned: Some(versioned), .. }) = self.task(node, request) else { return };
         let is_held = terms.hold_up_to_bytes > 0 && body.body.size_bytes <= terms.hold_up_to_bytes;
-        if let Some(body) = self.task(asker.node, request).and_then(|task| task.body.as_mut()) {
-            body.gone |= !is_held;
-        }
+        versioned.consents = if is_held { 0 } else { consents };
+        body.gone |= !is_held && consents == 0;
     }
 
     /// Stores a blob without content (the marker of a deletion) on several data servers.

@@ -3,6 +3,7 @@
 use lode_core::address::ServerAddress;
 use lode_core::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Garbage, Key, State, Written};
+use lode_core::id::Incarnation;
 
 use super::Claim;
 use crate::coverage::Point;
@@ -20,6 +21,7 @@ impl World<'_> {
 
     pub(super) fn note_transaction(&mut self, what: &CatalogRequest, answer: &CatalogAnswer) {
         self.take_snapshot_if_due(what);
+        self.watch_ids(what);
         match (what, answer) {
             (
                 CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit),
@@ -66,8 +68,8 @@ impl World<'_> {
                     claim.released = true;
                 }
             }
-            (CatalogRequest::Retire { blob, server, keep, .. }, CatalogAnswer::Retired(true)) => {
-                self.note_retired(*blob, server, keep);
+            (CatalogRequest::Retire { blob, server, keep, by }, CatalogAnswer::Retired(true)) => {
+                self.note_retired(*blob, server, keep, *by);
             }
             (CatalogRequest::Compare { commits, .. }, CatalogAnswer::Compared(standing)) if standing.is_stale => {
                 self.check_alarm(commits);
@@ -163,10 +165,10 @@ impl World<'_> {
         }
     }
 
-    fn note_retired(&mut self, blob: BlobId, server: &ServerAddress, keep: &[ServerAddress]) {
-        let (at, name, node) = (self.now, self.blob_id(blob), self.owner_of(server));
+    fn note_retired(&mut self, blob: BlobId, server: &ServerAddress, keep: &[ServerAddress], by: Incarnation) {
+        let (at, (node, name)) = (self.now, self.place_of(blob, server));
         self.mark(Node::Catalog, MarkKind::Version, || format!("the copy of {blob} on {server} no longer counts"));
-        self.watch_retirement(blob, server, keep);
+        self.watch_retirement(blob, server, keep, by);
         if let Some(catalogued) = &mut self.history.catalog {
             catalogued.retired.push(Retired { at, blob: name, node });
         }
@@ -182,8 +184,7 @@ impl World<'_> {
             State::Object(stored) => content_of(stored.blob_checksum()),
             State::Tombstone => None,
         };
-        let mut holders: Vec<Node> = commit.holders.iter().map(|holder| self.owner_of(holder)).collect();
-        holders.retain(|holder| self.has_been_durable(*holder, blob));
+        let holders = self.durable_of(commit).into_iter().map(|(node, _)| node).collect();
         let (name, version) = (self.name_of_key(&commit.path.key), written.version.number());
         self.mark(Node::Catalog, MarkKind::Version, || match content {
             Some(content) => format!("version {version} of o{} has content {}", name.0, content.0),

@@ -1,8 +1,10 @@
-//! Rule `disks_are_even`: in the end, no copy lies on a disk that would still be more than five points fuller than another one
-//! if the copy moved there. This holds for disks that are equally good places, unless rebalancing is paused.
+//! Rule `disks_are_even`: in the end, no copy or shard lies on a disk that would still be more than five points fuller than another one
+//! if it moved there. This holds for disks that are equally good places, unless rebalancing is paused.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+use lode_core::erasure::{Redundancy, Shard};
 
 use super::upkeep::Complaint;
 use crate::node::Node;
@@ -34,8 +36,15 @@ impl World<'_> {
         }
         self.kept_blobs().into_iter().find_map(|held| {
             let name = self.blob_id(held.record.blob);
-            let holders = self.sound_copies(name);
-            if holders.len() != self.api_config.copies.most() || !holders.iter().all(|node| spaces.contains_key(node)) {
+            let (holders, names): (Vec<Node>, Vec<_>) = self.sound_places(name).into_iter().unzip();
+            let name = *names.first()?;
+            let present = name
+                .shard()
+                .map_or(Redundancy::Copies(self.api_config.copies.most()), |shard| Redundancy::Code(shard.code()));
+            let form = self.wanted_form(&held).unwrap_or(present);
+            let has_form = holders.len() == form.servers()
+                && names.iter().all(|name| name.shard().map(Shard::code) == form.code());
+            if !has_form || !holders.iter().all(|node| spaces.contains_key(node)) {
                 return None;
             }
             let bytes =

@@ -12,6 +12,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use lode_core::catalog::Bucket;
 use lode_core::copies::Copies;
 use lode_core::time::Instant;
 
@@ -20,7 +21,9 @@ use crate::coverage::Point;
 use crate::history::{Asked, Call, NameId, Outcome};
 use crate::node::Node;
 use crate::plan::{Ability, Demands, Fault, FaultKind};
+use crate::survival::is_readable;
 use crate::world::World;
+use crate::world::forms::listed;
 
 impl World<'_> {
     /// Whether this server has a permanent fault.
@@ -46,7 +49,7 @@ impl World<'_> {
             // If the core is full, the API server waits for the others.
             self.plan.cluster.held_body_bytes > 0 && self.core_has_quorum() && self.has_room()
         } else {
-            let has_copies = self.has_catalog() && self.api_config.copies.most() > 1;
+            let has_copies = self.has_catalog() && self.usual_copies().most() > 1;
             let can_continue = call.outcome != Outcome::CutBody || (has_copies && self.core_can_send(call.name));
             can_continue && !self.has_one_known_copy(&call) && !self.most_are_outside()
         };
@@ -63,12 +66,24 @@ impl World<'_> {
         }
     }
 
-    /// Whether the core has an intact copy of the current version of an object.
+    /// Whether the core has an intact copy or enough shards of the current version of an object.
     fn core_can_send(&mut self, name: NameId) -> bool {
         let key = format!("o{}", name.0);
         let versions = self.kept_blobs().into_iter().filter(|held| held.path.key.as_str() == key);
         let current = versions.max_by_key(|held| held.record.version).map(|held| self.blob_id(held.record.blob));
-        current.is_some_and(|blob| self.sound_copies(blob).iter().any(|node| !self.is_outside(*node)))
+        current.is_some_and(|blob| self.is_readable_in_core(blob))
+    }
+
+    fn is_readable_in_core(&self, blob: NameId) -> bool {
+        is_readable(
+            self.sound_places(blob).into_iter().filter(|(node, _)| !self.is_outside(*node)).map(|(_, name)| name),
+        )
+    }
+
+    /// The copies of a small object of a plain client.
+    fn usual_copies(&self) -> Copies {
+        let settings = self.settings_since(self.now).next();
+        self.copies_by(settings.and_then(|all| all.buckets.get(&Bucket::objects()).copied().or(all.cluster)))
     }
 
     /// Whether only the core has the object, in a cluster without a catalog. Otherwise a read may go to another holder,
@@ -95,7 +110,7 @@ impl World<'_> {
         let commit = catalogued.commits.iter().rfind(|commit| commit.content == body.content);
         commit.is_some_and(|commit| {
             let is_recent = call.began - commit.at < self.longest_calm_read() + self.api_config.short_patience;
-            commit.holders.len() < 2 && (is_recent || self.api_config.copies.most() == 1)
+            commit.holders.len() < 2 && (is_recent || self.usual_copies().most() == 1)
         })
     }
 
@@ -141,7 +156,7 @@ impl World<'_> {
 
     /// Whether the core has room for a quorum of the copies.
     fn core_has_quorum(&self) -> bool {
-        let (cluster, copies) = (&self.plan.cluster, self.api_config.copies);
+        let (cluster, copies) = (&self.plan.cluster, self.usual_copies());
         let takes = self.core_with_copies().iter().filter(|server| server.takes_objects && !server.draining).count();
         let wanted = match copies {
             Copies::Exactly(copies) => copies,
@@ -168,6 +183,21 @@ impl World<'_> {
         let mut complaints = Vec::new();
         for held in self.kept_blobs() {
             let name = self.blob_id(held.record.blob);
+            if self.is_about_shards(&held, name) {
+                let mut places = self.places_of(held.record.blob, &held.holders);
+                places.retain(|(node, _)| !core.contains(node));
+                places.extend(self.sound_places(name));
+                places.retain(|(node, _)| core.contains(node) || self.counts_outside(*node));
+                if self.is_readable_in_core(name) && !self.has_a_full_form(&held, &places, takers) {
+                    let text = format!(
+                        "{} is on {}, but {takers} of {core:?} could have a part",
+                        held.record.blob,
+                        listed(&places)
+                    );
+                    complaints.push(("core_has_copies", Node::Catalog, text));
+                }
+                continue;
+            }
             let sound = self.sound_copies(name);
             let in_core = sound.iter().filter(|node| core.contains(node)).count();
             // Nobody can see that a disk was replaced if its server does not do what it is asked to.
@@ -175,7 +205,7 @@ impl World<'_> {
             let outside: BTreeSet<Node> =
                 sound.iter().copied().chain(noted).filter(|node| !core.contains(node)).collect();
             let counting = in_core + outside.into_iter().filter(|node| self.counts_outside(*node)).count();
-            let wanted = self.api_config.copies.among(core.len()).min(takers);
+            let wanted = self.copies_by(self.wanted_form(&held)).among(core.len()).min(takers);
             if in_core > 0 && counting < wanted {
                 let (version, key) = (held.record.version, &held.path.key);
                 let text =

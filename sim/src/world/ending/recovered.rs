@@ -86,14 +86,14 @@ impl World<'_> {
 
         let (copies, mut batches) = self.disks_for_recovery();
         let known: BTreeSet<BlobId> = real.versions.values().flatten().map(|record| record.blob).collect();
-        let found: BTreeSet<BlobId> = copies.iter().map(|copy| copy.blob).collect();
+        let found: BTreeSet<BlobId> = copies.iter().map(whole_id).collect();
         let broken = self.broken_disks();
         let numbered = copies.iter().filter(|copy| copy.label.is_some() || !broken.contains(&copy.on));
-        let numbered: BTreeSet<BlobId> = numbered.map(|copy| copy.blob).collect();
+        let numbered: BTreeSet<BlobId> = numbered.map(whole_id).collect();
         let is_sound = |records: &[VersionRecord]| records.iter().all(|record| numbered.contains(&record.blob));
         let mut doubtful: BTreeSet<ObjectPath> = copies
             .iter()
-            .filter(|copy| !known.contains(&copy.blob))
+            .filter(|copy| !known.contains(&whole_id(copy)))
             .map(|copy| copy.description.path.clone())
             .collect();
         doubtful.extend(real.versions.iter().filter(|(_, records)| !is_sound(records)).map(|(path, _)| path.clone()));
@@ -109,7 +109,7 @@ impl World<'_> {
         if let Some(snapshot) = snapshot.filter(|_| !self.is_set_back()) {
             cases.push(("recovery_is_whole", "a backup", snapshot.catalog, copies.clone()));
             let earlier =
-                snapshot.copies.into_iter().filter(|copy| copy.label.is_some() && !found.contains(&copy.blob));
+                snapshot.copies.into_iter().filter(|copy| copy.label.is_some() && !found.contains(&whole_id(copy)));
             let all = copies.iter().cloned().chain(earlier).collect();
             cases.push(("removed_stays_removed", "a lost catalog with an old disk", Catalog::new(), all));
             batches.extend(snapshot.batches);
@@ -197,7 +197,7 @@ impl World<'_> {
                     on: self.address_of(node),
                     blob: id,
                     size_bytes: blob.file.size_bytes,
-                    checksum: crate::world::checksum_of(blob.file.content),
+                    checksum: crate::world::stored_checksum(blob.file),
                     description,
                     label: disk.labels.get(name).copied(),
                     stored: wall_time(blob.stored_wall_us),
@@ -317,6 +317,11 @@ impl Content {
         let missing = self.versions.keys().filter(is_needed).find(|path| !recovered.versions.contains_key(path))?;
         Some(format!("the part {missing} is missing"))
     }
+}
+
+/// The id under which the catalog knows a copy or a shard.
+fn whole_id(copy: &FoundCopy) -> BlobId {
+    copy.blob.split_shard().0
 }
 
 /// Whether clients see no difference.

@@ -140,7 +140,7 @@ impl World<'_> {
     }
 
     /// Whether each disk has room for everything that is ever stored. A copy with a flipped bit stays until there is an
-    /// intact one, perhaps on the same disk.
+    /// intact one, perhaps on the same disk. So does the old form of a blob.
     pub(super) fn has_room(&self) -> bool {
         let Cluster { disk_bytes, reserve_bytes, .. } = self.plan.cluster;
         let sizes = self.plan.operations.iter().filter_map(|operation| {
@@ -148,7 +148,8 @@ impl World<'_> {
         });
         let disk_bytes = sizes.fold(disk_bytes, u64::min);
         let rots = self.plan.faults.iter().any(|fault| fault.kind.kind() == Kind::BitRot);
-        self.put_bytes() * if rots { 2 } else { 1 } + reserve_bytes + FINAL_BYTES <= disk_bytes
+        self.put_bytes() * (1 + u64::from(rots) + u64::from(self.plan.sets_redundancy())) + reserve_bytes + FINAL_BYTES
+            <= disk_bytes
     }
 
     /// Whether the timeouts are long enough for a data server to store something.
@@ -181,7 +182,11 @@ impl World<'_> {
         for held in &kept {
             let name = self.blob_id(held.record.blob);
             known.insert(name);
-            self.complain_of_copies(&servers, held, name, &mut complaints);
+            if self.is_about_shards(held, name) {
+                self.complain_of_shards(&servers, held, name, &mut complaints);
+            } else {
+                self.complain_of_copies(&servers, held, name, &mut complaints);
+            }
         }
         self.complain_of_orphans(&servers, &known, &mut complaints);
         complaints
@@ -201,7 +206,7 @@ impl World<'_> {
         let usable = usable.filter(|server| server.takes_objects || sound.contains(&server.node));
         let usable: BTreeSet<Node> = usable.map(|server| server.node).collect();
         let counting: BTreeSet<Node> = sound.intersection(&usable).copied().collect();
-        let most = self.api_config.copies.among(usable.len());
+        let most = self.copies_by(self.wanted_form(held)).among(usable.len());
         let mut complain = |checker, node, text| complaints.push((checker, node, format!("{what} {text}")));
         if counting.len() < most.min(usable.len()) {
             complain(
@@ -243,7 +248,7 @@ impl World<'_> {
         let takes_objects = |node: &Node| servers.iter().any(|server| server.node == *node && server.takes_objects);
         let is_drained = |node: &Node| servers.iter().any(|server| server.node == *node && server.draining);
         let holders = held.holders.iter().map(|holder| self.owner_of(holder));
-        if holders.filter(|holder| !is_drained(holder)).count() >= self.api_config.copies.most() {
+        if holders.filter(|holder| !is_drained(holder)).count() >= self.copies_by(self.wanted_form(held)).most() {
             return BTreeSet::new();
         }
         let retired = held.retired.iter().map(|holder| self.owner_of(holder));
@@ -262,7 +267,7 @@ impl World<'_> {
             let now_us = self.wall_us(server.node);
             let old = disk.blobs.iter().filter(|(name, blob)| {
                 let is_young_for_us = garbage_age_us - (now_us - blob.stored_wall_us);
-                name.is_blob() && !known.contains(name) && is_young_for_us <= in_time_us
+                name.is_blob() && !known.contains(&name.whole()) && is_young_for_us <= in_time_us
             });
             let blobs = old.filter_map(|(name, _)| BlobId::of_name(self.blob_name(*name)?));
             for blob in blobs {

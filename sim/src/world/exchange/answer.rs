@@ -100,6 +100,8 @@ impl World<'_> {
             Owner::Call(call) => self.client_answered(call, exchange, answer),
             Owner::Upload { .. }
             | Owner::Fetch { .. }
+            | Owner::FetchShard { .. }
+            | Owner::Recode(..)
             | Owner::Ask(_)
             | Owner::Remove(_)
             | Owner::Marker(_)
@@ -122,6 +124,8 @@ impl World<'_> {
             Owner::Call(call) => self.client_got_body(call, open.body),
             Owner::S3(step) => self.s3_got_body(step, open.body),
             Owner::Fetch { request, .. } => self.api_got_body(open.asker.node, request, open.body),
+            Owner::FetchShard { request, fetch } => self.shard_has_passed(open.asker.node, request, fetch),
+            Owner::Recode(recode, _) => self.recode_goes_on(open.asker.node, recode),
             Owner::Seed(task) => self.seed_got_body(open.asker.node, task, open.body),
             Owner::Upkeep(keeping) => self.upkeep_got_body(open.asker.node, keeping),
             Owner::Upload { .. } | Owner::Ask(_) | Owner::Remove(_) | Owner::Marker(_) | Owner::Operator => {}

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lode_core::transfer::TransferFailure;
 
 use super::{
-    Accepted, Ask, BodyEnd, CONNECT_LIMIT, Exchange, ExchangeId, ExchangeStep, Fate, Owner, Party, PutBody, STALL_LIMIT,
+    Accepted, Ask, BodyEnd, CONNECT_LIMIT, Exchange, ExchangeId, ExchangeStep, Fate, Owner, Party, STALL_LIMIT,
 };
 use crate::coverage::Point;
 use crate::node::Node;
@@ -65,9 +65,7 @@ impl World<'_> {
         let Some(open) = self.exchanges.get_mut(exchange.0) else { return };
         open.accepted = Some(Accepted { server, request });
         let (owner, asker) = (open.owner, open.asker.node);
-        if let Ask::Put { body: PutBody { whole: false, .. }, .. } = open.ask {
-            self.body_is_leaving(owner, asker);
-        }
+        self.upload_is_accepted(owner, asker);
         self.arrange_body_end(exchange);
         match server.node {
             Node::Api(_) => self.api_accepts(server.node, exchange, request),

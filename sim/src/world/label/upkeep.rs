@@ -1,8 +1,9 @@
 //! Short texts for the upkeep: copying blobs and removing garbage.
 
-use lode_core::api_server::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepInput};
+use lode_core::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome, UpkeepEffect, UpkeepInput};
 use lode_core::catalog::BlobId;
 use lode_core::data_server::messages::{DataOperation, DataResponse};
+use lode_core::erasure::Holder;
 use lode_core::inventory::CommittedBlob;
 
 pub(super) fn input(input: &UpkeepInput) -> String {
@@ -19,6 +20,8 @@ pub(super) fn input(input: &UpkeepInput) -> String {
             CopyOutcome::SourceFailed(failure) => format!("not copied: the source {failure}"),
             CopyOutcome::TargetFailed(failure) => format!("not copied: the target {failure}"),
         },
+        UpkeepInput::Recoded { outcome, .. } if **outcome == RecodeOutcome::Done => "recoded".to_owned(),
+        UpkeepInput::Recoded { outcome, .. } => format!("not recoded: {outcome:?}"),
         UpkeepInput::CopiedMany { outcomes, .. } => format!("the copies have ended: {outcomes:?}"),
         UpkeepInput::RemovedMany { outcomes, .. } => format!("the removals have ended: {outcomes:?}"),
         UpkeepInput::Transferred { bytes, .. } => format!("{bytes} bytes were read"),
@@ -53,6 +56,12 @@ pub(super) fn effect(effect: &UpkeepEffect) -> String {
             format!("request of its own: {}", super::versions::operation(operation))
         }
         UpkeepEffect::ReadUpload { path, .. } => format!("read the upload {}", path.key),
+        UpkeepEffect::Recode { blob, from, to, .. } if to.is_empty() => {
+            format!("verify {} on {}", blob.blob, holders(from))
+        }
+        UpkeepEffect::Recode { blob, from, to, .. } => {
+            format!("recode {} from {} to {}", blob.blob, holders(from), holders(to))
+        }
         UpkeepEffect::Verify { blob, server, .. } => format!("read {} on {server} completely", blob.blob),
     }
 }
@@ -83,6 +92,10 @@ pub(super) fn told(response: &DataResponse) -> String {
         DataResponse::Removed => "204 removed".to_owned(),
         DataResponse::Refused(refusal) => format!("{} {}", refusal.status(), refusal.code()),
     }
+}
+
+fn holders(holders: &[Holder]) -> String {
+    holders.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 fn ids(committed: &[CommittedBlob]) -> impl Iterator<Item = &BlobId> {

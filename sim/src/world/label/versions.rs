@@ -222,8 +222,13 @@ pub(super) fn input(input: &VersionInput) -> String {
         VersionInput::Catalogued { outcome, .. } => format!("catalog: {}", catalog_outcome(outcome)),
         VersionInput::Reconnected { generation, .. } => format!("catalog: connected again, generation {generation}"),
         VersionInput::Described { properties, .. } => format!("described: {properties}"),
-        VersionInput::Relayed { outcome: Ok(()), .. } => "relayed".to_owned(),
-        VersionInput::Relayed { outcome: Err(broken), .. } => {
+        VersionInput::ReadAhead { whole_bytes: Some(bytes), .. } => format!("the body has {bytes} bytes"),
+        VersionInput::ReadAhead { whole_bytes: None, .. } => "the body goes on".to_owned(),
+        VersionInput::Relayed { outcome: Ok(()), .. } | VersionInput::RelayedShards { outcome: Ok(()), .. } => {
+            "relayed".to_owned()
+        }
+        VersionInput::Relayed { outcome: Err(broken), .. }
+        | VersionInput::RelayedShards { outcome: Err(broken), .. } => {
             format!("relay broke after {} bytes: {:?}", broken.passed_on_bytes, broken.failure)
         }
     }
@@ -274,6 +279,17 @@ pub(super) fn effect(effect: &VersionEffect) -> String {
             format!("relay {}, version {}", head(&described.object), described.version)
         }
         VersionEffect::Relay { head: None, .. } => "relay the rest".to_owned(),
+        VersionEffect::ReadAhead { bytes, .. } => format!("read {bytes} bytes ahead"),
+        VersionEffect::UploadShards { shards, blob, .. } => {
+            let holders: Vec<_> = shards.iter().map(|(_, server, shard)| format!("{server}/{shard}")).collect();
+            format!("upload {blob} to {}", holders.join(", "))
+        }
+        VersionEffect::FetchShard { server, note, first, length_bytes, .. } => {
+            format!("fetch {length_bytes} bytes from {first} on from {server}/{}", note.shard)
+        }
+        VersionEffect::RelayShards { first, length_bytes, fetches, .. } => {
+            format!("relay {length_bytes} bytes from {first} on out of {} shards", fetches.len())
+        }
         VersionEffect::BreakOff { request } => format!("break off the answer to request {}", request.0),
     }
 }

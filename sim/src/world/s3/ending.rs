@@ -22,6 +22,7 @@ use crate::coverage::Point;
 use crate::history::{ContentId, HoldingEnd, NameId};
 use crate::node::Node;
 use crate::s3_log::{Asked, Call, Facet};
+use crate::survival::is_readable;
 use crate::world::World;
 
 /// The time for the last reads of S3 clients.
@@ -84,11 +85,14 @@ impl World<'_> {
         let is_set_back = self.is_set_back();
         for held in self.kept_blobs() {
             let name = self.blob_id(held.record.blob);
-            let is_lost = self.sound_copies(name).iter().all(|node| self.history.shared_addresses.contains(node));
+            let sound =
+                self.sound_places(name).into_iter().filter(|(node, _)| !self.history.shared_addresses.contains(node));
+            let is_lost = !is_readable(sound.map(|(_, name)| name));
             self.s3.records.log.borrow_mut().has_lost_blobs |= is_lost;
-            let mut holdings = self.history.holdings.iter().filter(|holding| holding.name == name);
+            let holdings = self.history.holdings.iter().filter(|holding| holding.name.whole() == name);
             let is_explained = |end| matches!(end, None | Some(HoldingEnd::DiskBlanked));
-            if is_lost && !is_set_back && !holdings.any(|holding| is_explained(holding.ended_by)) {
+            let explained = holdings.filter(|holding| is_explained(holding.ended_by)).map(|holding| holding.name);
+            if is_lost && !is_set_back && !is_readable(explained) {
                 self.violated("no_blob_is_missing", Node::Catalog, format!("no disk has {}", held.record.blob));
             }
         }

@@ -1,12 +1,14 @@
-//! Access keys and quotas, which S3 has no calls for. Does what `runtime-smol/src/api/{keys,buckets}.rs` do.
+//! Access keys, quotas and redundancy, which S3 has no calls for. Does what `runtime-smol/src/api/{keys,buckets}.rs` do.
 
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
 use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, QUOTA};
+use lode_core::erasure::{Redundancy, Settings};
 use lode_core::refusal::Refusal;
 use lode_core::s3::service::Host;
 
 use super::http::{access_key, parsed, user_of};
+use crate::plan::Scope;
 use crate::s3_log::{Told, Value, bucket_of};
 
 /// Sets the access key with this number, or the quota of the bucket with this object. Without a value, it reads them.
@@ -14,6 +16,8 @@ use crate::s3_log::{Told, Value, bucket_of};
 pub(crate) enum Command {
     Key(u16, Option<Value>),
     Quota(u16, Option<Value>),
+    /// Sets the redundancy, or removes the setting.
+    Redundancy(u16, Scope, Option<Redundancy>),
 }
 
 pub(super) async fn obey(host: &dyn Host, command: &Command) -> Told {
@@ -51,6 +55,14 @@ fn request_of(command: &Command) -> CatalogRequest {
                 Some(Value::Unset) => KeyRequest::Remove { id: key.id },
                 Some(value) => KeyRequest::Enable { id: key.id, is_enabled: *value == Value::On },
             })
+        }
+        Command::Redundancy(key, of, to) => {
+            let (bucket, name) = match of {
+                Scope::Cluster => (Bucket::objects(), Settings::OF_CLUSTER),
+                Scope::Objects => (Bucket::objects(), Settings::OF_BUCKET),
+                Scope::S3Bucket => (bucket(key), Settings::OF_BUCKET),
+            };
+            CatalogRequest::SetBucketSetting { bucket, name: parsed(name), value: to.map(|to| parsed(&to.to_string())) }
         }
         Command::Quota(key, None) => CatalogRequest::BucketSettings { bucket: bucket(key) },
         Command::Quota(key, Some(value)) => {

@@ -13,6 +13,7 @@
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::upkeep::UpkeepEffect;
 use lode_core::catalog::BlobId;
+use lode_core::id::Incarnation;
 use lode_core::time::Instant;
 
 use crate::coverage::Point;
@@ -28,6 +29,10 @@ impl World<'_> {
             UpkeepEffect::CopyMany { blobs, to, .. } => {
                 blobs.iter().for_each(|blob| self.watch_copy(node, blob.blob, to))
             }
+            UpkeepEffect::Recode { blob, from, to, .. } => {
+                self.watch_recode(node, from, to);
+                to.iter().for_each(|to| self.watch_copy(node, blob.blob, &to.server));
+            }
             UpkeepEffect::AskHeld { .. }
             | UpkeepEffect::RemoveMany { .. }
             | UpkeepEffect::ListBlobs { .. }
@@ -40,6 +45,7 @@ impl World<'_> {
     }
 
     fn watch_copy(&mut self, node: Node, blob: BlobId, to: &ServerAddress) {
+        let (blob, _) = blob.split_shard();
         let Some(machine) = self.api(node).and_then(|api| api.machine.as_ref()) else { return };
         let takes_it = machine.membership().member(to).is_some_and(|member| member.accepts_writes());
         let (by, now) = (machine.incarnation(), self.catalog_wall());
@@ -72,15 +78,19 @@ impl World<'_> {
         }
     }
 
-    /// A copy was removed from this disk.
-    pub(crate) fn watch_removal(&mut self, node: Node, blob: NameId) {
+    /// A copy or a shard was removed from this disk.
+    pub(crate) fn watch_removal(&mut self, node: Node, removed: &Blob) {
+        let blob = removed.file.name.whole();
         let Some(held) = self.kept_blob(blob) else { return self.note_unlisted(blob) };
         if self.catalog.as_ref().is_some_and(|catalog| catalog.revived.contains(&held.record.blob)) {
             return;
         }
+        if self.shards_of(blob).next().is_some() {
+            return self.watch_coded_removal(node, removed, &held);
+        }
         self.hit(Point::CheckedRemoval);
         let now = self.now;
-        let counts = |copy: &Blob| copy.content_is_durable(now) && !copy.rot_is_found;
+        let counts = |copy: &Blob| copy.content_is_durable(now) && copy.rot_found_at.is_none();
         let mut others = self.copies_that(blob, counts);
         others.retain(|other| *other != node);
         let is_kept = match others.as_slice() {
@@ -96,7 +106,7 @@ impl World<'_> {
     }
 
     /// When the last repair of this blob began.
-    fn last_claimed(&self, blob: BlobId) -> Option<Instant> {
+    pub(super) fn last_claimed(&self, blob: BlobId) -> Option<Instant> {
         let claims = self.catalog.iter().flat_map(|catalog| &catalog.claims);
         claims.filter(|((of, _), _)| *of == blob).map(|(_, claim)| claim.since).max()
     }
@@ -116,10 +126,20 @@ impl World<'_> {
     }
 
     /// The catalog has retired a copy because these other copies replace it.
-    pub(crate) fn watch_retirement(&mut self, blob: BlobId, server: &ServerAddress, keep: &[ServerAddress]) {
-        let name = self.blob_id(blob);
-        for other in keep {
-            let other = self.owner_of(other);
+    pub(crate) fn watch_retirement(
+        &mut self,
+        blob: BlobId,
+        server: &ServerAddress,
+        keep: &[ServerAddress],
+        by: Incarnation,
+    ) {
+        let (retired, began) = (self.place_of(blob, server), self.last_claimed(blob).unwrap_or(self.now));
+        if let Some(catalog) = &mut self.catalog {
+            catalog.retiring_since.insert(retired, began);
+        }
+        let keep = self.places_of(blob, keep);
+        self.watch_conversion(retired, &keep, by, began);
+        for (other, name) in keep {
             if self.history.shared_addresses.contains(&other) {
                 // Either of the two servers with this address may have the copy.
                 continue;
@@ -138,7 +158,7 @@ impl World<'_> {
         self.copies_that(blob, |copy| copy.is_durable(self.now) && !copy.rotten)
     }
 
-    fn copies_that(&self, blob: NameId, are: impl Fn(&Blob) -> bool) -> Vec<Node> {
+    pub(crate) fn copies_that(&self, blob: NameId, are: impl Fn(&Blob) -> bool) -> Vec<Node> {
         let datas = self.address_of.keys().copied().filter(|node| matches!(node, Node::Data(_)));
         let has_one = |node: &Node| self.data(*node).and_then(|data| data.disk.blobs.get(&blob)).is_some_and(&are);
         datas.filter(has_one).collect()

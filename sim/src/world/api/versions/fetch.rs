@@ -10,7 +10,7 @@ use lode_core::range::ByteRange;
 use lode_core::select::Selection;
 use lode_core::transfer::{FetchOutcome, TransferFailure};
 
-use super::{conditions_of, relayed};
+use super::conditions_of;
 use crate::coverage::Point;
 use crate::history::{NameId, Required};
 use crate::node::Node;
@@ -54,8 +54,8 @@ impl World<'_> {
         }
     }
 
-    /// Abandons all fetches of this request that are still open.
-    fn drop_fetches(&mut self, node: Node, request: RequestId) {
+    /// Abandons all fetches of whole copies for this request that are still open.
+    pub(super) fn drop_fetches(&mut self, node: Node, request: RequestId) {
         let versioned = self.task(node, request).and_then(|task| task.versioned.as_mut());
         let asked = versioned.map(|versioned| std::mem::take(&mut versioned.asked));
         asked.into_iter().flatten().for_each(|exchange| self.abandon(exchange));
@@ -114,8 +114,10 @@ impl World<'_> {
         relay: OperationId,
         head: Option<VersionHead>,
     ) {
+        self.drop_shard_fetches(asker.node, request, &[]);
         let Some(task) = self.task(asker.node, request) else { return };
         task.relay = Some(relay);
+        let left = task.relayed(relay, Err(RelayFailure::Client));
         let (client, fetched, client_gone) = (task.client, task.fetched, task.client_gone);
         let source = fetched.and_then(|fetched| self.exchanges.get(fetched.0)).and_then(|open| open.body);
         let (Some(fetched), Some(source), false) = (fetched, source, client_gone) else {
@@ -123,8 +125,14 @@ impl World<'_> {
                 self.abandon(fetched);
             }
             self.forget_task(asker.node, request);
-            return self.complete_api(asker, relayed(relay, Err(RelayFailure::Client), true));
+            return self.complete_api(asker, left);
         };
+        self.send_head(client, head, source);
+        self.let_body_flow(fetched);
+    }
+
+    /// Begins the answer, unless the client has its head already. The body begins with the bytes of `source`.
+    pub(super) fn send_head(&mut self, client: ExchangeId, head: Option<VersionHead>, source: AnswerBody) {
         match head {
             Some(head) => {
                 self.s3_note_head(client, &head);
@@ -135,7 +143,6 @@ impl World<'_> {
             }
             None => self.hit(Point::RelayGoesOn),
         }
-        self.let_body_flow(fetched);
     }
 
     /// Everything that was requested from this data server has arrived. The client's body grows by this piece.
@@ -177,7 +184,7 @@ impl World<'_> {
     }
 
     /// How much of the body arrived before it broke off. This is always less than the whole body.
-    fn passed_on(&self, open: &Exchange) -> u64 {
+    pub(super) fn passed_on(&self, open: &Exchange) -> u64 {
         let (Some(since), Some(body)) = (open.flows_since, open.body) else { return 0 };
         let micros = u64::try_from((self.now - since).as_micros()).unwrap_or(u64::MAX);
         let come = micros.saturating_mul(self.plan.pace.bytes_per_ms) / 1000;

@@ -1,0 +1,95 @@
+//! The rules for the moment at which the catalog retires a copy or a shard for shards of another form.
+//!
+//! | checker | the rule |
+//! |---|---|
+//! | `new_form_is_complete` | these are all shards of their code, and some of their parity was decoded |
+//! | `new_form_is_apart` | each is on a server of its own |
+//! | `new_form_is_spread` | they survive as many lost machines as the old form, unless no other server would help |
+
+use std::collections::BTreeSet;
+
+use lode_core::erasure::Shard;
+use lode_core::id::Incarnation;
+use lode_core::time::Instant;
+
+use crate::coverage::Point;
+use crate::history::NameId;
+use crate::node::Node;
+use crate::plan::kind::Kind;
+use crate::plan::{Action, Fault, Operation};
+use crate::survival::{fatal_losses, is_readable};
+use crate::world::World;
+use crate::world::forms::{Place, listed};
+
+impl World<'_> {
+    /// `began` is the beginning of the repair, and `by` its server.
+    pub(super) fn watch_conversion(&mut self, retired: Place, keep: &[Place], by: Incarnation, began: Instant) {
+        let code_of = |(_, name): &Place| name.shard().map(Shard::code);
+        let Some(code) = keep.iter().find_map(code_of).filter(|code| Some(*code) != code_of(&retired)) else { return };
+        let mut old = self.places_that(retired.1.whole(), |file| {
+            let durable = self.history.holdings.get(file.holding).and_then(|held| held.durable);
+            !file.rotten && !file.is_doubtful && durable.is_some_and(|since| since < began)
+        });
+        let held = self.kept_blob(retired.1.whole());
+        let noted = held.map(|held| self.places_of(held.record.blob, &held.holders)).unwrap_or_default();
+        old.retain(|place| code_of(place) == code_of(&retired) && (noted.contains(place) || *place == retired));
+        // At a shared address, the other process may have denied it.
+        let is_worth_keeping = old.contains(&retired) && !self.history.shared_addresses.contains(&retired.0);
+        if !is_worth_keeping || !is_readable(old.iter().map(|(_, name)| *name)) {
+            return;
+        }
+        self.hit(Point::CheckedConversion);
+        let (servers, shards): (BTreeSet<Node>, BTreeSet<NameId>) = keep.iter().copied().unzip();
+        let is_decoded = |place: &Place| self.catalog.as_ref().is_some_and(|catalog| catalog.decoded.contains(place));
+        let (checker, flaw) = if shards.len() < code.total() {
+            ("new_form_is_complete", "shards are missing".to_owned())
+        } else if !keep.iter().any(is_decoded) {
+            ("new_form_is_complete", "no parity was decoded".to_owned())
+        } else if servers.len() < code.total() {
+            ("new_form_is_apart", "a server has several".to_owned())
+        } else if let Some(better) = self.better_server(&old, keep, by, began) {
+            ("new_form_is_spread", format!("fewer machines may fail now, although {better} could have one"))
+        } else {
+            return;
+        };
+        let text = format!("{} on {} is given up for {}, but {flaw}", retired.1.whole(), listed(&old), listed(keep));
+        self.violated(checker, Node::Catalog, text);
+    }
+
+    /// If the new form survives fewer lost machines than the old one: a server to which a shard could move to change that.
+    fn better_server(&self, old: &[Place], new: &[Place], by: Incarnation, began: Instant) -> Option<Node> {
+        let fatal_machines = |places: &[Place]| {
+            let on_machines = places.iter().map(|(node, name)| Some((self.hardware_of(*node)?.machine, *name)));
+            on_machines.collect::<Option<Vec<_>>>().map(|files| fatal_losses(&files))
+        };
+        let known: Vec<Node> = self.surely_known(by, began).collect();
+        let old: Vec<Place> = old.iter().copied().filter(|(node, _)| known.contains(node)).collect();
+        let now = fatal_machines(new);
+        let helps = |to: Node, from: &Place| {
+            let moved: Vec<_> = new.iter().map(|place| if place == from { (to, from.1) } else { *place }).collect();
+            fatal_machines(&moved) > now
+        };
+        let is_weaker = now < fatal_machines(&old);
+        let mut free = known.into_iter().filter(|to| is_weaker && new.iter().all(|(node, _)| node != to));
+        free.find(|to| new.iter().any(|from| helps(*to, from)))
+    }
+
+    /// The data servers that this API server has known since that time, and has no reason to give up. They may be full.
+    fn surely_known(&self, by: Incarnation, since: Instant) -> impl Iterator<Item = Node> {
+        let is_it =
+            move |api| self.api(api).and_then(|api| api.machine.as_ref()).is_some_and(|api| api.incarnation() == by);
+        let beliefs = self
+            .history
+            .beliefs
+            .iter()
+            .filter(move |belief| belief.from < since && belief.until.is_none() && is_it(belief.api));
+        beliefs.map(|belief| belief.member).filter(|node| {
+            let harms = |fault: &Fault| {
+                let (one, other) = fault.kind.subject().ends();
+                [one, other].contains(node) && !matches!(fault.kind.kind(), Kind::DiskFull | Kind::ShortWrite)
+            };
+            let drains = |operation: &Operation| (operation.server, operation.action) == (*node, Action::Drain);
+            !self.plan.faults.iter().any(harms) && !self.plan.operations.iter().any(drains)
+        })
+    }
+}

@@ -1,0 +1,110 @@
+//! The rules for each step that makes or removes shards.
+//!
+//! | checker | the rule |
+//! |---|---|
+//! | `commit_is_durable` | a coded version is committed with durable shards that survive the loss of one more disk |
+//! | `stays_decodable` | no removal makes a version unreadable |
+//! | `never_weaker` | no removal leaves a version surviving fewer lost disks than the weaker of its old and its wanted form |
+//! | `recodes_fit` | the sources are one copy or `k` different shards; the targets are of one form, and on different servers |
+//! | `whole_ids` | the catalog never sees the id of a shard |
+//!
+//! A server cannot know what faults destroy after its repair began, so such copies and shards count as if they were there.
+
+use std::collections::BTreeSet;
+
+use lode_core::catalog::{CatalogRequest, HeldBlob};
+use lode_core::erasure::{Code, Holder, Redundancy, Shard};
+use lode_core::time::Instant;
+
+use crate::coverage::Point;
+use crate::history::{Holding, HoldingEnd, NameId};
+use crate::node::Node;
+use crate::survival::fatal_losses;
+use crate::world::World;
+use crate::world::disk::Blob;
+use crate::world::forms::{Place, listed};
+
+impl World<'_> {
+    pub(super) fn watch_coded_commit(&mut self, node: Node, code: Code, durable: &[Place]) {
+        self.hit(if durable.len() < code.total() { Point::ShardsCommittedShort } else { Point::ShardsCommitted });
+        if fatal_losses(durable) < 2 {
+            self.violated("commit_is_durable", node, format!("a blob is committed with only {}", listed(durable)));
+        }
+    }
+
+    pub(super) fn watch_recode(&mut self, node: Node, from: &[Holder], to: &[Holder]) {
+        let code = |holder: &Holder| holder.shard.map(Shard::code);
+        let is_one_form = |holders: &[Holder]| holders.iter().map(code).collect::<BTreeSet<_>>().len() <= 1;
+        let needed = from.first().and_then(code).map_or(1, Code::data);
+        let shards: BTreeSet<_> = from.iter().map(|holder| holder.shard).collect();
+        let servers: BTreeSet<_> = to.iter().map(|holder| &holder.server).collect();
+        if !is_one_form(from)
+            || !is_one_form(to)
+            || (from.len(), shards.len(), servers.len()) != (needed, needed, to.len())
+        {
+            self.violated("recodes_fit", node, format!("it recodes from {from:?} to {to:?}"));
+        }
+    }
+
+    pub(crate) fn watch_ids(&mut self, what: &CatalogRequest) {
+        use CatalogRequest::{ClaimRepair, Compare, NoteHolders, NoteRemoved, Retire, Settle};
+        let blobs = if let Settle { blobs, .. } | NoteRemoved { blobs, .. } | Compare { commits: blobs, .. } = what {
+            blobs.as_slice()
+        } else if let NoteHolders { blob, .. } | Retire { blob, .. } | ClaimRepair { blob, .. } = what {
+            std::slice::from_ref(blob)
+        } else {
+            return;
+        };
+        if blobs.iter().any(|blob| blob.split_shard().1.is_some()) {
+            self.violated("whole_ids", Node::Catalog, format!("it is asked about a shard: {what:?}"));
+        }
+    }
+
+    /// A copy or a shard was removed of a version that has had shards.
+    pub(super) fn watch_coded_removal(&mut self, node: Node, removed: &Blob, held: &HeldBlob) {
+        let (blob, name) = (held.record.blob, removed.file.name);
+        self.hit(Point::CheckedCodedRemoval);
+        if removed.rotten {
+            return;
+        }
+        let place = (self.twins.get(&node).copied().unwrap_or(node), name);
+        let retiring = self.catalog.as_ref().and_then(|catalog| catalog.retiring_since.get(&place)).copied();
+        let began = retiring.or_else(|| self.last_claimed(blob)).unwrap_or(self.now);
+        let left = self.places_known_at(name.whole(), began);
+        let before = [left.as_slice(), &[(node, name)]].concat();
+        // What an upload has left behind without a confirmation has never counted.
+        let has_counted = retiring.is_some() || self.places_of(blob, &held.holders).contains(&place);
+        let promised = if has_counted { self.weaker_form(held, &before, name, began) } else { 1 };
+        let fatal = fatal_losses(&left);
+        if fatal < promised && fatal < fatal_losses(&before) {
+            let (key, version, before) = (&held.path.key, held.record.version, listed(&before));
+            let text = format!(
+                "version {version} of {key} was on {before}; without the last, {fatal} lost disks destroy it, and not {promised}"
+            );
+            self.violated(if fatal == 0 { "stays_decodable" } else { "never_weaker" }, node, text);
+        }
+    }
+
+    /// The copies and shards that a repair may count on which began at this time.
+    fn places_known_at(&self, blob: NameId, began: Instant) -> Vec<Place> {
+        let mut places = self.places_that(blob, |file| {
+            file.content_is_durable(self.now) && file.rot_found_at.is_none_or(|at| at >= began)
+        });
+        let is_lost_since = |held: &&Holding| {
+            held.ended_by == Some(HoldingEnd::DiskBlanked) && held.until >= Some(began) && held.name.whole() == blob
+        };
+        places.extend(self.history.holdings.iter().filter(is_lost_since).map(|held| (held.node, held.name)));
+        places
+    }
+
+    /// The [`fatal_losses`] of the weaker form: that of what was removed, or one that was wanted since the repair began.
+    fn weaker_form(&self, held: &HeldBlob, places: &[Place], removed: NameId, began: Instant) -> usize {
+        let of_code = |name: NameId| name.shard().map(|shard| shard.code().parity() + 1);
+        // Without a setting, any form that the blob has may stay.
+        let unset = places.iter().map(|(_, name)| of_code(*name).unwrap_or(self.api_config.copies.most())).min();
+        let wanted = self
+            .settings_since(began)
+            .filter_map(|settings| self.form_by(settings, held).map(Redundancy::copies).or(unset));
+        wanted.chain(of_code(removed)).min().unwrap_or(1)
+    }
+}
