@@ -82,7 +82,7 @@ fn take_stripe(code: Code, rest: &mut Bytes) -> Vec<Bytes> {
 
 fn with_parity(code: Code, mut cells: Vec<Bytes>) -> Vec<Bytes> {
     let parity = Encoder::new(code).encode(&cells.iter().map(|cell| &cell[..]).collect::<Vec<_>>());
-    cells.extend(parity.into_iter().map(Bytes::from));
+    cells.extend(parity);
     cells
 }
 
