@@ -60,7 +60,7 @@ def compare(cluster: Cluster, exchanges: list[dict[str, Any]], way: str) -> list
     for exchange in exchanges:
         request = Request(**exchange["request"])
         answer = cluster.send(request).answer()
-        if way not in ("opened", "moved") and request.target == "/keys":
+        if way not in ("opened", "moved", "killed") and request.target == "/keys":
             # A key that a recovery brings back counts as created at that moment.
             answer |= {name: value for name, value in exchange.get(way, exchange["answer"]).items() if name.endswith("/created")}
         if differences(request, exchange["answer"], answer):

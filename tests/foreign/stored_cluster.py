@@ -9,10 +9,11 @@ import http.client
 import json
 import os
 import re
+import sqlite3
 import subprocess
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from xml.etree import ElementTree
@@ -134,13 +135,24 @@ class Cluster:
     def lode(self, *arguments: str | Path) -> str:
         return self.run(self.program, *arguments)
 
-    @contextmanager
-    def running(self, catalog: str | None = None) -> Iterator[None]:
+    def start(self, catalog: str | None = None) -> subprocess.Popen[bytes]:
         command = ["setpriv", "--pdeathsig", "KILL", self.program, "dev", "--api", "1", "--data", "3"]
         command += [] if catalog == "none" else ["--copies", "2"]
         command += ["--root", str(self.folder), "--port-base", str(self.port_base), "--catalog", catalog or self.catalog]
         command += ["--encryption-key", str(self.folder / "encryption.key")]
-        with subprocess.Popen(command, env=self.environment(), stdout=subprocess.DEVNULL) as process:
+        return subprocess.Popen(command, env=self.environment(), stdout=subprocess.DEVNULL)
+
+    def kill_in_migration(self, is_stuck: Callable[[], bool]) -> None:
+        with self.start() as process:
+            try:
+                until("the migration is half done", lambda: process.poll() is not None or is_stuck())
+                assert process.poll() is None, "the cluster has ended while starting"
+            finally:
+                process.kill()
+
+    @contextmanager
+    def running(self, catalog: str | None = None) -> Iterator[None]:
+        with self.start(catalog) as process:
 
             def is_up() -> bool:
                 assert process.poll() is None, "the cluster has ended while starting"
@@ -180,8 +192,8 @@ class Cluster:
         assert reply.status == status, f"{request}: {reply.status} and not {status}: {reply.body[:500]!r}"
         return reply
 
-    def psql(self, *arguments: str | Path) -> None:
-        self.run("psql", "--no-psqlrc", "--quiet", "--set", "ON_ERROR_STOP=1", "--dbname", self.catalog, *arguments)
+    def psql(self, *arguments: str | Path) -> str:
+        return self.run("psql", "--no-psqlrc", "--quiet", "--tuples-only", "--set", "ON_ERROR_STOP=1", "--dbname", self.catalog, *arguments)
 
     def lose_catalog(self) -> None:
         if self.postgres:
@@ -250,4 +262,45 @@ def moved(cluster: Cluster) -> Iterator[None]:
         yield
 
 
-WAYS = {way.__name__: way for way in (opened, restored, rebuilt, imported, moved)}
+# Schema 7 deletes this row. The trigger then writes more than the cache holds, so that the journal gets half a migration.
+STALL_SQLITE = """
+    CREATE TABLE ballast (bytes);
+    CREATE VIEW endless AS WITH RECURSIVE ones AS (SELECT 1 UNION ALL SELECT 1 FROM ones) SELECT count(*) FROM ones;
+    INSERT INTO uploads_to_clear VALUES ('stall');
+    CREATE TRIGGER stall AFTER DELETE ON uploads_to_clear WHEN OLD.upload = 'stall'
+    BEGIN INSERT INTO ballast VALUES (zeroblob(64 << 20)); SELECT * FROM endless; END"""
+
+STALL_POSTGRES = """
+    CREATE TABLE public.killed ();
+    CREATE FUNCTION public.stall() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        WHILE NOT EXISTS (SELECT FROM public.killed) LOOP PERFORM pg_sleep(0.05); END LOOP;
+        RETURN NULL;
+    END $$;
+    CREATE TRIGGER stall AFTER INSERT ON lode.schema_version FOR EACH ROW WHEN (NEW.version = 7) EXECUTE FUNCTION public.stall()"""
+
+
+@contextmanager
+def killed(cluster: Cluster) -> Iterator[None]:
+    """With the catalog as a server leaves it that is killed while it migrates. A trigger holds the migration up until then."""
+    if cluster.postgres:
+        cluster.lose_catalog()
+        cluster.psql("--file", cluster.folder / "catalog.sql", "--command", STALL_POSTGRES)
+        sleepers = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'"
+        cluster.kill_in_migration(lambda: int(cluster.psql("--command", sleepers)) > 0)
+        cluster.psql("--command", "INSERT INTO public.killed DEFAULT VALUES")
+        schema = int(cluster.psql("--command", "SELECT max(version) FROM lode.schema_version"))
+    else:
+        file, journal = cluster.folder / "catalog.db", cluster.folder / "catalog.db-wal"
+        with closing(sqlite3.connect(file)) as catalog:
+            catalog.executescript(STALL_SQLITE)
+        cluster.kill_in_migration(lambda: journal.exists() and journal.stat().st_size > 16 * MIB)
+        with closing(sqlite3.connect(file)) as catalog:
+            catalog.executescript("DROP TRIGGER stall; DROP VIEW endless; DROP TABLE ballast")
+            [schema] = catalog.execute("PRAGMA user_version").fetchone()
+    assert schema == 5, f"half a migration has left schema {schema}"
+    with cluster.running():
+        cluster.wait_until_ready()
+        yield
+
+
+WAYS = {way.__name__: way for way in (opened, restored, rebuilt, imported, moved, killed)}

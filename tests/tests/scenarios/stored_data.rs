@@ -3,6 +3,7 @@
 //! `server-1.tar.gz` has the two folders of a `lode server` with format 1, which was killed, too.
 
 mod features;
+mod killed_migration;
 
 use std::path::Path;
 use std::process::Command;

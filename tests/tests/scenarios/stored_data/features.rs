@@ -18,11 +18,11 @@ const SQLITE_PORT_BASE: u16 = 23_200;
 const POSTGRES_PORT_BASE: u16 = 23_500;
 
 /// `way` is one of those in `tests/foreign/stored_cluster.py`.
-fn with_sqlite(way: &str) {
+pub(super) fn with_sqlite(way: &str) {
     check("sqlite", SQLITE_PORT_BASE, [way, "write"], None);
 }
 
-fn with_postgres(way: &str) {
+pub(super) fn with_postgres(way: &str) {
     check("postgres", POSTGRES_PORT_BASE, [way, "write"], Some(Postgres::shared().database()));
 }
 

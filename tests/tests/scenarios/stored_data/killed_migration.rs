@@ -1,0 +1,13 @@
+//! A server is killed in the middle of migrating the catalog of a fixture. After the next start, all is there.
+
+use super::features::{with_postgres, with_sqlite};
+
+#[test]
+fn sqlite_loses_nothing() {
+    with_sqlite("killed");
+}
+
+#[test]
+fn postgres_loses_nothing() {
+    with_postgres("killed");
+}
