@@ -18,6 +18,7 @@
 
 mod buckets;
 mod finding;
+mod holders;
 mod key;
 mod mend;
 mod sharing;
@@ -158,7 +159,7 @@ pub enum Event<'a> {
     Renumbered { path: &'a ObjectPath, from: Version, to: Version },
     /// The tags, the ACL or the lock of a version were changed.
     Changed { path: &'a ObjectPath, from: &'a VersionRecord, to: &'a VersionRecord },
-    /// No data server has this version, and nothing says that it was removed. It stays in the catalog.
+    /// This version has no copy and too few shards, and nothing says that it was removed. The catalog keeps or gets it.
     WithoutCopy { path: &'a ObjectPath, version: Version },
     /// This blob is no version.
     LeftOut(BlobId),
@@ -227,7 +228,8 @@ impl<'a> Recovery<'a> {
                 && outside.fetch(query::blobs(None, None, 1)).await?.is_empty()))
     }
 
-    /// Reads the catalog. No client may write to it until the recovery ends.
+    /// Reads the catalog. No client may write to it until the recovery ends, unless that only [adds
+    /// holders](Self::add_holders).
     ///
     /// # Errors
     /// If the catalog or the driver fails.
@@ -274,11 +276,12 @@ impl<'a> Recovery<'a> {
         Ok(())
     }
 
-    /// Notes a copy that a data server holds.
+    /// Notes a copy or a shard that a data server holds.
     ///
     /// # Errors
     /// If the driver fails.
     pub fn add(&mut self, copy: FoundCopy) -> Result<(), RecoveryError> {
+        let Some(copy) = copy.into_whole() else { return Ok(()) };
         let run = copy.blob.uploader();
         if !self.is_lost && !self.options.is_of_one_server && !self.options.runs.contains(&run) {
             return Ok(());

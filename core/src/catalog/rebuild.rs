@@ -8,8 +8,9 @@
 //! | a blob without a note that is                              | becomes                                             |
 //! |------------------------------------------------------------|-----------------------------------------------------|
 //! | too old to be believed                                     | nothing: it was not committed, or was to be removed |
+//! | coded, and has too few shards to be read                   | nothing: its upload has failed                      |
 //! | followed by a version of its key, more than [`LATE`] later | the old version that is missing there, if one is    |
-//! | neither of the two                                         | the latest version of its key                       |
+//! | none of these                                              | the latest version of its key                       |
 //!
 //! A bucket may have been deleted and created again while some data server was down. Objects that were written to an
 //! earlier bucket of the same name are left out. Objects record when their bucket was created. Tombstones do not, nor
@@ -28,11 +29,13 @@
 
 mod locked;
 mod runs;
+mod shards;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+pub(crate) use self::shards::is_readable;
 use super::settings_copy::{self, FoundSettings, Series};
 use super::versioning::{Versioning, versioned_bucket};
 use super::{
@@ -53,7 +56,7 @@ pub const LATE: Duration = Duration::from_secs(30);
 /// is ignored. Higher numbers remain for blobs without a note.
 const MOST_WRITES: u64 = 1 << 62;
 
-/// A copy of a blob on a data server.
+/// A copy of a blob on a data server, or one of its shards.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundCopy {
     pub on: ServerAddress,
@@ -109,9 +112,11 @@ struct Numbered {
 }
 
 impl Rebuild {
-    /// Adds a copy that was found.
+    /// Adds a copy or a shard that was found.
     pub fn add(&mut self, copy: FoundCopy) {
-        let FoundCopy { on, blob, size_bytes, checksum, description, label, stored } = copy;
+        let Some(FoundCopy { on, blob, size_bytes, checksum, description, label, stored }) = copy.into_whole() else {
+            return;
+        };
         let label = label.filter(|label| label.version.number() <= MOST_WRITES);
         let noted_at = label.map_or(stored, |label| label.written);
         self.newest = self.newest.max(Some(noted_at));
@@ -219,7 +224,8 @@ impl Rebuild {
         for (blob, found) in self.blobs {
             let newest = ends.get(&blob.uploader()).copied().unwrap_or(newest);
             let may_be_there = found.is_of_newest(&created) || locked.contains(&blob);
-            if may_be_there && (found.label.is_some() || found.stored + believed_for >= newest) {
+            let may_be_committed = found.stored + believed_for >= newest && found.contents.values().any(is_readable);
+            if may_be_there && (found.label.is_some() || may_be_committed) {
                 keys.entry(found.description.path.clone()).or_default().push((blob, found));
             } else {
                 rebuilt.left_out.push(blob);
@@ -350,7 +356,7 @@ impl FoundBlob {
     }
 
     fn into_version(self, blob: BlobId, version: Version, path: &ObjectPath) -> HeldBlob {
-        let most_held = self.contents.into_iter().max_by_key(|(_, holders)| holders.len());
+        let most_held = self.contents.into_iter().max_by_key(|(_, holders)| (is_readable(holders), holders.len()));
         let Some(((size_bytes, checksum), holders)) = most_held else {
             unreachable!("a blob is known from a copy that was found")
         };

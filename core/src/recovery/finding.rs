@@ -9,12 +9,13 @@ use serde_json::{Value, json};
 
 use crate::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject, VersionField, record_of, record_to_json};
-use crate::catalog::rebuild::FoundCopy;
+use crate::catalog::rebuild::{FoundCopy, is_readable};
 use crate::catalog::share::SHARES;
 use crate::catalog::{
     BlobId, Described, HeldBlob, Lock, LockChange, ObjectPath, Properties, State, VersionLabel, VersionRecord, lock,
     tagging,
 };
+use crate::erasure::Holder;
 use crate::inventory::{FullEntry, FullPage};
 use crate::s3::kept::{ACL, ACL_IS_LOGGED, TAGGING};
 use crate::time::WallTime;
@@ -22,16 +23,20 @@ use crate::time::WallTime;
 /// Separates the lines about one blob. No line contains it.
 pub(super) const SEPARATOR: &str = "\u{1e}";
 
+/// The revisions that one transaction gives differ by less than this.
+const ONE_TRANSACTION_MILLIS: u64 = 1000;
+
 /// One statement about a blob.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Clue {
+    /// A copy, or a shard that is [described as the whole](FoundCopy::into_whole).
     Copy(FoundCopy),
     /// The catalog has it as this version.
     Held(HeldBlob),
     /// It was shared, and is this part.
     Part(HeldBlob),
-    /// It is the manifest that took the place of a shared blob in this version.
-    Manifest(VersionLabel),
+    /// It is the manifest that took the place of a shared blob in this version, at this revision.
+    Manifest(VersionLabel, u64),
     /// An entry about its version, or about a field of that.
     Logged(Entry),
     /// Its version was removed.
@@ -58,11 +63,14 @@ impl Clue {
             Self::Held(HeldBlob { path, record, holders, retired })
             | Self::Part(HeldBlob { path, record, holders, retired }) => {
                 let kind = if matches!(self, Self::Held(_)) { "held" } else { "part" };
-                let holders: Vec<&str> = holders.iter().chain(retired).map(ServerAddress::as_str).collect();
-                format!("{kind} {}", json!([path.to_string(), record_to_json(record), holders]))
+                let [holders, retired] =
+                    [holders, retired].map(|all| Vec::from_iter(all.iter().map(ServerAddress::as_str)));
+                format!("{kind} {}", json!([path.to_string(), record_to_json(record), holders, retired]))
             }
             Self::Logged(entry) => format!("logged {entry}"),
-            Self::Manifest(VersionLabel { version, written }) => format!("manifest {version} {}", written.as_millis()),
+            Self::Manifest(VersionLabel { version, written }, revision) => {
+                format!("manifest {revision} {version} {}", written.as_millis())
+            }
             Self::Gone => "gone ".into(),
             Self::Note(properties) => format!("note {properties}"),
         }
@@ -75,22 +83,24 @@ impl Clue {
                 let (on, page) = rest.split_once(' ')?;
                 let FullEntry { blob, size_bytes, checksum, stored, label, description } =
                     FullPage::from_text(page.as_bytes()).ok()?.blobs.pop()?;
-                Self::Copy(FoundCopy { on: on.parse().ok()?, blob, size_bytes, checksum, description, label, stored })
+                let on = Holder::parse_entry(on).ok()?;
+                Self::Copy(FoundCopy { on, blob, size_bytes, checksum, description, label, stored })
             }
             "held" | "part" => {
-                let (path, record, holders): (String, Value, Vec<String>) = serde_json::from_str(rest).ok()?;
-                let holders = holders.iter().map(|holder| holder.parse().ok()).collect::<Option<_>>()?;
-                let held =
-                    HeldBlob { path: path_of(&path)?, record: record_of(&record)?, holders, retired: Vec::new() };
+                let (path, record, holders, retired): (String, Value, Vec<String>, Vec<String>) =
+                    serde_json::from_str(rest).ok()?;
+                let entries =
+                    |texts: &[String]| texts.iter().map(|text| Holder::parse_entry(text).ok()).collect::<Option<_>>();
+                let (holders, retired) = (entries(&holders)?, entries(&retired)?);
+                let held = HeldBlob { path: path_of(&path)?, record: record_of(&record)?, holders, retired };
                 if kind == "held" { Self::Held(held) } else { Self::Part(held) }
             }
             "logged" => Self::Logged(rest.parse().ok()?),
             "manifest" => {
-                let (version, written) = rest.split_once(' ')?;
-                Self::Manifest(VersionLabel {
-                    version: version.parse().ok()?,
-                    written: WallTime::from_millis(written.parse().ok()?),
-                })
+                let (revision, label) = rest.split_once(' ')?;
+                let (version, written) = label.split_once(' ')?;
+                let (version, written) = (version.parse().ok()?, WallTime::from_millis(written.parse().ok()?));
+                Self::Manifest(VersionLabel { version, written }, revision.parse().ok()?)
             }
             "gone" => Self::Gone,
             "note" => Self::Note(rest.parse().ok()?),
@@ -119,6 +129,8 @@ pub(super) struct Finding {
     pub(super) is_gone: bool,
     part: Option<HeldBlob>,
     manifest_of: Option<VersionLabel>,
+    /// The revision of the sharing whose manifest this is.
+    shared: Option<u64>,
     /// Oldest first.
     notes: Vec<Properties>,
 }
@@ -132,15 +144,17 @@ impl Finding {
                 Clue::Copy(copy) => finding.copies.push(copy),
                 Clue::Held(held) => finding.held = Some(held),
                 Clue::Part(part) => finding.part = Some(part),
-                Clue::Manifest(label) => finding.manifest_of = Some(label),
+                Clue::Manifest(label, revision) => {
+                    (finding.manifest_of, finding.shared) = (Some(label), Some(revision))
+                }
                 Clue::Gone => finding.is_gone = true,
                 Clue::Note(note) => finding.notes.push(note),
                 Clue::Logged(entry) => finding.add_entry(entry)?,
             }
         }
-        // These entries are about the version that the blob has left.
+        // These are about the version that the blob has left.
         if finding.part.is_some() {
-            (finding.logged, finding.revisions, finding.fields) = Default::default();
+            (finding.logged, finding.revisions, finding.fields, finding.notes) = Default::default();
         }
         Some(finding)
     }
@@ -161,7 +175,9 @@ impl Finding {
             let (wanted, now) =
                 (LockChange::Retention(Lock::of(new).retention), WallTime::from_millis(change.revision));
             if earlier.is_none_or(|earlier| Lock::of(earlier).allows(wanted, record.written, now, true)) {
-                self.fields.retain(|_, _| field.is_some());
+                // A sharing logs the whole version and changes no field. Its catalog may have lacked such changes.
+                let is_of_sharing = self.shared.is_some_and(|at| at.abs_diff(change.revision) < ONE_TRANSACTION_MILLIS);
+                self.fields.retain(|_, _| field.is_some() || is_of_sharing);
                 self.fields.insert(field, new.clone());
                 self.fields.entry(None).or_insert_with(|| new.clone());
             }
@@ -175,6 +191,11 @@ impl Finding {
     pub(super) fn is_unused_manifest(&self) -> bool {
         let shares = |copy: &FoundCopy| copy.description.properties().get(SHARES).is_some();
         self.held.is_none() && self.manifest_of.is_none() && self.copies.iter().any(shares)
+    }
+
+    /// Whether a copy or enough shards were found.
+    pub(super) fn is_readable(&self) -> bool {
+        is_readable(self.copies.iter().map(|copy| &copy.on))
     }
 
     /// `None` if neither the catalog nor a data server has it.

@@ -5,7 +5,7 @@
 //! | was removed, by the log or by the catalog; or whose bucket was deleted | is removed     | is left out          |
 //! | has no copy, and was displaced by a later version                      | is removed     | -                    |
 //! | has no copy otherwise                                                  | stays          | -                    |
-//! | has no version number, and is too old                                  | -              | is left out          |
+//! | has no version number, and is too old or has too few shards            | -              | is left out          |
 //! | is beyond what the bucket keeps                                        | is removed     | is left out          |
 //! | is none of these                                                       | is updated     | is restored          |
 
@@ -25,6 +25,7 @@ use crate::catalog::{
     BlobId, Described, HeldBlob, Lock, ObjectPath, Retention, State, Version, VersionRecord, lock, settings_copy,
     tombstones, uploads,
 };
+use crate::erasure::Holder;
 use crate::time::WallTime;
 
 /// Longer than any store is old.
@@ -160,7 +161,9 @@ impl Survey<'_> {
             let (finding, from) = (living[&held.record.blob], held.record.clone());
             if finding.held.is_some() {
                 let is_displaced = Some(at) < last_restored || !retention.keeps(versions.len() - 1 - at);
-                let is_lost = finding.copies.is_empty() && held.holders.iter().all(|on| self.options.read.contains(on));
+                let mut listed = held.holders.iter().chain(&held.retired);
+                let are_all_read = listed.all(|entry| self.options.read.contains(&Holder::of(entry).server));
+                let is_lost = finding.copies.is_empty() && are_all_read;
                 let is_left =
                     !finding.copies.is_empty() && is_surplus(&from.blob) && bucket.certainty != Certainty::Unknown;
                 // Without a log, the bucket may keep more old versions by now than the catalog knows.
@@ -168,7 +171,7 @@ impl Survey<'_> {
                     plan.removed.push((from.version, false));
                     continue;
                 }
-                if is_lost && !tombstones::may_expire(&held) {
+                if are_all_read && !finding.is_readable() && !tombstones::may_expire(&held) {
                     plan.without_copy.push(number);
                 }
                 plan.renumbered.extend((from.version != number).then_some((from.version, number)));
@@ -180,6 +183,7 @@ impl Survey<'_> {
             }
             (plan.versions, highest) = (plan.versions + 1, highest.max(Some(number)));
             if finding.held.is_none() {
+                plan.without_copy.extend((!finding.is_readable()).then_some(number));
                 plan.restored.push((held, finding.label().is_none_or(|label| label.version != number)));
             } else if held.record.state != from.state {
                 plan.changed.push((VersionRecord { version: number, ..from }, held.record));

@@ -63,6 +63,7 @@ impl Survey<'_> {
         // Otherwise it would remove nothing from buckets with locks.
         outside.write(CatalogRequest::HoldPieces { hold: false }).await?;
         outside.share_again().await?;
+        self.correct_holders().await?;
         let planned = buckets.clone();
         self.compare(&mut buckets, choices, async |plans| each(plans, |plan| outside.remove(plan)).await).await?;
 
@@ -105,7 +106,7 @@ impl Survey<'_> {
     }
 
     /// Keeps the catalog as it is, and gives it this id, which no catalog has had. What it lacks is given up: the blobs are
-    /// removed, and its own state replaces the later entries of the log.
+    /// removed, and its own state replaces the later entries of the log. It does learn where its blobs are now.
     ///
     /// # Errors
     /// If the catalog or the driver fails.
@@ -123,6 +124,7 @@ impl Survey<'_> {
                 .adopt(logged.filter(|change| !matches!(change.subject, Subject::Removal { .. })).collect(), 1)
                 .await?;
         }
+        self.correct_holders().await?;
         outside.adopt_states("upload", 1).await?;
         outside.adopt_states("sharing", 1).await?;
         outside.ask_for_checkpoint().await?;

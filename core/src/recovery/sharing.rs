@@ -5,19 +5,27 @@
 //! | not at all               | it is restored as the part, and the manifest as the version           |
 //! | as the version           | it is shared again before anything else; the plans count that as done |
 //! | as the part              | nothing                                                               |
+//!
+//! Changes of tags, ACLs and locks belong to the version, whichever of the two blobs it had when they were logged.
 
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::finding::Clue;
-use super::{Outside, PAGE, RecoveryError, Survey, garbled};
+use super::{Outside, RecoveryError, Survey, garbled};
 use crate::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject};
+use crate::catalog::pieces::Pieces;
 use crate::catalog::{
     BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, HeldBlob, State, Stored, VersionLabel, VersionRecord, query,
     share,
 };
 use crate::conditions::Conditions;
+use crate::erasure::Holder;
+
+/// How many clues about one blob are read at a time. Most blobs have fewer.
+const CLUES: usize = 32;
 
 impl Survey<'_> {
     /// Tells the findings about both blobs of each sharing what they are now.
@@ -41,32 +49,55 @@ impl Outside<'_> {
         let part = HeldBlob { path: part_path, record: record.clone(), holders: Vec::new(), retired: Vec::new() };
         self.file(record.blob, "part", &Clue::Part(part.clone()))?;
         let label = VersionLabel { version: record.version, written: record.written };
-        self.file(*manifest, "manifest", &Clue::Manifest(label))?;
+        // By its name, this clue is read before the logged entries.
+        self.file(*manifest, "is manifest", &Clue::Manifest(label, change.revision))?;
+        self.hand_over_entries(record.blob, *manifest, pieces)?;
 
         let held = self.fetch(query::blobs(None, record.blob.before(), 1)).await?.pop();
         let Some(held) = held.filter(|held| held.record.blob == record.blob && held.path == *path) else {
             return Ok(());
         };
-        let State::Object(old) = held.record.state else { return Ok(()) };
-        let refused = |_| RecoveryError::Refused { path: path.clone(), version: held.record.version };
-        let properties = old.metadata.properties().clone().with_pieces(pieces).map_err(refused)?;
-        let state = State::Object(Stored { metadata: old.metadata.with_properties(properties), ..old });
+        let refused = || RecoveryError::Refused { path: path.clone(), version: held.record.version };
         let source = Clue::Held(HeldBlob {
             path: held.path,
-            record: VersionRecord { blob: *manifest, state, ..held.record },
+            record: with_manifest(&held.record, *manifest, pieces).ok_or_else(refused)?,
             holders: self.holders_of(*manifest)?,
             retired: Vec::new(),
         });
         self.keep(&format!("unshared {manifest}"), &source.to_line())?;
         self.file(*manifest, "held", &source)?;
-        self.file(record.blob, "held", &Clue::Held(HeldBlob { holders: held.holders, ..part }))
+        self.file(record.blob, "held", &Clue::Held(HeldBlob { holders: held.holders, retired: held.retired, ..part }))
     }
 
-    /// The data servers on which copies of this blob were found.
+    /// Gives the manifest the entries that were logged while its version had the shared blob.
+    fn hand_over_entries(self, shared: BlobId, manifest: BlobId, pieces: &Pieces) -> Result<(), RecoveryError> {
+        for (name, line) in self.clues(shared, "logged")? {
+            let Some(Clue::Logged(Entry { change, fact: Fact::Version(record) })) = Clue::of_line(&line) else {
+                return Err(garbled());
+            };
+            if let Some(fact) = with_manifest(&record, manifest, pieces).map(Fact::Version) {
+                self.file(manifest, &format!("logged {name}"), &Clue::Logged(Entry { change, fact }))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The entries of the copies and shards of this blob that were found.
     fn holders_of(self, blob: BlobId) -> Result<Vec<ServerAddress>, RecoveryError> {
-        let prefix = format!("blob {blob}\0copy ");
-        let lines = self.0.kept(&prefix, PAGE).map_err(RecoveryError::Sorting)?;
-        Ok(lines.iter().map_while(|(name, _)| name.strip_prefix(&prefix)?.parse().ok()).collect())
+        self.clues(blob, "copy")?.iter().map(|(entry, _)| Holder::parse_entry(entry).map_err(|_| garbled())).collect()
+    }
+
+    /// The lines about a blob whose names begin with this word, each with the rest of its name.
+    fn clues(self, blob: BlobId, word: &str) -> Result<Vec<(String, String)>, RecoveryError> {
+        let (prefix, mut clues) = (format!("blob {blob}\0{word} "), Vec::<(String, String)>::new());
+        loop {
+            let (before, last) = (clues.len(), clues.last().map_or("", |(name, _)| name));
+            let page = self.0.kept(&format!("{prefix}{last}"), CLUES).map_err(RecoveryError::Sorting)?;
+            clues.extend(page.into_iter().map_while(|(name, line)| Some((name.strip_prefix(&prefix)?.into(), line))));
+            if clues.len() < before + CLUES {
+                return Ok(clues);
+            }
+        }
     }
 
     /// Shares the blobs that the catalog still has as versions.
@@ -93,4 +124,12 @@ impl Outside<'_> {
         }
         if matches!(answer, CatalogAnswer::Written(_)) { Ok(()) } else { Err(RecoveryError::Refused { path, version }) }
     }
+}
+
+/// A version after its blob was shared. `None` for a tombstone, or if its properties have no room.
+fn with_manifest(record: &VersionRecord, manifest: BlobId, pieces: &Pieces) -> Option<VersionRecord> {
+    let State::Object(old) = record.state.clone() else { return None };
+    let properties = old.metadata.properties().clone().with_pieces(pieces).ok()?;
+    let state = State::Object(Stored { metadata: old.metadata.with_properties(properties), ..old });
+    Some(VersionRecord { blob: manifest, state, ..*record })
 }

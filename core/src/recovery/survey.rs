@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 
 use super::buckets::Evidence;
 use super::finding::{Clue, Finding, SEPARATOR};
+use super::holders::Moved;
 use super::{Event, Groups, Options, Outside, PAGE, Pass, Recovery, RecoveryError, SettingsSource, garbled};
 use crate::catalog::changes::{
     Batch, BucketField, Change, Entry, Fact, MIGRATED, Subject, VersionField, entries_of, is_log,
@@ -283,7 +284,11 @@ impl Survey<'_> {
                     Evidence::add_marker(&mut self.evidence, path, &finding);
                 }
             }
-            self.outside.keep(&format!("key {path}\0blob {blob}"), &lines.join(SEPARATOR))?;
+            let line = lines.join(SEPARATOR);
+            if Moved::of(&finding, &self.options.read).is_some() {
+                self.outside.keep(&format!("moved {blob}"), &line)?;
+            }
+            self.outside.keep(&format!("key {path}\0blob {blob}"), &line)?;
         }
         Ok(())
     }

@@ -1,5 +1,8 @@
 //! What operators do around a recovery. The simulator checks recoveries of whole runs.
 
+mod shards;
+mod sharing;
+
 use alloc::string::ToString as _;
 use alloc::vec;
 use core::ops::Bound;
@@ -13,8 +16,8 @@ use crate::catalog::changes::{Batch, Subject};
 use crate::catalog::model::Catalog;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{
-    Commit, Described, Description, KeyAnswer, KeyRequest, Lock, LockChange, LockRequest, Metadata, State, Stored,
-    UploadRecord, UploadRequest, VersionLabel, Versioning,
+    Commit, Described, Description, Found, KeyAnswer, KeyRequest, Lock, LockChange, LockRequest, Metadata, State,
+    Stored, UploadRecord, UploadRequest, VersionLabel, Versioning,
 };
 use crate::checksum::Checksum;
 use crate::conditions::Conditions;
@@ -24,12 +27,15 @@ use crate::s3::call::BucketSetting;
 use crate::s3::kept::{ACL, TAGGING};
 use crate::s3::signature::SecretKey;
 
-/// A catalog with one data server. Its clock goes on by a second with each request.
+/// A catalog whose copies are on one data server. Its clock goes on by a second with each request.
 #[derive(Default)]
 struct Store {
     catalog: Mutex<(Catalog, u64)>,
     blobs: Mutex<BTreeMap<BlobId, (FoundCopy, String)>>,
     lines: Mutex<BTreeMap<String, String>>,
+    /// What the data servers hold of these blobs in the place of their copies.
+    converted: Mutex<BTreeMap<BlobId, Vec<FoundCopy>>>,
+    without_copy: Mutex<Vec<Version>>,
 }
 
 fn server() -> ServerAddress {
@@ -122,12 +128,19 @@ impl Store {
         self.catalog.lock().unwrap().0 = Catalog::new();
     }
 
-    fn survey(&self, skips_damaged_log: bool) -> Result<Survey<'_>, RecoveryError> {
+    fn begin(&self, skips_damaged_log: bool) -> Result<Recovery<'_>, RecoveryError> {
+        let read = (1..=6).map(|number| format!("10.0.0.{number}:22345").parse().unwrap()).collect();
         self.lines.lock().unwrap().clear();
-        let mut recovery =
-            at_once(Recovery::begin(self, Options { skips_damaged_log, ..Options::new([server()].into()) }))?;
-        self.blobs.lock().unwrap().values().try_for_each(|(copy, _)| recovery.add(copy.clone()))?;
-        at_once(recovery.survey(SettingsSource::Log))
+        let mut recovery = at_once(Recovery::begin(self, Options { skips_damaged_log, ..Options::new(read) }))?;
+        for (blob, (copy, _)) in &*self.blobs.lock().unwrap() {
+            let found = self.converted.lock().unwrap().get(blob).cloned().unwrap_or_else(|| vec![copy.clone()]);
+            found.into_iter().try_for_each(|copy| recovery.add(copy))?;
+        }
+        Ok(recovery)
+    }
+
+    fn survey(&self, skips_damaged_log: bool) -> Result<Survey<'_>, RecoveryError> {
+        at_once(self.begin(skips_damaged_log)?.survey(SettingsSource::Log))
     }
 
     fn recover(&self) {
@@ -140,10 +153,12 @@ impl Store {
         settings
     }
 
+    fn found(&self, path: ObjectPath) -> Found {
+        at_once(Outside(self).fetch(query::version(path, None))).unwrap().unwrap()
+    }
+
     fn object(&self) -> Stored {
-        let answer = self.answer(CatalogRequest::Read { path: path(), version: None });
-        let CatalogAnswer::Found(Some(found)) = answer else { panic!("{answer:?}") };
-        let State::Object(stored) = found.record.state else { panic!() };
+        let State::Object(stored) = self.found(path()).record.state else { panic!() };
         stored
     }
 }
@@ -176,7 +191,11 @@ impl Driver for Store {
         Ok(later.map(|(name, line)| (name.clone(), line.clone())).collect())
     }
 
-    fn report(&self, _: Event<'_>) {}
+    fn report(&self, event: Event<'_>) {
+        if let Event::WithoutCopy { version, .. } = event {
+            self.without_copy.lock().unwrap().push(version);
+        }
+    }
 }
 
 #[test]

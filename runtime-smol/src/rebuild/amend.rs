@@ -15,11 +15,12 @@ use crate::recovery::{Recoverer, new_id};
 const ANY_AGE: Duration = Duration::from_secs(1 << 33);
 
 /// Recovers a catalog in memory, and describes the copies as that has them. Those of removed versions are left out.
-pub(super) async fn amended(client: &HttpClient, mut copies: Vec<FoundCopy>) -> Result<Vec<FoundCopy>, RecoveryError> {
+pub(super) async fn amended(client: &HttpClient, copies: Vec<FoundCopy>) -> Result<Vec<FoundCopy>, RecoveryError> {
     let catalog = MemoryCatalog::default();
     let driver = Recoverer::new(&catalog, client, &std::env::temp_dir(), &|_| ())?;
     let mut options = Options::new(copies.iter().map(|copy| copy.on.clone()).collect());
     options.believed_for = ANY_AGE;
+    let mut copies: Vec<_> = copies.into_iter().filter_map(FoundCopy::into_whole).collect();
     let mut recovery = Recovery::begin(&driver, options).await?;
     copies.iter().try_for_each(|copy| recovery.add(copy.clone()))?;
     let mut choices = Choices::default();

@@ -8,6 +8,7 @@ use lode_core::catalog::{
     BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, Retention, Version, changes, tombstones,
     uploads,
 };
+use lode_core::erasure::Holder;
 use lode_core::id::Incarnation;
 use lode_core::time::WallTime;
 
@@ -19,7 +20,8 @@ use crate::catalog::Catalog;
 /// The changes that bring a stale catalog up to date.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Difference {
-    /// Versions that data servers hold and the catalog lacks, or has with the tags or the lock from before a logged change.
+    /// Versions that data servers hold and the catalog lacks, or has with the tags or the lock from before a logged change,
+    /// or with the holders from before a conversion.
     pub missing: Vec<HeldBlob>,
     /// Versions that were written after the restore from the backup, and whose number a missing version needs.
     pub renumbered: Vec<Renumbered>,
@@ -72,10 +74,11 @@ pub async fn compare(
         found.versions.iter().filter(|_| has_log).map(|held| (held.record.blob, held)).collect();
     let (mut kept, mut changed) = (BTreeMap::new(), Vec::new());
     for_each_version(catalog, |held| {
-        changed.extend(logged.get(&held.record.blob).filter(|later| locks::differ(later, &held)).copied().cloned());
+        let later = logged.get(&held.record.blob).copied();
+        changed.extend(later.filter(|later| locks::differ(later, &held) || is_recoded(later, &held)).cloned());
         let may_expire = tombstones::may_expire(&held);
-        let HeldBlob { path, record, holders, retired } = held;
-        let noted_on = holders.into_iter().chain(retired).collect();
+        let noted_on = servers_of(&held).collect();
+        let HeldBlob { path, record, .. } = held;
         let (version, written, meant) = (record.version, record.written, record.bucket_created());
         kept.insert(record.blob, Kept { path, version, written, meant, noted_on, is_of_deleted: false, may_expire });
     })
@@ -113,6 +116,16 @@ pub async fn compare(
     let [overtaken, without_copy] =
         [overtaken, without_copy].map(|gone| gone.into_iter().map(|kept| (kept.path.clone(), kept.version)).collect());
     Ok(Difference { missing: [missing, changed].concat(), renumbered, overtaken, without_copy })
+}
+
+/// Whether a blob that has or had shards was found with a holder that the catalog lacks.
+fn is_recoded(found: &HeldBlob, listed: &HeldBlob) -> bool {
+    found.holders.iter().chain(&listed.holders).any(|entry| Holder::of(entry).shard.is_some())
+        && found.holders.iter().any(|entry| !listed.holders.contains(entry) && !listed.retired.contains(entry))
+}
+
+fn servers_of(held: &HeldBlob) -> impl Iterator<Item = ServerAddress> {
+    held.holders.iter().chain(&held.retired).map(|entry| Holder::of(entry).server)
 }
 
 /// For the keys of these versions, the latest version in the catalog that its bucket does not keep. A reconciliation
@@ -189,10 +202,10 @@ async fn created_again(
     Ok(created_again)
 }
 
-/// All data servers on which the catalog has recorded copies.
+/// All data servers on which the catalog has recorded copies or shards.
 pub(super) async fn noted_servers(catalog: &dyn Catalog) -> Result<BTreeSet<ServerAddress>, ReconcileError> {
     let mut servers = BTreeSet::new();
-    for_each_version(catalog, |held| servers.extend(held.holders.into_iter().chain(held.retired))).await?;
+    for_each_version(catalog, |held| servers.extend(servers_of(&held))).await?;
     Ok(servers)
 }
 

@@ -153,6 +153,11 @@ pub async fn reconcile(
     locks::repeat_tagging(catalog, &lost).await?;
     locks::repeat_changes(catalog, &lost).await?;
     locks::repeat_logged(catalog, &difference.missing).await?;
+    let unknown: BTreeSet<BlobId> = lost.iter().map(|held| held.record.blob).collect();
+    for known in difference.missing.iter().filter(|held| !unknown.contains(&held.record.blob)) {
+        let (blob, held) = (known.record.blob, known.holders.clone());
+        do_it(catalog, CatalogRequest::NoteHolders { blob, held, gone: Vec::new() }).await?;
+    }
     for page in lost.chunks(PAGE) {
         do_it(catalog, CatalogRequest::Restore { versions: page.to_vec() }).await?;
     }

@@ -8,11 +8,13 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, ready};
 use lode_core::catalog::rebuild::Rebuilt;
+use lode_core::catalog::stale::Memory;
 use lode_core::catalog::{
     Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob, Metadata, ObjectPath, Properties, Retention,
-    State, Stored, Version, VersionRecord,
+    State, Stored, Version, VersionRecord, changes,
 };
 use lode_core::checksum::Checksum;
+use lode_core::erasure::Holder;
 use lode_core::id::Incarnation;
 use lode_core::time::WallTime;
 
@@ -318,4 +320,19 @@ fn the_older_reconciliation_refuses_a_catalog_that_lacks_a_shared_blob() {
     let (catalog, found) = changed_in_the_log(|held| held.path.bucket = Bucket::uploads());
     let compared = smol::block_on(compare(&catalog, &found, &[], &BTreeSet::new()));
     assert!(matches!(compared, Err(ReconcileError::NeedsRecovery)), "{compared:?}");
+}
+
+#[test]
+fn a_reconciled_catalog_learns_of_shards_and_names_only_their_servers() {
+    let (catalog, mut versions) = (Failing::after(usize::MAX), versions()[..2].to_vec());
+    versions[1].path = changes::path();
+    smol::block_on(put_back(&catalog, Retention::Old(3), &versions, Scope::Whole, |_| ())).unwrap();
+    let shards = ["10.0.0.1:1/2+1.0", "10.0.0.2:1/2+1.1"].map(|entry| Holder::parse_entry(entry).unwrap());
+    let servers = shards.each_ref().map(|entry| Holder::of(entry).server);
+    versions[0].holders = shards.to_vec();
+    let (found, read) = (Rebuilt { versions, ..Rebuilt::default() }, BTreeSet::from(servers.clone()));
+    let difference = smol::block_on(compare(&catalog, &found, &[], &read)).unwrap();
+    smol::block_on(reconcile(&catalog, &difference, &[], &servers)).unwrap();
+    assert!(catalog.blobs()[0].holders.ends_with(&shards));
+    assert_eq!(smol::block_on(known_servers(&catalog, &Memory::default())).unwrap(), read);
 }

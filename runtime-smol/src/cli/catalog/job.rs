@@ -32,6 +32,8 @@ pub(super) const SET_ASIDE_FOR: Duration = Duration::from_secs(366 * 24 * 3600);
 /// by five seconds.
 const UNTIL_ALL_KNOW: Duration = Duration::from_secs(17);
 
+const READING: &str = "reading the data servers";
+
 /// A recovery as a command wants it.
 pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) catalog: &'a dyn Catalog,
@@ -107,23 +109,7 @@ impl Job<'_> {
             driver = driver.with_root_key(root.clone());
         }
 
-        let mut options = Options::new(self.servers.asked.iter().cloned().collect());
-        options.lacks_servers = !self.servers.without.is_empty();
-        options.runs = self.commits.iter().map(|blob| blob.uploader()).collect::<BTreeSet<_>>();
-        options.skips_damaged_log = self.skips_damaged_log;
-        options.believed_for = self.believed_for.unwrap_or(options.believed_for);
-        let (mut recovery, mut copies) = (Recovery::begin(&driver, options).await?, 0);
-        let told = |found| {
-            copies = found;
-            show("reading the data servers", "copies", found);
-        };
-        let failed = driver.read_servers(&mut recovery, &self.servers.asked, told).await?;
-        if !failed.is_empty() {
-            return Err(Failure::ServersMissed(
-                failed.iter().map(|(server, error)| format!("{server}: {error}")).collect(),
-            ));
-        }
-
+        let (recovery, copies) = self.read(&driver, |found| show(READING, "copies", found)).await?;
         let (source, settings) = match self.settings {
             Some(reader) => reader.choose(self.client, &recovery.later_settings()).await?,
             None => (SettingsSource::Log, None),
@@ -131,6 +117,38 @@ impl Job<'_> {
         let survey = recovery.survey(source).await?;
         let blobs = survey.blobs();
         Ok(Outcome { copies, blobs, settings, report: finish(survey, &reporter).await? })
+    }
+
+    /// Tells a catalog that is not stale where blobs were moved or converted to. Returns the number of these.
+    ///
+    /// # Errors
+    /// If a data server or the catalog fails.
+    pub(super) async fn add_holders(&self, dry_run: bool) -> Result<usize, Failure> {
+        let driver = Recoverer::new(self.catalog, self.client, &self.folder, &|_| ())?;
+        let bar = Counting::without_end(self.output, READING, "copies");
+        let (recovery, _) = self.read(&driver, |found| bar.done(found)).await?;
+        Ok(recovery.add_holders(dry_run).await?)
+    }
+
+    /// Reads the catalog and the data servers. `show` gets the number of copies so far, and the last one is returned.
+    async fn read<'d>(&self, driver: &'d Recoverer<'_>, show: impl Fn(u64)) -> Result<(Recovery<'d>, u64), Failure> {
+        let mut options = Options::new(self.servers.asked.iter().cloned().collect());
+        options.lacks_servers = !self.servers.without.is_empty();
+        options.runs = self.commits.iter().map(|blob| blob.uploader()).collect::<BTreeSet<_>>();
+        options.skips_damaged_log = self.skips_damaged_log;
+        options.believed_for = self.believed_for.unwrap_or(options.believed_for);
+        let (mut recovery, mut copies) = (Recovery::begin(driver, options).await?, 0);
+        let told = |found| {
+            copies = found;
+            show(found);
+        };
+        let failed = driver.read_servers(&mut recovery, &self.servers.asked, told).await?;
+        if !failed.is_empty() {
+            return Err(Failure::ServersMissed(
+                failed.iter().map(|(server, error)| format!("{server}: {error}")).collect(),
+            ));
+        }
+        Ok((recovery, copies))
     }
 }
 

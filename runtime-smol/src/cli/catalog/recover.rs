@@ -67,11 +67,6 @@ async fn mend(
     let is_lost = Recovery::is_lost(&Recoverer::new(catalog, client, &folder, &|_| ())?).await?;
     // A backup from before the first write looks lost, too. But it has a lineage, which later backups need.
     let stale = stale_commits(catalog, client, servers, args.set_aside && !is_lost, dry_run).await?;
-    if !is_lost && stale.is_none() {
-        servers.warn_of_left_out();
-        return output
-            .done(&format!("{url} is up to date: nothing to do\n"), &as_json(&Report::default(), None, dry_run));
-    }
     let commits = stale.as_ref().map(|(commits, _)| &commits[..]).unwrap_or_default();
     let believed_for = args.set_aside.then_some(SET_ASIDE_FOR);
     let job = Job {
@@ -85,6 +80,18 @@ async fn mend(
         skips_damaged_log: args.skip_damaged_log,
         output,
     };
+    if !is_lost && stale.is_none() {
+        let moved = job.add_holders(dry_run).await?;
+        let would = if dry_run { "would be " } else { "" };
+        let done = match moved {
+            0 => "nothing to do".to_owned(),
+            _ => format!("{would}added only the new holders of {}, moved or converted", versions(moved)),
+        };
+        let mut json = as_json(&Report::default(), None, dry_run);
+        json["moved"] = moved.into();
+        servers.warn_of_left_out();
+        return output.done(&format!("{url} is up to date: {done}\n"), &json);
+    }
     let Outcome { settings, report, .. } =
         job.mend(Mending { earlier_buckets, least_retention: None, dry_run }).await?;
     if !dry_run {

@@ -167,8 +167,9 @@ impl Report {
         }
         if without_copy.count > 0 {
             let (count, names) = (versions(without_copy.count), without_copy.named());
-            warnings
-                .push(format!("warning: {count} without any copy, deleted for good after the backup or lost: {names}"));
+            warnings.push(format!(
+                "warning: {count} without any copy or enough shards, deleted for good after the backup or lost: {names}"
+            ));
         }
         if !unreadable_keys.is_empty() {
             warnings.push(format!(
