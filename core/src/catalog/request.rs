@@ -21,6 +21,9 @@ use crate::id::Incarnation;
 use crate::time::WallTime;
 
 /// A request to the catalog. Each is one transaction. The documentation of each variant names the possible answers.
+///
+/// Holders of blobs are [entries](crate::erasure::Holder::entry), and are compared exactly. So the catalog treats each shard
+/// like a copy on a server of its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CatalogRequest {
     /// Makes a blob or a tombstone the current version of a key. Answered by `Written`, `PreconditionFailed`,
@@ -92,7 +95,7 @@ pub enum CatalogRequest {
     },
     /// Lists the blobs that belong to versions, ordered by id. Answered by `Blobs`.
     Blobs {
-        /// Only blobs with a copy recorded on this server.
+        /// Only blobs with a copy or any shard recorded on this server. This is its bare address.
         on: Option<ServerAddress>,
         /// Only blobs after this one.
         after: Option<BlobId>,

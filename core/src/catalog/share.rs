@@ -82,7 +82,8 @@ fn shared(manifest: &Commit, source: VersionRecord) -> Option<Shared> {
     let properties = old.metadata.properties();
     let pieces = new.metadata.properties().pieces().filter(|pieces| pieces.total_bytes() == old.size_bytes)?;
     let metadata = old.metadata.clone().with_properties(properties.clone().with_pieces(&pieces).ok()?);
-    let part = State::Object(Stored { content_type: None, metadata: Metadata::default(), ..*old });
+    let of_part = Metadata::default().with_properties(Properties::of_part_for(&manifest.path.bucket));
+    let part = State::Object(Stored { content_type: None, metadata: of_part, ..*old });
     (can_be_shared(properties) && *new == Stored { metadata, ..old.clone() }).then(|| Shared {
         source: VersionRecord { blob: manifest.blob, state: manifest.state.clone(), ..source },
         part: VersionRecord { state: part, ..source },

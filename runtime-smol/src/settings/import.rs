@@ -141,6 +141,7 @@ async fn change_bucket(catalog: &dyn Catalog, request: CatalogRequest) -> Result
 
 #[cfg(test)]
 mod tests {
+    use lode_core::catalog::upkeep::UpkeepRequest;
     use lode_core::catalog::{Bucket, Retention, Versioning};
     use lode_core::s3::access::AccessKey;
     use lode_core::s3::signature::SecretKey;
@@ -195,6 +196,19 @@ mod tests {
         assert_eq!(back.buckets, settings.buckets);
         assert!(back.keys.len() == 1 && back.keys[0].is_same(&settings.keys[0]) && !back.keys[0].is_enabled);
         assert_eq!(add(), Imported::default(), "nothing is missing any more");
+    }
+
+    #[test]
+    fn an_export_has_the_redundancy_of_the_cluster_and_of_buckets() {
+        let (old, new) = (full(), MemoryCatalog::new());
+        let (bucket, name, value) = (Bucket::objects(), "cluster-redundancy".parse().unwrap(), "4+2".parse().ok());
+        set(&old, vec![CatalogRequest::SetBucketSetting { bucket, name, value }, setting("redundancy", "3")]);
+        let read =
+            |of: &MemoryCatalog| smol::block_on(of.ask(CatalogRequest::Upkeep(UpkeepRequest::Redundancy))).unwrap();
+        assert_ne!(read(&new), read(&old));
+        let text = smol::block_on(Settings::read(&old)).unwrap().to_text();
+        smol::block_on(import(&new, &Settings::of_text(&text).unwrap(), Surplus::Stays)).unwrap();
+        assert_eq!(read(&new), read(&old));
     }
 
     #[test]

@@ -10,6 +10,7 @@ mod races;
 mod requests;
 mod sequences;
 mod setback;
+mod shards;
 mod sharing;
 mod sqlite;
 mod tombstones;

@@ -27,6 +27,7 @@ use core::time::Duration;
 
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CONDEMNED_FACTOR, CatalogAnswer, Fate, Garbage, NotedCopies, ObjectPath, Version};
+use crate::erasure::Holder;
 use crate::id::Incarnation;
 use crate::time::WallTime;
 
@@ -199,7 +200,7 @@ impl Blob {
     }
 
     pub(super) fn is_on(&self, server: &ServerAddress) -> bool {
-        self.holders.contains(server) || self.retired.contains(server)
+        self.holders.iter().chain(&self.retired).any(|entry| Holder::of(entry).server == *server)
     }
 
     pub(super) fn holders(&self) -> Vec<ServerAddress> {

@@ -10,6 +10,7 @@ use crate::catalog::{
     KEYS_CLEARED_AT_A_TIME, ObjectPath, QUOTA, Retention, SettingName, SettingValue, State, Version, VersionRecord,
     VersionRules, lock, tombstones,
 };
+use crate::erasure::Settings;
 use crate::time::WallTime;
 
 /// All buckets, and what the catalog remembers about deleted ones.
@@ -154,6 +155,14 @@ impl Buckets {
         let has_rules =
             |settings: &BTreeMap<SettingName, SettingValue>| settings.contains_key(crate::catalog::lifecycle::SETTING);
         self.settings.iter().filter(|(_, settings)| has_rules(settings)).map(|(bucket, _)| bucket.clone()).collect()
+    }
+
+    pub(super) fn redundancy(&self) -> Settings {
+        let mut redundancy = Settings::default();
+        for (bucket, settings) in &self.settings {
+            settings.iter().for_each(|(name, value)| redundancy.note(bucket, name.as_str(), value.as_str()));
+        }
+        redundancy
     }
 
     pub(super) fn settings(&self, bucket: &Bucket) -> Option<BucketSettings> {

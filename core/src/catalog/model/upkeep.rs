@@ -13,6 +13,7 @@ impl Catalog {
                 CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers.collect()))
             }
             UpkeepRequest::Lease(request) => self.run(now, records::leases(request)),
+            UpkeepRequest::Redundancy => CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(self.buckets.redundancy())),
         }
     }
 }

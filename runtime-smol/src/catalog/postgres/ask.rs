@@ -18,6 +18,7 @@
 use std::time::{Duration, Instant};
 
 use lode_core::catalog::changes::ChangeRequest;
+use lode_core::catalog::upkeep::UpkeepRequest;
 use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, UploadRequest, records};
 
@@ -229,7 +230,9 @@ pub(super) async fn carry_out_unmarked(
 
 fn effect_of(request: &CatalogRequest) -> Effect {
     match request {
-        CatalogRequest::Changes(ChangeRequest::List { .. }) => Effect::Reads,
+        CatalogRequest::Changes(ChangeRequest::List { .. }) | CatalogRequest::Upkeep(UpkeepRequest::Redundancy) => {
+            Effect::Reads
+        }
         CatalogRequest::Changes(ChangeRequest::Unmarked(request)) => effect_of(request),
         CatalogRequest::Changes(ChangeRequest::Logged(_) | ChangeRequest::Forget(_) | ChangeRequest::Adopt(_)) => {
             Effect::Repeatable

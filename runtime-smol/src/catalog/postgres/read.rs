@@ -72,7 +72,7 @@ pub(super) enum Listed {
 
 /// Selects the page of blobs first, and then the details of each.
 ///
-/// If a server holds few of all blobs, PostgreSQL uses the indexes of holders and retired copies. If it holds many,
+/// If a server holds few of all blobs, PostgreSQL uses the index `blobs_by_server`. If it holds many,
 /// PostgreSQL scans the IDs and skips the blobs of other servers. It can choose only if it plans for this particular
 /// server and page size, so the statement is not kept prepared.
 const KEPT: &str = "
@@ -80,7 +80,7 @@ const KEPT: &str = "
     FROM (
         SELECT * FROM lode.blobs
         WHERE garbage_since IS NULL AND blob > $1
-          AND ($3::text IS NULL OR holders @> ARRAY[$3] OR (retired <> '{}' AND retired @> ARRAY[$3]))
+          AND ($3::text IS NULL OR CASE WHEN garbage_since IS NULL THEN lode.servers_of(holders || retired) END @> ARRAY[$3])
         ORDER BY blob LIMIT $2
     ) page
     CROSS JOIN LATERAL
@@ -89,7 +89,7 @@ const KEPT: &str = "
     LEFT JOIN lode.properties p ON p.blob = page.blob
     ORDER BY page.blob";
 
-/// The indexes of holders and retired copies can be read in no other way.
+/// The index `blobs_by_server` can be read in no other way.
 const ALLOW_BITMAPS: &str = "SET LOCAL enable_bitmapscan = on";
 
 /// Returns the current version, or the given one.

@@ -12,6 +12,7 @@ use lode_core::catalog::{
     Stored, Version, VersionRecord,
 };
 use lode_core::checksum::Checksum;
+use lode_core::erasure::Holder;
 use lode_core::s3::upload::storage_class_named;
 use lode_core::time::WallTime;
 use sqlx::postgres::{PgRow, Postgres};
@@ -53,10 +54,10 @@ impl<'r> Reading<'r> {
         Ok(NotedCopies { holders: self.holders()?, retired: self.servers("retired")? })
     }
 
-    /// The data servers in a column.
+    /// The [entries](Holder::entry) of holders in a column.
     pub(super) fn servers(&self, column: &str) -> Result<Vec<ServerAddress>, Trouble> {
         let texts: Vec<String> = self.get(column)?;
-        let servers: Result<BTreeSet<ServerAddress>, _> = texts.iter().map(|text| text.parse()).collect();
+        let servers: Result<BTreeSet<ServerAddress>, _> = texts.iter().map(|text| Holder::parse_entry(text)).collect();
         Ok(servers.map_err(|error| damaged(column, &error))?.into_iter().collect())
     }
 

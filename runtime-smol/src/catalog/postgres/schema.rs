@@ -8,7 +8,7 @@ use super::session::{PLAN_FREELY, Session};
 use super::trouble::{Trouble, sentence};
 
 /// The version of the schema that this release uses.
-pub(super) const VERSION: usize = 8;
+pub(super) const VERSION: usize = 9;
 
 /// Each script migrates the schema to the next version, starting from an empty database. Never change a script after
 /// its release: add another file instead.
@@ -21,6 +21,7 @@ const MIGRATIONS: [&str; VERSION] = [
     include_str!("schema/6.sql"),
     include_str!("schema/7.sql"),
     include_str!("schema/8.sql"),
+    include_str!("schema/9.sql"),
 ];
 
 const BACK_UP: &str = include_str!("schema/back_up.sql");

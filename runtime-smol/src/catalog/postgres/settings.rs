@@ -3,6 +3,7 @@
 use lode_core::catalog::{
     Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue, VersionRules,
 };
+use lode_core::erasure::Settings;
 
 use super::row::{Reading, each};
 use super::session::Session;
@@ -37,6 +38,10 @@ const READ: &str = "
     FROM lode.buckets b LEFT JOIN lode.bucket_creations c USING (bucket)
     LEFT JOIN lode.bucket_versioning g USING (bucket) LEFT JOIN lode.bucket_settings s USING (bucket)
     CROSS JOIN size WHERE b.bucket = $1";
+
+/// Repeats the condition of the index `settings_of_redundancy`.
+const REDUNDANCY: &str = "
+    SELECT bucket, name, value FROM lode.bucket_settings WHERE strpos(name, 'redundancy') > 0";
 
 /// Stores a setting, or removes it.
 pub(super) async fn set(
@@ -94,4 +99,13 @@ pub(super) async fn read(session: &mut Session, bucket: &Bucket, needs_size: boo
     let settings = BucketSettings::new(record, values);
     let size = (needs_size || settings.get(QUOTA).is_some()).then(|| sizes::size(&first)).transpose()?;
     Ok(CatalogAnswer::BucketSettings(Some(settings.with_size(size))))
+}
+
+/// Reads the redundancy of the cluster and of all buckets.
+pub(super) async fn redundancy(session: &mut Session) -> Result<Settings, Trouble> {
+    let mut settings = Settings::default();
+    for row in session.rows(sqlx::query(REDUNDANCY)).await?.iter().map(Reading) {
+        settings.note(&row.text::<Bucket>("bucket")?, row.get("name")?, row.get("value")?);
+    }
+    Ok(settings)
 }

@@ -39,9 +39,8 @@ const WRITE: &str = "
     ), new_blob AS (
         INSERT INTO lode.blobs (blob, key_id, version, holders) SELECT $4, key.id, $3, $8 FROM key
     ), new_properties AS (
-        INSERT INTO lode.properties (blob, properties) VALUES ($4, $9)
-    ), old_properties AS (
-        DELETE FROM lode.properties WHERE blob = $7
+        INSERT INTO lode.properties (blob, properties) VALUES ($4, $9), ($7, $10)
+        ON CONFLICT (blob) DO UPDATE SET properties = excluded.properties
     ), lock AS (
         UPDATE lode.locks SET blob = $4 WHERE blob = $7
     ), part_key AS (
@@ -91,7 +90,8 @@ pub(super) async fn share_blob(
         }
     };
     let write = of_both(WRITE).bind(part.blob.to_string()).bind(bind::texts(&manifest.holders));
-    if session.rows(write.bind(StateColumns::from(&source.state).properties)).await?.is_empty() {
+    let [of_source, of_part] = [&source, &part].map(|record| StateColumns::from(&record.state).properties);
+    if session.rows(write.bind(of_source).bind(of_part)).await?.is_empty() {
         return Err(Trouble::Overtaken(format!("the manifest for {} was settled at the same time", manifest.path)));
     }
     uploads::refer(session, manifest, &[]).await?;

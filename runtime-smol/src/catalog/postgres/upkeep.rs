@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use lode_core::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{BlobId, CatalogAnswer, NotedCopies, records};
 
-use super::bind;
 use super::records::run;
 use super::row::each;
 use super::session::Session;
 use super::trouble::Trouble;
+use super::{bind, settings};
 
 /// Locks the rows in the order of their IDs, so that two batches do not deadlock.
 const LOCK: &str = "
@@ -38,6 +38,9 @@ pub(super) async fn answer(session: &mut Session, request: &UpkeepRequest) -> Re
     match request {
         UpkeepRequest::Repairs { by, steps } => repairs(session, bind::incarnation(*by), steps).await,
         UpkeepRequest::Lease(request) => run(session, records::leases(request)).await,
+        UpkeepRequest::Redundancy => {
+            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings::redundancy(session).await?)))
+        }
     }
 }
 

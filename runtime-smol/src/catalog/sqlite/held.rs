@@ -8,6 +8,7 @@
 
 use lode_core::address::ServerAddress;
 use lode_core::catalog::{BlobId, CatalogAnswer, HeldBlob, ObjectPath};
+use lode_core::erasure::Holder;
 use rusqlite::{Connection, Row, params};
 
 use super::row::{self, Holders, value};
@@ -17,10 +18,10 @@ type Result<T> = std::result::Result<T, rusqlite::Error>;
 /// The ids of a range differ only in these bits. This is part of the schema.
 const WITHIN_RANGE: u128 = 0xfff;
 
-/// The condition that the server `?1` has a copy of a version.
+/// The condition that the server `?1` has a copy or a shard of a version. No address looks like a shard.
 macro_rules! is_on_server {
     () => {
-        "instr(concat(' ', holders, ' ', retired, ' '), concat(' ', ?1, ' '))"
+        "instr(replace(concat(' ', holders, ' ', retired, ' '), '/', ' '), concat(' ', ?1, ' '))"
     };
 }
 
@@ -50,15 +51,16 @@ impl IdRange {
     }
 }
 
-/// Records that the server holds a blob in this range. Runs inside a transaction.
-pub(super) fn add(connection: &Connection, server: &ServerAddress, range: IdRange) -> Result<()> {
+/// Records that the server of this entry holds a blob in this range. Runs inside a transaction.
+pub(super) fn add(connection: &Connection, entry: &ServerAddress, range: IdRange) -> Result<()> {
     let mut insert = connection.prepare_cached("INSERT OR IGNORE INTO held_ranges (server, first) VALUES (?1, ?2)")?;
-    insert.execute(params![server.as_str(), range.first()]).map(drop)
+    insert.execute(params![Holder::of(entry).server.as_str(), range.first()]).map(drop)
 }
 
-/// Forgets the range of a blob that the server no longer holds, unless it has others there. Runs inside a transaction.
-pub(super) fn prune(connection: &Connection, server: &ServerAddress, blob: BlobId) -> Result<()> {
-    let (server, range) = (server.as_str(), IdRange::of(blob));
+/// Forgets the range of a blob that has lost this entry, unless its server has more there. Runs inside a transaction.
+pub(super) fn prune(connection: &Connection, entry: &ServerAddress, blob: BlobId) -> Result<()> {
+    let holder = Holder::of(entry);
+    let (server, range) = (holder.server.as_str(), IdRange::of(blob));
     let mut any = connection
         .prepare_cached(concat!("SELECT 1 FROM versions WHERE blob BETWEEN ?2 AND ?3 AND ", is_on_server!()))?;
     // A server is drained in the order of the ids, so its next blob is close behind this one.

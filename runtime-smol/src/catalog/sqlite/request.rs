@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use lode_core::catalog::changes::ChangeRequest;
+use lode_core::catalog::upkeep::UpkeepRequest;
 use lode_core::catalog::version_listing::WhichVersion;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, State, UploadRequest, records};
 use lode_core::time::WallTime;
@@ -32,7 +33,9 @@ pub(super) const fn way_of(request: &CatalogRequest) -> Way {
     match request {
         CatalogRequest::Read { .. } => Way::AtOnce,
         CatalogRequest::ReadMany { keys, .. } => page_of(keys.len()),
-        CatalogRequest::Changes(ChangeRequest::List { .. }) => Way::Apart,
+        CatalogRequest::Changes(ChangeRequest::List { .. }) | CatalogRequest::Upkeep(UpkeepRequest::Redundancy) => {
+            Way::Apart
+        }
         CatalogRequest::Changes(
             ChangeRequest::Logged(_) | ChangeRequest::Forget(_) | ChangeRequest::Adopt(_) | ChangeRequest::Unmarked(_),
         ) => Way::InTurn,

@@ -11,6 +11,7 @@ use lode_core::catalog::{
     SettingValue, State, Stored, Version, VersionRecord, Versioning,
 };
 use lode_core::checksum::Checksum;
+use lode_core::erasure::Holder;
 use lode_core::s3::etag::S3ETag;
 use lode_core::time::WallTime;
 use rusqlite::Row;
@@ -19,7 +20,7 @@ use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
 /// Wraps a core type so that it can be read from a column.
 pub(super) struct Column<T>(pub(super) T);
 
-/// Servers, sorted and without duplicates.
+/// The [entries](Holder::entry) of holders, sorted and without duplicates.
 pub(super) type Holders = BTreeSet<ServerAddress>;
 
 /// Reads a version from a row that starts with the columns `version, blob, written, size, checksum, content_type,
@@ -216,7 +217,8 @@ impl FromSql for Column<S3ETag> {
 
 impl FromSql for Column<Holders> {
     fn column_result(value: ValueRef<'_>) -> FromSqlResult<Self> {
-        value.as_str()?.split_terminator(' ').map(parsed).collect::<FromSqlResult<_>>().map(Self)
+        let entries = value.as_str()?.split_terminator(' ').map(Holder::parse_entry);
+        entries.collect::<Result<_, _>>().map(Self).map_err(FromSqlError::other)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Settings of buckets.
 
 use lode_core::catalog::{Bucket, BucketLock, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue};
+use lode_core::erasure::Settings;
 use rusqlite::{Connection, params};
 
 use super::{bucket, row, sizes};
@@ -40,4 +41,18 @@ pub(super) fn read(connection: &Connection, bucket: &Bucket, needs_size: bool) -
     let settings = BucketSettings::new(record, rows.collect::<Result<_>>()?);
     let size = (needs_size || settings.get(QUOTA).is_some()).then(|| sizes::of_bucket(&transaction, bucket));
     Ok(CatalogAnswer::BucketSettings(Some(settings.with_size(size.transpose()?))))
+}
+
+/// Reads the redundancy of the cluster and of all buckets.
+pub(super) fn redundancy(connection: &Connection) -> Result<Settings> {
+    let mut select = connection.prepare_cached(
+        "SELECT b.name, s.name, s.value
+         FROM bucket_settings s INDEXED BY settings_of_redundancy CROSS JOIN buckets b ON b.id = s.bucket
+         WHERE instr(s.name, 'redundancy') > 0",
+    )?;
+    let (mut rows, mut settings) = (select.query(())?, Settings::default());
+    while let Some(row) = rows.next()? {
+        settings.note(&row::value::<Bucket>(row, 0)?, row.get_ref(1)?.as_str()?, row.get_ref(2)?.as_str()?);
+    }
+    Ok(settings)
 }

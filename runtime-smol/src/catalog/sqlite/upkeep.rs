@@ -1,17 +1,17 @@
-//! The requests of the [upkeep](lode_core::catalog::upkeep). Each runs inside a transaction.
+//! The requests of the [upkeep](lode_core::catalog::upkeep). Those that write run inside a transaction.
 
 use lode_core::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{CatalogAnswer, records};
 use lode_core::time::WallTime;
 use rusqlite::Connection;
 
-use super::copies;
 use super::records::run;
+use super::{copies, settings};
 
 pub(super) const fn rows_of(request: &UpkeepRequest) -> usize {
     match request {
         UpkeepRequest::Repairs { steps, .. } => steps.len(),
-        UpkeepRequest::Lease(_) => 1,
+        UpkeepRequest::Lease(_) | UpkeepRequest::Redundancy => 1,
     }
 }
 
@@ -31,5 +31,8 @@ pub(super) fn answer(
             Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers.collect::<Result<_, _>>()?)))
         }
         UpkeepRequest::Lease(request) => run(connection, now, records::leases(request)),
+        UpkeepRequest::Redundancy => {
+            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings::redundancy(connection)?)))
+        }
     }
 }

@@ -14,6 +14,7 @@ use lode_core::catalog::{
 };
 use lode_core::checksum::Checksum;
 use lode_core::conditions::Conditions;
+use lode_core::erasure::Holder;
 use lode_core::etag::ETag;
 use lode_core::id::Incarnation;
 use lode_core::s3::access::{AccessKey, KeyId};
@@ -41,17 +42,17 @@ fn request() -> impl Strategy<Value = CatalogRequest> {
         2 => (path(), option::of(version()), limit())
             .prop_map(|(path, before, limit)| CatalogRequest::Versions { path, before, limit }),
         3 => list(),
-        2 => (btree_set(blob(), 0..4), option::of(server())).prop_map(|(blobs, held_on)| {
+        2 => (btree_set(blob(), 0..4), option::of(entry())).prop_map(|(blobs, held_on)| {
             CatalogRequest::Settle { blobs: blobs.into_iter().rev().collect(), held_on }
         }),
-        2 => (noted_blob(), servers(), servers())
+        2 => (noted_blob(), entries(), entries())
             .prop_map(|(blob, held, gone)| CatalogRequest::NoteHolders { blob, held, gone }),
         2 => (option::of(server()), option::of(blob()), limit())
             .prop_map(|(on, after, limit)| CatalogRequest::Blobs { on, after, limit }),
         2 => (option::of(blob()), limit()).prop_map(|(after, limit)| CatalogRequest::Garbage { after, limit }),
-        4 => (noted_blob(), incarnation(), server(), vec(server(), 0..3))
+        4 => (noted_blob(), incarnation(), entry(), vec(entry(), 0..3))
             .prop_map(|(blob, by, server, keep)| CatalogRequest::Retire { blob, by, server, keep }),
-        3 => (server(), btree_set(blob(), 0..12)).prop_map(|(server, blobs)| {
+        3 => (entry(), btree_set(blob(), 0..12)).prop_map(|(server, blobs)| {
             CatalogRequest::NoteRemoved { server, blobs: blobs.into_iter().rev().collect() }
         }),
         1 => (no_time_or_all(), none_or_all())
@@ -79,8 +80,8 @@ fn request() -> impl Strategy<Value = CatalogRequest> {
 fn about_upkeep() -> impl Strategy<Value = UpkeepRequest> {
     let step = prop_oneof![
         no_time_or_all().prop_map(|lasting| RepairStep::Claim { lasting }),
-        (vec(server(), 0..3), vec(server(), 0..2)).prop_map(|(held, gone)| RepairStep::Note { held, gone }),
-        (server(), vec(server(), 0..2)).prop_map(|(server, keep)| RepairStep::Retire { server, keep }),
+        (vec(entry(), 0..3), vec(entry(), 0..2)).prop_map(|(held, gone)| RepairStep::Note { held, gone }),
+        (entry(), vec(entry(), 0..2)).prop_map(|(server, keep)| RepairStep::Retire { server, keep }),
         Just(RepairStep::Release),
     ];
     let lease = (incarnation(), no_time_or_all(), any::<bool>()).prop_flat_map(|(by, lasting, flag)| {
@@ -167,9 +168,15 @@ fn about_buckets() -> impl Strategy<Value = CatalogRequest> {
                 name: name.parse::<SettingName>().expect("a name"),
                 value: value.map(|value| value.parse::<SettingValue>().expect("a value")),
             }),
+        3 => (bucket(), select(&OF_REDUNDANCY[..]), select(vec!["3", "4+2", "other"]))
+            .prop_map(|(bucket, name, value)| setting(bucket, name, value)),
         1 => bucket().prop_map(|bucket| CatalogRequest::BucketSettings { bucket }),
         1 => bucket().prop_map(|bucket| CatalogRequest::BucketConfiguration { bucket }),
     ]
+}
+
+pub(super) fn setting(bucket: Bucket, name: &str, value: &str) -> CatalogRequest {
+    CatalogRequest::SetBucketSetting { bucket, name: name.parse().expect("a name"), value: value.parse().ok() }
 }
 
 /// Requests about versioning as S3 has it.
@@ -188,7 +195,7 @@ fn about_versions() -> impl Strategy<Value = CatalogRequest> {
             CatalogRequest::RestoreVersioning { bucket, versioning: BucketVersioning { mode, since } }
         }),
         2 => (path(), which).prop_map(|(path, which)| CatalogRequest::FindVersion { path, which }),
-        3 => (path(), blob(), servers(), conditions()).prop_map(|(path, blob, holders, conditions)| {
+        3 => (path(), blob(), entries(), conditions()).prop_map(|(path, blob, holders, conditions)| {
             CatalogRequest::CommitMarker(Commit { path, blob, state: State::Tombstone, holders, conditions })
         }),
         1 => (path(), version(), tags).prop_map(|(path, version, value)| {
@@ -214,6 +221,7 @@ pub(crate) fn all_that_is_there() -> Vec<CatalogRequest> {
         CatalogRequest::Buckets,
         CatalogRequest::DescribeBuckets { bucket: None },
         CatalogRequest::BucketSizes,
+        CatalogRequest::Upkeep(UpkeepRequest::Redundancy),
         CatalogRequest::AccessKeys(KeyRequest::Read { only: None }),
         CatalogRequest::Blobs { on: None, after: None, limit: usize::MAX },
         CatalogRequest::Garbage { after: None, limit: usize::MAX },
@@ -244,17 +252,19 @@ const BUCKETS: [&str; 3] = ["objects", "other", "a.third-one"];
 /// They include all special characters of SQL patterns, upper and lower case, and the last Unicode character.
 const KEYS: [&str; 10] = ["A", "a", "a/", "a/b", "a/b/c", "a%", "a_\\'\"", "b", "é", "\u{10ffff}"];
 
+pub(super) const OF_REDUNDANCY: [&str; 3] = ["cluster-redundancy", "redundancy", "redundancy-shared-1"];
+
 const SERVERS: [&str; 4] = ["10.0.0.1:22345", "10.0.0.10:1", "data-1.example:7501", "[::1]:80"];
 
 fn commit() -> impl Strategy<Value = CatalogRequest> {
-    (path(), blob(), state(), servers(), conditions()).prop_map(|(path, blob, state, holders, conditions)| {
+    (path(), blob(), state(), entries(), conditions()).prop_map(|(path, blob, state, holders, conditions)| {
         CatalogRequest::Commit(Commit { path, blob, state, holders, conditions })
     })
 }
 
 /// A version to be restored. Its time is in 2001, which distinguishes it from committed versions.
 fn held() -> impl Strategy<Value = HeldBlob> {
-    (path(), 1_u64..8, blob(), state(), servers()).prop_map(|(path, number, blob, state, holders)| {
+    (path(), 1_u64..8, blob(), state(), entries()).prop_map(|(path, number, blob, state, holders)| {
         let version = Version::new(number).expect("a version");
         let written = WallTime::from_millis(1_000_000_000_000 + number);
         let record = VersionRecord { version, blob, state, written };
@@ -370,8 +380,14 @@ fn retention() -> impl Strategy<Value = Retention> {
     ])
 }
 
-fn servers() -> impl Strategy<Value = Vec<ServerAddress>> {
-    vec(server(), 0..4)
+fn entries() -> impl Strategy<Value = Vec<ServerAddress>> {
+    vec(entry(), 0..4)
+}
+
+/// Usually that of a copy. The text of one shard begins like that of the other.
+fn entry() -> impl Strategy<Value = ServerAddress> {
+    let shard = select(vec!["10+2.1", "10+2.10"]).prop_map(|text| text.parse().expect("a shard"));
+    (server(), option::weighted(0.3, shard)).prop_map(|(server, shard)| Holder { server, shard }.entry())
 }
 
 fn server() -> impl Strategy<Value = ServerAddress> {

@@ -16,7 +16,7 @@ use proptest::strategy::Strategy as _;
 use proptest::test_runner::{Config, TestCaseError, TestRunner};
 
 use super::requests::{all_that_is_there, sequence};
-use super::{sharing, tombstones, traps, uploads};
+use super::{shards, sharing, tombstones, traps, uploads};
 
 /// Every version that is committed here is written later than this time.
 const OUR_DAYS_MILLIS: u64 = 1_600_000_000_000;
@@ -44,7 +44,7 @@ pub(crate) fn agree_with_the_model(cases: u32, new_and_empty: impl Fn() -> Box<d
     traps::all()
         .into_iter()
         .chain(uploads::traps())
-        .chain([sharing::trap()])
+        .chain([sharing::trap(), shards::trap()])
         .try_for_each(agree)
         .unwrap_or_else(|error| panic!("{error}"));
     let config = Config { cases, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };

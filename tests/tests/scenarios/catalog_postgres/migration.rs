@@ -90,6 +90,7 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
 }
 
 const UNDO_6: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/6_undo.sql");
+const UNDO_9: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/9_undo.sql");
 const UNDO_8: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/8_undo.sql");
 const UNDO_7: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/7_undo.sql");
 
@@ -106,7 +107,7 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
     let state = || postgres.sql(&database, "SELECT * FROM lode.catalog_state");
     let (before, sizes) = (state(), ask(CatalogRequest::BucketSizes));
 
-    postgres.sql(&database, &format!("{UNDO_8}{UNDO_7}"));
+    postgres.sql(&database, &format!("{UNDO_9}{UNDO_8}{UNDO_7}"));
     assert_eq!(postgres.sql(&database, "SELECT lode.clock_millis() > 0"), "t");
     postgres.sql(&database, UNDO_6);
     let of_version_5 = "
@@ -143,7 +144,7 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
     let as_in_version_6 = || postgres.sql(&database, "SELECT id, secret, is_enabled FROM lode.access_keys");
     assert_eq!(as_in_version_6(), r#"lode|a "secret" \ é|f"#);
 
-    postgres.sql(&database, &format!("{UNDO_8}{UNDO_7}"));
+    postgres.sql(&database, &format!("{UNDO_9}{UNDO_8}{UNDO_7}"));
     let column =
         |name, table| postgres.sql(&database, &format!("SELECT array_agg({name} ORDER BY {name}) FROM lode.{table}"));
     assert_eq!(as_in_version_6(), r#"lode|a "secret" \ é|f"#);
@@ -166,7 +167,7 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
 fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
-    postgres.sql(&database, &format!("{UNDO_8}{UNDO_7}"));
+    postgres.sql(&database, &format!("{UNDO_9}{UNDO_8}{UNDO_7}"));
     let locks = "SELECT FROM pg_locks WHERE relation = 'lode.versions'::regclass
                  AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
     let request = format!(
@@ -183,14 +184,14 @@ fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
         wait::until_true(Duration::from_secs(60), "the request has its first table", has_its_table);
         drop(connect(&database));
     });
-    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "8");
+    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "9");
 }
 
 const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");
 
 #[test]
 fn the_backup_of_a_migration_has_the_rows_from_before_it() {
-    for undo in [UNDO_8.to_owned(), format!("{UNDO_8}{UNDO_7}"), format!("{UNDO_8}{UNDO_7}{UNDO_6}")] {
+    for undo in (1..=4).map(|steps| [UNDO_9, UNDO_8, UNDO_7, UNDO_6][..steps].concat()) {
         let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
         let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
         let blobs = CatalogRequest::Blobs { on: None, after: None, limit: 10 };
@@ -228,7 +229,9 @@ fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
         "UPDATE lode.properties SET properties = ''",
         "DELETE FROM lode.access_keys",
         "SET lode.version = '7'; INSERT INTO lode.changes VALUES ('bucket objects', 5, TRUE)",
-        "SET lode.version = '7'; DELETE FROM lode.versions",
+        "SET lode.version = '7'; PERFORM lode.millis()",
+        "SET lode.version = '8'; DELETE FROM lode.changes",
+        "SET lode.version = '8'; INSERT INTO lode.blobs (blob, garbage_since) VALUES ('a shard', lode.millis())",
     ] {
         let tried = format!(
             "CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $$ BEGIN
@@ -247,7 +250,22 @@ fn the_way_back_leaves_only_subjects_that_version_7_reads() {
     drop(connect(&database));
     let subjects = "INSERT INTO lode.changes VALUES ('bucket b', 2, FALSE), ('bucket b retention', 4, FALSE),
         ('bucket b setting cors', 3, TRUE), ('property s3-acl b 1 a b', 5, FALSE), ('removal 0-2@7 b 1 c@1', 6, FALSE)";
-    postgres.sql(&database, &format!("{subjects}; {UNDO_8}"));
+    postgres.sql(&database, &format!("{subjects}; {UNDO_9}{UNDO_8}"));
     let left = postgres.sql(&database, "SELECT * FROM lode.changes ORDER BY subject");
     assert_eq!(left, "all subjects|1|f\nbucket b|4|t\nremoval 0-2 b 1 c@1|6|f\nversion b 1 a b|5|f");
+}
+
+#[test]
+fn there_is_no_way_back_while_a_blob_has_a_shard() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    drop(connect(&database));
+    postgres.sql(&database, "INSERT INTO lode.blobs (blob, retired) VALUES ('a', '{10.0.0.1:1/4+2.5}')");
+    let tried = format!(
+        "CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $try$ BEGIN
+             EXECUTE $undo${UNDO_9}$undo$; RETURN 'it works';
+         EXCEPTION WHEN raise_exception THEN RETURN SQLERRM; END $try$;
+         SELECT pg_temp.try()"
+    );
+    let said = postgres.sql(&database, &tried);
+    assert!(said.contains("there are still shards"), "{said}");
 }

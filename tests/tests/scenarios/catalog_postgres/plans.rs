@@ -1,6 +1,7 @@
 //! How many rows PostgreSQL goes through for the usual requests when the data is skewed. `auto_explain` logs each plan
 //! that is carried out, also those of triggers. So a new statement of these requests is looked at as well.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lode_core::catalog::listing::ListQuery;
@@ -134,6 +135,7 @@ fn requests(round: u64) -> Vec<CatalogRequest> {
         CatalogRequest::CompareVersions { versions: vec![held(hot.clone()), held(plain)] },
         CatalogRequest::Blobs { on: None, after: Some(kept), limit: PAGE },
         CatalogRequest::Upkeep(UpkeepRequest::Repairs { by, steps: vec![(kept, RepairStep::Claim { lasting })] }),
+        CatalogRequest::Upkeep(UpkeepRequest::Redundancy),
         CatalogRequest::ClaimRepair { blob: kept, by, lasting },
         CatalogRequest::NoteHolders {
             blob: kept,
@@ -169,22 +171,27 @@ fn excesses(step: &Value, found: &mut Vec<String>) {
     step["Plans"].as_array().into_iter().flatten().for_each(|step| excesses(step, found));
 }
 
-/// Makes the requests, and describes each statement that has gone through too many rows.
-fn costly(postgres: &Postgres, catalog: &PostgresCatalog, round: u64) -> Vec<String> {
-    let before = postgres.log().len();
-    ask_all(catalog, requests(round));
+/// Makes the requests, and returns the plans of their statements.
+fn plans_of(postgres: &Postgres, catalog: &PostgresCatalog, requests: Vec<CatalogRequest>) -> Vec<Value> {
+    let (before, count) = (postgres.log().len(), requests.len());
+    ask_all(catalog, requests);
     let log = postgres.log();
     let logged = log[before..].split("plan:\n").skip(1);
     let plans: Vec<Value> =
         logged.filter_map(|text| serde_json::Deserializer::from_str(text).into_iter().next()?.ok()).collect();
-    assert!(plans.len() > requests(round).len(), "only {} plans were logged", plans.len());
+    assert!(plans.len() >= count, "only {} plans were logged", plans.len());
+    plans
+}
+
+/// Makes the requests, and describes each statement that has gone through too many rows.
+fn costly(postgres: &Postgres, catalog: &PostgresCatalog, requests: Vec<CatalogRequest>) -> Vec<String> {
     let describe = |plan: &Value| {
         let mut found = Vec::new();
         excesses(&plan["Plan"], &mut found);
         let text = plan["Query Text"].as_str().unwrap_or_default();
         (!found.is_empty()).then(|| format!("{text}\n  => {}\n", found.join("\n  => ")))
     };
-    plans.iter().filter_map(describe).collect()
+    plans_of(postgres, catalog, requests).iter().filter_map(describe).collect()
 }
 
 /// An empty catalog with the bucket `history`. Its statistics change only when the test says so.
@@ -201,7 +208,7 @@ fn explained(database: &str, kind: &str) -> PostgresCatalog {
     connect(&format!(
         "{database}?options=-c session_preload_libraries=auto_explain -c plan_cache_mode={kind} -c log_min_messages=log \
          -c auto_explain.log_min_duration=0 -c auto_explain.log_analyze=on -c auto_explain.log_timing=off \
-         -c auto_explain.log_nested_statements=on -c auto_explain.log_format=json"
+         -c auto_explain.log_nested_statements=on -c auto_explain.log_format=json -c auto_explain.log_buffers=on"
     ))
 }
 
@@ -213,7 +220,7 @@ fn no_usual_request_goes_through_many_rows_after_analyze() {
         let database = prepare(&postgres);
         postgres.sql(&database, &format!("{}; ANALYZE", FILL.replace("$KEYS", keys)));
         for (round, kind) in (1..).zip(["force_custom_plan", "force_generic_plan"]) {
-            let costly = costly(&postgres, &explained(&database, kind), round);
+            let costly = costly(&postgres, &explained(&database, kind), requests(round));
             found.extend(costly.iter().map(|statement| format!("{keys} keys, {kind}: {statement}")));
         }
     }
@@ -231,6 +238,53 @@ fn plans_that_were_made_for_a_small_catalog_suit_a_large_one() {
     postgres.sql(&database, "ANALYZE");
     ask_all(&catalog, requests(30_001).into_iter().skip(1));
     postgres.sql(&database, &FILL.replace("$KEYS", "5000"));
-    let found = costly(&postgres, &catalog, 1);
+    let found = costly(&postgres, &catalog, requests(1));
     assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+#[test]
+fn a_page_of_the_shards_on_a_server_takes_few_rows_however_many_it_has() {
+    let postgres = Postgres::start();
+    let database = prepare(&postgres);
+    let fill = FILL.replace("$KEYS", "5").replace("10.0.0.1:1", "10.0.0.1:1/4+2.5");
+    let rare = "UPDATE lode.blobs SET retired = '{10.0.0.2:1/2+1.0}' WHERE version = 19000";
+    postgres.sql(&database, &format!("{fill}; {rare}"));
+    postgres.sql(&database, "VACUUM ANALYZE");
+    let on = |server: &str| CatalogRequest::Blobs { on: server.parse().ok(), after: None, limit: 100 };
+    let found = costly(&postgres, &explained(&database, "auto"), vec![on("10.0.0.1:1"), on("10.0.0.2:1")]);
+    assert!(found.is_empty(), "{}", found.join("\n"));
+}
+
+/// An open snapshot keeps every old state of a row, such as that with the size of a bucket. Writes must not go through these.
+#[test]
+fn writes_touch_no_more_pages_the_longer_a_snapshot_is_open() {
+    let postgres = Postgres::start();
+    // A prepared transaction keeps old rows like the snapshot of `pg_dump`, and needs no process.
+    postgres.sql("postgres", "ALTER SYSTEM SET max_prepared_transactions = 1");
+    postgres.stop();
+    postgres.start_again();
+    let database = prepare(&postgres);
+    postgres.sql(&database, "BEGIN; SELECT txid_current(); PREPARE TRANSACTION 'dump'");
+
+    let catalog = explained(&database, "force_generic_plan");
+    let write = |bucket, number| commit(&ObjectPath { bucket, ..path(&format!("k{number}")) }, blob(1, number), &[]);
+    ask_all(&catalog, (0..1500).map(|number| write(Bucket::objects(), number)));
+    // Some writes split a page, so the cheapest run of each statement counts.
+    let [busy, fresh] = [(Bucket::objects(), 2000), (history(), 3000)].map(|(bucket, first)| {
+        let mut fewest = BTreeMap::new();
+        for plan in
+            plans_of(&postgres, &catalog, (first..first + 20).map(|number| write(bucket.clone(), number)).collect())
+        {
+            let pages =
+                ["Shared Hit Blocks", "Shared Read Blocks"].map(|name| plan["Plan"][name].as_u64().expect(name));
+            let least = fewest.entry(plan["Query Text"].to_string()).or_insert(u64::MAX);
+            *least = pages.iter().sum::<u64>().min(*least);
+        }
+        fewest
+    });
+    assert!(busy.keys().any(|statement| statement.contains("bucket_sizes")), "{busy:?}");
+    for (statement, pages) in busy {
+        let usual = fresh.get(&statement).copied().unwrap_or_default();
+        assert!(pages <= usual + 6, "{pages} pages, but {usual} in a bucket that was not written: {statement}");
+    }
 }

@@ -54,6 +54,7 @@ fn the_version_stays_and_its_blob_becomes_a_part() {
     let State::Object(part) = record.state else { panic!("the part is an object") };
     assert_eq!((record.blob, record.version, record.written, holders), (blob(0), Version::FIRST, NOW, vec![server(1)]));
     assert_eq!((part.blob_bytes(), part.blob_checksum()), (100, checksum(1)));
+    assert_eq!(*part.metadata.properties(), Properties::of_part_for(&path("a").bucket));
     assert_eq!(share(&mut catalog, &manifest), written_before(1));
     assert_eq!(share(&mut catalog, &self::manifest(2, "")), CatalogAnswer::PreconditionFailed);
 }

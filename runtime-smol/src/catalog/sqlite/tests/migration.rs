@@ -5,6 +5,7 @@ use lode_core::catalog::listing::{ListQuery, Listed};
 use lode_core::catalog::stale::{CatalogId, CatalogStanding};
 use lode_core::catalog::{BucketSize, KeyAnswer, KeyRequest, LifecycleRequest};
 use lode_core::catalog::{Fate, Found, Garbage, HeldBlob, VersionRecord};
+use lode_core::erasure::Holder;
 use lode_core::id::Incarnation;
 use lode_core::s3::access::{Access, AccessKey};
 use lode_core::s3::signature::SecretKey;
@@ -204,12 +205,12 @@ fn a_catalog_is_migrated_only_after_its_backup() {
     std::fs::remove_dir(&backup).unwrap();
 
     std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
-    assert_eq!((schema_of(&file), schema_of(&backup)), (8, 5));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (9, 5));
     assert!(is_there(&open(&backup), "a"));
 }
 
 #[test]
-fn schema_8_is_undone_and_done_again_and_nothing_is_lost() {
+fn schemas_9_and_8_are_undone_and_done_again_and_nothing_is_lost() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
     let catalog = open(&file);
@@ -227,9 +228,26 @@ fn schema_8_is_undone_and_done_again_and_nothing_is_lost() {
     let before = state(catalog);
 
     let connection = rusqlite::Connection::open(&file).unwrap();
+    connection.execute_batch(include_str!("../schema_9_undo.sql")).unwrap();
     connection.execute_batch(include_str!("../schema_8_undo.sql")).unwrap();
     let subjects = connection.query_row("SELECT group_concat(subject) FROM changes", (), |row| row.get(0));
     let expected = format!("all subjects,bucket objects,removal {} objects 1 c@1,version objects 1 a b", blob(2));
     assert_eq!((schema_of(&file), subjects), (7, Ok(expected)));
     assert_eq!(state(open(&file)), before);
+}
+
+#[test]
+fn there_is_no_way_back_while_a_version_or_garbage_has_a_shard() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog");
+    let (catalog, server) = (open(&file), Holder::parse_entry("10.0.0.1:1/4+2.5").unwrap());
+    let undo = || rusqlite::Connection::open(&file).unwrap().execute_batch(include_str!("../schema_9_undo.sql"));
+    ask(&catalog, commit("a", 1, 5)).unwrap();
+    let note = CatalogRequest::NoteHolders { blob: blob(1), held: vec![server.clone()], gone: vec![] };
+    for request in [note, commit("a", 2, 5)] {
+        ask(&catalog, request).unwrap();
+        assert!(undo().unwrap_err().to_string().contains("there are still shards"));
+    }
+    ask(&catalog, CatalogRequest::NoteRemoved { server, blobs: vec![blob(1)] }).unwrap();
+    assert_eq!((undo(), schema_of(&file)), (Ok(()), 8));
 }
