@@ -1,8 +1,11 @@
 //! Computes the parity of [coded](lode_core::erasure) blobs, and restores missing data shards.
 
+use bytes::Bytes;
 use lode_core::erasure::{Code, Shard};
 use reed_solomon_simd::ReedSolomonEncoder;
 use reed_solomon_simd::engine::{DefaultEngine, Engine as _, GF_MODULUS, GfElement, tables, utils};
+
+use crate::pieces::Buffer;
 
 /// 32 numbers of the field: first their low bytes, then their high bytes.
 type Column = [u8; 64];
@@ -21,10 +24,10 @@ impl Encoder {
     }
 
     /// The parity cells for the data cells of a stripe. These have one length, which is a multiple of 64.
-    pub(crate) fn encode(&mut self, cells: &[&[u8]]) -> Vec<Vec<u8>> {
+    pub(crate) fn encode(&mut self, cells: &[&[u8]]) -> Vec<Bytes> {
         let (data, parity, bytes) = (self.code.data(), self.code.parity(), length_of(self.code, cells.iter().copied()));
         let mut encoder = checked(ReedSolomonEncoder::new(data, parity, SLICE_BYTES));
-        let mut made: Vec<_> = (0..parity).map(|_| Vec::with_capacity(bytes)).collect();
+        let mut made: Vec<_> = (0..parity).map(|_| Buffer::new(bytes)).collect();
         for first in (0..bytes).step_by(SLICE_BYTES) {
             let slice = first..bytes.min(first + SLICE_BYTES);
             if slice.len() < SLICE_BYTES {
@@ -32,9 +35,11 @@ impl Encoder {
             }
             cells.iter().for_each(|cell| checked(encoder.add_original_shard(&cell[slice.clone()])));
             let result = checked(encoder.encode());
-            made.iter_mut().zip(result.recovery_iter()).for_each(|(cell, slice)| cell.extend_from_slice(slice));
+            for (cell, part) in made.iter_mut().zip(result.recovery_iter()) {
+                cell[slice.clone()].copy_from_slice(part);
+            }
         }
-        made
+        made.into_iter().map(|cell| cell.freeze(bytes)).collect()
     }
 }
 
@@ -57,30 +62,31 @@ impl Decoder {
     }
 
     /// Takes the same whole columns of `k` different shards. Returns these columns of the missing data shards, in their order.
-    pub(crate) fn decode(&mut self, have: &[(Shard, &[u8])]) -> Vec<(Shard, Vec<u8>)> {
+    pub(crate) fn decode(&mut self, have: &[(Shard, &[u8])]) -> Vec<(Shard, Bytes)> {
         let bytes = length_of(self.code, have.iter().map(|(_, bytes)| *bytes));
         if !have.iter().map(|(shard, _)| shard).eq(&self.sources) {
             self.sources = have.iter().map(|(shard, _)| *shard).collect();
             self.sums = sums_of(self.code, &self.sources);
         }
         let engine = DefaultEngine::new();
-        let mut restored: Vec<_> = self.sums.iter().map(|(shard, _)| (*shard, Vec::with_capacity(bytes))).collect();
+        let mut restored: Vec<_> = self.sums.iter().map(|(shard, _)| (*shard, Buffer::new(bytes))).collect();
         for first in (0..bytes).step_by(SLICE_BYTES) {
             let slice = first..bytes.min(first + SLICE_BYTES);
             for ((_, factors), (_, sum)) in self.sums.iter().zip(&mut restored) {
-                for ((_, source), factor) in have.iter().zip(factors) {
-                    if sum.len() == first {
-                        sum.extend_from_slice(&source[slice.clone()]);
+                let sum = &mut sum[slice.clone()];
+                for (place, ((_, source), factor)) in have.iter().zip(factors).enumerate() {
+                    if place == 0 {
+                        sum.copy_from_slice(&source[slice.clone()]);
                     } else {
-                        utils::xor(sum[first..].as_chunks_mut().0, source[slice.clone()].as_chunks().0);
+                        utils::xor(sum.as_chunks_mut().0, source[slice.clone()].as_chunks().0);
                     }
                     if *factor != 0 {
-                        engine.mul(sum[first..].as_chunks_mut().0, *factor);
+                        engine.mul(sum.as_chunks_mut().0, *factor);
                     }
                 }
             }
         }
-        restored
+        restored.into_iter().map(|(shard, sum)| (shard, sum.freeze(bytes))).collect()
     }
 }
 
@@ -142,13 +148,13 @@ mod tests {
             done += bytes;
         }
         let parity = Encoder::new(layout.code()).encode(&shards.iter().map(Vec::as_slice).collect::<Vec<_>>());
-        shards.into_iter().chain(parity).collect()
+        shards.into_iter().chain(parity.into_iter().map(Vec::from)).collect()
     }
 
     fn assert_restores(decoder: &mut Decoder, shards: &[Vec<u8>], left: &[Shard]) {
         let have: Vec<_> = left.iter().map(|shard| (*shard, shards[shard.index()].as_slice())).collect();
         let lost = decoder.code.shards().filter(|shard| shard.is_data() && !left.contains(shard));
-        let lost: Vec<_> = lost.map(|shard| (shard, shards[shard.index()].clone())).collect();
+        let lost: Vec<_> = lost.map(|shard| (shard, Bytes::copy_from_slice(&shards[shard.index()]))).collect();
         assert!(decoder.decode(&have) == lost, "from {left:?}, with {} bytes each", shards[0].len());
     }
 
