@@ -95,12 +95,10 @@ mod tests {
     fn open(stored: &[u8], tags: Vec<u8>, segments: Segments, piece: usize) -> Result<Vec<u8>, Damaged> {
         let first = if tags.is_empty() { segments.stored().0 } else { 0 };
         let mut rest = stored.get(usize::try_from(first).unwrap()..).unwrap_or_default();
-        let (mut opening, mut content, mut taken) = (Opening::new(&key(), segments, tags), Vec::new(), vec![0; piece]);
+        let (mut opening, mut content) = (Opening::new(&key(), segments, tags), Vec::new());
         loop {
-            let count = opening.take(&mut taken);
-            content.extend(&taken[..count]);
-            if count > 0 {
-                continue;
+            while opening.is_ready() {
+                content.extend(opening.take(piece));
             }
             let Some(room) = opening.room() else { return Ok(content) };
             let count = room.len().min(rest.len()).min(piece);
