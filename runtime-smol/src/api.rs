@@ -12,7 +12,6 @@ mod cluster;
 mod console;
 mod departures;
 mod effects;
-mod failure;
 mod fetch;
 mod figures;
 mod forget;
@@ -26,6 +25,7 @@ mod maintenance;
 mod members;
 pub(crate) mod node;
 mod places;
+mod redundancy;
 mod relay;
 mod replies;
 mod s3_handler;
@@ -56,7 +56,7 @@ use lode_core::wire::FolderName;
 use smol::{Async, Executor};
 
 pub use self::console::ConsoleEndpoint;
-pub(crate) use self::upkeep::{Source, exchange_former, exchange_memory, is_out_of_reach, read_bundle};
+pub(crate) use self::upkeep::{exchange_former, exchange_memory};
 
 use self::auth::Auth;
 use self::bucket_figures::BucketFigures;
@@ -73,6 +73,7 @@ use crate::catalog::Catalog;
 use crate::clock::within;
 use crate::cluster_key::Credentials;
 use crate::data::LocalDisks;
+use crate::data_client::failure;
 use crate::engine::Engine;
 use crate::http::client::{ClientLimits, Directory, HttpClient};
 use crate::http::server::{Limits, serve_fairly};
@@ -346,8 +347,8 @@ impl ApiServerBuilder {
     pub fn build(self) -> Result<ApiServer, StartError> {
         let upkeep = self.catalog.is_some().then(|| self.config.upkeep.unwrap_or_default());
         let (max_requests, max_connections) = (self.config.max_requests, self.limits.connections_max);
-        let open_connections =
-            max_requests.saturating_mul(self.config.copies.most().saturating_add(1)).max(MIN_CONNECTIONS);
+        // A setting in the catalog may ask for the widest code at any time.
+        let open_connections = max_requests.saturating_mul(lode_core::erasure::MAX_SHARDS + 1).max(MIN_CONNECTIONS);
         let mut machine = Machine::new(ApiConfig { upkeep, ..self.config }, fresh_incarnation())?
             .with_headroom(places::headroom(max_requests, max_connections));
         for (disk, folder) in self.expected_disks {

@@ -42,6 +42,7 @@
 mod bulk;
 mod catalogs;
 mod checksums;
+mod direct;
 mod error;
 mod file_ids;
 mod file_system;
@@ -78,6 +79,7 @@ pub use self::checksums::WantedDigests;
 pub use self::error::{Damage, Doing, StoreError};
 pub use self::layout::{OpenReport, missing_mount};
 pub(crate) use self::packed::MAX_BODY_BYTES as MAX_PACKED_BYTES;
+pub(crate) use self::reader::LentFile;
 pub use self::reader::{BlobReader, BlobStream};
 pub use self::sync::FolderSyncCounts;
 pub use self::writer::{BlobWriter, Written};
@@ -85,6 +87,7 @@ pub use self::writer::{BlobWriter, Written};
 #[cfg(test)]
 pub(crate) use self::positioned::bad_sectors;
 
+use self::direct::LargeUploads;
 use self::file_ids::FileIds;
 use self::format::Tail;
 use self::health::Health;
@@ -118,6 +121,9 @@ struct Shared {
     layout: Layout,
     syncer: Syncer,
     pool: Pool,
+    /// Uploads have threads of their own, so that no read waits behind their syncs.
+    upload_pool: Pool,
+    large_uploads: LargeUploads,
     packed: Packed,
     files: FileIds,
     /// Held for writing while blobs move between files and segments, and for reading by tasks that must not miss that.
@@ -320,6 +326,8 @@ impl BlobStore {
             layout,
             syncer,
             pool: Pool::default(),
+            upload_pool: Pool::default(),
+            large_uploads: LargeUploads::default(),
             packed: Packed::new(),
             files: FileIds::default(),
             changing_form: RwLock::new(()),

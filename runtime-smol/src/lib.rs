@@ -45,6 +45,7 @@ mod clock;
 pub mod cluster_key;
 mod codec;
 pub mod data;
+mod data_client;
 mod digesting;
 pub mod disk;
 mod driver;

@@ -4,7 +4,11 @@
 //! take [`SHARED_BYTES`], each new body gets small ones, so that a thousand concurrent transfers fit into little
 //! memory.
 
+mod buffer;
+
 use std::sync::atomic::{AtomicUsize, Ordering};
+
+pub(crate) use self::buffer::{Buffer, PAGE_BYTES, Recycled};
 
 /// Piece size for a body that is being stored, in bytes. For measurements see MEASURED.md, "Speed".
 pub(crate) const PIECE_BYTES: usize = 256 * 1024;

@@ -11,16 +11,9 @@ use lode_core::transfer::{DirectAnswer, RemoveOutcome, TransferFailure};
 
 use super::failure::{etag_of, transfer_failure};
 use super::node::Node;
+pub(super) use crate::data_client::{finish, target_of};
 use crate::http::client::{HttpClient, Request, Response};
 use crate::http::deadline::Deadline;
-
-/// The longest body that is read after a status, in bytes. If a body is longer, its connection is closed.
-const SMALL_BODY_BYTES: usize = 64 * 1024;
-
-/// The path of an object on any server.
-pub(super) fn target_of(name: &ObjectName) -> String {
-    ["/objects/", name.as_str()].concat()
-}
 
 /// Asks whether the server has the object.
 pub(super) async fn ask_directly(
@@ -88,12 +81,6 @@ pub(super) async fn remove_over_http(
     };
     finish(response).await;
     outcome
-}
-
-/// Reads and discards a body, so that the connection can be reused.
-pub(super) async fn finish(response: Response) {
-    // If the body is too long or breaks off, only the connection is lost.
-    let _body = response.read_whole(SMALL_BODY_BYTES).await;
 }
 
 async fn exchange(

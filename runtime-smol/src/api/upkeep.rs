@@ -3,21 +3,21 @@
 mod batches;
 mod copy;
 mod questions;
+mod recode;
 mod uploads;
 
 #[cfg(test)]
 mod tests;
 
-use lode_core::api_server::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepInput};
+use lode_core::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome, UpkeepEffect, UpkeepInput};
 use lode_core::catalog::stale::Memory;
 
 use self::batches::{Transfer, remove_many};
-pub(crate) use self::batches::{is_out_of_reach, read_bundle};
-pub(crate) use self::copy::Source;
 use self::copy::verify_blob;
 pub(super) use self::questions::ask_held;
 pub(crate) use self::questions::{exchange_former, exchange_memory};
 use self::questions::{list_blobs, list_versions};
+use self::recode::Recode;
 use super::node::Node;
 use super::versions;
 use crate::engine::Engine;
@@ -47,6 +47,15 @@ pub(super) fn carry_out(engine: &Engine<Node>, effect: UpkeepEffect) {
             }
             UpkeepEffect::RemoveMany { removal, server, blobs, patience } => {
                 UpkeepInput::RemovedMany { removal, outcomes: remove_many(client, &server, &blobs, patience).await }
+            }
+            UpkeepEffect::Recode { recode, blob, size_bytes, checksum, from, to, patience } => {
+                let (client, local) = (client.clone(), engine.own.local.clone());
+                let work = Recode { client, local, blob, size_bytes, checksum, from, to, patience };
+                let (outcome, bytes) = work.run().await;
+                if outcome != RecodeOutcome::Done {
+                    engine.feed(UpkeepInput::Transferred { transfer: recode, bytes }.into());
+                }
+                UpkeepInput::Recoded { recode, outcome: outcome.into() }
             }
             UpkeepEffect::Verify { verify, blob, server, patience } => {
                 let outcome = verify_blob(client, &blob, &server, patience, &mut bytes).await;

@@ -3,28 +3,34 @@
 //! Opening or writing a file blocks its thread while the disk hangs, so that is left to the threads of the disk. Small blobs
 //! are packed, and the store never blocks for them, nor for a deletion. These requests run in the task of the caller.
 
+mod body;
+
 use std::collections::BTreeMap;
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use lode_core::address::{DiskId, ServerAddress};
 use lode_core::catalog::Properties;
+use lode_core::checksum::Checksum;
 use lode_core::data_server::messages::{DataOperation, DataResponse, ReceiveFailure, SendFailure};
 use lode_core::data_server::receiving::refusal_of;
+use lode_core::name::ObjectName;
 use lode_core::refusal::Refusal;
-use lode_core::select::ObjectHead;
+use lode_core::select::{ObjectHead, Selection};
 use lode_core::transfer::TransferFailure;
-use smol::channel::{Receiver, Sender};
+use smol::channel::Receiver;
 
+pub(crate) use self::body::LocalBody;
 use super::node::Node;
 use super::receive::{client, describe, disk};
-use super::send::disk_failure;
 use super::serve::{Caller, Service, serve};
 use crate::disk::{BlobReader, BlobWriter, MAX_PACKED_BYTES, Written};
 use crate::engine::Engine;
@@ -61,28 +67,23 @@ pub(crate) struct LocalDisk {
 pub(crate) enum Body {
     Empty,
     /// The caller keeps it until it stops waiting. So a request that waits for a hung thread keeps no body.
-    Held(Weak<dyn AsRef<[u8]> + Send + Sync>),
+    /// It comes with its checksum, so that the disk need not hash it.
+    Hashed(Weak<dyn AsRef<[u8]> + Send + Sync>, Checksum),
     Streamed(Receiver<Chunk>),
 }
 
 /// A part of a streamed body.
 pub(crate) enum Chunk {
-    Bytes(Arc<[u8]>),
-    /// The body is complete. These properties are added to the description of its blob.
-    End(Properties),
+    /// The disk may keep them until more follow. Whole pages of a [`Buffer`](crate::pieces::Buffer) need no copy.
+    Bytes(Bytes),
+    /// The body is complete, and has this checksum. The properties are added to the description of its blob.
+    End(Checksum, Properties),
 }
 
 /// What a data server answers.
 pub(crate) enum Answer {
     Response(DataResponse),
     Blob(ObjectHead, LocalBody),
-}
-
-/// The verified bytes of a blob, as its disk reads them.
-pub(crate) struct LocalBody {
-    piece: Vec<u8>,
-    taken_bytes: usize,
-    later: Option<Receiver<Vec<u8>>>,
 }
 
 impl LocalDisks {
@@ -129,6 +130,23 @@ impl LocalDisk {
         request
     }
 
+    /// Begins to read a whole blob. `None` if it is missing or damaged.
+    ///
+    /// # Errors
+    /// If the server refuses for another reason, or does not answer in time.
+    pub(crate) async fn read(
+        self,
+        name: ObjectName,
+        timeout: Duration,
+    ) -> Result<Option<(ObjectHead, LocalBody)>, TransferFailure> {
+        let mut request = self.start(DataOperation::Get { name, selection: Selection::default() }, Body::Empty, None);
+        match within(timeout, poll_fn(|cx| request.poll_answer(cx))).await.map_err(|_| TransferFailure::TimedOut)? {
+            Ok(Answer::Blob(head, body)) => Ok(Some((head, body))),
+            Ok(Answer::Response(DataResponse::Refused(Refusal::NotFound | Refusal::Corrupt { .. }))) => Ok(None),
+            answer => unless_refused(answer).map(|_| unreachable!("a blob is sent or refused")),
+        }
+    }
+
     /// Makes a request that moves no blob.
     ///
     /// # Errors
@@ -162,6 +180,20 @@ impl Request {
         within(timeout, self).await.unwrap_or(Err(TransferFailure::TimedOut))
     }
 
+    fn poll_answer(&mut self, cx: &mut Context<'_>) -> Poll<Result<Answer, oneshot::Canceled>> {
+        // Taken out, so that work that has panicked is not handed over.
+        if let Some(mut work) = self.work.take()
+            && work.poll_unpin(cx).is_pending()
+        {
+            self.work = Some(work);
+        }
+        // Only the work answers. While we do it, no second wake-up is needed.
+        match self.work {
+            Some(_) => self.answered.try_recv().transpose().map_or(Poll::Pending, Poll::Ready),
+            None => self.answered.poll_unpin(cx),
+        }
+    }
+
     fn hand_over(&mut self) {
         if let Some(work) = self.work.take()
             && let Some(executor) = self.workers.next()
@@ -175,48 +207,24 @@ impl Future for Request {
     type Output = Result<Answer, TransferFailure>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        // Taken out, so that work that has panicked is not handed over.
-        if let Some(mut work) = self.work.take()
-            && work.poll_unpin(cx).is_pending()
-        {
-            self.work = Some(work);
+        self.poll_answer(cx).map(unless_refused)
+    }
+}
+
+fn unless_refused(answer: Result<Answer, oneshot::Canceled>) -> Result<Answer, TransferFailure> {
+    match answer {
+        Ok(Answer::Response(DataResponse::Refused(Refusal::NoSpace))) => Err(TransferFailure::Full),
+        Ok(Answer::Response(DataResponse::Refused(refusal))) => {
+            Err(TransferFailure::Refused { status: refusal.status() })
         }
-        // Only the work answers. While we do it, no second wake-up is needed.
-        let answer = match self.work {
-            Some(_) => ready!(self.answered.try_recv().transpose().map_or(Poll::Pending, Poll::Ready)),
-            None => ready!(self.answered.poll_unpin(cx)),
-        };
-        Poll::Ready(match answer {
-            Ok(Answer::Response(DataResponse::Refused(Refusal::NoSpace))) => Err(TransferFailure::Full),
-            Ok(Answer::Response(DataResponse::Refused(refusal))) => {
-                Err(TransferFailure::Refused { status: refusal.status() })
-            }
-            Ok(answer) => Ok(answer),
-            Err(oneshot::Canceled) => Err(TransferFailure::BrokenOff { reason: "it has stopped".to_owned() }),
-        })
+        Ok(answer) => Ok(answer),
+        Err(oneshot::Canceled) => Err(TransferFailure::BrokenOff { reason: "it has stopped".to_owned() }),
     }
 }
 
 impl Drop for Request {
     fn drop(&mut self) {
         self.hand_over();
-    }
-}
-
-impl LocalBody {
-    /// The next bytes, up to `most_bytes`. There are none at the end, and after an error of the disk.
-    ///
-    /// # Errors
-    /// If they do not come in time.
-    pub(crate) async fn next(&mut self, most_bytes: usize, timeout: Duration) -> Result<&[u8], TransferFailure> {
-        if let Some(later) = self.later.as_ref().filter(|_| self.taken_bytes == self.piece.len()) {
-            let piece = within(timeout, later.recv()).await.map_err(|_| TransferFailure::TimedOut)?;
-            (self.piece, self.taken_bytes) = (piece.unwrap_or_default(), 0);
-        }
-        let left = self.piece.get(self.taken_bytes..).unwrap_or_default();
-        let next = left.get(..most_bytes).unwrap_or(left);
-        self.taken_bytes += next.len();
-        Ok(next)
     }
 }
 
@@ -232,39 +240,38 @@ impl Caller for Local<'_> {
         let given_up = || client("the API server has given up");
         match &self.body {
             Body::Empty => {}
-            Body::Held(held) => write(&mut writer, (*held.upgrade().ok_or_else(given_up)?).as_ref()).await?,
-            Body::Streamed(chunks) => loop {
-                match chunks.recv().await.map_err(|_| given_up())? {
-                    Chunk::Bytes(bytes) => write(&mut writer, &bytes).await?,
-                    Chunk::End(properties) => return describe(writer.finish(), &properties),
+            Body::Hashed(held, checksum) => {
+                writer.leave_hashing_to_sender();
+                write(&mut writer, (*held.upgrade().ok_or_else(given_up)?).as_ref(), None).await?;
+                return Ok(writer.finish_hashed(*checksum));
+            }
+            Body::Streamed(chunks) => {
+                writer.leave_hashing_to_sender();
+                loop {
+                    match chunks.recv().await.map_err(|_| given_up())? {
+                        Chunk::Bytes(bytes) => write(&mut writer, &bytes, Some(&bytes)).await?,
+                        Chunk::End(checksum, added) => return describe(writer.finish_hashed(checksum), &added),
+                    }
                 }
-            },
+            }
         }
         Ok(writer.finish())
     }
 
     async fn send_blob(self, blob: BlobReader, head: ObjectHead, head_only: bool) -> Result<(), SendFailure> {
         let (first, length_bytes) = head.content.body().filter(|_| !head_only).unwrap_or_default();
-        let mut stream = blob.stream(first..first + length_bytes);
-        let piece = match stream.next_owned().await {
-            Ok(piece) => piece.unwrap_or_default(),
-            Err(error) => {
-                let failure = disk_failure(&error);
+        let (body, supplier) = match LocalBody::open(blob, first..first + length_bytes).await {
+            Ok(opened) => opened,
+            Err(failure) => {
                 self.send_response(DataResponse::Refused(refusal_of(&failure))).await;
                 return Err(SendFailure::Disk(failure));
             }
         };
-        let (pieces, later): (Option<Sender<_>>, _) =
-            (stream.remaining_bytes() > 0).then(|| smol::channel::bounded(1)).unzip();
-        let body = LocalBody { piece, taken_bytes: 0, later };
         self.answer.send(Answer::Blob(head, body)).map_err(|_| SendFailure::Client)?;
-        let Some(pieces) = pieces else { return Ok(()) };
-        lane::go_to(Lane::Large).await;
-        while let Some(piece) = stream.next_owned().await.map_err(|error| SendFailure::Disk(disk_failure(&error)))? {
-            pieces.send(piece).await.map_err(|_| SendFailure::Client)?;
-            let_others_go_first().await;
+        match supplier {
+            Some(supplier) => supplier.run().await,
+            None => Ok(()),
         }
-        Ok(())
     }
 
     async fn send_response(self, response: DataResponse) {
@@ -275,13 +282,13 @@ impl Caller for Local<'_> {
     }
 }
 
-async fn write(writer: &mut BlobWriter, bytes: &[u8]) -> Result<(), ReceiveFailure> {
+async fn write(writer: &mut BlobWriter, bytes: &[u8], owner: Option<&Bytes>) -> Result<(), ReceiveFailure> {
     for piece in bytes.chunks(PIECE_BYTES) {
         if piece.len() as u64 > MAX_PACKED_BYTES {
             lane::go_to(Lane::Large).await;
             let_others_go_first().await;
         }
-        writer.write(piece).await.map_err(disk)?;
+        writer.write_part(piece, owner).await.map_err(disk)?;
     }
     Ok(())
 }

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use http_types::StatusCode;
+use lode_core::catalog::BlobId;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::data_server::messages::{
     DataEffect, DataInput, DataOperation, DataResponse, DiskFailure, ReceiveFailure, ReceivedBody, SendFailure,
 };
+use lode_core::erasure::CELL_BYTES;
 use lode_core::heartbeat::HEARTBEAT_TARGET;
 use lode_core::inventory::Notes;
 use lode_core::inventory::text::held_to_text;
@@ -263,9 +265,13 @@ impl Drop for RequestTask<'_> {
     }
 }
 
-fn object_operation(exchange: &Exchange, name: ObjectName) -> Result<DataOperation, Misunderstood> {
+fn object_operation(exchange: &mut Exchange, name: ObjectName) -> Result<DataOperation, Misunderstood> {
     match request::object_method(exchange)? {
         ObjectMethod::Put => {
+            // An API server sends nothing of a stripe before its client has filled it.
+            if let Some((_, Some(shard))) = BlobId::of_name(&name).map(BlobId::split_shard) {
+                exchange.expect_bursts(CELL_BYTES * shard.code().data() as u64);
+            }
             // An API server that sends something behind the body cannot use `Content-Length`.
             let length = exchange.header(Notes::LENGTH).and_then(|length| length.parse().ok());
             let (declared_bytes, digests) = (exchange.body_bytes().or(length), request::digests(exchange)?);

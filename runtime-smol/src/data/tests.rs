@@ -1,8 +1,11 @@
 //! Runs real data servers in this process, and sends them the requests of operators.
 
-mod disks;
+pub(crate) mod disks;
 mod door;
+mod local;
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
@@ -270,4 +273,23 @@ async fn scrub(server: &Server) -> Value {
         method = Method::Get;
         smol::Timer::after(std::time::Duration::from_millis(5)).await;
     }
+}
+
+#[test]
+fn only_a_shard_may_pause_for_a_stripe() {
+    let body_stall = std::time::Duration::from_millis(50);
+    let server =
+        Server::start_with(|builder| builder.limits(crate::http::server::Limits { body_stall, ..Default::default() }));
+    let begin = |blob: BlobId| {
+        let mut stream = TcpStream::connect(server.address.as_str()).unwrap();
+        write!(stream, "PUT /objects/{blob} HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\n\r\na").unwrap();
+        stream
+    };
+    let status = |stream: TcpStream| std::io::read_to_string(stream.take(12)).unwrap();
+    let mut shard = begin(blob(1).of_shard("4+2.0".parse().unwrap()));
+    for copy in [blob(2), blob(3)] {
+        assert_eq!(status(begin(copy)), "HTTP/1.1 408");
+    }
+    shard.write_all(b"b").unwrap();
+    assert_eq!(status(shard), "HTTP/1.1 200");
 }

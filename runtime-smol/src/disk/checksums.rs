@@ -28,7 +28,8 @@ pub(super) struct RunningChecksums {
     /// The checksums of the complete blocks, in the format of the file.
     table: Vec<u8>,
     block_crc: u32,
-    checksum: blake3::Hasher,
+    /// `None` if the sender hashes the body.
+    checksum: Option<blake3::Hasher>,
     sha256: Option<Sha256>,
     md5: Option<Md5>,
 }
@@ -47,15 +48,21 @@ impl RunningChecksums {
             size_bytes: 0,
             table: Vec::new(),
             block_crc: 0,
-            checksum: blake3::Hasher::new(),
+            checksum: Some(blake3::Hasher::new()),
             sha256: wanted.sha256.then(Sha256::new),
             md5: wanted.md5.then(Md5::new),
         }
     }
 
+    pub(super) fn leave_hashing_to_sender(&mut self) {
+        self.checksum = None;
+    }
+
     pub(super) fn update(&mut self, bytes: &[u8]) {
         self.update_blocks(bytes);
-        self.checksum.update(bytes);
+        if let Some(checksum) = &mut self.checksum {
+            checksum.update(bytes);
+        }
         if let Some(sha256) = &mut self.sha256 {
             sha256.update(bytes);
         }
@@ -64,14 +71,15 @@ impl RunningChecksums {
         }
     }
 
-    pub(super) fn finish(mut self) -> BodyChecksums {
+    pub(super) fn finish(mut self, of_sender: Option<Checksum>) -> BodyChecksums {
+        let own = self.checksum.as_ref().map(|hasher| Checksum::new(*hasher.finalize().as_bytes()));
         if !self.size_bytes.is_multiple_of(BLOCK_BYTES) {
             self.table.extend_from_slice(&self.block_crc.to_le_bytes());
         }
         BodyChecksums {
             size_bytes: self.size_bytes,
             table: self.table,
-            checksum: Checksum::new(*self.checksum.finalize().as_bytes()),
+            checksum: own.or(of_sender).unwrap_or_else(|| unreachable!("either the store or the sender hashes a body")),
             digests: ComputedDigests {
                 sha256: self.sha256.map(|sha256| sha256.finalize().into()),
                 md5: self.md5.map(|md5| md5.finalize().into()),
@@ -137,7 +145,7 @@ mod tests {
         let mut running = RunningChecksums::new(WantedDigests { sha256: true, md5: true });
         running.update(b"12345");
         running.update(b"6789");
-        let sums = running.finish();
+        let sums = running.finish(None);
         assert_eq!(sums.table, 0xe306_9283_u32.to_le_bytes());
         assert!(sums.checksum.to_string().starts_with("b7d65b48420d1033"), "{}", sums.checksum);
         assert_eq!(sums.digests.sha256.unwrap()[..4], [0x15, 0xe2, 0xb0, 0xd3]);
@@ -146,7 +154,7 @@ mod tests {
 
     #[test]
     fn digests_that_nobody_wants_are_not_computed() {
-        assert_eq!(RunningChecksums::new(WantedDigests::default()).finish().digests, ComputedDigests::default());
+        assert_eq!(RunningChecksums::new(WantedDigests::default()).finish(None).digests, ComputedDigests::default());
     }
 
     #[test]
@@ -169,7 +177,7 @@ mod tests {
             let body: Vec<u8> = (0..size).map(|at| u8::try_from(at * 31 % 251).unwrap()).collect();
             let mut running = RunningChecksums::new(WantedDigests::default());
             body.chunks(step).for_each(|piece| running.update(piece));
-            let sums = running.finish();
+            let sums = running.finish(None);
             let table: Vec<u8> = body.chunks(65_536).flat_map(|block| crc32c::crc32c(block).to_le_bytes()).collect();
             prop_assert_eq!(&sums.table, &table);
             prop_assert_eq!(sums.size_bytes, size as u64);

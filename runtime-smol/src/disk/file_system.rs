@@ -1,4 +1,4 @@
-//! Syncs of folders and of whole file systems, and whether we can rely on the latter.
+//! Syncs of folders and of whole file systems, and what we can rely on with each kind.
 
 use std::fs::{self, File};
 use std::os::fd::BorrowedFd;
@@ -12,10 +12,13 @@ use super::error::{Doing, StoreError};
 /// The first kernel whose syncfs(2) reports earlier writes that failed.
 const FIRST_KERNEL: (u32, u32) = (5, 8);
 
+const EXT: u32 = 0xef53;
+const XFS: u32 = 0x5846_5342;
+
 /// File systems that finish a sync before they return, by their numbers in statfs(2): ext2 to ext4, XFS, btrfs, tmpfs.
 /// Most file systems in user space are never told about a sync. For network and overlay file systems, we do not know
 /// what a sync does.
-const KNOWN: [u32; 4] = [0xef53, 0x5846_5342, 0x9123_683e, 0x0102_1994];
+const KNOWN: [u32; 4] = [EXT, XFS, 0x9123_683e, 0x0102_1994];
 
 /// Changes the times of a folder, which nothing reads. Only the owner may change one of them alone.
 const TOUCHED: Timestamps = Timestamps {
@@ -26,8 +29,21 @@ const TOUCHED: Timestamps = Timestamps {
 /// Whether [`sync_all`] reports every failed write.
 pub(super) fn tells_of_failures(folder: BorrowedFd<'_>) -> bool {
     let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
-    let kind = rustix::fs::fstatfs(folder).ok().and_then(|stat| u32::try_from(stat.f_type).ok());
-    is_new_enough(&kernel) && kind.is_some_and(|kind| KNOWN.contains(&kind))
+    is_new_enough(&kernel) && is_local(folder)
+}
+
+/// Whether the file system is known to serve cached pages without asking a server or a program.
+pub(super) fn is_local(file: BorrowedFd<'_>) -> bool {
+    kind_of(file).is_some_and(|kind| KNOWN.contains(&kind))
+}
+
+/// Whether direct writes go straight to the blocks that were reserved. Elsewhere they can be slow, or bypass compression.
+pub(super) fn writes_in_place(file: BorrowedFd<'_>) -> bool {
+    matches!(kind_of(file), Some(EXT | XFS))
+}
+
+fn kind_of(file: BorrowedFd<'_>) -> Option<u32> {
+    rustix::fs::fstatfs(file).ok().and_then(|stat| u32::try_from(stat.f_type).ok())
 }
 
 /// Makes everything that was written to the file system of this folder durable.

@@ -9,7 +9,7 @@ mod appender;
 mod folder;
 mod migration;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::os::fd::OwnedFd;
 use std::path::PathBuf;
@@ -47,6 +47,8 @@ pub(super) struct Packed {
     pub(super) has_unsynced_removals: AtomicBool,
     /// How many reads have missed the cache, and still wait for the disk.
     misses: Arc<AtomicUsize>,
+    /// The segments that were logged as removed or cut.
+    told_cut: Mutex<BTreeSet<SegmentId>>,
 }
 
 /// Adds an amount to a counter until it is dropped.
@@ -86,6 +88,7 @@ impl Packed {
             checkpoint_room: AtomicU64::new(0),
             has_unsynced_removals: AtomicBool::new(false),
             misses: Arc::default(),
+            told_cut: Mutex::default(),
         }
     }
 
@@ -188,6 +191,10 @@ impl Shared {
             let is_cut = length.is_ok_and(|length| length < place.offset + place.length as u64);
             if is_cut && self.packed.find(place.blob) == Some(*place) {
                 damaged.push(place.blob);
+                if locked(&self.packed.told_cut).insert(place.segment) {
+                    let path = self.segment_path(place.segment.file());
+                    tracing::error!(path = %path.display(), "a segment was removed or cut short; its lost copies will be replaced");
+                }
             } else if length.is_err() || Some(place) == sample {
                 match self.read_packed_here(place.blob) {
                     Err(StoreError::Corrupt { .. }) => damaged.push(place.blob),

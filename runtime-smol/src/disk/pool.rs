@@ -32,14 +32,18 @@ impl Pool {
         &self,
         work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
+        self.begin(work).await.unwrap_or(Err(StoreError::Failing))
+    }
+
+    /// Like [`run`](Self::run), but queues the work at once. There is no answer only if the work has panicked.
+    pub(super) fn begin<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> oneshot::Receiver<T> {
         let (done, outcome) = oneshot::channel();
         self.start(move || {
             if !done.is_canceled() {
                 drop(done.send(work()));
             }
         });
-        // There is no answer only if the work has panicked.
-        outcome.await.unwrap_or(Err(StoreError::Failing))
+        outcome
     }
 
     /// Runs `job` on a thread, and does not wait for it.

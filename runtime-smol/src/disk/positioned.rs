@@ -12,14 +12,15 @@ use rustix::io::{Errno, ReadWriteFlags};
 ///
 /// Data in the page cache is read on this thread, because that costs less than handing it to another one. As soon as
 /// the disk is needed, the rest is read on the blocking pool. Otherwise, a thread that waits for the disk would hold up
-/// all its connections.
+/// all its connections. `on_miss` is called before.
 pub(super) async fn read_at(
     file: &Arc<OwnedFd>,
     buffer: Vec<u8>,
     length: usize,
     offset: u64,
+    on_miss: impl FnOnce(),
 ) -> Result<Vec<u8>, Errno> {
-    read_at_with(read_now, file, buffer, length, offset).await
+    read_at_with(read_now, file, buffer, length, offset, on_miss).await
 }
 
 /// Reads a part of a file without waiting, starting at this offset. Returns how many bytes it has read.
@@ -31,11 +32,13 @@ async fn read_at_with(
     mut buffer: Vec<u8>,
     length: usize,
     offset: u64,
+    on_miss: impl FnOnce(),
 ) -> Result<Vec<u8>, Errno> {
     buffer.resize(length, 0);
     match read_cached(read_now, file, &mut buffer, offset)? {
         Cached::All => Ok(buffer),
         Cached::Cold(filled) => {
+            on_miss();
             let file = Arc::clone(file);
             smol::unblock(move || {
                 let filled = read_blocking(&file, &mut buffer, filled, offset)?;
@@ -185,7 +188,7 @@ mod tests {
     #[test]
     fn all_is_read_up_to_the_end_of_the_file() {
         let file = file_with(b"0123456789");
-        let read = |length, offset| smol::block_on(read_at(&file, vec![9; 3], length, offset)).unwrap();
+        let read = |length, offset| smol::block_on(read_at(&file, vec![9; 3], length, offset, || ())).unwrap();
         assert_eq!(read(4, 2), b"2345");
         assert_eq!(read(100, 7), b"789");
         assert_eq!(read(5, 10), b"");
@@ -198,7 +201,7 @@ mod tests {
         let file = file_with(&bytes);
         rustix::fs::fsync(&file).unwrap();
         rustix::fs::fadvise(&file, 4096, None, rustix::fs::Advice::DontNeed).unwrap();
-        let read = smol::block_on(read_at(&file, Vec::new(), bytes.len(), 0)).unwrap();
+        let read = smol::block_on(read_at(&file, Vec::new(), bytes.len(), 0, || ())).unwrap();
         assert!(read == bytes);
         let mut half = bytes.clone();
         half[1000..].fill(0);
@@ -220,7 +223,7 @@ mod tests {
             (half, 100, 2, b"23456789"),
             (half, 5, 10, b""),
         ] {
-            let read = smol::block_on(read_at_with(read_now, &file, vec![9; 3], length, offset));
+            let read = smol::block_on(read_at_with(read_now, &file, vec![9; 3], length, offset, || ()));
             assert_eq!(read.as_deref(), Ok(expected));
         }
     }
@@ -230,6 +233,6 @@ mod tests {
         let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
         assert_eq!(write_at(&full, b"x", 0), Err(Errno::NOSPC));
         let folder = std::fs::File::open("/").unwrap();
-        assert!(smol::block_on(read_at(&Arc::new(folder.into()), Vec::new(), 1, 0)).is_err());
+        assert!(smol::block_on(read_at(&Arc::new(folder.into()), Vec::new(), 1, 0, || ())).is_err());
     }
 }

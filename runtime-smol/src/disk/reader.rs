@@ -1,27 +1,29 @@
 //! Reading a blob. No byte of the body is handed out before its block has been checked against its checksum.
 
 use std::ops::Range;
-use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::{Arc, OnceLock};
 
 use lode_core::catalog::BlobId;
 use lode_core::inventory::{CommittedBlob, FullEntry, Notes};
 use lode_core::name::ObjectName;
 use lode_core::time::WallTime;
+use rustix::fs::OFlags;
 use rustix::io::Errno;
 
 use super::checksums::TablePart;
 use super::error::{Damage, Doing, StoreError};
+use super::file_system::is_local;
 use super::format::{BLOCK_BYTES, ENTRY_BYTES, Tail, TailError, VERSION, decode_tail, encode_label, table_bytes};
 use super::health::{Asked, Health};
 use super::layout::{Access, BlobPath};
 use super::packed::{Descriptor, Whole};
-use super::pool::DroppedOnPool;
+use super::pool::{DroppedOnPool, Pool};
 use super::positioned::{read_at, write_at};
 use super::verified::{FileState, Run, SENT_BYTES_MIN, VerifiedParts};
 use super::{BlobInfo, Shared};
 use crate::http::server::ResponseHead;
-use crate::pieces::PieceRoom;
+use crate::pieces::{PieceRoom, Recycled};
 
 /// How much of the end of a file we read first. This is enough for the description, and for the block table of bodies
 /// up to 60 MB.
@@ -85,13 +87,24 @@ struct FileStream {
     /// The part of the block table that was needed last, unless that was the first part.
     later_table: Option<TablePart>,
     room: PieceRoom,
-    held: Vec<u8>,
+    held: Recycled,
     /// Where `held` starts in the body. This is always the start of a block.
     held_from: u64,
     position: u64,
     end: u64,
     /// What this stream has verified without a gap.
     run: Option<Run>,
+    lent: Option<LentFile>,
+}
+
+/// The file of a blob, for a thread that must not wait for the disk. It is closed elsewhere.
+#[derive(Clone)]
+pub(crate) struct LentFile(Arc<DroppedOnPool<Arc<OwnedFd>>>);
+
+impl AsFd for LentFile {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.get().as_fd()
+    }
 }
 
 /// Reads the description of a blob. Returns `None` if there is no such blob.
@@ -178,6 +191,7 @@ pub(super) async fn open_at(
         path: path.clone(),
         health: Arc::clone(&shared.health),
         verified: Arc::clone(&shared.verified),
+        pool: shared.pool.clone(),
     };
     let opened = Opened::read_unnamed(source, SMALL_FILE_BYTES).await?;
     let is_there = ObjectName::from_message(&opened.tail.name).is_ok_and(|name| path.is_of(&name));
@@ -234,7 +248,17 @@ impl FileReader {
         let Self { blob, body } = self;
         let end = range.end.min(blob.info.size_bytes);
         let room = PieceRoom::of_answer(Some(end.saturating_sub(range.start)));
-        FileStream { blob, later_table: None, room, held: body, held_from: 0, position: range.start, end, run: None }
+        FileStream {
+            blob,
+            later_table: None,
+            room,
+            held: Recycled(body),
+            held_from: 0,
+            position: range.start,
+            end,
+            run: None,
+            lent: None,
+        }
     }
 }
 
@@ -279,6 +303,15 @@ impl BlobReader {
             Form::Small(small) => small.whole_answer.get_or_init(write),
             Form::File(reader) => reader.blob.whole_answer.get_or_init(write),
         }
+    }
+
+    /// Like [`stream`](Self::stream), and keeps the notes.
+    pub(crate) fn into_notes_and_stream(mut self, range: Range<u64>) -> (Notes, BlobStream) {
+        let notes = match &mut self.0 {
+            Form::Small(small) => std::mem::take(&mut small.notes),
+            Form::File(reader) => reader.blob.notes.clone(),
+        };
+        (notes, self.stream(range))
     }
 
     /// Streams the bytes from `range.start` up to, but not including, `range.end`, or up to the end of the body if that
@@ -335,20 +368,22 @@ impl BlobStream {
         }
     }
 
-    /// Like [`next`](Self::next), but gives the piece away. It is copied only if it is a part of what was read.
-    pub(crate) async fn next_owned(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
+    /// Like [`next`](Self::next), but gives the piece away.
+    pub(crate) async fn next_owned(&mut self) -> Result<Option<Recycled>, StoreError> {
         match &mut self.0 {
             Form::Small(small) if small.left == (0..small.body.len() as u64) && !small.left.is_empty() => {
                 small.left = 0..0;
-                Ok(Some(std::mem::take(&mut small.body)))
+                Ok(Some(Recycled(std::mem::take(&mut small.body))))
             }
             Form::File(stream) if stream.blob.held_body.get().is_none() => {
                 let from = stream.position;
                 let Some(length) = stream.next().await?.map(<[u8]>::len) else { return Ok(None) };
-                let part = (length < stream.held.len()).then(|| stream.between(from, stream.position).to_vec());
-                Ok(Some(part.unwrap_or_else(|| std::mem::take(&mut stream.held))))
+                let mut piece = std::mem::take(&mut stream.held);
+                piece.0.drain(..usize::try_from(from - stream.held_from).unwrap_or(usize::MAX));
+                piece.0.truncate(length);
+                Ok(Some(piece))
             }
-            Form::Small(_) | Form::File(_) => Ok(self.next().await?.map(<[u8]>::to_vec)),
+            Form::Small(_) | Form::File(_) => Ok(self.next().await?.map(|piece| Recycled(piece.to_vec()))),
         }
     }
 
@@ -361,6 +396,28 @@ impl BlobStream {
         let range = verified.sendable(file, &(stream.position..stream.end))?;
         stream.position = range.end;
         Some(range)
+    }
+
+    /// Like [`next_in_memory`](Self::next_in_memory), if sending these bytes does not wait for the disk in any other way.
+    pub(crate) fn lend_next(&mut self) -> Option<(LentFile, Range<u64>)> {
+        let Form::File(stream) = &mut self.0 else { return None };
+        let Source { file, verified, pool, .. } = &stream.blob.source;
+        let range = verified.sendable(file, &(stream.position..stream.end))?;
+        // Updating the time of access would wait for the journal.
+        if stream.lent.is_none() && is_local(file.as_fd()) && rustix::fs::fcntl_setfl(file, OFlags::NOATIME).is_ok() {
+            stream.lent = Some(LentFile(Arc::new(DroppedOnPool::new(Arc::clone(file), pool))));
+        }
+        let lent = stream.lent.clone()?;
+        stream.position = range.end;
+        Some((lent, range))
+    }
+
+    /// Continues at this position of the body.
+    pub(crate) const fn go_to(&mut self, position: u64) {
+        match &mut self.0 {
+            Form::Small(small) => small.left.start = position,
+            Form::File(stream) => stream.position = position,
+        }
     }
 
     /// Call this if the kernel could not send this range directly. It reads the range again. If the disk is the cause,
@@ -417,8 +474,12 @@ impl FileStream {
         }
         if !self.holds(start, stop) {
             // Give up the buffer before we wait. So nothing is wrong if the future of `next` is dropped halfway.
-            let buffer = std::mem::take(&mut self.held);
-            self.held = self.blob.source.read(buffer, start..stop).await?;
+            let length = usize::try_from(stop - start).unwrap_or(usize::MAX);
+            if self.held.0.capacity() < length {
+                self.held = Recycled::new(length);
+            }
+            let buffer = std::mem::take(&mut self.held.0);
+            self.held.0 = self.blob.source.read(buffer, start..stop).await?;
             self.held_from = start;
         }
         if let Some(block) = self.table().first_bad(blocks.start, self.between(start, stop)) {
@@ -437,12 +498,12 @@ impl FileStream {
     }
 
     fn holds(&self, start: u64, stop: u64) -> bool {
-        self.held_from <= start && stop <= self.held_from + self.held.len() as u64
+        self.held_from <= start && stop <= self.held_from + self.held.0.len() as u64
     }
 
     fn between(&self, from: u64, to: u64) -> &[u8] {
         let index = |position: u64| usize::try_from(position - self.held_from).unwrap_or(usize::MAX);
-        self.held.get(index(from)..index(to)).unwrap_or_default()
+        self.held.0.get(index(from)..index(to)).unwrap_or_default()
     }
 }
 
@@ -454,6 +515,7 @@ struct Source {
     path: BlobPath,
     health: Arc<Health>,
     verified: Arc<VerifiedParts>,
+    pool: Pool,
 }
 
 impl Source {
@@ -470,7 +532,8 @@ impl Source {
             match opened {
                 Ok(Some(file)) => {
                     let (health, verified) = (Arc::clone(&shared.health), Arc::clone(&shared.verified));
-                    return Ok(Some(Self { file: Arc::new(file), access, name: name.clone(), path, health, verified }));
+                    let (file, name, pool) = (Arc::new(file), name.clone(), shared.pool.clone());
+                    return Ok(Some(Self { file, access, name, path, health, verified, pool }));
                 }
                 Ok(None) => {}
                 Err(error) => return Err(shared.health.explain(Asked::to_open(name, &path), error).await),
@@ -482,7 +545,8 @@ impl Source {
     async fn read(&self, buffer: Vec<u8>, range: Range<u64>) -> Result<Vec<u8>, StoreError> {
         // No caller asks for a range longer than one piece or the longest possible metadata.
         let length = usize::try_from(range.end - range.start).unwrap_or(usize::MAX);
-        let bytes = match read_at(&self.file, buffer, length, range.start).await {
+        let forget = || self.verified.forget_from(&self.file, range.start);
+        let bytes = match read_at(&self.file, buffer, length, range.start, forget).await {
             Ok(bytes) => bytes,
             Err(error) => return Err(self.explain(range.start, error).await),
         };

@@ -3,6 +3,7 @@
 mod commits;
 mod damage;
 mod described;
+mod direct;
 mod full_disk;
 mod kept_open;
 mod migration;

@@ -101,6 +101,20 @@ impl VerifiedParts {
         }
     }
 
+    /// Call this if the byte at `position` is not in memory. Read-ahead brings back what follows it, and that is not verified.
+    pub(super) fn forget_from(&self, file: &OwnedFd, position: u64) {
+        let Some(state) = FileState::of(file) else { return };
+        let (mut parts, numbers) =
+            (self.parts(), position / PART_BYTES..=state.size_bytes.cast_unsigned() / PART_BYTES);
+        if numbers.clone().nth(parts.len()).is_none() {
+            numbers.for_each(|number| _ = parts.pop(&(state, number)));
+        } else {
+            let keys =
+                parts.iter().map(|(key, _)| *key).filter(|(of, number)| *of == state && numbers.contains(number));
+            Vec::from_iter(keys).iter().for_each(|key| _ = parts.pop(key));
+        }
+    }
+
     /// Returns how much of the start of this range the kernel can send directly.
     pub(super) fn sendable(&self, file: &OwnedFd, range: &Range<u64>) -> Option<Range<u64>> {
         let number = range.start / PART_BYTES;
@@ -121,8 +135,9 @@ impl VerifiedParts {
     fn is_in_memory(&self, file: &OwnedFd, key: &(FileState, u64), range: &Range<u64>) -> bool {
         let mut blocks = range.start / BLOCK_BYTES..range.end.div_ceil(BLOCK_BYTES);
         let is_in_memory = blocks.all(|block| is_cached(file, block * BLOCK_BYTES));
-        if is_in_memory
-            && range.end - range.start == PART_BYTES
+        if !is_in_memory {
+            self.forget_from(file, range.start);
+        } else if range.end - range.start == PART_BYTES
             && let Some(part) = self.parts().get_mut(key)
         {
             part.in_memory_at = Some(Instant::now());

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use bytes::Bytes;
 use futures::channel::oneshot;
 use lode_core::catalog::{BlobId, Properties, PropertiesError};
 use lode_core::checksum::Checksum;
@@ -23,6 +24,7 @@ use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
 use super::checksums::{BodyChecksums, RunningChecksums, WantedDigests};
+use super::direct::{DIRECT_FROM_BYTES, DirectWriter, LargeUploads};
 use super::error::{Doing, StoreError};
 use super::format::{Tail, encode_tail};
 use super::layout::BlobPath;
@@ -32,8 +34,8 @@ use super::sync::sync_outcome;
 use super::{BlobInfo, BlobStore, Shared};
 use crate::pieces::PieceRoom;
 
-/// Pieces of at least this many bytes are written directly, without buffering.
-const DIRECT_BYTES: usize = 64 * 1024;
+/// Pieces of at least this many bytes are written as they come.
+const UNGATHERED_BYTES: usize = 64 * 1024;
 /// If the declared length of a body is at least this many bytes, we reserve its space before we receive it.
 const PREALLOCATE_BYTES: u64 = 1024 * 1024;
 /// Each time this many bytes have been written, a sync of the file starts in the background. By then, the previous one
@@ -111,6 +113,16 @@ impl BlobWriter {
     /// # Errors
     /// If the disk is full or fails. The writer is useless then, and should be dropped.
     pub async fn write(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
+        self.write_part(bytes, None).await
+    }
+
+    /// Saves hashing a body whose sender is in this process. End it with [`finish_hashed`](Self::finish_hashed).
+    pub(crate) fn leave_hashing_to_sender(&mut self) {
+        self.checksums.leave_hashing_to_sender();
+    }
+
+    /// Like [`write`](Self::write). If the bytes are a part of `owner`, the writer may keep that instead of copying them.
+    pub(crate) async fn write_part(&mut self, bytes: &[u8], owner: Option<&Bytes>) -> Result<(), StoreError> {
         self.checksums.update(bytes);
         let length = (self.gathered.len() + bytes.len()) as u64;
         if matches!(self.target, Target::Segment(_)) && length > MAX_BODY_BYTES {
@@ -120,13 +132,18 @@ impl BlobWriter {
             self.gathered.extend_from_slice(bytes);
             return Ok(());
         };
+        if let Some(direct) = &mut temp.direct {
+            let sent_bytes = direct.write(bytes, owner).await.map(|()| direct.sent_bytes());
+            temp.length_bytes = sent_bytes.map_err(|error| temp.error(Doing::Writing, error))?;
+            return self.behind.keep_up(temp).await;
+        }
         // Measured: writing more than one piece at a time is slower, and so is writing on the blocking pool.
         let most = self.room.step_bytes();
         if !self.gathered.is_empty() && self.gathered.len() + bytes.len() > most {
             temp.append(&self.gathered)?;
             self.gathered.clear();
         }
-        if self.gathered.is_empty() && bytes.len() >= DIRECT_BYTES {
+        if self.gathered.is_empty() && bytes.len() >= UNGATHERED_BYTES {
             temp.append(bytes)?;
         } else {
             let (held, length) = (self.gathered.len(), self.gathered.len() + bytes.len());
@@ -147,9 +164,18 @@ impl BlobWriter {
         self.finish_at(SystemTime::now())
     }
 
+    /// Like [`finish`](Self::finish), with the checksum that the sender has computed.
+    pub(crate) fn finish_hashed(self, checksum: Checksum) -> Written {
+        self.end(SystemTime::now(), Some(checksum))
+    }
+
     pub(super) fn finish_at(self, written_at: SystemTime) -> Written {
+        self.end(written_at, None)
+    }
+
+    fn end(self, written_at: SystemTime, of_sender: Option<Checksum>) -> Written {
         let Self { store, name, notes, target, checksums, gathered, behind, .. } = self;
-        Written { store, name, notes, target, checksums: checksums.finish(), gathered, behind, written_at }
+        Written { store, name, notes, target, checksums: checksums.finish(of_sender), gathered, behind, written_at }
     }
 }
 
@@ -210,8 +236,12 @@ impl Written {
         };
         match target {
             Target::Segment(blob) => store.commit_packed(blob, new_blob(gathered, &tail, leave_bytes)).await?,
-            Target::File(temp) => {
+            Target::File(mut temp) => {
                 let mut last_bytes = gathered;
+                if let Some(direct) = temp.direct.take() {
+                    let ended = direct.end().await;
+                    (temp.length_bytes, last_bytes) = ended.map_err(|error| temp.error(Doing::Writing, error))?;
+                }
                 last_bytes.extend_from_slice(&encode_tail(&tail, &checksums.table));
                 store.commit_file(temp, last_bytes, BlobPath::to_write(&name, tail.description.as_ref())).await?;
             }
@@ -236,6 +266,10 @@ impl BlobStore {
     async fn temp_file(&self, bytes: u64, notes: &Notes) -> Result<TempFile, StoreError> {
         let mut temp = TempFile::create(&self.shared)?;
         temp.reserve(bytes, self.leave_bytes(notes)).await?;
+        if temp.reserved_bytes >= DIRECT_FROM_BYTES {
+            let counted = temp.counted.insert(Arc::new(self.shared.large_uploads.clone()));
+            temp.direct = DirectWriter::begin(&temp.file, &self.shared.upload_pool, counted).map(Box::new);
+        }
         Ok(temp)
     }
 
@@ -262,11 +296,11 @@ impl BlobStore {
     }
 
     async fn publish_file(mut temp: TempFile, last_bytes: Vec<u8>, path: BlobPath) -> Result<(), StoreError> {
-        let shared = Arc::clone(&temp.shared);
+        let (shared, pool) = (Arc::clone(&temp.shared), temp.shared.upload_pool.clone());
         let (done, is_durable) = oneshot::channel();
         // Detached, because the thread that syncs the folder may continue to sync it for others after this blob is
         // done.
-        smol::unblock(move || {
+        pool.start(move || {
             let published = temp.append(&last_bytes).and_then(|()| temp.publish(&path));
             // If this failed, the temporary file must be gone before the caller gets the error.
             drop(temp);
@@ -275,8 +309,7 @@ impl BlobStore {
                 // Sending fails if the caller no longer waits for the answer.
                 Err(error) => drop(done.send(Err(error))),
             }
-        })
-        .detach();
+        });
         sync_outcome(is_durable).await
     }
 }
@@ -288,6 +321,8 @@ struct TempFile {
     name: String,
     length_bytes: u64,
     reserved_bytes: u64,
+    counted: Option<Arc<LargeUploads>>,
+    direct: Option<Box<DirectWriter>>,
     is_published: bool,
 }
 
@@ -301,6 +336,8 @@ impl TempFile {
             name,
             length_bytes: 0,
             reserved_bytes: 0,
+            counted: None,
+            direct: None,
             is_published: false,
         })
     }
@@ -317,7 +354,7 @@ impl TempFile {
         }
         let file = Arc::clone(&self.file);
         let keep_size = FallocateFlags::KEEP_SIZE;
-        match smol::unblock(move || rustix::fs::fallocate(&file, keep_size, 0, bytes)).await {
+        match self.shared.upload_pool.run(move || Ok(rustix::fs::fallocate(&file, keep_size, 0, bytes))).await? {
             Ok(()) => self.reserved_bytes = bytes,
             Err(error @ (Errno::NOSPC | Errno::DQUOT | Errno::FBIG)) => return Err(self.error(Doing::Writing, error)),
             // The file system does not support this call, or the call was interrupted. We then find out while writing
@@ -366,7 +403,7 @@ impl Drop for TempFile {
         // blocking pool.
         if self.length_bytes.max(self.reserved_bytes) >= SYNC_BEHIND_BYTES {
             let file = Arc::clone(&self.file);
-            smol::unblock(move || drop(file)).detach();
+            self.shared.upload_pool.start(move || drop(file));
         }
     }
 }
@@ -375,7 +412,7 @@ impl Drop for TempFile {
 #[derive(Default)]
 struct SyncBehind {
     begun_at_bytes: u64,
-    running: Option<smol::Task<Result<(), StoreError>>>,
+    running: Option<oneshot::Receiver<Result<(), StoreError>>>,
 }
 
 impl SyncBehind {
@@ -384,17 +421,18 @@ impl SyncBehind {
             return Ok(());
         }
         if let Some(running) = self.running.take() {
-            running.await?;
+            sync_outcome(running).await?;
         }
         self.begun_at_bytes = temp.length_bytes;
         let (shared, file) = (Arc::clone(&temp.shared), Arc::clone(&temp.file));
-        self.running = Some(smol::unblock(move || shared.syncer.sync_file(&shared.layout, file.as_fd())));
+        self.running =
+            Some(temp.shared.upload_pool.begin(move || shared.syncer.sync_file(&shared.layout, file.as_fd())));
         Ok(())
     }
 
     async fn end(self) -> Result<(), StoreError> {
         match self.running {
-            Some(running) => running.await,
+            Some(running) => sync_outcome(running).await,
             None => Ok(()),
         }
     }

@@ -9,7 +9,6 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use http_types::Method;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::upkeep::CopyOutcome::{self, SourceFailed, TargetFailed};
 use lode_core::catalog::BlobId;
@@ -17,11 +16,12 @@ use lode_core::inventory::text::{committed_to_text, held_to_text};
 use lode_core::inventory::{CommittedBlob, bundle};
 use lode_core::transfer::{RemoveOutcome, TransferFailure};
 
-use super::super::ask::{finish, remove_over_http};
-use super::super::failure::{failure_of_status, transfer_failure};
+use super::super::ask::remove_over_http;
 use super::copy::{SYNC_PATIENCE, copy_blob};
-use super::questions::{ANSWER_BYTES, ask, ask_for, nonsense};
-use crate::http::client::{HttpClient, Request};
+use super::questions::{ANSWER_BYTES, ask};
+use crate::data_client::failure::{failure_of_status, is_out_of_reach, nonsense, transfer_failure};
+use crate::data_client::{finish, post, read_bundle};
+use crate::http::client::HttpClient;
 
 /// How a data server of the release before answers these requests.
 const UNKNOWN: TransferFailure = TransferFailure::Refused { status: 404 };
@@ -124,28 +124,6 @@ impl Transfer<'_> {
     }
 }
 
-/// Whether a pull has failed in a way that may be due to the path between the two data servers, such as a firewall.
-pub(crate) const fn is_out_of_reach(outcome: &CopyOutcome) -> bool {
-    matches!(outcome, SourceFailed(failure) if failure.is_distrust() || matches!(failure, TransferFailure::Unreachable { .. }))
-}
-
-/// Reads a bundle that has one entry for each of these blobs.
-pub(crate) async fn read_bundle(
-    client: &HttpClient,
-    from: &ServerAddress,
-    blobs: &[CommittedBlob],
-    patience: Duration,
-) -> Result<Vec<u8>, TransferFailure> {
-    let text = committed_to_text(blobs);
-    let read =
-        ask_for(client, from, post(bundle::READ_TARGET, text.as_bytes()), patience, bundle::MAX_BUNDLE_BYTES).await?;
-    let fits = bundle::parse(&read).is_some_and(|entries| {
-        let mut pairs = entries.iter().zip(blobs);
-        entries.len() == blobs.len() && pairs.all(|(entry, wanted)| entry.iter().all(|entry| entry.blob == wanted.blob))
-    });
-    if fits { Ok(read) } else { Err(nonsense(&"it is no bundle of the blobs that were asked for")) }
-}
-
 /// Removes copies. Returns an outcome for each.
 pub(super) async fn remove_many(
     client: &HttpClient,
@@ -183,10 +161,6 @@ async fn remove_each(
     }
     outcomes.resize(blobs.len(), timed_out);
     outcomes
-}
-
-const fn post<'a>(target: &'a str, body: &'a [u8]) -> Request<'a> {
-    Request::new(Method::Post, target).body(body).repeatable()
 }
 
 fn lines<T>(answer: &[u8], count: usize, parse: impl Fn(&str) -> Option<T>) -> Result<Vec<T>, TransferFailure> {

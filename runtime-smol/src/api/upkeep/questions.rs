@@ -13,9 +13,9 @@ use lode_core::resource::data::InventoryQuery;
 use lode_core::resource::maintenance::Maintenance;
 use lode_core::transfer::TransferFailure;
 
-use super::super::failure::{failure_of_status, transfer_failure};
+use crate::data_client::ask_for;
+use crate::data_client::failure::nonsense;
 use crate::http::client::{HttpClient, Request};
-use crate::http::deadline::Deadline;
 
 /// The longest accepted response, in bytes. It has up to 1,000 lines, one per blob, of less than 100 bytes each.
 pub(super) const ANSWER_BYTES: usize = 128 * 1024;
@@ -130,27 +130,4 @@ pub(super) async fn ask(
     patience: Duration,
 ) -> Result<Vec<u8>, TransferFailure> {
     ask_for(client, server, question, patience, ANSWER_BYTES).await
-}
-
-/// Like [`ask`], with a limit for the length of the response.
-pub(super) async fn ask_for(
-    client: &HttpClient,
-    server: &ServerAddress,
-    question: Request<'_>,
-    patience: Duration,
-    most_bytes: usize,
-) -> Result<Vec<u8>, TransferFailure> {
-    let question = question.head_limit(patience);
-    let answered = async {
-        let response = client.send(server, &question).await.map_err(|error| transfer_failure(&error))?;
-        let status = response.status();
-        let body = response.read_whole(most_bytes).await.map_err(|error| transfer_failure(&error))?;
-        if status == 200 { Ok(body) } else { Err(failure_of_status(status)) }
-    };
-    Deadline::new().within(patience, answered).await.unwrap_or(Err(TransferFailure::TimedOut))
-}
-
-/// Treat an invalid response like no response.
-pub(super) fn nonsense(error: &impl ToString) -> TransferFailure {
-    TransferFailure::BrokenOff { reason: format!("its answer is invalid: {}", error.to_string()) }
 }

@@ -1,6 +1,7 @@
 //! Tests with two real data servers in this process.
 
 mod batches;
+mod recode;
 
 use std::path::Path;
 use std::time::Duration;
@@ -8,11 +9,12 @@ use std::time::Duration;
 use http_types::Method;
 use lode_core::api_server::messages::upkeep::CopyOutcome;
 use lode_core::catalog::{BlobId, Version};
+use lode_core::checksum::Checksum;
 use lode_core::inventory::{CommittedBlob, Notes};
 use lode_core::time::WallTime;
 use lode_core::transfer::TransferFailure;
 
-use super::copy::copy_blob;
+use super::copy::{check_stored, copy_blob};
 use super::{ask_held, list_blobs, verify_blob};
 use crate::data::tests::Server;
 use crate::http::client::{ClientLimits, HttpClient, Request, Response};
@@ -141,6 +143,18 @@ fn a_copy_says_what_its_source_says() {
             assert_eq!(header(&head, Notes::PROPERTIES), Some(PROPERTIES));
             assert_eq!(header(&head, Notes::LABEL), Some("3 1790000000000"));
         }
+    });
+}
+
+#[test]
+fn what_was_changed_on_the_way_is_removed() {
+    let (server, client, blob) = (Server::start(), client(), committed(1));
+    smol::block_on(async {
+        let (target, sent) = (format!("/objects/{}", blob.blob), Checksum::new(blake3::hash(b"sent").into()));
+        let response = client.send(&server.address, &Request::new(Method::Put, &target).body(b"bent")).await.unwrap();
+        let checked = check_stored(&client, &server.address, &blob.blob.name(), response, sent).await;
+        assert!(matches!(checked, Err(TransferFailure::BrokenOff { .. })), "{checked:?}");
+        assert_eq!(get(&client, &server, &blob, Method::Get).await.0.status(), 404);
     });
 }
 

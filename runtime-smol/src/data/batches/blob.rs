@@ -14,11 +14,11 @@ use lode_core::refusal::Refusal;
 use lode_core::select::{ObjectHead, Selection};
 use lode_core::transfer::TransferFailure;
 
-use crate::api::Source;
 use crate::data::node::Node;
 use crate::data::receive::{client, disk};
 use crate::data::send::disk_failure;
 use crate::data::serve::{Caller, serve};
+use crate::data_client::source::Source;
 use crate::disk::{BlobReader, BlobWriter, Written};
 use crate::engine::Engine;
 use crate::pieces::PieceRoom;

@@ -13,12 +13,12 @@ use super::*;
 use crate::api::ApiServer;
 use crate::bus::Bus;
 use crate::cluster_key::Credentials;
-use crate::data::{DISKS_TARGET, Disks};
+use crate::data::{DISKS_TARGET, Disks, LocalDisks};
 use crate::http::client::{ClientError, Directory};
 use crate::start::StartError;
 use crate::workers::Workers;
 
-const ONE: DiskId = DiskId::new(1);
+pub(crate) const ONE: DiskId = DiskId::new(1);
 const TWO: DiskId = DiskId::new(2);
 
 fn credentials() -> Credentials {
@@ -46,6 +46,19 @@ fn serve(root: &Path, ids: &[DiskId], bus: Arc<dyn Bus>) -> Server {
     run(disks.endpoint().clone(), |shutdown| disks.run(shutdown))
 }
 
+/// Serves the disk [`ONE`], and returns both ways to it. Its folder is on a real disk, which has a page cache.
+pub(crate) fn serve_one() -> (Server, LocalDisks, HttpClient) {
+    let (root, bus) = (tempfile::tempdir_in("/var/tmp").unwrap(), Arc::new(EmbeddedBus::new()));
+    let mut disks = bind(root.path(), &[], bus);
+    disks.add(ONE, root.path().into(), root.path(), DataConfig::default()).unwrap();
+    let local = disks.local();
+    let mut server = run(disks.endpoint().clone(), |shutdown| disks.run(shutdown));
+    server.root = Some(root);
+    until("the disk runs", || local.find(&ONE.into()).is_some());
+    let client = client(&server);
+    (server, local, client)
+}
+
 /// A client with the key that looks for both disks at this server.
 fn client(server: &Server) -> HttpClient {
     let client = HttpClient::new(ClientLimits::default()).proving(credentials());
@@ -64,7 +77,7 @@ fn get(client: &HttpClient, to: impl Into<ServerAddress>, target: &str) -> (u16,
     send(client, to, Request::new(Method::Get, target)).unwrap()
 }
 
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
+pub(super) fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let began = Instant::now();
     while !holds() {
         assert!(began.elapsed() < Duration::from_secs(60), "not within a minute: {what}");

@@ -136,7 +136,7 @@ impl Shared {
         let failed = |error| StoreError::from_errno(Doing::Writing, &self.layout.display_path(&path), error);
         let mut checksums = RunningChecksums::new(WantedDigests::default());
         checksums.update(&body);
-        body.extend(encode_tail(&tail, &checksums.finish().table));
+        body.extend(encode_tail(&tail, &checksums.finish(None).table));
         self.syncer.make_folder(&self.layout, path.folder)?;
         let (temp, name) = self.layout.create_temp().map_err(failed)?;
         write_at(&temp, &body, 0).map_err(failed)?;

@@ -86,5 +86,7 @@ fn what_has_left_memory_is_verified_again() {
         rustix::fs::fadvise(File::open(fixture.file(&name)).unwrap(), 0, None, rustix::fs::Advice::DontNeed).unwrap();
         thread::sleep(Duration::from_millis(50));
         assert_eq!(next_in_memory().await, None);
+        fs::read(fixture.file(&name)).unwrap();
+        assert_eq!(send(&fixture.store, &name, 0..u64::MAX).await.0, [], "being back in memory is not enough");
     });
 }

@@ -127,6 +127,16 @@ impl Connection {
         self.deadline.within(self.limits.idle, either).await.unwrap_or(Idle::Close)
     }
 
+    pub(super) fn expect_bursts(&mut self, gathered_bytes: u64) {
+        use rustix::net::sockopt::{set_socket_keepalive, set_tcp_keepidle};
+        self.turn.burst_pause = Some(Duration::from_secs(gathered_bytes / self.limits.body_pace_min.max(1)));
+        // That can be hours. The kernel notices sooner if the sender's machine is gone.
+        let probes = set_tcp_keepidle(&self.stream, self.limits.body_stall);
+        if let Err(error) = probes.and_then(|()| set_socket_keepalive(&self.stream, true)) {
+            tracing::debug!(peer = %self.peer, %error, "the connection cannot be probed");
+        }
+    }
+
     /// Reads the next bytes of the request's body. If the client waits for `100 Continue`, the first read sends it.
     /// Cancel-safe.
     pub(super) async fn read_body(&mut self, into: &mut [u8]) -> Result<usize, BodyError> {
@@ -140,7 +150,7 @@ impl Connection {
             self.turn.expects_continue = false;
             self.write_all(&mut [IoSlice::new(CONTINUE)]).await.map_err(io::Error::from)?;
         }
-        let limit = self.limits.body_stall;
+        let limit = self.limits.body_stall.saturating_add(self.turn.burst_pause.unwrap_or_default());
         let mut waited = Duration::ZERO;
         let result = {
             let mut read = std::pin::pin!(self.turn.body.read(&mut self.stream, &mut self.buffer, into));
@@ -217,6 +227,20 @@ impl Connection {
             self.flush().await?;
         }
         Ok(())
+    }
+
+    pub(super) const fn is_plain(&self) -> bool {
+        matches!(self.stream, Stream::Plain(_))
+    }
+
+    /// Sends as much of the range as a plain socket has room for, if it gets any before `until`. Errors count as nothing sent.
+    pub(super) async fn offer_file(&mut self, file: BorrowedFd<'_>, range: Range<u64>, until: Instant) -> usize {
+        self.pause_if_due().await;
+        let Stream::Plain(socket) = &mut self.stream else { return 0 };
+        let sent = self.deadline.until(until, socket.send_file(file, &range));
+        let Ok(Ok(Ok(count))) = self.interrupt.unless_raised(sent).await else { return 0 };
+        self.bytes_in_a_row += count;
+        count
     }
 
     async fn write_some(&mut self, pieces: &[IoSlice<'_>]) -> Result<usize, RespondError> {

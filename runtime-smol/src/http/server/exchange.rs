@@ -139,6 +139,11 @@ impl Exchange {
         self.connection.read_body(into).await
     }
 
+    /// Lets the body pause while its sender gathers this many bytes from the slowest client that is allowed.
+    pub(crate) fn expect_bursts(&mut self, gathered_bytes: u64) {
+        self.connection.expect_bursts(gathered_bytes);
+    }
+
     /// The value of a trailer field, once the whole body was read. Only a chunked body can have trailers.
     #[must_use]
     pub fn trailer(&self, name: &str) -> Option<&str> {

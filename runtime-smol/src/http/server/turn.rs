@@ -56,6 +56,8 @@ pub(super) struct Turn {
     pub(super) received_bytes: u64,
     /// The bytes of the answer's body that were sent.
     pub(super) sent_bytes: u64,
+    /// Set if the body comes in bursts: how much longer than usual it may pause. Its pace is not checked then.
+    pub(super) burst_pause: Option<Duration>,
     pace: Pace,
     /// The longer of the announced lengths of the request's and the answer's body. 0 if neither is known.
     announced_bytes: u64,
@@ -81,6 +83,7 @@ impl Turn {
             noted: Noted::default(),
             received_bytes: 0,
             sent_bytes: 0,
+            burst_pause: None,
             pace: Pace::default(),
             announced_bytes: 0,
         }
@@ -139,7 +142,7 @@ impl Turn {
             Some(bytes_max) if self.received_bytes > bytes_max => return Err(BodyError::TooLarge { bytes_max }),
             Some(_) | None => {}
         }
-        if !self.body.is_complete() {
+        if !self.body.is_complete() && self.burst_pause.is_none() {
             self.pace.note(count, waited, limits)?;
         }
         Ok(count)

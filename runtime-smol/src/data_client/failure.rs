@@ -1,12 +1,13 @@
 //! Converts errors of the HTTP client to the types of the core.
 
+use lode_core::api_server::messages::upkeep::CopyOutcome::{self, SourceFailed};
 use lode_core::etag::ETag;
 use lode_core::transfer::TransferFailure;
 
 use crate::http::client::{ClientError, Response};
 
 /// The core's error for a failed request to a data server.
-pub(super) fn transfer_failure(error: &ClientError) -> TransferFailure {
+pub(crate) fn transfer_failure(error: &ClientError) -> TransferFailure {
     match error {
         ClientError::Resolve { reason, .. } => TransferFailure::Unreachable { reason: reason.to_string() },
         ClientError::Connect { reason, .. } if error.is_distrust() => {
@@ -31,7 +32,7 @@ pub(super) fn transfer_failure(error: &ClientError) -> TransferFailure {
 }
 
 /// The core's error for an unsuccessful status from a data server.
-pub(super) const fn failure_of_status(status: u16) -> TransferFailure {
+pub(crate) const fn failure_of_status(status: u16) -> TransferFailure {
     match status {
         507 => TransferFailure::Full,
         status => TransferFailure::Refused { status },
@@ -39,6 +40,20 @@ pub(super) const fn failure_of_status(status: u16) -> TransferFailure {
 }
 
 /// The entity tag of a response, if it has the format of Lode's tags.
-pub(super) fn etag_of(response: &Response) -> Option<ETag> {
+pub(crate) fn etag_of(response: &Response) -> Option<ETag> {
     response.headers().get("etag")?.parse().ok()
+}
+
+pub(crate) fn broken_off(reason: &impl ToString) -> TransferFailure {
+    TransferFailure::BrokenOff { reason: reason.to_string() }
+}
+
+/// Treat an invalid response like no response.
+pub(crate) fn nonsense(error: &impl ToString) -> TransferFailure {
+    TransferFailure::BrokenOff { reason: format!("its answer is invalid: {}", error.to_string()) }
+}
+
+/// Whether a pull has failed in a way that may be due to the path between the two data servers, such as a firewall.
+pub(crate) const fn is_out_of_reach(outcome: &CopyOutcome) -> bool {
+    matches!(outcome, SourceFailed(failure) if failure.is_distrust() || matches!(failure, TransferFailure::Unreachable { .. }))
 }

@@ -1,0 +1,88 @@
+//! A copy or a shard that is read for a recode.
+
+use bytes::Bytes;
+use lode_core::api_server::messages::upkeep::RecodeOutcome;
+use lode_core::catalog::Description;
+use lode_core::erasure::{Holder, ShardNote};
+use lode_core::inventory::CommittedBlob;
+
+use super::Recode;
+use crate::data::local::LocalBody;
+use crate::data_client::failure::broken_off;
+use crate::data_client::source::{Source as RemoteBody, SourceFault};
+use crate::pieces::Buffer;
+
+pub(super) struct Source<'a> {
+    recode: &'a Recode,
+    holder: &'a Holder,
+    body: Body,
+}
+
+enum Body {
+    Local(LocalBody),
+    Remote(Box<RemoteBody>),
+}
+
+impl<'a> Source<'a> {
+    /// Begins to read, if the holder has what it should have.
+    pub(super) async fn open(recode: &'a Recode, holder: &'a Holder) -> Result<Self, RecodeOutcome> {
+        Self::open_checked(recode, holder).await.map_err(|fault| blame(holder, fault))
+    }
+
+    async fn open_checked(recode: &'a Recode, holder: &'a Holder) -> Result<Self, SourceFault> {
+        let stored = CommittedBlob { blob: holder.stored_id(recode.blob.blob), ..recode.blob };
+        let (size_bytes, checksum, body) = if let Some(disk) = recode.local.find(&holder.server) {
+            let read = disk.read(stored.blob.name(), recode.patience).await.map_err(SourceFault::Failed)?;
+            let (head, body) = read.ok_or(SourceFault::NoSoundOne)?;
+            (head.content.size_bytes(), head.etag.map(|etag| etag.checksum()), Body::Local(body))
+        } else {
+            let body = RemoteBody::open(&recode.client, &stored, &holder.server, recode.patience).await?;
+            (Some(body.size_bytes), Some(body.checksum), Body::Remote(Box::new(body)))
+        };
+        let source = Self { recode, holder, body };
+        let is_of_blob = match recode.note_of(holder) {
+            Some(note) => source.description().map(Description::properties).and_then(ShardNote::of) == Some(note),
+            None => checksum == Some(recode.checksum),
+        };
+        (is_of_blob && size_bytes == Some(recode.stored_bytes(holder))).then_some(source).ok_or(SourceFault::NoSoundOne)
+    }
+
+    pub(super) fn description(&self) -> Option<&Description> {
+        match &self.body {
+            Body::Local(body) => body.notes().description.as_ref(),
+            Body::Remote(body) => body.notes.description.as_ref(),
+        }
+    }
+
+    /// Reads exactly this many bytes.
+    pub(super) async fn read(&mut self, bytes: usize) -> Result<Bytes, RecodeOutcome> {
+        let (mut cell, mut filled) = (Buffer::new(bytes), 0);
+        while filled < bytes {
+            filled += self.read_some(&mut cell[filled..]).await.map_err(|fault| blame(self.holder, fault))?;
+        }
+        Ok(cell.freeze(bytes))
+    }
+
+    async fn read_some(&mut self, into: &mut [u8]) -> Result<usize, SourceFault> {
+        let cut_short = || SourceFault::Failed(broken_off(&"its body is shorter than announced"));
+        match &mut self.body {
+            Body::Remote(body) => body.next(into).await?.ok_or_else(cut_short),
+            Body::Local(body) => {
+                let piece = body.next(into.len(), self.recode.patience).await.map_err(SourceFault::Failed)?;
+                into[..piece.len()].copy_from_slice(piece);
+                match piece.len() {
+                    0 if body.is_damaged() => Err(SourceFault::NoSoundOne),
+                    0 => Err(cut_short()),
+                    count => Ok(count),
+                }
+            }
+        }
+    }
+}
+
+fn blame(holder: &Holder, fault: SourceFault) -> RecodeOutcome {
+    match fault {
+        SourceFault::NoSoundOne => RecodeOutcome::SourceMissing(holder.clone()),
+        SourceFault::Failed(failure) => RecodeOutcome::SourceFailed(holder.clone(), failure),
+    }
+}

@@ -1,0 +1,148 @@
+//! A copy or a shard that a recode writes.
+
+use bytes::Bytes;
+use lode_core::api_server::messages::upkeep::RecodeOutcome;
+use lode_core::catalog::{Description, Properties};
+use lode_core::checksum::Checksum;
+use lode_core::data_server::messages::{DataOperation, DataResponse};
+use lode_core::digest::RequestedDigests;
+use lode_core::erasure::{Holder, ShardNote};
+use lode_core::inventory::Notes;
+use lode_core::transfer::TransferFailure;
+use smol::channel::Sender;
+
+use super::super::copy::{SYNC_PATIENCE, begin_upload, check_stored};
+use super::Recode;
+use crate::data::local::{Answer, Body, Chunk, Request};
+use crate::data_client::failure::{broken_off, transfer_failure};
+use crate::http::client::{Upload, UploadState};
+use crate::http::deadline::{Deadline, within};
+
+/// How many cells may wait for a disk of this process.
+const WAITING_CELLS: usize = 2;
+
+/// If it is dropped before its last cell, the server keeps nothing.
+pub(super) struct Target<'a> {
+    recode: &'a Recode,
+    holder: &'a Holder,
+    /// `None` after a refusal.
+    way: Option<Way>,
+    /// `None` for a copy, whose checksum is known.
+    hasher: Option<blake3::Hasher>,
+    deadline: Deadline,
+}
+
+enum Way {
+    Local(Sender<Chunk>, Request),
+    Remote(Box<Upload>),
+}
+
+impl<'a> Target<'a> {
+    /// `description` is that of a source.
+    pub(super) async fn open(
+        recode: &'a Recode,
+        holder: &'a Holder,
+        description: Option<&Description>,
+    ) -> Result<Self, RecodeOutcome> {
+        let way = Way::open(recode, holder, description).await.map_err(|failure| blame(holder, failure))?;
+        let hasher = holder.shard.map(|_| blake3::Hasher::new());
+        Ok(Self { recode, holder, way: Some(way), hasher, deadline: Deadline::new() })
+    }
+
+    pub(super) async fn write(&mut self, cell: &Bytes) -> Result<(), RecodeOutcome> {
+        if let Some(hasher) = &mut self.hasher {
+            hasher.update(cell);
+        }
+        let mut way = self.take_way();
+        let failure = match self.deadline.within(self.recode.patience, way.write(cell)).await {
+            Ok(Ok(UploadState::Open)) => {
+                self.way = Some(way);
+                return Ok(());
+            }
+            Ok(Ok(UploadState::Answered)) => {
+                let refusal = way.finish(self.recode, self.holder, self.checksum()).await.err();
+                refusal.unwrap_or_else(|| broken_off(&"it answered before the end of the body"))
+            }
+            Ok(Err(failure)) => failure,
+            Err(_elapsed) => TransferFailure::TimedOut,
+        };
+        Err(blame(self.holder, failure))
+    }
+
+    /// Waits until the server has durably stored what was written.
+    pub(super) async fn finish(mut self) -> Result<(), RecodeOutcome> {
+        let stored = self.take_way().finish(self.recode, self.holder, self.checksum()).await;
+        stored.map_err(|failure| blame(self.holder, failure))
+    }
+
+    fn take_way(&mut self) -> Way {
+        self.way.take().unwrap_or_else(|| unreachable!("a target that has failed is not used again"))
+    }
+
+    fn checksum(&self) -> Checksum {
+        self.hasher.as_ref().map_or(self.recode.checksum, |hasher| Checksum::new(*hasher.finalize().as_bytes()))
+    }
+}
+
+impl Way {
+    async fn open(recode: &Recode, holder: &Holder, of_source: Option<&Description>) -> Result<Self, TransferFailure> {
+        let (name, bytes) = (holder.stored_id(recode.blob.blob).name(), recode.stored_bytes(holder));
+        let description = with_note(of_source, recode.note_of(holder))?;
+        let label = description.is_some().then(|| recode.blob.label());
+        let Some(disk) = recode.local.find(&holder.server) else {
+            let notes = Notes { description, label };
+            let upload = begin_upload(&recode.client, &holder.server, &name, &notes, bytes, recode.patience).await?;
+            return Ok(Self::Remote(Box::new(upload)));
+        };
+        let ((chunks, body), digests) = (smol::channel::bounded(WAITING_CELLS), RequestedDigests::default());
+        let put = DataOperation::Put { name, declared_bytes: Some(bytes), digests, description, label };
+        Ok(Self::Local(chunks, disk.start(put, Body::Streamed(body), Some(bytes))))
+    }
+
+    async fn write(&mut self, cell: &Bytes) -> Result<UploadState, TransferFailure> {
+        match self {
+            Self::Local(chunks, _) => {
+                Ok(chunks.send(Chunk::Bytes(cell.clone())).await.map_or(UploadState::Answered, |()| UploadState::Open))
+            }
+            Self::Remote(upload) => upload.write(cell).await.map_err(|error| transfer_failure(&error)),
+        }
+    }
+
+    async fn finish(self, recode: &Recode, holder: &Holder, checksum: Checksum) -> Result<(), TransferFailure> {
+        match self {
+            Self::Local(chunks, request) => {
+                let end = within(recode.patience, chunks.send(Chunk::End(checksum, Properties::default())));
+                let _the_answer_tells_why_not = end.await.map_err(|_| TransferFailure::TimedOut)?;
+                match request.answer(recode.patience.max(SYNC_PATIENCE)).await? {
+                    Answer::Response(DataResponse::Stored { .. }) => Ok(()),
+                    Answer::Response(_) | Answer::Blob(..) => unreachable!("a blob is stored or refused"),
+                }
+            }
+            Self::Remote(upload) => {
+                let response = upload.finish().await.map_err(|error| transfer_failure(&error))?;
+                let name = holder.stored_id(recode.blob.blob).name();
+                check_stored(&recode.client, &holder.server, &name, response, checksum).await
+            }
+        }
+    }
+}
+
+/// The description with this note in the place of its own.
+fn with_note(
+    description: Option<&Description>,
+    note: Option<ShardNote>,
+) -> Result<Option<Description>, TransferFailure> {
+    let Some(description) = description else {
+        return note.map_or(Ok(None), |_| Err(broken_off(&"a blob without a description cannot be coded")));
+    };
+    let mut properties = description.properties().clone();
+    match note {
+        Some(note) => note.add_to(&mut properties).map_err(|error| broken_off(&error))?,
+        None => ShardNote::remove_from(&mut properties),
+    }
+    Ok(Some(description.clone().with_properties(properties)))
+}
+
+fn blame(holder: &Holder, failure: TransferFailure) -> RecodeOutcome {
+    RecodeOutcome::TargetFailed(holder.clone(), failure)
+}

@@ -1,0 +1,30 @@
+//! Large bodies, which bypass the page cache where the file system is made for that.
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::pieces::Buffer;
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(16))]
+    #[test]
+    fn a_large_body_is_stored_whatever_its_pieces_are(
+        size in prop_oneof![Just(2_usize << 20), 2_usize << 20..3 << 20],
+        steps in prop::collection::vec(prop_oneof![Just(256_usize << 10), Just(4096), 1000_usize..300_000], 1..4),
+    ) {
+        let (fixture, name, body) = (Fixture::below(Path::new("/var/tmp")), name("x"), body(size));
+        smol::block_on(async {
+            let mut writer = fixture.store.begin(&name, Some(size as u64), WantedDigests::default()).await.unwrap();
+            let (mut left, mut steps) = (&body[..], steps.iter().cycle());
+            while !left.is_empty() {
+                let length = left.len().min(*steps.next().unwrap());
+                let mut piece = Buffer::new(length);
+                piece.copy_from_slice(left.split_off(..length).unwrap());
+                let piece = piece.freeze(length);
+                writer.write_part(&piece, Some(&piece)).await.unwrap();
+            }
+            writer.finish().commit().await.unwrap();
+            assert!(read_all(&fixture.store, &name).await == body);
+        });
+    }
+}

@@ -1,0 +1,144 @@
+//! Large buffers are used again. A new one has to be zeroed and paged in, which costs more than filling it.
+
+use std::collections::VecDeque;
+use std::ops::{Deref, DerefMut};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+
+/// Writes that bypass the page cache need addresses and lengths that are multiples of this.
+pub(crate) const PAGE_BYTES: usize = 4096;
+
+/// The allocator is fast enough for shorter buffers.
+const KEPT_FROM_BYTES: usize = 128 * 1024;
+
+/// How much memory the unused buffers may take.
+const SPARE_BYTES: usize = 24 << 20;
+
+static SPARE: Mutex<Spare> = Mutex::new(Spare { buffers: VecDeque::new(), bytes: 0 });
+
+/// The unused buffers, oldest first.
+#[derive(Default)]
+struct Spare {
+    buffers: VecDeque<Vec<u8>>,
+    bytes: usize,
+}
+
+/// A vector whose memory is used again after it is dropped.
+#[derive(Default)]
+pub(crate) struct Recycled(pub(crate) Vec<u8>);
+
+/// A recycled buffer that begins at a page.
+pub(crate) struct Buffer {
+    memory: Recycled,
+    start: usize,
+    length: usize,
+}
+
+/// There are few capacities, so that a spare buffer often fits. Each has a page more, for alignment.
+fn capacity_for(length: usize) -> Option<usize> {
+    (length >= KEPT_FROM_BYTES).then(|| (length - PAGE_BYTES).next_power_of_two() + PAGE_BYTES)
+}
+
+impl Spare {
+    fn shared() -> MutexGuard<'static, Self> {
+        SPARE.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Takes the newest, which may still be in the processor's cache.
+    fn take(&mut self, capacity: usize) -> Option<Vec<u8>> {
+        let place = self.buffers.iter().rposition(|buffer| buffer.capacity() == capacity)?;
+        self.bytes -= capacity;
+        self.buffers.remove(place)
+    }
+
+    fn keep(&mut self, buffer: Vec<u8>) {
+        self.bytes += buffer.capacity();
+        self.buffers.push_back(buffer);
+        while self.bytes > SPARE_BYTES
+            && let Some(oldest) = self.buffers.pop_front()
+        {
+            self.bytes -= oldest.capacity();
+        }
+    }
+}
+
+impl Recycled {
+    /// It may hold bytes of another body.
+    pub(crate) fn new(length: usize) -> Self {
+        let Some(capacity) = capacity_for(length) else { return Self(vec![0; length]) };
+        let spare = Spare::shared().take(capacity);
+        let mut memory = spare.unwrap_or_else(|| vec![0; capacity]);
+        memory.resize(length, 0);
+        Self(memory)
+    }
+}
+
+impl Drop for Recycled {
+    fn drop(&mut self) {
+        if capacity_for(self.0.capacity()) == Some(self.0.capacity()) {
+            Spare::shared().keep(std::mem::take(&mut self.0));
+        }
+    }
+}
+
+impl Buffer {
+    /// It may hold bytes of another body, so pass on only what you have filled.
+    pub(crate) fn new(length: usize) -> Self {
+        let memory = Recycled::new(length + PAGE_BYTES);
+        Self { start: memory.0.as_ptr().addr().wrapping_neg() % PAGE_BYTES, memory, length }
+    }
+
+    /// Shares the first bytes without copying them.
+    pub(crate) fn freeze(self, filled_bytes: usize) -> Bytes {
+        assert!(filled_bytes <= self.length, "no more is filled than there is");
+        Bytes::from_owner(Self { length: filled_bytes, ..self })
+    }
+}
+
+impl Deref for Buffer {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        &self.memory.0[self.start..][..self.length]
+    }
+}
+
+impl DerefMut for Buffer {
+    fn deref_mut(&mut self) -> &mut [u8] {
+        &mut self.memory.0[self.start..][..self.length]
+    }
+}
+
+impl AsRef<[u8]> for Buffer {
+    fn as_ref(&self) -> &[u8] {
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn the_newest_buffers_are_kept_up_to_the_limit() {
+        let (mut spare, third) = (Spare::default(), SPARE_BYTES / 3);
+        (1..=5).for_each(|mark| spare.keep(vec![mark; third]));
+        assert!(spare.take(third / 2).is_none());
+        let marks: Vec<_> = std::iter::from_fn(|| spare.take(third)).map(|buffer| buffer[0]).collect();
+        assert_eq!((marks, spare.bytes), (vec![5, 4, 3], 0));
+    }
+
+    proptest! {
+        #[test]
+        fn a_buffer_begins_at_a_page_and_shares_only_what_was_filled(filled in 1_usize..300_000, rest in 0_usize..9000) {
+            let mut buffer = Buffer::new(filled + rest);
+            prop_assert_eq!(buffer.len(), filled + rest);
+            buffer[..filled].fill(7);
+            let bytes = buffer.freeze(filled);
+            prop_assert!(bytes == vec![7; filled] && bytes.as_ptr().addr().is_multiple_of(PAGE_BYTES));
+        }
+    }
+}
