@@ -179,6 +179,9 @@ impl Cluster {
             }
             CatalogRequest::Clear { .. } | CatalogRequest::ClearLater { .. } => CatalogAnswer::Cleared(false),
             CatalogRequest::Lifecycle(_) => CatalogAnswer::LifecycleTurn(None),
+            CatalogRequest::Upkeep(UpkeepRequest::Redundancy) => {
+                CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(Default::default()))
+            }
             other => unreachable!("{other:?}"),
         }
     }
@@ -217,6 +220,7 @@ fn answer(effect: UpkeepEffect) -> UpkeepInput {
         UpkeepEffect::CopyMany { copy, blobs, .. } => {
             UpkeepInput::CopiedMany { copy, outcomes: vec![CopyOutcome::Copied; blobs.len()] }
         }
+        UpkeepEffect::Recode { .. } => unreachable!("no blob is coded"),
         UpkeepEffect::RemoveMany { .. } => unreachable!("no copy is superfluous"),
         UpkeepEffect::Verify { verify, .. } => UpkeepInput::Verified { verify, outcome: Ok(true) },
         UpkeepEffect::ExchangeCommits { exchange, .. } => UpkeepInput::Commits { exchange, outcome: Ok(Vec::new()) },

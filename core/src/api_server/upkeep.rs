@@ -5,6 +5,7 @@
 //! * `repairs` is the queue of blobs to repair. Blobs with the fewest undamaged copies come first.
 //! * A `repair` gives one blob the copies that it should have ([`need`]), at a limited bandwidth ([`pace`]). It avoids
 //!   servers on which copies time out (`backoff`). Small blobs are repaired in a `batch`.
+//! * A `plan` says how a repair rebuilds shards, and how it converts a blob from one form to another.
 //! * `rebalance` moves copies from full disks to empty ones.
 //! * A `sweep` pages through the blobs on the data servers and finds those that no version uses. Those of another
 //!   catalog are only counted (`foreign`).
@@ -43,6 +44,7 @@ mod lifecycle;
 mod members;
 pub mod need;
 pub mod pace;
+mod plan;
 mod rebalance;
 mod repair;
 mod repairs;
@@ -72,16 +74,18 @@ use self::pace::Pace;
 use self::rebalance::Rebalance;
 use self::repair::Next;
 use self::repairs::{BatchId, Repairs};
-use self::report::{Backlog, ForeignCopies, Rebalancing, UpkeepCounters, UpkeepReport};
+use self::report::{Backlog, CodingReport, ForeignCopies, Rebalancing, UpkeepCounters, UpkeepReport};
 use self::sickness::SickServers;
 use self::staleness::{LastCommits, Staleness};
 use self::sweep::Sweep;
 use self::telling::Telling;
 use self::throttle::Throttle;
+use super::known_settings::KnownSettings;
 use super::messages::upkeep::UpkeepInput;
 use crate::address::ServerAddress;
 use crate::catalog::stale::CatalogStanding;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure};
+use crate::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
+use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
 use crate::config::{ApiConfig, UpkeepConfig};
 use crate::id::{Incarnation, OperationId, RequestId};
 use crate::inventory::CommittedBlob;
@@ -137,6 +141,7 @@ pub(super) enum Task {
     /// Sends the latest commits to data servers.
     Commits,
     Agreement,
+    Settings,
 }
 
 impl Upkeep {
@@ -165,8 +170,10 @@ impl Upkeep {
             agreement: Agreement::new(first_at, upkeep.repair_after),
             last_commits: LastCommits::default(),
             uploaders: BTreeSet::new(),
+            stored_codes: BTreeSet::new(),
             absent_holders: BTreeSet::new(),
             short_writes: 0,
+            settings: KnownSettings::new(first_at),
             pace: Pace::new(upkeep.repair_bytes_per_second),
             throttle: Throttle::default(),
             leases: Leases::default(),
@@ -185,7 +192,7 @@ impl Upkeep {
         let Backlog { blobs, bytes: bytes_to_copy, .. } = self.backlog();
         let at_their_speed = repairs.time_for(blobs, &self.state.config).unwrap_or_default();
         UpkeepReport {
-            copies: config.copies.most(),
+            copies: Self::usually_wanted(Some(self), config.copies).copies.most(),
             audited: audit.last(),
             auditing: audit.progress(),
             under_repair: repairs.under_way(),
@@ -196,6 +203,10 @@ impl Upkeep {
             set_aside: sweep.set_aside(),
             lifecycle: lifecycles.last(),
         }
+    }
+
+    pub(super) fn coding(&self) -> CodingReport {
+        self.tasks.audit.coding()
     }
 
     pub(super) fn rebalancing(&self) -> Option<Rebalancing> {
@@ -226,7 +237,7 @@ impl Upkeep {
         Backlog { blobs, bytes, time: time.map(|time| time.max(self.state.pace.time_for(bytes))) }
     }
 
-    /// Over how many disks, machines and zones each blob is spread at least. `None` before the first count, and
+    /// How many disks, machines or zones must fail at least for a blob to be lost. `None` before the first count, and
     /// `Some(None)` if that has found no copy.
     pub(super) fn least_spread(&self, now: Instant, membership: &Membership) -> Option<Option<Domains>> {
         self.tasks.audit.least_spread(now, membership)
@@ -325,7 +336,7 @@ impl Upkeep {
         } = &self.tasks;
         let collects = self.tasks.allows_collection();
         let pages = [
-            audit.next_deadline(repairs.have_room(&self.state.config)).filter(|_| self.state.audit_writes == 0),
+            audit.next_deadline(repairs, &self.state.config).filter(|_| self.state.audit_writes == 0),
             rebalance.next_page(repairs, self.state.config.page),
             sweep.next_deadline().filter(|_| collects),
             collection.next_deadline().filter(|_| collects),
@@ -334,6 +345,7 @@ impl Upkeep {
             self.state.absences.next_deadline(),
             self.state.agreement.next_deadline(),
             self.state.leases.next_deadline(),
+            self.state.settings.next_deadline(),
             pages.into_iter().flatten().min().map(|at| at.max(self.state.throttle.free_at())),
             repairs.next_deadline(&self.state),
             rebalance.next_poll(),
@@ -356,6 +368,11 @@ impl Tasks {
         self.lifecycles.end();
     }
 
+    /// An operator has paused or resumed rebalancing through this server.
+    pub(super) fn rebalancing_paused(&mut self, is_paused: bool, now: Instant) {
+        self.rebalance.paused(is_paused, &mut self.repairs, now);
+    }
+
     /// A request to the catalog has failed.
     pub(super) fn catalog_has_failed(&mut self, now: Instant) {
         self.staleness.catalog_has_failed(now);
@@ -365,6 +382,7 @@ impl Tasks {
     pub(super) fn reconnected(&mut self, context: &mut UpkeepContext<'_>) {
         self.staleness.reconnected(context.now);
         self.check.reconnected(context);
+        self.follow_settings(context);
     }
 
     /// Whether anything may be removed on the word of the catalog.
@@ -382,6 +400,7 @@ impl Tasks {
         self.telling.wake(context);
         self.staleness.wake(context);
         self.check.wake(context);
+        self.follow_settings(context);
         if self.allows_collection() {
             self.clearing.wake(context);
             self.audit.expire_tombstones(context);
@@ -389,9 +408,23 @@ impl Tasks {
         }
         self.labels.wake(context);
         self.advance_repairs(context);
+        // A repair may have read other settings.
+        self.follow_settings(context);
         self.rebalance.poll(self.allows_collection(), &mut self.repairs, context);
         if context.state.throttle.free_at() <= context.now {
             self.begin_steps(context);
+        }
+    }
+
+    /// Reads the settings of redundancy if that is due. After a change, an audit finds what is to be converted.
+    fn follow_settings(&mut self, context: &mut UpkeepContext<'_>) {
+        let settings = &mut context.state.settings;
+        settings.trust_catalog(context.now, self.check.verdict() == Verdict::Checked && !self.staleness.is_stale());
+        if settings.take_change() {
+            self.audit.settings_change(context.now);
+        }
+        if settings.begins_to_ask(context.now) {
+            context.ask_catalog(Task::Settings, CatalogRequest::Upkeep(UpkeepRequest::Redundancy));
         }
     }
 
@@ -400,7 +433,7 @@ impl Tasks {
         self.repairs.begin(context);
         self.rebalance.wake(&self.repairs, context);
         if context.state.audit_writes == 0 {
-            self.audit.wake(self.repairs.have_room(&context.state.config), context);
+            self.audit.wake(&self.repairs, context);
         }
         if self.allows_collection() {
             self.sweep.wake(context);
@@ -428,11 +461,20 @@ impl Tasks {
             (Task::Repair(batch), UpkeepInput::CopiedMany { copy, outcomes }) => {
                 self.answer(batch, copy, Answer::Copied(outcomes), context)
             }
+            (Task::Repair(batch), UpkeepInput::Recoded { recode, outcome }) => {
+                self.answer(batch, recode, Answer::Recoded(*outcome), context)
+            }
             (Task::Repair(batch), UpkeepInput::Verified { verify, outcome }) => {
                 self.answer(batch, verify, Answer::Verified(outcome), context)
             }
             (task, UpkeepInput::RemovedMany { removal, outcomes }) => self.removed(task, removal, outcomes, context),
-            (Task::Sweep, UpkeepInput::Listed { outcome, .. }) => self.sweep.listed(outcome, context),
+            (Task::Sweep, UpkeepInput::Listed { outcome, .. }) => {
+                let codes = context.state.stored_codes.len();
+                self.sweep.listed(outcome, context);
+                if context.state.stored_codes.len() > codes {
+                    self.audit.code_was_found(context.now);
+                }
+            }
             (Task::Staleness, UpkeepInput::Commits { outcome, .. }) => self.staleness.told(outcome, context),
             (Task::Staleness, UpkeepInput::ListedVersions { outcome, .. }) => self.staleness.listed(outcome, context),
             (Task::CatalogCheck, UpkeepInput::Commits { exchange, outcome }) => {
@@ -465,6 +507,7 @@ impl Tasks {
                 | Task::Staleness
                 | Task::CatalogCheck
                 | Task::Commits
+                | Task::Settings
                 | Task::Agreement,
                 _,
             ) => {
@@ -497,18 +540,26 @@ impl Tasks {
             Task::Repair(batch) => self.answer(batch, ask, Answer::Catalogued(outcome), context),
             Task::AuditWrite => context.state.audit_writes -= 1,
             Task::Rebalance => self.rebalance.listed(outcome, &mut self.repairs, context),
-            Task::RebalanceLease => self.rebalance.polled(&outcome, &mut self.repairs, context),
+            Task::RebalanceLease => self.rebalance.polled(&outcome, &self.audit, &mut self.repairs, context),
             Task::Leases => match context.leased(ask, outcome) {
                 Some((Duty::Audit(on), turn)) => self.audit.turn(on, turn),
                 Some((Duty::Sweep(server), turn)) => self.sweep.turn(server, turn),
                 Some((Duty::Collection, _)) => self.collection.give_way(),
                 None => {}
             },
+            Task::Settings => {
+                let settings = match outcome {
+                    Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings))) => Some(settings),
+                    Ok(_) | Err(_) => None,
+                };
+                context.state.settings.answered(context.now, settings);
+            }
             Task::Agreement => context.sick_reported(outcome),
             Task::Labels | Task::Commits => unreachable!("these effects only inform data servers"),
         }
         // Any task may have learned that the catalog has another id.
         self.check.wake(context);
+        self.follow_settings(context);
     }
 
     /// A data server has reported whether it has a blob, and its size. Only the sweep asks that.
@@ -539,6 +590,7 @@ impl Tasks {
             | Task::Staleness
             | Task::CatalogCheck
             | Task::Commits
+            | Task::Settings
             | Task::Agreement => {
                 unreachable!("none of these effects removes anything")
             }
@@ -565,10 +617,7 @@ impl Tasks {
             if let Some(bytes) = moved_bytes {
                 self.rebalance.moved(bytes);
             }
-            // A repair that has failed must not start again so soon.
-            if next != Next::TryAgain {
-                self.audit.repair_has_ended(blob, context.now, config.max_waiting);
-            }
+            self.audit.repair_has_ended(blob, next, context.now, config.max_waiting);
             let pause = match next {
                 Next::Nothing => continue,
                 Next::SeeWhetherOthersDid => config.claim_lasts,

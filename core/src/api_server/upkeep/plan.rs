@@ -216,7 +216,8 @@ impl Situation<'_> {
             return in_the_way.first().map_or(Plan::Rest(Rest::Room), |holder| self.clear(holder));
         };
         let sources = self.sources();
-        let twin = |new: &Holder| sources.iter().find(|holder| holder.shard == new.shard && self.held.contains(holder));
+        let is_intact = |holder| self.held.contains(holder) && self.evidence.may_copy(holder);
+        let twin = |new: &Holder| sources.iter().find(|holder| holder.shard == new.shard && is_intact(*holder));
         if let Some(from) = twin(&first) {
             return Plan::Copy { from: from.clone(), to: first };
         }
@@ -238,7 +239,8 @@ impl Situation<'_> {
         let surplus = goal.among(&self.held).filter(|holder| !keep.contains(holder));
         let holder = self.retired.iter().chain(&self.spoilt).chain(surplus).next()?.clone();
         let twins: Vec<_> = keep.iter().filter(|kept| kept.shard == holder.shard || keep.len() == 1).cloned().collect();
-        let is_needed = |twin| !self.spoilt.contains(&holder) && !self.evidence.is_copy_of(twin, &holder);
+        let is_at_stake = keep.len() == 1 || !self.spoilt.contains(&holder);
+        let is_needed = |twin| is_at_stake && !self.evidence.is_copy_of(twin, &holder);
         if matches!(&twins[..], [twin] if is_needed(twin))
             && let Some(check) = self.prove(&twins, keep)
         {
@@ -262,14 +264,21 @@ impl Situation<'_> {
 
     fn spread(&self, goal: Form, keep: &[Holder]) -> Option<Plan> {
         let (at, to) = places::better_place(goal, &self.positions(keep), 0, &self.takers(goal))?;
-        Some(Plan::copy(&keep[at], to))
+        Some(self.relocate(keep, at, to))
     }
 
     fn rebalance(&self, goal: Form, keep: &[Holder]) -> Option<Plan> {
         let (Move { from, to }, positions) = (self.wanted_move?, self.positions(keep));
         let at = keep.iter().position(|holder| holder.server == *from)?;
         let to = self.takers(goal).into_iter().find(|taker| taker.address() == to && !taker.is_among(&positions))?;
-        compare_move(goal, &positions, at, to).is_ge().then(|| Plan::copy(&keep[at], to))
+        compare_move(goal, &positions, at, to).is_ge().then(|| self.relocate(keep, at, to))
+    }
+
+    /// Begins to move the piece with this index.
+    fn relocate(&self, keep: &[Holder], at: usize, to: Position<'_>) -> Plan {
+        let from = keep[at].clone();
+        let check = if self.evidence.may_copy(&from) { None } else { self.prove(&keep[at..=at], keep) };
+        check.unwrap_or_else(|| Plan::Copy { to: Holder { server: to.address().clone(), shard: from.shard }, from })
     }
 
     /// All that can be read, best first. Copies and data shards need no decoding.
@@ -297,10 +306,6 @@ impl Situation<'_> {
 impl Plan {
     const fn check(from: Vec<Holder>) -> Self {
         Self::Recode { from, to: Vec::new() }
-    }
-
-    fn copy(from: &Holder, to: Position<'_>) -> Self {
-        Self::Copy { from: from.clone(), to: Holder { server: to.address().clone(), shard: from.shard } }
     }
 }
 

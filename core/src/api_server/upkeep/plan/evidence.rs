@@ -25,6 +25,7 @@ pub(in crate::api_server::upkeep) struct Evidence {
     mismatches: Vec<Vec<Holder>>,
     /// The source of each piece that was copied.
     origins: BTreeMap<Holder, Holder>,
+    has_distrusted: bool,
 }
 
 impl Evidence {
@@ -47,6 +48,16 @@ impl Evidence {
     pub(in crate::api_server::upkeep) fn copied(&mut self, from: Holder, to: Holder) {
         self.forget(&to);
         self.origins.insert(to, from);
+    }
+
+    pub(in crate::api_server::upkeep) fn distrust(&mut self, holder: &Holder) {
+        self.has_distrusted = true;
+        self.forget(holder);
+    }
+
+    /// A wrong piece may have wrong twins, which would replace each other for ever. Recoding notices that, and copying does not.
+    pub(super) fn may_copy(&self, holder: &Holder) -> bool {
+        !self.has_distrusted || self.is_proven(holder)
     }
 
     /// This piece is damaged, or was replaced.

@@ -122,7 +122,7 @@ impl World {
                 }
                 Plan::Distrust(holders) => {
                     for holder in holders {
-                        self.evidence.forget(&holder);
+                        self.evidence.distrust(&holder);
                         assert!(self.listed.remove(&holder) || self.retired.remove(&holder));
                         self.spoilt.insert(holder);
                     }
@@ -260,4 +260,16 @@ fn of_a_shard_that_exists_twice_the_right_one_stays() {
         world.wrong.extend(world.pieces("2+1", [0, 1, at]).pop());
         assert_eq!((world.run().0, world.listed.len(), world.worth()), (Rest::Done, 3, 2));
     }
+}
+
+#[test]
+fn a_wrong_shard_is_not_copied_again_and_again() {
+    let mut world = World { drained: [0].into(), ..on("aaaa", "2+1") };
+    let shards = world.pieces("2+1", 0..3);
+    let moved = Holder { server: world.server(3), ..shards[0].clone() };
+    world.evidence.copied(shards[0].clone(), moved.clone());
+    world.evidence.mismatched([moved.clone(), shards[1].clone()].into());
+    world.wrong.extend([shards[0].clone(), moved.clone()]);
+    world.listed.extend(shards.into_iter().chain([moved]));
+    assert_eq!((world.run().0, world.worth()), (Rest::Done, 2));
 }

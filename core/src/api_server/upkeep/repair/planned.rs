@@ -99,7 +99,7 @@ impl Repair {
     }
 
     fn distrust(&mut self, holder: &Holder) {
-        self.evidence.forget(holder);
+        self.evidence.distrust(holder);
         self.known.is_wrong(holder.entry());
     }
 
