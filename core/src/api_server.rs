@@ -21,6 +21,7 @@ mod gate;
 mod get;
 mod health_checks;
 mod held;
+mod known_settings;
 mod locate;
 mod locate_queries;
 pub mod messages;
@@ -31,6 +32,7 @@ mod put;
 mod readiness;
 mod redundancy;
 mod requests;
+mod setting_check;
 pub mod upkeep;
 mod versions;
 
@@ -54,9 +56,9 @@ use self::patience::WaitingWrites;
 use self::pending::{Look, Owner, Pending, SecondTries};
 use self::probe::probe;
 use self::put::Put;
-pub use self::redundancy::{Shortfall, Survival};
+pub use self::redundancy::{ShardShortfall, Shortfall, Survival};
 use self::requests::{ActiveRequest, Completion};
-use self::upkeep::report::{ForeignCopies, Rebalancing, UpkeepReport};
+use self::upkeep::report::{CodingReport, ForeignCopies, Rebalancing, UpkeepReport};
 use self::upkeep::{Tasks, Upkeep, UpkeepContext};
 use crate::catalog::stale::CatalogStanding;
 use crate::catalog::{CatalogAnswer, CatalogFailure, Properties};
@@ -156,7 +158,7 @@ impl ApiServer {
     #[must_use]
     pub fn obstacle(&self, now: Instant) -> Option<Refusal> {
         let of_catalog = self.upkeep.as_ref().and_then(|upkeep| upkeep.refusal());
-        let of_servers = || readiness::obstacle(now, &self.config, &self.membership);
+        let of_servers = || readiness::obstacle(now, &self.config, self.usually_wanted().copies, &self.membership);
         match of_catalog {
             Some(Refusal::StaleCatalog | Refusal::LostCatalog) => of_catalog,
             // Before data servers are known, the catalog cannot be compared with them either. So a lack of data servers
@@ -215,6 +217,12 @@ impl ApiServer {
     #[must_use]
     pub fn upkeep(&self) -> Option<UpkeepReport> {
         self.upkeep.as_ref().map(|upkeep| upkeep.report(&self.config))
+    }
+
+    /// The state of coded blobs and of their conversion; `None` without a catalog.
+    #[must_use]
+    pub fn coding(&self) -> Option<CodingReport> {
+        self.upkeep.as_ref().map(|upkeep| upkeep.coding())
     }
 
     /// How evenly the disks are filled, and what is being moved. `None` without a catalog, and in the first seconds.
@@ -507,6 +515,12 @@ impl Machine for ApiServer {
                     self.reconnected(now, (ask, what), generation, effects);
                 }
                 VersionInput::Described { request, properties } => self.described(now, request, &properties, effects),
+                VersionInput::ReadAhead { read, whole_bytes } => {
+                    self.completed(now, read, Completion::ReadAhead(whole_bytes), effects);
+                }
+                VersionInput::RelayedShards { relay, outcome, failed } => {
+                    self.completed(now, relay, Completion::RelayedShards(outcome, failed), effects);
+                }
                 VersionInput::Relayed { relay, outcome } => {
                     self.completed(now, relay, Completion::RelayedBlob(outcome), effects);
                 }
@@ -520,6 +534,9 @@ impl Machine for ApiServer {
                 if self.membership.forget(&server) {
                     self.keep_up(now, effects, |upkeep, context| upkeep.forgotten(server, context));
                 }
+            }
+            ApiInput::RebalancingPaused { is_paused } => {
+                self.keep_up(now, effects, |upkeep, _| upkeep.rebalancing_paused(is_paused, now));
             }
             ApiInput::Ending => {
                 self.keep_up(now, effects, |upkeep, context| upkeep.end(context.now));

@@ -45,6 +45,9 @@ pub enum ApiInput {
     /// It is not missed any more, and its copies are replaced at once. This is ignored for a member that is not being
     /// drained.
     Forget { server: ServerAddress },
+    /// The driver has noted a pause of rebalancing in the catalog, or its end. Without this input, the server learns of it
+    /// within seconds.
+    RebalancingPaused { is_paused: bool },
     /// Completes [`ApiEffect::AskDirectly`].
     AnsweredDirectly {
         /// Links the effect to its completion.
@@ -237,7 +240,8 @@ pub enum ApiResponse {
     Located(ServerAddress),
     /// These data servers hold the object (200).
     AllLocated {
-        /// Never empty.
+        /// Never empty. For a shard, the address is an [entry](crate::erasure::Holder::of), and size and checksum are
+        /// those of the shard.
         holders: Vec<Holder>,
         /// Data servers that are believed to be alive but did not answer.
         unanswered: Vec<ServerAddress>,

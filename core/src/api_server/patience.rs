@@ -85,7 +85,11 @@ impl ApiServer {
     fn disks_are_awaited_until(&self, now: Instant, has_copies: bool) -> Option<Instant> {
         let takes = |member: &Member| member.accepts_writes() && !(has_copies && member.is_of_the_seed());
         let members = || self.membership.members().map(|(_, member)| member);
-        let needed = if has_copies { quorum_of(copies_now(now, &self.config, &self.membership, takes)) } else { 1 };
+        let needed = if has_copies {
+            quorum_of(copies_now(now, &self.config, self.usually_wanted().copies, &self.membership, takes))
+        } else {
+            1
+        };
         let lacking = needed - members().filter(|member| takes(member)).take(needed).count();
         let last_needed = lacking.checked_sub(1)?;
         let stuck = members().filter(|member| member.health().has_stuck_disk() && !member.is_draining());

@@ -37,11 +37,15 @@ pub(super) enum ActiveRequest {
 pub(super) enum Completion {
     Located(LocateOutcome),
     Uploaded(UploadOutcome),
+    /// The length of the body, if it has ended.
+    ReadAhead(Option<u64>),
     Fetched(FetchOutcome),
     Relayed(Result<(), RelayFailure>),
     Removed(RemoveOutcome),
     Catalogued(Result<CatalogAnswer, CatalogFailure>),
     RelayedBlob(Result<(), BrokenRelay>),
+    /// With the fetch that has failed.
+    RelayedShards(Result<(), BrokenRelay>, Option<OperationId>),
 }
 
 impl Completion {
@@ -51,7 +55,12 @@ impl Completion {
             Self::Uploaded(outcome) => outcome.verdict(),
             Self::Fetched(outcome) => outcome.verdict(),
             Self::Removed(outcome) => outcome.verdict(),
-            Self::Located(_) | Self::Relayed(_) | Self::Catalogued(_) | Self::RelayedBlob(_) => None,
+            Self::Located(_)
+            | Self::ReadAhead(_)
+            | Self::Relayed(_)
+            | Self::RelayedShards(..)
+            | Self::Catalogued(_)
+            | Self::RelayedBlob(_) => None,
         }
     }
 }
@@ -119,16 +128,20 @@ impl ActiveRequest {
             (Self::Delete(delete), Completion::Removed(outcome)) => delete.removed(id, outcome, &mut context),
             (Self::Locate(locate), Completion::Located(outcome)) => locate.located(outcome, &mut context),
             (Self::PutVersion(put), Completion::Uploaded(outcome)) => put.uploaded(id, outcome, &mut context),
+            (Self::PutVersion(put), Completion::ReadAhead(bytes)) => put.has_read_ahead(bytes, &mut context),
             (Self::PutVersion(put), Completion::Catalogued(outcome)) => put.catalogued(outcome, &mut context),
             (Self::PutVersion(put), Completion::Removed(outcome)) => put.removed(&outcome, &mut context),
             (Self::GetVersion(get), Completion::Catalogued(outcome)) => get.catalogued(outcome, &mut context),
-            (Self::GetVersion(get), Completion::Located(outcome)) => get.located(outcome, &mut context),
+            (Self::GetVersion(get), Completion::Located(outcome)) => get.located(id, outcome, &mut context),
             (Self::GetVersion(get), Completion::Fetched(outcome)) => get.fetched(id, outcome, &mut context),
             (Self::GetVersion(get), Completion::RelayedBlob(outcome)) => {
                 context.answered = get.relayed(outcome, &mut context) || context.answered;
             }
+            (Self::GetVersion(get), Completion::RelayedShards(outcome, failed)) => {
+                context.answered = get.relayed_shards(outcome, failed, &mut context) || context.answered;
+            }
             (Self::LocateVersion(locate), Completion::Catalogued(outcome)) => locate.catalogued(outcome, &mut context),
-            (Self::LocateVersion(locate), Completion::Located(outcome)) => locate.located(outcome, &mut context),
+            (Self::LocateVersion(locate), Completion::Located(outcome)) => locate.located(id, outcome, &mut context),
             (Self::RemoveVersion(remove), Completion::Catalogued(outcome)) => remove.catalogued(outcome, &mut context),
             (Self::AskCatalog(ask), Completion::Catalogued(outcome)) => ask.catalogued(outcome, &mut context),
             (

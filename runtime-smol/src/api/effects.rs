@@ -59,8 +59,12 @@ impl Kind for Node {
             ApiEffect::Upkeep(effect) => upkeep::carry_out(engine, effect),
             ApiEffect::Version(
                 VersionEffect::UploadCopies { request, .. }
+                | VersionEffect::UploadShards { request, .. }
+                | VersionEffect::ReadAhead { request, .. }
                 | VersionEffect::Fetch { request, .. }
                 | VersionEffect::Relay { request, .. }
+                | VersionEffect::FetchShard { request, .. }
+                | VersionEffect::RelayShards { request, .. }
                 | VersionEffect::BreakOff { request },
             )
             | ApiEffect::Upload { request, .. }

@@ -3,12 +3,18 @@
 mod copies;
 mod copy;
 mod fetch;
+mod fetch_shard;
 mod fetches;
+mod incoming;
+mod joining;
 mod pieces;
 mod reading;
+mod relaying;
+mod sink;
 mod source_reading;
 mod stored_body;
 mod streams;
+mod striping;
 mod understand;
 
 use std::pin::pin;
@@ -16,10 +22,9 @@ use std::sync::Arc;
 
 use futures::future::{BoxFuture, Either, select};
 use lode_core::api_server::messages::versions::{
-    BrokenRelay, NewVersion, VersionEffect, VersionHead, VersionInput, VersionOperation, VersionResponse,
+    NewVersion, VersionEffect, VersionHead, VersionOperation, VersionResponse,
 };
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse, RelayFailure};
-use lode_core::id::OperationId;
 use lode_core::s3::service::{Service, Stored};
 use lode_core::select::Content;
 
@@ -28,6 +33,8 @@ use self::copies::CopiesWanted;
 pub(super) use self::copies::store_marker;
 use self::fetches::Fetches;
 pub(super) use self::pieces::FirstBytes;
+use self::relaying::Relaying;
+use self::sink::Sink;
 pub(super) use self::stored_body::StoredBody;
 pub(super) use self::understand::understand;
 use super::auth::Admitted;
@@ -60,6 +67,16 @@ enum Answer {
     Begun { writer: BodyWriter, left_bytes: u64 },
     /// The response is complete, or there is no client.
     Over,
+}
+
+impl Answer {
+    /// The client, while it can still send a body.
+    fn client(&mut self) -> Option<&mut Exchange> {
+        match self {
+            Self::Waiting(exchange) => Some(exchange),
+            Self::Begun { .. } | Self::Over => None,
+        }
+    }
 }
 
 /// Passes the operation to the state machine, and carries out its effects until the client has its response.
@@ -167,13 +184,24 @@ impl<'a> VersionTask<'a> {
                     quorum,
                     terms,
                 }) => {
-                    let client = match &mut self.answer {
-                        Answer::Waiting(exchange) => Some(&mut **exchange),
-                        Answer::Begun { .. } | Answer::Over => None,
-                    };
+                    let targets = copies.into_iter().map(|(upload, server)| (upload, server, None)).collect();
+                    Box::pin(self.upload(CopiesWanted { request, targets, blob, description, quorum, terms })).await;
+                }
+                ApiEffect::Version(VersionEffect::UploadShards {
+                    request,
+                    shards,
+                    blob,
+                    description,
+                    quorum,
+                    terms,
+                }) => {
+                    let targets =
+                        shards.into_iter().map(|(upload, server, shard)| (upload, server, Some(shard))).collect();
+                    Box::pin(self.upload(CopiesWanted { request, targets, blob, description, quorum, terms })).await;
+                }
+                ApiEffect::Version(VersionEffect::ReadAhead { read, bytes, .. }) => {
                     if let Some(body) = &mut self.body {
-                        let wanted = CopiesWanted { request, copies, name: blob.name(), description, quorum, terms };
-                        Box::pin(body.send(client, self.engine, wanted)).await;
+                        Box::pin(body.read_ahead(self.answer.client(), self.engine, read, bytes)).await;
                     }
                 }
                 ApiEffect::Upload { upload, server, terms, .. } => {
@@ -181,24 +209,15 @@ impl<'a> VersionTask<'a> {
                         body.send_again(self.engine, upload, server, terms);
                     }
                 }
-                ApiEffect::Version(VersionEffect::Fetch {
-                    fetch,
-                    server,
-                    blob,
-                    first,
-                    length_bytes,
-                    size_bytes,
-                    checksum,
-                    patience,
-                    ..
-                }) => {
-                    let name = blob.name();
-                    let wanted = fetch::Wanted { server, name, first, length_bytes, size_bytes, checksum, patience };
-                    self.fetches.ask(self.engine, fetch, wanted);
-                }
-                ApiEffect::Version(VersionEffect::Relay { relay, head, .. }) => {
+                ApiEffect::Version(
+                    effect @ (VersionEffect::Fetch { .. }
+                    | VersionEffect::FetchShard { .. }
+                    | VersionEffect::Relay { .. }
+                    | VersionEffect::RelayShards { .. }),
+                ) => {
+                    let Some((relaying, head)) = self.fetches.carry_out(self.engine, effect) else { continue };
                     // Boxed, so that the futures of all other operations stay small.
-                    Box::pin(self.relay(relay, head, &head_of)).await;
+                    Box::pin(self.relay(relaying, head, &head_of)).await;
                 }
                 ApiEffect::Version(VersionEffect::BreakOff { .. }) => self.over = true,
                 ApiEffect::Respond { response, .. } => {
@@ -222,40 +241,49 @@ impl<'a> VersionTask<'a> {
         None
     }
 
+    async fn upload(&mut self, wanted: CopiesWanted) {
+        if let Some(body) = &mut self.body {
+            body.send(self.answer.client(), self.engine, wanted).await;
+        }
+    }
+
     async fn relay(
         &mut self,
-        relay: OperationId,
+        mut relaying: Relaying,
         head: Option<VersionHead>,
         head_of: &impl Fn(&VersionHead) -> ResponseHead,
     ) {
         let head = head.map(|head| (length_of(&head.object.content), head_of(&head)));
-        let outcome = self.pass_on(head).await;
-        self.over = !matches!(&outcome, Err(BrokenRelay { failure: RelayFailure::Server(_), .. }));
-        if let Err(broken) = &outcome {
-            tracing::debug!(?broken, "a copy was not sent completely");
-        }
-        self.engine.feed(VersionInput::Relayed { relay, outcome }.into());
+        let outcome = self.pass_on(&mut relaying, head).await;
+        self.over = !matches!(&outcome, Err(RelayFailure::Server(_)));
+        self.engine.feed(relaying.end(outcome));
     }
 
     /// Passes on the fetched data. `head` contains the length of the whole body and the head of the response.
-    async fn pass_on(&mut self, head: Option<(u64, ResponseHead)>) -> Result<(), BrokenRelay> {
-        let client_gone = || BrokenRelay { failure: RelayFailure::Client, passed_on_bytes: 0 };
+    async fn pass_on(
+        &mut self,
+        relaying: &mut Relaying,
+        head: Option<(u64, ResponseHead)>,
+    ) -> Result<(), RelayFailure> {
         let answer = std::mem::replace(&mut self.answer, Answer::Over);
         let (mut writer, mut left_bytes) = match (answer, head) {
             (Answer::Waiting(exchange), Some((length_bytes, head))) => {
                 let start = exchange.start(head, Some(length_bytes));
-                (start.map_err(|_| client_gone())?, length_bytes)
+                (start.map_err(|_| RelayFailure::Client)?, length_bytes)
             }
             (Answer::Begun { writer, left_bytes }, _) => (writer, left_bytes),
-            (Answer::Waiting(_), None) | (Answer::Over, _) => return Err(client_gone()),
+            (Answer::Waiting(_), None) | (Answer::Over, _) => return Err(RelayFailure::Client),
         };
-        let before = left_bytes;
-        let passed = fetch::pass_on(self.fetches.take(), &mut writer, &mut left_bytes).await;
-        if let Err(failure) = passed {
-            self.answer = Answer::Begun { writer, left_bytes };
-            return Err(BrokenRelay { failure, passed_on_bytes: before - left_bytes });
+        while left_bytes > 0 {
+            match relaying.pour(&mut Sink::Client(&mut writer), left_bytes).await {
+                Ok(count) => left_bytes -= count as u64,
+                Err(failure) => {
+                    self.answer = Answer::Begun { writer, left_bytes };
+                    return Err(failure);
+                }
+            }
         }
-        writer.finish().await.map_err(|_| client_gone())
+        writer.finish().await.map_err(|_| RelayFailure::Client)
     }
 }
 

@@ -47,7 +47,7 @@ pub enum UpkeepInput {
     /// Completes [`UpkeepEffect::RemoveMany`], with exactly one outcome for each blob, in their order.
     RemovedMany { removal: OperationId, outcomes: Vec<RemoveOutcome> },
     /// Completes [`UpkeepEffect::Recode`].
-    Recoded { recode: OperationId, outcome: RecodeOutcome },
+    Recoded { recode: OperationId, outcome: Box<RecodeOutcome> },
     /// Completes [`UpkeepEffect::Verify`].
     Verified {
         verify: OperationId,

@@ -234,8 +234,8 @@ pub enum VersionEffect {
         /// The timeout for the response headers, and for each stall of the body.
         patience: Duration,
     },
-    /// Send the fetched body to the client, after the response headers if these were not sent yet. Completed by
-    /// [`VersionInput::Relayed`].
+    /// Send the fetched body to the client, after the response headers if these were not sent yet. The driver drops
+    /// all fetches of shards. Completed by [`VersionInput::Relayed`].
     Relay {
         relay: OperationId,
         request: RequestId,
@@ -248,6 +248,10 @@ pub enum VersionEffect {
     /// Like [`UploadCopies`](Self::UploadCopies), but code the body and send each server one shard, under
     /// [its id](BlobId::of_shard) and with its [`ShardNote`]. The driver checks that each server has stored its shard, and
     /// reports the length and checksum of the whole body. While the body is held, this effect can come again for other servers.
+    ///
+    /// A streamed body should be read only when a quorum has [consented](crate::transfer::pace::Pace::check_start). If there is
+    /// none, or no memory for coding, all uploads fail as resendable. The body is then sent as a new blob, as shards or copies.
+    /// That can also happen to a held body.
     UploadShards {
         request: RequestId,
         /// The id, target and shard of each upload. The shards belong to one code.

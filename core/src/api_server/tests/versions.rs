@@ -2,12 +2,15 @@
 
 mod buckets;
 mod cluster;
+mod coded_put;
 mod delete;
 mod failover;
 mod get;
+mod get_shards;
 mod locate;
 mod pieces;
 mod put;
 mod random;
+mod settings;
 mod standstill;
 mod telling;

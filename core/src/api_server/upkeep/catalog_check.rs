@@ -206,6 +206,9 @@ impl CatalogCheck {
         round.catalog_fails = false;
         match (question, outcome) {
             (Question::Compare { own, told }, Ok(CatalogAnswer::Compared(standing))) => {
+                if round.catalog.is_none() {
+                    context.state.settings.hurry(context.now);
+                }
                 round.catalog.get_or_insert(standing.id);
                 round.own_compared = own;
                 told.iter().for_each(|blob| _ = round.told.remove(blob));
@@ -367,6 +370,10 @@ impl CatalogCheck {
         let has_waited = |since: Instant, wait| since + wait <= context.now;
         if round.catalog_fails {
             return round.catalog.is_none() && !self.has_reconnected && has_waited(began, WAIT_FOR_CATALOG);
+        }
+        // The first write must know how to store its blob.
+        if context.state.settings.get().is_none() && !has_waited(began, WAIT_FOR_CATALOG) {
+            return false;
         }
         let have_all_answered = || {
             self.first_heard.is_none_or(|heard| has_waited(heard, WAIT_FOR_MORE))

@@ -39,7 +39,7 @@ pub(super) struct Joining<B> {
     /// `None` if nothing is decoded.
     decoder: Option<Decoder>,
     /// The missing cells of the stripe, once one of them was needed.
-    restored: Vec<(Shard, Vec<u8>)>,
+    restored: Vec<(Shard, bytes::Bytes)>,
 }
 
 /// A cell in memory, or a part of one.
@@ -122,7 +122,7 @@ impl<B: Body> Joining<B> {
             lane::go_to(Lane::Large).await;
             self.restored = decoder.decode(&cells);
         }
-        cells.extend(self.restored.iter().map(|(shard, content)| (*shard, content.as_slice())));
+        cells.extend(self.restored.iter().map(|(shard, content)| (*shard, &content[..])));
         let Some((_, content)) = cells.into_iter().find(|(shard, _)| *shard == cell.shard) else {
             unreachable!("each data shard is fetched or restored")
         };

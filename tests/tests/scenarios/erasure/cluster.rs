@@ -130,7 +130,9 @@ fn disks_are_killed_and_wiped_under_load_while_blobs_are_converted_and_rebalance
         (0..OBJECTS).for_each(|number| ledger.check(number));
         fs::remove_file(ballast).expect("it can be removed");
         let (writes, refused, moved) = (ledger.writes, ledger.refused, stage.rebalanced_bytes());
-        println!("round {round}, {form} without {victims:?}: {writes} writes, {refused} refused, {moved} bytes rebalanced");
+        println!(
+            "round {round}, {form} without {victims:?}: {writes} writes, {refused} refused, {moved} bytes rebalanced"
+        );
         paused = Some(ledger);
     }
     wait::until_true(LIMIT, "something was rebalanced", || stage.rebalanced_bytes() > 0);
@@ -142,7 +144,9 @@ fn servers_that_stop_in_the_middle_of_a_body_are_not_noticed() {
     let mut stage = Stage::new();
     let body = content::bytes("long", 96 << 20);
     let mut connection = Connection::open(stage.cluster.apis[0].address, LIMIT).expect("it connects");
-    connection.send(b"PUT /objects/long HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n").expect("it is sent");
+    connection
+        .send(b"PUT /objects/long HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n")
+        .expect("it is sent");
     for (number, chunk) in body.chunks(1_000_000).chain([&[][..]]).enumerate() {
         if number == 20 {
             stage.cluster.datas[0].process().pause();

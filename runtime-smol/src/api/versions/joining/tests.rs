@@ -37,7 +37,7 @@ fn shards_of(layout: Layout, mut blob: &[u8]) -> Vec<Vec<u8>> {
     }
     shards.iter_mut().for_each(|shard| shard.resize(index(layout.shard_bytes()), 0));
     let parity = Encoder::new(layout.code()).encode(&shards.iter().map(Vec::as_slice).collect::<Vec<_>>());
-    shards.into_iter().chain(parity).collect()
+    shards.into_iter().chain(parity.into_iter().map(Vec::from)).collect()
 }
 
 /// A position near the border of a cell, or anywhere.
