@@ -42,7 +42,7 @@ fn check(plan: &Plan) -> Result<(), TestCaseError> {
     prop_assert!(cluster.apis + cluster.seed_apis <= 6 && cluster.datas + cluster.seed_datas <= 12);
     let (operations, faults) = (u64::try_from(plan.operations.len()), u64::try_from(plan.faults.len()));
     prop_assert!(
-        operations.unwrap() <= MOST_OPERATIONS + s3::MOST_OPERATIONS + codes::MOST_OPERATIONS
+        operations.unwrap() <= MOST_OPERATIONS + s3::MOST_OPERATIONS + codes::MOST_SETTINGS + codes::TRANSFERS
             && faults.unwrap() <= MOST_FAULTS
     );
     prop_assert!(plan.calm_at_us <= LATEST_CALM_US);

@@ -1,8 +1,9 @@
 //! The settings of redundancy that operators change during a run.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use lode_core::erasure::Redundancy;
+use lode_core::erasure::{Code, Redundancy};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Action, Plan};
@@ -33,6 +34,13 @@ impl fmt::Display for Scope {
 }
 
 impl Plan {
+    /// The number of shards of all its codes.
+    pub(crate) fn shards(&self) -> usize {
+        let code = |action| if let Action::SetRedundancy { to, .. } = action { to?.code() } else { None };
+        let codes: BTreeSet<Code> = self.operations.iter().filter_map(|operation| code(operation.action)).collect();
+        codes.into_iter().map(Code::total).sum()
+    }
+
     /// Whether an operator changes a setting of redundancy.
     pub(crate) fn sets_redundancy(&self) -> bool {
         self.operations.iter().any(|operation| matches!(operation.action, Action::SetRedundancy { .. }))

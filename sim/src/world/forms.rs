@@ -1,5 +1,8 @@
 //! The forms of blobs: which copies and shards the disks have, and which the operator wants.
 
+#[cfg(test)]
+mod tests;
+
 use lode_core::address::ServerAddress;
 use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest, HeldBlob, Properties, State};

@@ -349,7 +349,10 @@ impl World<'_> {
         let late = machine.late_copies_under_way();
         let most_late = config.max_requests * lode_core::copies::MAX_COPIES;
         let too_many = requests > config.max_requests || late > most_late;
-        if too_many || members > config.max_members || queries > config.max_requests {
+        // A read that searches for its blob asks for a copy, and for each shard.
+        let too_many_queries =
+            queries > config.max_requests && queries > config.max_requests * (1 + self.plan.shards());
+        if too_many || members > config.max_members || too_many_queries {
             let text = format!("{requests} requests, {late} late copies, {members} members, {queries} queries");
             self.violated("bounds", node, text);
         }

@@ -115,7 +115,7 @@ impl World<'_> {
     }
 
     /// All rules must hold at this moment. A repair in progress may still do something that a later round corrects.
-    pub(super) fn check_upkeep(&mut self) {
+    pub(crate) fn check_upkeep(&mut self) {
         if self.kept_up_since.is_none() {
             return;
         }

@@ -15,8 +15,8 @@ use lode_core::time::Instant;
 use crate::coverage::Point;
 use crate::history::NameId;
 use crate::node::Node;
+use crate::plan::Fault;
 use crate::plan::kind::Kind;
-use crate::plan::{Action, Fault, Operation};
 use crate::survival::{fatal_losses, is_readable};
 use crate::world::World;
 use crate::world::forms::{Place, listed};
@@ -58,6 +58,10 @@ impl World<'_> {
 
     /// If the new form survives fewer lost machines than the old one: a server to which a shard could move to change that.
     fn better_server(&self, old: &[Place], new: &[Place], by: Incarnation, began: Instant) -> Option<Node> {
+        // Two processes with one address may tell different machines.
+        if new.iter().any(|(node, _)| self.history.shared_addresses.contains(node)) {
+            return None;
+        }
         let fatal_machines = |places: &[Place]| {
             let on_machines = places.iter().map(|(node, name)| Some((self.hardware_of(*node)?.machine, *name)));
             on_machines.collect::<Option<Vec<_>>>().map(|files| fatal_losses(&files))
@@ -88,8 +92,7 @@ impl World<'_> {
                 let (one, other) = fault.kind.subject().ends();
                 [one, other].contains(node) && !matches!(fault.kind.kind(), Kind::DiskFull | Kind::ShortWrite)
             };
-            let drains = |operation: &Operation| (operation.server, operation.action) == (*node, Action::Drain);
-            !self.plan.faults.iter().any(harms) && !self.plan.operations.iter().any(drains)
+            !self.plan.faults.iter().any(harms) && !self.was_drained(*node)
         })
     }
 }

@@ -13,19 +13,21 @@
 use std::collections::BTreeSet;
 
 use lode_core::catalog::{CatalogRequest, HeldBlob};
+use lode_core::copies::Copies;
 use lode_core::erasure::{Code, Holder, Redundancy, Shard};
 use lode_core::time::Instant;
 
 use crate::coverage::Point;
 use crate::history::{Holding, HoldingEnd, NameId};
 use crate::node::Node;
+use crate::plan::Action;
 use crate::survival::fatal_losses;
-use crate::world::World;
 use crate::world::disk::Blob;
 use crate::world::forms::{Place, listed};
+use crate::world::{World, at};
 
 impl World<'_> {
-    pub(super) fn watch_coded_commit(&mut self, node: Node, code: Code, durable: &[Place]) {
+    pub(crate) fn watch_coded_commit(&mut self, node: Node, code: Code, durable: &[Place]) {
         self.hit(if durable.len() < code.total() { Point::ShardsCommittedShort } else { Point::ShardsCommitted });
         if fatal_losses(durable) < 2 {
             self.violated("commit_is_durable", node, format!("a blob is committed with only {}", listed(durable)));
@@ -105,6 +107,14 @@ impl World<'_> {
         let wanted = self
             .settings_since(began)
             .filter_map(|settings| self.form_by(settings, held).map(Redundancy::copies).or(unset));
-        wanted.chain(of_code(removed)).min().unwrap_or(1)
+        // Unless their number is exact, there are only as many copies as servers that the operator has left in the cluster.
+        let left = (1..=self.plan.cluster.datas).filter(|number| !self.was_drained(Node::Data(*number))).count();
+        let of_copies = matches!(self.api_config.copies, Copies::UpTo(_)).then_some(left.max(1));
+        wanted.chain(of_code(removed).or(of_copies)).min().unwrap_or(1)
+    }
+
+    pub(super) fn was_drained(&self, node: Node) -> bool {
+        let mut past = self.plan.operations.iter().take_while(|operation| at(operation.at_us) <= self.now);
+        past.any(|operation| (operation.server, operation.action) == (node, Action::Drain))
     }
 }
