@@ -1,6 +1,7 @@
 //! The requests to data servers that both API servers and other data servers make.
 
 pub(crate) mod failure;
+pub(crate) mod shard;
 pub(crate) mod source;
 
 use std::time::Duration;

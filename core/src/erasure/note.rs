@@ -1,6 +1,7 @@
 //! What a shard says about itself.
 
 use alloc::format;
+use alloc::string::ToString as _;
 
 use super::code::number;
 use super::{CELL_BYTES, Layout, Shard};
@@ -9,6 +10,9 @@ use crate::checksum::Checksum;
 
 /// Reed-Solomon in GF(2^16), as `reed-solomon-simd` computes it.
 const CODEC: &str = "rs16";
+
+/// The property with the checksum of the shard itself.
+const OWN_CHECKSUM: &str = "shard-checksum";
 
 /// Which shard of which content a stored blob is. Readers compare it with what they expect, and a recovery learns the whole
 /// blob from it. Only data servers store it, as the property `shard=rs16,SHARD,CELL_BYTES,SIZE_BYTES,CHECKSUM`.
@@ -44,9 +48,24 @@ impl ShardNote {
         properties.change(Self::PROPERTY, Some(&format!("{CODEC},{shard},{CELL_BYTES},{size_bytes},{checksum}")))
     }
 
+    /// The checksum that the shard had when it was made. A data server hashes what arrives, and the catalog knows only the
+    /// whole blob. So nothing else shows that a shard was changed on its way.
+    #[must_use]
+    pub fn own_checksum(properties: &Properties) -> Option<Checksum> {
+        properties.get(OWN_CHECKSUM)?.parse().ok()
+    }
+
+    /// Sets the [`own_checksum`](Self::own_checksum).
+    ///
+    /// # Errors
+    /// If the properties would be too long.
+    pub fn set_own_checksum(properties: &mut Properties, checksum: Checksum) -> Result<(), PropertiesError> {
+        properties.change(OWN_CHECKSUM, Some(&checksum.to_string()))
+    }
+
     /// Turns the properties of a shard into those of the whole blob.
     pub fn remove_from(properties: &mut Properties) {
-        let _is_shorter = properties.change(Self::PROPERTY, None);
+        let _is_shorter = [Self::PROPERTY, OWN_CHECKSUM].map(|name| properties.change(name, None));
     }
 
     #[must_use]

@@ -4,16 +4,21 @@ use std::time::Duration;
 
 use http_types::Method;
 use lode_core::address::ServerAddress;
+use lode_core::checksum::Checksum;
 use lode_core::data_server::messages::DataOperation;
 use lode_core::locate::Probe;
 use lode_core::name::ObjectName;
 use lode_core::transfer::{DirectAnswer, RemoveOutcome, TransferFailure};
 
-use super::failure::{etag_of, transfer_failure};
+use super::failure::{broken_off, etag_of, failure_of_status, transfer_failure};
 use super::node::Node;
+use crate::data_client::shard::{CHECKED_HEADER, is_shard, is_usable};
 pub(super) use crate::data_client::{finish, target_of};
 use crate::http::client::{HttpClient, Request, Response};
 use crate::http::deadline::Deadline;
+
+/// Time limit for looking at a blob that was just stored, and for removing it.
+const CHECK_PATIENCE: Duration = Duration::from_secs(10);
 
 /// Asks whether the server has the object.
 pub(super) async fn ask_directly(
@@ -44,6 +49,34 @@ pub(super) async fn ask_directly(
         finish(response).await;
     }
     answer
+}
+
+/// Checks the response to a PUT. What no reader would take is removed, because it would look sound to an audit.
+pub(super) async fn check_stored(
+    client: &HttpClient,
+    server: &ServerAddress,
+    name: &ObjectName,
+    response: Response,
+    sent: Checksum,
+) -> Result<(), TransferFailure> {
+    let (status, stored) = (response.status(), etag_of(&response).map(|etag| etag.checksum()));
+    let is_unchecked = is_shard(name) && response.headers().get(CHECKED_HEADER).is_none();
+    finish(response).await;
+    if status != 200 {
+        return Err(failure_of_status(status));
+    }
+    let reason = if stored != Some(sent) {
+        "it has stored other bytes than were sent"
+    } else if is_unchecked && !is_usable(client, server, name, CHECK_PATIENCE).await? {
+        "it has not kept the properties of a shard: it is too old, or a proxy drops trailers"
+    } else {
+        return Ok(());
+    };
+    if stored.is_some() {
+        let removal = remove_over_http(client, server, name, CHECK_PATIENCE).await;
+        tracing::warn!(%server, %name, reason, ?removal, "a data server has stored a useless blob");
+    }
+    Err(broken_off(&reason))
 }
 
 /// Asks the server to delete its copy.

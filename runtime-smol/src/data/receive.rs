@@ -2,6 +2,7 @@
 
 use lode_core::catalog::Properties;
 use lode_core::data_server::messages::{DiskFailure, ReceiveFailure};
+use lode_core::erasure::ShardNote;
 use lode_core::inventory::Notes;
 use lode_core::transfer::BodyFault;
 
@@ -32,6 +33,14 @@ pub(super) async fn receive(
         Some(properties) => describe(writer.finish(), &properties.parse().map_err(client)?),
         None => Ok(writer.finish()),
     }
+}
+
+/// Whether the request has stated the checksum of a shard.
+pub(super) fn has_shard_checksum(exchange: &Exchange) -> bool {
+    let texts = [exchange.trailer(Notes::PROPERTIES), exchange.header(Notes::PROPERTIES)].into_iter().flatten();
+    // This spares small objects the parsing.
+    let of_shards = texts.filter(|text| text.contains(ShardNote::PROPERTY));
+    of_shards.filter_map(|text| text.parse().ok()).any(|properties| ShardNote::own_checksum(&properties).is_some())
 }
 
 /// Adds what is known only once the body has passed.

@@ -21,6 +21,7 @@ use lode_core::select::ObjectHead;
 use super::batches::Batch;
 use super::node::{Node, described, report_unlabeled};
 use super::{catalogs, figures, maintenance, receive, send};
+use crate::data_client::shard::{CHECKED_HEADER, has_changed};
 use crate::disk::{BlobReader, BlobWriter, WantedDigests, Written};
 use crate::engine::Engine;
 use crate::http::server::{Answered, Exchange, Handler};
@@ -132,7 +133,9 @@ impl Caller for Exchange {
     }
 
     async fn send_response(self, response: DataResponse) {
+        let is_checked = matches!(response, DataResponse::Stored { .. }) && receive::has_shard_checksum(&self);
         let reply = reply_of(response, maintenance::reads_properties(&self));
+        let reply = if is_checked { reply.header(CHECKED_HEADER, "1") } else { reply };
         request::respond(self, reply).await;
     }
 }
@@ -243,6 +246,10 @@ impl RequestTask<'_> {
     ) -> Result<ReceivedBody, ReceiveFailure> {
         let writer = self.engine.own.store.begin_noted(name, declared_bytes, wanted, notes).await.map(Box::new);
         let written = caller.write_body(writer.map_err(receive::disk)?, declared_bytes).await?;
+        if has_changed(written.notes().description.as_ref(), written.checksum()) {
+            tracing::warn!(%name, "a shard was damaged on its way to this data server");
+            return Err(receive::client("the shard does not have its checksum"));
+        }
         let body =
             ReceivedBody { size_bytes: written.size_bytes(), checksum: written.checksum(), digests: written.digests() };
         self.written = Some(Box::new(written));

@@ -11,6 +11,7 @@ use lode_core::name::ObjectName;
 use lode_core::transfer::TransferFailure;
 
 use super::failure::{broken_off, etag_of, failure_of_status, transfer_failure};
+use super::shard::has_changed;
 use super::{finish, target_of};
 use crate::http::client::{HttpClient, Request, Response};
 use crate::http::deadline::Deadline;
@@ -62,6 +63,7 @@ async fn open(
     let notes = Notes::from_headers(name, response.headers().iter())
         .map_err(|error| SourceFault::Failed(broken_off(&error)))?;
     match (response.content_length(), etag_of(&response).map(|etag| etag.checksum())) {
+        (_, Some(checksum)) if has_changed(notes.description.as_ref(), checksum) => Err(SourceFault::NoSoundOne),
         (Some(size_bytes), Some(checksum)) => {
             let (hasher, left_bytes, deadline) = (blake3::Hasher::new(), size_bytes, Deadline::new());
             Ok(Source { response, size_bytes, checksum, notes, hasher, left_bytes, deadline, patience })

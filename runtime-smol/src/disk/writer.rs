@@ -198,6 +198,10 @@ impl Written {
         self.checksums.digests
     }
 
+    pub(crate) const fn notes(&self) -> &Notes {
+        &self.notes
+    }
+
     /// Adds properties to the blob's description, if it has one.
     ///
     /// # Errors

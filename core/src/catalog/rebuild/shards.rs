@@ -14,6 +14,9 @@ impl FoundCopy {
     pub fn into_whole(self) -> Option<Self> {
         let (blob, Some(shard)) = self.blob.split_shard() else { return Some(self) };
         let mut properties = self.description.properties().clone();
+        if ShardNote::own_checksum(&properties).is_some_and(|own| own != self.checksum) {
+            return None;
+        }
         let fits = |note: &ShardNote| note.shard == shard && note.layout().shard_bytes() == self.size_bytes;
         let ShardNote { size_bytes, checksum, .. } = ShardNote::of(&properties).filter(fits)?;
         ShardNote::remove_from(&mut properties);

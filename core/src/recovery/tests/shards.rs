@@ -21,6 +21,7 @@ fn stored_by(entry: &ServerAddress, whole: FoundCopy) -> FoundCopy {
     note.add_to(&mut properties).unwrap();
     let (blob, size_bytes, checksum) =
         (whole.blob.of_shard(shard), note.layout().shard_bytes(), Checksum::new([9; 32]));
+    ShardNote::set_own_checksum(&mut properties, checksum).unwrap();
     FoundCopy { on, blob, size_bytes, checksum, description: whole.description.with_properties(properties), ..whole }
 }
 

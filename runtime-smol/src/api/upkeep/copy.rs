@@ -8,15 +8,14 @@ use std::time::Duration;
 use http_types::Method;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::upkeep::CopyOutcome;
-use lode_core::checksum::Checksum;
 use lode_core::inventory::{CommittedBlob, Notes};
 use lode_core::name::ObjectName;
 use lode_core::transfer::TransferFailure;
 
-use super::super::ask::remove_over_http;
-use crate::data_client::failure::{broken_off, etag_of, failure_of_status, transfer_failure};
+use super::super::ask::check_stored;
+use crate::data_client::failure::transfer_failure;
 use crate::data_client::source::{Source, SourceFault};
-use crate::data_client::{finish, target_of};
+use crate::data_client::target_of;
 use crate::http::client::{HttpClient, Request, Response, Upload, UploadState};
 use crate::http::deadline::Deadline;
 use crate::pieces::PieceRoom;
@@ -39,7 +38,7 @@ pub(super) async fn copy_blob(
         Ok(source) => source,
         Err(fault) => return fault.into(),
     };
-    let upload = match begin_upload(client, to, &name, &source.notes, source.size_bytes, patience).await {
+    let upload = match begin_upload(client, to, &name, &source.notes, source.size_bytes, false, patience).await {
         Ok(upload) => upload,
         Err(failure) => return CopyOutcome::TargetFailed(failure),
     };
@@ -106,31 +105,14 @@ pub(super) async fn begin_upload(
     name: &ObjectName,
     notes: &Notes,
     size_bytes: u64,
+    has_trailer: bool,
     patience: Duration,
 ) -> Result<Upload, TransferFailure> {
-    let (target, headers): (_, Vec<_>) = (target_of(name), notes.to_headers().collect());
+    let length = has_trailer.then(|| (Notes::LENGTH, size_bytes.to_string()));
+    let (target, headers): (_, Vec<_>) = (target_of(name), notes.to_headers().chain(length).collect());
     let mut request = Request::new(Method::Put, &target).head_limit(patience.max(SYNC_PATIENCE));
     for (name, value) in &headers {
         request = request.header(name, value);
     }
-    client.upload(to, &request, Some(size_bytes)).await.map_err(|error| transfer_failure(&error))
-}
-
-/// Checks the target's response. What was changed on the way is removed, because it would look sound to an audit.
-pub(super) async fn check_stored(
-    client: &HttpClient,
-    to: &ServerAddress,
-    name: &ObjectName,
-    response: Response,
-    sent: Checksum,
-) -> Result<(), TransferFailure> {
-    let (status, stored) = (response.status(), etag_of(&response).map(|etag| etag.checksum()));
-    finish(response).await;
-    if status != 200 {
-        return Err(failure_of_status(status));
-    }
-    if stored.is_some_and(|stored| stored != sent) {
-        remove_over_http(client, to, name, SYNC_PATIENCE).await;
-    }
-    if stored == Some(sent) { Ok(()) } else { Err(broken_off(&"it has stored other bytes than were sent")) }
+    client.upload(to, &request, (!has_trailer).then_some(size_bytes)).await.map_err(|error| transfer_failure(&error))
 }

@@ -14,8 +14,9 @@ use lode_core::inventory::{CommittedBlob, Notes};
 use lode_core::time::WallTime;
 use lode_core::transfer::TransferFailure;
 
-use super::copy::{check_stored, copy_blob};
+use super::copy::copy_blob;
 use super::{ask_held, list_blobs, verify_blob};
+use crate::api::ask::check_stored;
 use crate::data::tests::Server;
 use crate::http::client::{ClientLimits, HttpClient, Request, Response};
 

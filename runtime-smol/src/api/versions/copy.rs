@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http_types::Method;
 use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, Description};
+use lode_core::catalog::Description;
 use lode_core::checksum::Checksum;
 use lode_core::data_server::messages::{DataOperation, DataResponse};
 use lode_core::digest::RequestedDigests;
@@ -14,14 +14,12 @@ use lode_core::inventory::Notes;
 use lode_core::name::ObjectName;
 use lode_core::transfer::{TransferFailure, UploadOutcome};
 
-use super::super::ask::{finish, remove, target_of};
+use super::super::ask::{check_stored, finish, target_of};
 use super::super::failure::{etag_of, failure_of_status, transfer_failure};
 use super::super::node::Node;
 use crate::data::local::{Answer, Body};
+use crate::data_client::shard::is_shard;
 use crate::http::client::{ClientError, Request, Response};
-
-/// Time limit for removing a shard that was damaged on its way.
-const REMOVAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What is stored with each copy of a new blob.
 #[derive(Debug)]
@@ -99,16 +97,16 @@ impl NewBlob {
             Ok(response) => response,
             Err(error) => return failed(transfer_failure(&error), resendable),
         };
+        if is_shard(&self.name) {
+            return match Box::pin(check_stored(&node.client, server, &self.name, response, sent.checksum)).await {
+                Ok(()) => UploadOutcome::Stored { size_bytes: sent.size_bytes, checksum: Some(sent.checksum) },
+                Err(failure) => failed(failure, resendable),
+            };
+        }
         let (status, stored) = (response.status(), etag_of(&response).map(|etag| etag.checksum()));
         finish(response).await;
         if status != 200 {
             return failed(failure_of_status(status), resendable);
-        }
-        // Readers know the checksum of a copy, but not that of a shard. So a wrong shard must not be found later.
-        if stored != Some(sent.checksum) && BlobId::of_name(&self.name).and_then(|blob| blob.split_shard().1).is_some()
-        {
-            let removal = Box::pin(remove(node, server, &self.name, REMOVAL_TIMEOUT)).await;
-            tracing::warn!(%server, name = %self.name, ?removal, "a shard was damaged on its way to a data server");
         }
         compared(stored, sent, resendable)
     }

@@ -8,6 +8,7 @@ use lode_core::address::ServerAddress;
 use lode_core::catalog::BlobId;
 use lode_core::data_server::messages::DataOperation;
 use lode_core::erasure::ShardNote;
+use lode_core::etag::ETag;
 use lode_core::inventory::Notes;
 use lode_core::name::ObjectName;
 use lode_core::range::ByteRange;
@@ -15,11 +16,12 @@ use lode_core::select::{Content, Selection};
 use lode_core::transfer::{FetchOutcome, TransferFailure};
 
 use super::super::ask::target_of;
-use super::super::failure::transfer_failure;
+use super::super::failure::{broken_off, etag_of, transfer_failure};
 use super::super::fetch::outcome_of;
 use super::super::node::Node;
 use super::fetch::Fetched;
 use crate::data::local::{Answer, Body, LocalDisk};
+use crate::data_client::shard::checked_note;
 use crate::http::client::{HttpClient, Request};
 
 /// A part of a shard, and the server to fetch it from.
@@ -58,7 +60,7 @@ impl WantedShard {
         let Answer::Blob(head, body) = request.answer(self.patience).await? else {
             unreachable!("a blob is sent or refused")
         };
-        Ok((self.judge(&head.content, note_in(body.notes())), Fetched::Local(body, self.patience)))
+        Ok((self.judge(&head.content, note_in(body.notes(), head.etag)), Fetched::Local(body, self.patience)))
     }
 
     async fn ask_over_http(&self, client: &HttpClient) -> Result<(FetchOutcome, Fetched), TransferFailure> {
@@ -67,7 +69,7 @@ impl WantedShard {
         let request = Request::new(Method::Get, &target).head_limit(self.patience).header("range", &range);
         let response = client.send(&self.server, &request).await.map_err(|error| transfer_failure(&error))?;
         let notes = Notes::from_headers(&name, response.headers().iter());
-        let note = note_in(&notes.map_err(|error| TransferFailure::BrokenOff { reason: error.to_string() })?);
+        let note = note_in(&notes.map_err(|error| broken_off(&error))?, etag_of(&response));
         let outcome = match outcome_of(&response) {
             FetchOutcome::Whole { size_bytes, .. } => self.judge(&Content::Whole { size_bytes }, note),
             FetchOutcome::Part { first, last, size_bytes, .. } => {
@@ -95,15 +97,32 @@ impl WantedShard {
     }
 }
 
-fn note_in(notes: &Notes) -> Option<ShardNote> {
-    ShardNote::of(notes.description.as_ref()?.properties())
+fn note_in(notes: &Notes, etag: Option<ETag>) -> Option<ShardNote> {
+    checked_note(notes.description.as_ref(), etag.map(|etag| etag.checksum()))
 }
 
 #[cfg(test)]
 mod tests {
+    use lode_core::catalog::{Description, Properties};
     use lode_core::checksum::Checksum;
 
     use super::*;
+
+    #[test]
+    fn a_note_counts_only_on_the_bytes_that_it_was_made_for() {
+        let [made, other] = [1, 2].map(|byte| Checksum::new([byte; 32]));
+        let note = ShardNote { shard: "4+2.1".parse().unwrap(), size_bytes: 512, checksum: other };
+        let read = |properties: &Properties, stored: Option<Checksum>| {
+            let description: Description = "object objects a =image/jpeg".parse().unwrap();
+            let notes = Notes { description: Some(description.with_properties(properties.clone())), label: None };
+            note_in(&notes, stored.map(ETag::new))
+        };
+        let (mut properties, stored) = (Properties::default(), [Some(made), Some(other), None]);
+        note.add_to(&mut properties).unwrap();
+        assert_eq!(stored.map(|stored| read(&properties, stored)), [None; 3]);
+        ShardNote::set_own_checksum(&mut properties, made).unwrap();
+        assert_eq!(stored.map(|stored| read(&properties, stored)), [Some(note), None, None]);
+    }
 
     #[test]
     fn only_the_right_part_of_the_right_shard_is_taken() {

@@ -26,8 +26,8 @@ use crate::copies::QuorumWrite;
 use crate::erasure::{Code, Wanted};
 use crate::id::OperationId;
 
-/// Enough for the properties that follow a body, and for the note of a shard.
-const LATER_PROPERTIES_BYTES: usize = OWN_PROPERTIES_BYTES + 32;
+/// Enough for the properties that follow a body, and for the note and the checksum of a shard.
+const LATER_PROPERTIES_BYTES: usize = OWN_PROPERTIES_BYTES + 112;
 
 impl PutVersion {
     pub(super) fn wanted(&self, context: &Context<'_>) -> Wanted {

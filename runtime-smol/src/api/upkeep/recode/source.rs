@@ -3,12 +3,13 @@
 use bytes::Bytes;
 use lode_core::api_server::messages::upkeep::RecodeOutcome;
 use lode_core::catalog::Description;
-use lode_core::erasure::{Holder, ShardNote};
+use lode_core::erasure::Holder;
 use lode_core::inventory::CommittedBlob;
 
 use super::Recode;
 use crate::data::local::LocalBody;
 use crate::data_client::failure::broken_off;
+use crate::data_client::shard::checked_note;
 use crate::data_client::source::{Source as RemoteBody, SourceFault};
 use crate::pieces::Buffer;
 
@@ -41,7 +42,7 @@ impl<'a> Source<'a> {
         };
         let source = Self { recode, holder, body };
         let is_of_blob = match recode.note_of(holder) {
-            Some(note) => source.description().map(Description::properties).and_then(ShardNote::of) == Some(note),
+            Some(note) => checked_note(source.description(), checksum) == Some(note),
             None => checksum == Some(recode.checksum),
         };
         (is_of_blob && size_bytes == Some(recode.stored_bytes(holder))).then_some(source).ok_or(SourceFault::NoSoundOne)

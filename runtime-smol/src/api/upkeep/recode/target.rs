@@ -11,8 +11,9 @@ use lode_core::inventory::Notes;
 use lode_core::transfer::TransferFailure;
 use smol::channel::Sender;
 
-use super::super::copy::{SYNC_PATIENCE, begin_upload, check_stored};
+use super::super::copy::{SYNC_PATIENCE, begin_upload};
 use super::Recode;
+use crate::api::ask::check_stored;
 use crate::data::local::{Answer, Body, Chunk, Request};
 use crate::data_client::failure::{broken_off, transfer_failure};
 use crate::http::client::{Upload, UploadState};
@@ -90,8 +91,10 @@ impl Way {
         let description = with_note(of_source, recode.note_of(holder))?;
         let label = description.is_some().then(|| recode.blob.label());
         let Some(disk) = recode.local.find(&holder.server) else {
-            let notes = Notes { description, label };
-            let upload = begin_upload(&recode.client, &holder.server, &name, &notes, bytes, recode.patience).await?;
+            let (notes, has_trailer) = (Notes { description, label }, holder.shard.is_some());
+            let upload =
+                begin_upload(&recode.client, &holder.server, &name, &notes, bytes, has_trailer, recode.patience)
+                    .await?;
             return Ok(Self::Remote(Box::new(upload)));
         };
         let ((chunks, body), digests) = (smol::channel::bounded(WAITING_CELLS), RequestedDigests::default());
@@ -109,9 +112,13 @@ impl Way {
     }
 
     async fn finish(self, recode: &Recode, holder: &Holder, checksum: Checksum) -> Result<(), TransferFailure> {
+        let mut added = Properties::default();
+        if holder.shard.is_some() {
+            ShardNote::set_own_checksum(&mut added, checksum).map_err(|error| broken_off(&error))?;
+        }
         match self {
             Self::Local(chunks, request) => {
-                let end = within(recode.patience, chunks.send(Chunk::End(checksum, Properties::default())));
+                let end = within(recode.patience, chunks.send(Chunk::End(checksum, added)));
                 let _the_answer_tells_why_not = end.await.map_err(|_| TransferFailure::TimedOut)?;
                 match request.answer(recode.patience.max(SYNC_PATIENCE)).await? {
                     Answer::Response(DataResponse::Stored { .. }) => Ok(()),
@@ -119,7 +126,8 @@ impl Way {
                 }
             }
             Self::Remote(upload) => {
-                let response = upload.finish().await.map_err(|error| transfer_failure(&error))?;
+                let trailer = holder.shard.map(|_| format!("{}: {added}", Notes::PROPERTIES)).unwrap_or_default();
+                let response = upload.finish_with(&trailer).await.map_err(|error| transfer_failure(&error))?;
                 let name = holder.stored_id(recode.blob.blob).name();
                 check_stored(&recode.client, &holder.server, &name, response, checksum).await
             }
@@ -137,7 +145,11 @@ fn with_note(
     };
     let mut properties = description.properties().clone();
     match note {
-        Some(note) => note.add_to(&mut properties).map_err(|error| broken_off(&error))?,
+        Some(note) => {
+            // The real checksum follows the body. This one shows beforehand that there is room for it.
+            let reserved = ShardNote::set_own_checksum(&mut properties, Checksum::new([0; 32]));
+            reserved.and_then(|()| note.add_to(&mut properties)).map_err(|error| broken_off(&error))?;
+        }
         None => ShardNote::remove_from(&mut properties),
     }
     Ok(Some(description.clone().with_properties(properties)))

@@ -1,6 +1,7 @@
 //! Recodes on one real disk, which holds all shards. Each test runs in this process, and again over HTTP.
 
 use lode_core::api_server::messages::upkeep::RecodeOutcome::{self, Done, Mismatch, SourceMissing, TargetFailed};
+use lode_core::catalog::Properties;
 use lode_core::checksum::Checksum;
 use lode_core::erasure::{Holder, ShardNote};
 
@@ -8,6 +9,7 @@ use super::super::Recode;
 use super::*;
 use crate::data::LocalDisks;
 use crate::data::tests::disks::{ONE, serve_one};
+use crate::data_client::shard::{CHECKED_HEADER, is_usable};
 
 const COPY: &str = "copy";
 const ALL: &str = "2+2.0 2+2.1 2+2.2 2+2.3";
@@ -55,10 +57,19 @@ impl Disk {
         smol::block_on(self.client.send(&ONE.into(), request)).unwrap()
     }
 
+    /// Stores these bytes as if they had been made like this.
     fn store(&self, form: &str, properties: &str, body: &[u8]) {
+        let mut properties: Properties = properties.parse().unwrap();
+        if form != COPY {
+            ShardNote::set_own_checksum(&mut properties, Checksum::new(blake3::hash(body).into())).unwrap();
+        }
+        assert_eq!(self.put(form, &properties.to_string(), body).status(), 200);
+    }
+
+    fn put(&self, form: &str, properties: &str, body: &[u8]) -> Response {
         let target = format!("/objects/{}", id(form));
         let request = Request::new(Method::Put, &target).header(Notes::DESCRIPTION, DESCRIPTION);
-        assert_eq!(self.send(&request.header(Notes::PROPERTIES, properties).body(body)).status(), 200);
+        self.send(&request.header(Notes::PROPERTIES, properties).body(body))
     }
 
     /// Removes what a recode has stored, and returns its properties and bytes.
@@ -130,5 +141,30 @@ fn a_target_that_cannot_store_is_named() {
         std::fs::remove_dir(disk.server.file(id(COPY)).ancestors().nth(3).unwrap().join("incoming")).unwrap();
         let outcome = disk.recode(COPY, "2+1.2");
         assert!(matches!(&outcome, TargetFailed(target, _) if *target == holder("2+1.2")), "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_shard_that_was_changed_on_the_way_is_not_stored() {
+    for disk in disks(600_000) {
+        let (properties, right) = disk.take("2+2.1").unwrap();
+        let mut wrong = right.clone();
+        wrong[0] ^= 1;
+        assert_eq!(disk.put("2+2.1", &properties, &wrong).status(), 400);
+        assert!(disk.take("2+2.1").is_none());
+        assert!(header(&disk.put("2+2.1", &properties, &right), CHECKED_HEADER).is_some());
+    }
+}
+
+#[test]
+fn a_shard_whose_note_was_dropped_does_not_count_as_stored() {
+    for disk in disks(64) {
+        let (server, name) = (ONE.into(), id("2+2.1").name());
+        assert_eq!(smol::block_on(is_usable(&disk.client, &server, &name, LONG)), Ok(true));
+        let (_, body) = disk.take("2+2.1").unwrap();
+        let (response, sent) = (disk.put("2+2.1", PROPERTIES, &body), Checksum::new(blake3::hash(&body).into()));
+        let checked = smol::block_on(check_stored(&disk.client, &server, &name, response, sent));
+        assert!(matches!(checked, Err(TransferFailure::BrokenOff { .. })), "{checked:?}");
+        assert!(disk.take("2+2.1").is_none());
     }
 }

@@ -74,7 +74,7 @@ impl CopiesBody {
                 let whole = incoming.sent();
                 drop(incoming);
                 let properties = self.describe(engine, wanted.request);
-                let end = |(shard, sent)| End { sent, whole, properties: noted(&properties, shard, whole) };
+                let end = |(shard, sent)| End { sent, whole, properties: noted(&properties, shard, sent, whole) };
                 streams.finish(&code.shards().zip(shards).map(end).collect::<Vec<_>>());
             }
             Ok(_) => streams.give_up().await,
@@ -87,11 +87,12 @@ impl Held {
         let (shards, whole) = (shards_of(code, self.bytes.slice(..)), self.sent);
         for (upload, server, shard) in wanted.targets {
             let shard = shard.unwrap_or_else(|| unreachable!("each target of a coded upload gets a shard"));
-            let description = extended(wanted.description.clone(), &noted(&self.properties, shard, whole));
+            let sent = Sent::of(&shards[shard.index()]);
+            let description = extended(wanted.description.clone(), &noted(&self.properties, shard, sent, whole));
             let blob = NewBlob::new(wanted.blob.of_shard(shard).name(), description);
             let (bytes, patience) = (Arc::new(shards[shard.index()].clone()), wanted.terms.held_patience);
             engine.spawn(move |engine| async move {
-                let outcome = blob.store(&engine.own, &server, Some(&bytes), Sent::of(&bytes), patience).await;
+                let outcome = blob.store(&engine.own, &server, Some(&bytes), sent, patience).await;
                 engine.feed(ApiInput::Uploaded { upload, outcome: whole.in_place_of(outcome) });
             });
         }
@@ -118,10 +119,11 @@ async fn pass_on(incoming: &mut Incoming<'_>, code: Code, streams: &mut Streams<
     Ok(checksums.iter().map(Sent::of_hasher).collect())
 }
 
-/// The properties that follow a body, with the note of this shard.
-fn noted(properties: &Properties, shard: Shard, whole: Sent) -> Properties {
+/// The properties that follow a body, with the note and the checksum of this shard.
+fn noted(properties: &Properties, shard: Shard, sent: Sent, whole: Sent) -> Properties {
     let mut all = properties.clone();
     let added = ShardNote { shard, size_bytes: whole.size_bytes, checksum: whole.checksum }.add_to(&mut all);
+    let added = added.and_then(|()| ShardNote::set_own_checksum(&mut all, sent.checksum));
     assert!(added.is_ok(), "the description of a body is short");
     all
 }
