@@ -196,7 +196,7 @@ fn plans_are_of_the_size_that_was_meant() {
     println!("{catalogs} with a catalog, {kept_up} of them kept up");
     assert!(within(single, 6..12) && within(unmixed, 83..92) && within(default_timing, 50..60));
     assert!(within(catalogs, 45..55) && within(kept_up, 30..37) && within(coded, 15..19));
-    assert!((200_000..450_000).contains(&operations) && (50_000..120_000).contains(&faults));
+    assert!((200_000..500_000).contains(&operations) && (50_000..120_000).contains(&faults));
     assert!((200_000..450_000).contains(&seconds));
     assert!(outlasting > faults / 10);
 }

@@ -285,7 +285,7 @@ pub(super) const LATE_COPY: Scenario = Scenario {
             from the third without asking all data servers.",
     plan: || {
         cluster(1, 3)
-            .fault(6.9, 20.0, FaultKind::SlowDisk { node: Data(1), up_to_us: 1_400_000 })
+            .fault(6.9, 7.4, FaultKind::DiskHangs { node: Data(1) })
             .at(7.0)
             .put(Api(1), 0, SMALL)
             .fault(20.0, 40.0, FaultKind::Kill { node: Data(2) })

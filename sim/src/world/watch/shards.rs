@@ -76,7 +76,10 @@ impl World<'_> {
         let before = [left.as_slice(), &[(node, name)]].concat();
         // What an upload has left behind without a confirmation has never counted.
         let has_counted = retiring.is_some() || self.places_of(blob, &held.holders).contains(&place);
-        let promised = if has_counted { self.weaker_form(held, &before, name, began) } else { 1 };
+        // Unless the number of copies is exact, a drain lowers it in a cluster that has no other server for them.
+        let shrinks =
+            name.shard().is_none() && matches!(self.api_config.copies, Copies::UpTo(_)) && self.was_drained(place.0);
+        let promised = if has_counted && !shrinks { self.weaker_form(held, &before, name, began) } else { 1 };
         let fatal = fatal_losses(&left);
         if fatal < promised && fatal < fatal_losses(&before) {
             let (key, version, before) = (&held.path.key, held.record.version, listed(&before));
@@ -107,10 +110,12 @@ impl World<'_> {
         let wanted = self
             .settings_since(began)
             .filter_map(|settings| self.form_by(settings, held).map(Redundancy::copies).or(unset));
-        // Unless their number is exact, there are only as many copies as servers that the operator has left in the cluster.
-        let left = (1..=self.plan.cluster.datas).filter(|number| !self.was_drained(Node::Data(*number))).count();
-        let of_copies = matches!(self.api_config.copies, Copies::UpTo(_)).then_some(left.max(1));
-        wanted.chain(of_code(removed).or(of_copies)).min().unwrap_or(1)
+        // Pieces of several forms may survive more together than any form does. That was never promised.
+        let code = |place: &Place| place.1.shard().map(Shard::code);
+        let alone =
+            |form| fatal_losses(&places.iter().copied().filter(|place| code(place) == form).collect::<Vec<_>>());
+        let best = places.iter().map(code).collect::<BTreeSet<_>>().into_iter().map(alone).max();
+        wanted.chain(of_code(removed)).chain(best).min().unwrap_or(1)
     }
 
     pub(super) fn was_drained(&self, node: Node) -> bool {

@@ -114,6 +114,8 @@ impl World<'_> {
         relay: OperationId,
         head: Option<VersionHead>,
     ) {
+        // A timer may have begun another fetch in this very step.
+        self.drop_fetches(asker.node, request);
         self.drop_shard_fetches(asker.node, request, &[]);
         let Some(task) = self.task(asker.node, request) else { return };
         task.relay = Some(relay);
