@@ -33,10 +33,17 @@ const LASTING_SEEDS: [u64; 19] = [
     373_797, 492_219, 508_717, 664_159, 771_085, 1_078_357,
 ];
 
+/// Seeds with erasure codes. They revealed:
+/// - A needed copy was removed because its server expired in the middle of a repair.
+/// - The simulator kept a fetch open that began in the same step as a relay.
+/// - A checker demanded what the remains of two forms had survived together.
+const CODED_SEEDS: [u64; 3] = [9_628, 2_223, 998];
+
 #[test]
 fn seeds_that_once_failed_hold() {
-    for seed in SEEDS.into_iter().chain(LASTING_SEEDS.map(|seed| 1_000_000_000_000 + seed)) {
-        let violations = run::run(&draw::without_codes(seed), Keep::Nothing).violations;
-        assert!(violations.is_empty(), "seed {seed}: {violations:?}");
+    let uncoded = SEEDS.into_iter().chain(LASTING_SEEDS.map(|seed| 1_000_000_000_000 + seed));
+    for plan in uncoded.map(draw::without_codes).chain(CODED_SEEDS.map(draw::from_seed)) {
+        let violations = run::run(&plan, Keep::Nothing).violations;
+        assert!(violations.is_empty(), "seed {}: {violations:?}", plan.seed);
     }
 }

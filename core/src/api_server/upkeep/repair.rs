@@ -465,6 +465,7 @@ impl Repair {
     }
 
     fn go_on(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
+        self.known.fall_silent(|entry| context.membership.member(&Holder::of(entry).server).is_none());
         let wanted = self.what.wanted(context);
         self.what.is_planned |= wanted.code.is_some();
         if self.what.is_planned { self.follow_plan(wanted, context) } else { self.follow_need(wanted.copies, context) }

@@ -113,6 +113,11 @@ impl Known {
         self.noted.iter().filter(|server| !self.has_answered(server))
     }
 
+    /// Holders that have expired since their answer are silent. Otherwise they would look drained, and lose their copies.
+    pub(super) fn fall_silent(&mut self, has_expired: impl Fn(&ServerAddress) -> bool) {
+        self.held.retain(|server| !has_expired(server));
+    }
+
     /// The copy on this server was just written or read completely.
     pub(super) fn is_sound(&mut self, server: ServerAddress) {
         self.denied.remove(&server);
