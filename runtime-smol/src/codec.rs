@@ -165,7 +165,10 @@ mod tests {
         for code in ["2+1", "2+2", "3+2", "4+2", "2+5", "8+3", "12+4"] {
             hasher.update(&shards_of(Layout::new(code.parse().unwrap(), 1_100_001)).concat());
         }
-        assert_eq!(hasher.finalize().to_hex().as_str(), "GOLDEN");
+        assert_eq!(
+            hasher.finalize().to_hex().as_str(),
+            "4b4359c83d31a3cd994cfc901f963493e4eed6f7bb450a620a0bb64de76ba6eb"
+        );
     }
 
     #[test]
