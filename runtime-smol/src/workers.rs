@@ -211,7 +211,7 @@ impl Worker {
                 // `HERE`.
                 Poll::Ready(()) => return drop(HERE.take()),
                 Poll::Pending => {
-                    patience::wake_next();
+                    patience::wake_next(&waker);
                     let mut wait = || self.here.reactor.turn(&mut events);
                     match self.lane {
                         Lane::Small => {

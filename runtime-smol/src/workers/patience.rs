@@ -34,8 +34,12 @@ pub(crate) async fn let_others_go_first() {
     .await;
 }
 
-/// Wakes the first task that waits on this thread.
-pub(super) fn wake_next() {
-    let next = PATIENT.with_borrow_mut(VecDeque::pop_front);
+/// Wakes the first task that waits on this thread. That one may have ended or changed lanes since, so the thread itself is kept
+/// awake while others wait.
+pub(super) fn wake_next(thread: &Waker) {
+    let (next, others_wait) = PATIENT.with_borrow_mut(|patient| (patient.pop_front(), !patient.is_empty()));
     next.into_iter().for_each(Waker::wake);
+    if others_wait {
+        thread.wake_by_ref();
+    }
 }

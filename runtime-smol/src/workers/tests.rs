@@ -24,6 +24,19 @@ fn on_both<F: Future<Output = ()> + Send + 'static>(task: impl Fn() -> F) {
 }
 
 #[test]
+fn a_task_gets_its_turn_behind_tasks_that_have_ended() {
+    let (workers, (done, is_done)) = (Workers::start(NonZeroUsize::MIN).unwrap(), std::sync::mpsc::channel());
+    let _task = workers.next().unwrap().spawn(async move {
+        for _ in 0..100 {
+            assert!(futures::FutureExt::now_or_never(let_others_go_first()).is_none());
+        }
+        let_others_go_first().await;
+        done.send(()).unwrap();
+    });
+    is_done.recv_timeout(Duration::from_secs(30)).unwrap();
+}
+
+#[test]
 fn all_that_is_sent_comes_back_and_the_end_is_seen() {
     on_both(|| async {
         let (here, mut there) = pair();
