@@ -24,6 +24,22 @@ struct Holder {
     shard: Option<String>,
 }
 
+/// Where the parts of an object are.
+#[derive(Debug, Deserialize)]
+struct Parts {
+    parts: u64,
+    searched: u64,
+    #[serde(default)]
+    codes: Vec<String>,
+    holders: Vec<HolderOfParts>,
+}
+
+#[derive(Debug, Deserialize)]
+struct HolderOfParts {
+    address: String,
+    parts: u64,
+}
+
 /// Carries out the command.
 pub(super) async fn run(args: &LocateArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
@@ -48,7 +64,36 @@ pub(super) async fn run(args: &LocateArgs, output: Output) -> Result<(), Failure
     if let (Some(fields), Ok(all)) = (json.as_object_mut(), serde_json::from_slice(&body)) {
         fields.insert("holders".to_owned(), all);
     }
-    output.answer(&table(&holders), &json)
+    let mut text = table(&holders);
+    if let Place::S3(path) = &name.place
+        && holders.iter().all(|holder| holder.shard.is_none())
+        && let Some(told) = holders_of_parts(&servers, &s3_target(path)).await
+        && let Ok(parts) = Parts::deserialize(&told)
+        && (parts.parts > 1 || !parts.codes.is_empty())
+    {
+        text += &parts.table();
+        json["parts"] = told;
+    }
+    output.answer(&text, &json)
+}
+
+/// `None` if the server cannot tell.
+async fn holders_of_parts(servers: &ApiServers, object: &str) -> Option<serde_json::Value> {
+    let response = servers.read(&Request::new(Method::Get, &format!("{object}?{LOCATE}=parts"))).await.ok()?;
+    serde_json::from_slice(&small_body(response).await.ok()?).ok()
+}
+
+impl Parts {
+    fn table(&self) -> String {
+        let mut table = Table::new(&["HOLDER", "PARTS"]);
+        for holder in &self.holders {
+            table.row(vec![Cell::left(&holder.address), Cell::right(holder.parts.to_string())]);
+        }
+        let form =
+            if self.codes.is_empty() { "copies".to_owned() } else { format!("shards ({})", self.codes.join(", ")) };
+        let (searched, parts, table) = (self.searched, self.parts, table.render(false));
+        format!("\nThese hold the list of its parts. The {form} of {searched} of {parts} parts are here:\n\n{table}")
+    }
 }
 
 fn listed(silent: Option<&str>) -> Vec<&str> {

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use lode_core::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
 use lode_core::config::{ApiConfig, DataConfig};
@@ -166,10 +167,13 @@ pub(super) fn data_config(args: &ServerArgs, space: Space) -> DataConfig {
 }
 
 fn config(args: &ServerArgs) -> Result<ApiConfig, Failure> {
+    let mut upkeep = api::upkeep(&args.upkeep);
+    // After a crash, repairs wait for the claims of the run before. A running server renews its own.
+    upkeep.claim_lasts = upkeep.claim_lasts.min(Duration::from_secs(20));
     let config = ApiConfig {
         max_requests: args.bounds.max_requests,
         copies: copies(args.disks.copies)?,
-        upkeep: Some(api::upkeep(&args.upkeep)),
+        upkeep: Some(upkeep),
         ..ApiConfig::default()
     };
     let checked = config.check().and_then(|()| data_config(args, Space { free_bytes: 0, total_bytes: 0 }).check());

@@ -93,7 +93,7 @@ fn disks_are_killed_and_wiped_under_load_while_blobs_are_converted_and_rebalance
     let ledger = Arc::new(Mutex::new(ledger));
     let pause = || ledger.lock().expect("the load has found nothing wrong");
     let (mut paused, shared) = (Some(pause()), Arc::downgrade(&ledger));
-    std::thread::spawn(move || {
+    let load = std::thread::spawn(move || {
         for (turn, ledger) in std::iter::from_fn(|| shared.upgrade()).enumerate() {
             let Ok(mut ledger) = ledger.lock() else { return };
             ledger.write(turn % HOT);
@@ -135,6 +135,9 @@ fn disks_are_killed_and_wiped_under_load_while_blobs_are_converted_and_rebalance
         );
         paused = Some(ledger);
     }
+    drop(paused);
+    drop(ledger);
+    load.join().expect("the load has found nothing wrong");
     wait::until_true(LIMIT, "something was rebalanced", || stage.rebalanced_bytes() > 0);
     stage.cluster.assert_all_alive();
 }

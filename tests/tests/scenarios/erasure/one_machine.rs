@@ -30,6 +30,10 @@ fn client(store: &OneMachine, task: &str) {
 fn any_two_disks_may_be_lost_and_a_third_gives_503() {
     let (mut store, roots) = filled();
     client(&store, "check");
+    for (key, shards) in [("1048576", "4+2.5"), ("parts", "shards (4+2) of 3 of 3 parts")] {
+        let located = store.lode(&["locate", "--all", &format!("s3://coded/{key}")]);
+        assert!(String::from_utf8_lossy(&located.stdout).contains(shards), "{located:?}");
+    }
     store.stop();
     let catalog = store.catalog_folder();
     store.folders.swap(0, catalog);
