@@ -70,6 +70,8 @@ ROUTES = {
     **{f"{method} /cluster/{{server}}/scrub": {"/cluster/data.test%3A1/scrub": ROOT_ONLY} for method in ["GET", "POST"]},
     **{f"{method} /cluster/{{server}}/forget": {"/cluster/data.test%3A1/forget?wrong": ROOT_ONLY} for method in ["GET", "POST"]},
     **{f"{method} /rebalancing/pause": {"/rebalancing/pause?wrong": ROOT_ONLY} for method in ["POST", "DELETE"]},
+    "GET /redundancy": {"/redundancy": ROOT_ONLY},
+    "PUT /redundancy": {"/redundancy?to=inherit&bucket=routes": ROOT_ONLY},
     "GET /buckets": {"/buckets": ROOT_ONLY, "/buckets?sizes": ROOT_ONLY},
     "PUT /buckets/{bucket}": {"/buckets/routes?quota=none": ROOT_ONLY, "/buckets/routes?public=none": ROOT_ONLY},
     "GET /keys": {"/keys": ROOT_ONLY},

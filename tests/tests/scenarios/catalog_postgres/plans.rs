@@ -250,7 +250,8 @@ fn a_page_of_the_shards_on_a_server_takes_few_rows_however_many_it_has() {
     let rare = "UPDATE lode.blobs SET retired = '{10.0.0.2:1/2+1.0}' WHERE version = 19000";
     postgres.sql(&database, &format!("{fill}; {rare}"));
     postgres.sql(&database, "VACUUM ANALYZE");
-    let on = |server: &str| CatalogRequest::Blobs { on: server.parse().ok(), after: None, limit: 100 };
+    // The garbage has lower ids. A pass goes through it once, and not for each page.
+    let on = |server: &str| CatalogRequest::Blobs { on: server.parse().ok(), after: Some(blob(9, 1)), limit: 100 };
     let found = costly(&postgres, &explained(&database, "auto"), vec![on("10.0.0.1:1"), on("10.0.0.2:1")]);
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
