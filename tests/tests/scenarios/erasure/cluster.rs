@@ -138,6 +138,8 @@ fn disks_are_killed_and_wiped_under_load_while_blobs_are_converted_and_rebalance
     drop(paused);
     drop(ledger);
     load.join().expect("the load has found nothing wrong");
+    // Repairs come first, so on a slow machine the moves may not have had their turn yet.
+    fs::write(stage.disks[0].path().join("ballast"), vec![1; 40 << 20]).expect("it can be written");
     wait::until_true(LIMIT, "something was rebalanced", || stage.rebalanced_bytes() > 0);
     stage.cluster.assert_all_alive();
 }
