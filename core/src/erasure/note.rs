@@ -14,7 +14,7 @@ const CODEC: &str = "rs16";
 /// The property with the checksum of the shard itself.
 const OWN_CHECKSUM: &str = "shard-checksum";
 
-/// Which shard of which content a stored blob is. Readers compare it with what they expect, and a recovery learns the whole
+/// Names a shard and the blob that it belongs to. Readers compare it with what they expect, and a recovery learns the whole
 /// blob from it. Only data servers store it, as the property `shard=rs16,SHARD,CELL_BYTES,SIZE_BYTES,CHECKSUM`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ShardNote {

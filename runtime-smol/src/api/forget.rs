@@ -139,7 +139,7 @@ async fn may_hold_unlisted(engine: &Engine<Node>, server: &ServerAddress) -> Res
     Ok(reading.is_some_and(|reading| !reading.servers.contains(server)))
 }
 
-/// The blobs of which live servers confirm a copy, or enough shards.
+/// The blobs that have a confirmed copy, or enough shards, on live servers.
 async fn readable_elsewhere(engine: &Engine<Node>, page: &[HeldBlob]) -> BTreeSet<BlobId> {
     let servers = engine.driver.look(working).into_iter();
     let mut questions: BTreeMap<_, Vec<CommittedBlob>> = servers.map(|server| (server, Vec::new())).collect();

@@ -55,7 +55,7 @@ impl Evidence {
         self.forget(holder);
     }
 
-    /// A wrong piece may have wrong twins, which would replace each other for ever. Recoding notices that, and copying does not.
+    /// A duplicate of a wrong piece may be wrong, too. Recoding checks the content, and copying does not.
     pub(super) fn may_copy(&self, holder: &Holder) -> bool {
         !self.has_distrusted || self.is_proven(holder)
     }
