@@ -34,6 +34,7 @@ pub struct Conditions {
     s3_tag: Option<Box<S3ETag>>,
     /// See [`kept_parts`](Self::kept_parts).
     kept_parts: Option<Arc<BTreeSet<Key>>>,
+    forbid_versioning: bool,
 }
 
 /// What the request does to the object.
@@ -112,7 +113,16 @@ impl Conditions {
         self.kept_parts.as_deref()
     }
 
-    /// Whether any condition could prevent a write.
+    /// Adds the condition that the versioning of the bucket is off. Only the commit checks it.
+    pub(crate) fn forbidding_versioning(self) -> Self {
+        Self { forbid_versioning: true, ..self }
+    }
+
+    pub(crate) const fn forbid_versioning(&self) -> bool {
+        self.forbid_versioning
+    }
+
+    /// Whether any condition on the object could prevent a write.
     #[must_use]
     pub const fn restrict_writes(&self) -> bool {
         self.if_match.is_some() || self.if_none_match.is_some() || self.ask_for_the_time()

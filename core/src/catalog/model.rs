@@ -199,8 +199,7 @@ impl Catalog {
             current: versions.and_then(Versions::current),
             blob: self.blobs.fate(commit.blob),
         };
-        let decide = if marks && rules.mode().is_some() { write::decide_marker } else { write::decide };
-        let version = match decide(commit, before) {
+        let version = match write::decide_by(rules, commit, marks, before) {
             Ok(version) => version,
             Err(why) => return why.into(),
         };

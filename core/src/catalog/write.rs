@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{CatalogAnswer, Commit, Fate, Retention, State, Version, VersionRecord, Written};
+use super::{CatalogAnswer, Commit, Fate, Retention, State, Version, VersionRecord, VersionRules, Written};
 use crate::conditions::{Access, Current, Evaluated};
 use crate::time::WallTime;
 
@@ -97,4 +97,18 @@ pub fn decide_marker(commit: &Commit, before: Before<'_>) -> Result<Version, Not
         Evaluated::PreconditionFailed | Evaluated::NotModified => return Err(NotWritten::PreconditionFailed),
     }
     Ok(Version::after(before.last))
+}
+
+/// Like [`decide`], in a bucket with these rules. With `marks`, a tombstone is a delete marker if the bucket keeps versions.
+///
+/// # Errors
+/// If nothing is written.
+pub fn decide_by(rules: VersionRules, commit: &Commit, marks: bool, before: Before<'_>) -> Result<Version, NotWritten> {
+    let is_versioned = rules.mode().is_some();
+    let version = if marks && is_versioned { decide_marker(commit, before) } else { decide(commit, before) }?;
+    if is_versioned && commit.conditions.forbid_versioning() {
+        Err(NotWritten::PreconditionFailed)
+    } else {
+        Ok(version)
+    }
 }

@@ -98,6 +98,31 @@ fn conditions_are_held_against_the_current_version() {
     assert_eq!(catalog.answer(NOW, &commit("a", 7, object(3), &[("If-None-Match", "*")])), written(4, &[6]));
 }
 
+#[test]
+fn a_deletion_that_forbids_versioning_becomes_no_delete_marker() {
+    use crate::catalog::Versioning;
+    let delete = |number| {
+        let (holders, conditions) = (vec![server(1)], Conditions::default().forbidding_versioning());
+        CatalogRequest::Commit(Commit {
+            path: path("a"),
+            blob: blob(number),
+            state: State::Tombstone,
+            holders,
+            conditions,
+        })
+    };
+    for versioning in [Versioning::Enabled, Versioning::Suspended] {
+        let mut catalog = Catalog::new();
+        catalog.answer(NOW, &commit("a", 0, object(1), &[]));
+        assert_eq!(catalog.answer(NOW, &delete(1)), written(2, &[0]));
+        catalog.answer(NOW, &commit("a", 2, object(1), &[]));
+        catalog.answer(NOW, &CatalogRequest::SetVersioning { bucket: Bucket::objects(), versioning });
+        assert_eq!(catalog.answer(NOW, &delete(1)), written_before(2));
+        assert_eq!(catalog.answer(NOW, &delete(3)), CatalogAnswer::PreconditionFailed);
+        assert_eq!(current(&mut catalog, "a"), Some(blob(2)));
+    }
+}
+
 /// Objects written through the plain interface have no S3 tag of their own, only the one made of their checksum.
 #[test]
 fn conditions_hold_for_the_s3_tag_as_well_and_listings_tell_it() {

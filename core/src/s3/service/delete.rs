@@ -4,6 +4,7 @@ use alloc::borrow::ToOwned as _;
 use alloc::boxed::Box;
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
+use core::convert::identity;
 
 use futures_util::future::join_all;
 
@@ -34,8 +35,8 @@ pub(super) struct Deleted {
     version: Option<VersionId>,
     /// The delete marker that was written or removed.
     marker: Option<VersionId>,
-    /// The tombstone that was written, even if it is no delete marker.
-    tombstone: Option<Version>,
+    /// Whether a tombstone was written, even if it is no delete marker.
+    has_tombstone: bool,
 }
 
 impl Deleted {
@@ -55,44 +56,47 @@ impl Service {
         conditions: (Conditions, DeleteConditions),
         bypasses: bool,
     ) -> Result<Deleted, S3Error> {
-        let Some(id) = version else { return self.delete_current(path, conditions).await };
-        // Where no versions are kept, the version `null` is the object.
-        if *id == VersionId::NULL && self.settings(&path.bucket).await?.record.rules().mode().is_none() {
-            let deleted = self.delete_current(path, conditions).await?;
-            if let Some(tombstone) = deleted.tombstone {
-                Box::pin(self.remove_if_only_hidden(path, tombstone, bypasses)).await?;
-            }
+        let Some(id) = version else { return self.delete_current(path, conditions, identity).await };
+        if *id == VersionId::NULL
+            && let Some(deleted) = Box::pin(self.delete_unversioned(path, conditions.clone())).await?
+        {
             return Ok(Deleted { version: Some(VersionId::NULL), ..deleted });
         }
         Box::pin(self.remove(path, id, conditions, bypasses)).await
     }
 
-    /// If versioning was enabled before this tombstone was written, that is a delete marker, and the version `null` is still
-    /// there. Then both are removed.
-    async fn remove_if_only_hidden(
+    /// Where no versions are kept, the version `null` is the object. Deletes that, or returns `None` if the bucket has
+    /// versioning. That may be enabled at any moment, and would make the tombstone a delete marker. So the commit decides.
+    async fn delete_unversioned(
         &self,
         path: &ObjectPath,
-        tombstone: Version,
-        bypasses: bool,
-    ) -> Result<(), S3Error> {
-        let null = self.find_version(path, WhichVersion::Null).await?;
-        if null.is_some_and(|null| null.version < tombstone) {
-            for id in [VersionId::NULL, VersionId::of(tombstone, false)] {
-                self.remove(path, &id, Default::default(), bypasses).await?;
-            }
+        conditions: (Conditions, DeleteConditions),
+    ) -> Result<Option<Deleted>, S3Error> {
+        if self.settings(&path.bucket).await?.record.rules().mode().is_some() {
+            return Ok(None);
         }
-        Ok(())
+        let outcome = self.delete_current(path, conditions, Conditions::forbidding_versioning).await;
+        let is_refused = match &outcome {
+            Ok(deleted) => !deleted.has_tombstone,
+            Err(error) => matches!(error.code(), ErrorCode::PreconditionFailed | ErrorCode::ConditionalRequestConflict),
+        };
+        // With versioning, the refusal may also be about a later version, or a delete marker.
+        if is_refused && self.fresh_settings(&path.bucket).await?.record.rules().mode().is_some() {
+            return Ok(None);
+        }
+        outcome.map(Some)
     }
 
     /// Deletes the current version if it meets all conditions. The catalog compares no sizes, so it is told to delete only
-    /// the version that was compared here.
+    /// the version that was compared here. `narrow` adds to the conditions of the commit.
     async fn delete_current(
         &self,
         path: &ObjectPath,
         (conditions, expected): (Conditions, DeleteConditions),
+        narrow: fn(Conditions) -> Conditions,
     ) -> Result<Deleted, S3Error> {
         if expected.is_empty() {
-            return self.mark_deleted(path, conditions).await;
+            return self.mark_deleted(path, narrow(conditions)).await;
         }
         for _ in 0..ATTEMPTS {
             let current = self.current(path).await?;
@@ -101,7 +105,7 @@ impl Service {
             };
             check_conditions(&conditions, Some(record))?;
             expected.check(record)?;
-            match self.mark_deleted(path, Conditions::only_for(record.written, &stored.s3_tag())).await {
+            match self.mark_deleted(path, narrow(Conditions::only_for(record.written, &stored.s3_tag()))).await {
                 Err(error) if error.code() == ErrorCode::PreconditionFailed => {}
                 deleted => return deleted,
             }
@@ -132,7 +136,7 @@ impl Service {
                 found.map(|found| VersionId::of(version, found.is_null))
             }
         };
-        Ok(Deleted { version: None, marker, tombstone: Some(version) })
+        Ok(Deleted { version: None, marker, has_tombstone: true })
     }
 
     /// Removes one version permanently.

@@ -150,8 +150,7 @@ pub(super) async fn commit(
         blob: found.blob,
     };
     let rules = found.rules();
-    let decide = if marks && rules.mode().is_some() { write::decide_marker } else { write::decide };
-    let version = match decide(commit, before) {
+    let version = match write::decide_by(rules, commit, marks, before) {
         Ok(version) => version,
         Err(why) => {
             session.roll_back().await?;

@@ -68,8 +68,7 @@ impl<'a> Commits<'a> {
             blob,
         };
         let rules = bucket.rules();
-        let decide = if marks && rules.mode().is_some() { write::decide_marker } else { write::decide };
-        let version = match decide(commit, before) {
+        let version = match write::decide_by(rules, commit, marks, before) {
             Ok(version) => version,
             Err(why) => return Ok(why.into()),
         };
