@@ -1,5 +1,7 @@
 //! A catalog that is older than the data.
 
+mod conversions;
+
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
