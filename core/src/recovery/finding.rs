@@ -129,8 +129,8 @@ pub(super) struct Finding {
     pub(super) is_gone: bool,
     part: Option<HeldBlob>,
     manifest_of: Option<VersionLabel>,
-    /// The revision of the sharing whose manifest this is.
-    shared: Option<u64>,
+    /// The revisions of the sharings that this manifest stands for.
+    shared: Vec<u64>,
     /// Oldest first.
     notes: Vec<Properties>,
 }
@@ -145,7 +145,8 @@ impl Finding {
                 Clue::Held(held) => finding.held = Some(held),
                 Clue::Part(part) => finding.part = Some(part),
                 Clue::Manifest(label, revision) => {
-                    (finding.manifest_of, finding.shared) = (Some(label), Some(revision))
+                    finding.manifest_of = Some(label);
+                    finding.shared.push(revision);
                 }
                 Clue::Gone => finding.is_gone = true,
                 Clue::Note(note) => finding.notes.push(note),
@@ -176,7 +177,7 @@ impl Finding {
                 (LockChange::Retention(Lock::of(new).retention), WallTime::from_millis(change.revision));
             if earlier.is_none_or(|earlier| Lock::of(earlier).allows(wanted, record.written, now, true)) {
                 // A sharing logs the whole version and changes no field. Its catalog may have lacked such changes.
-                let is_of_sharing = self.shared.is_some_and(|at| at.abs_diff(change.revision) < ONE_TRANSACTION_MILLIS);
+                let is_of_sharing = self.shared.iter().any(|at| at.abs_diff(change.revision) < ONE_TRANSACTION_MILLIS);
                 self.fields.retain(|_, _| field.is_some() || is_of_sharing);
                 self.fields.insert(field, new.clone());
                 self.fields.entry(None).or_insert_with(|| new.clone());

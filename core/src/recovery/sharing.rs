@@ -7,9 +7,12 @@
 //! | as the part              | nothing                                                               |
 //!
 //! Changes of tags, ACLs and locks belong to the version, whichever of the two blobs it had when they were logged.
+//!
+//! A blob that was shared before and after a restore is the same part both times, but has two manifests. One of them becomes
+//! the version, with all that was logged about either.
 
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use super::finding::Clue;
@@ -18,8 +21,8 @@ use crate::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::pieces::Pieces;
 use crate::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, HeldBlob, State, Stored, VersionLabel, VersionRecord, query,
-    share,
+    BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, HeldBlob, ObjectPath, State, Stored, VersionLabel,
+    VersionRecord, query, share,
 };
 use crate::conditions::Conditions;
 use crate::erasure::Holder;
@@ -27,51 +30,105 @@ use crate::erasure::Holder;
 /// How many clues about one blob are read at a time. Most blobs have fewer.
 const CLUES: usize = 32;
 
+/// What the log says about one sharing.
+struct Sharing {
+    path: ObjectPath,
+    manifest: BlobId,
+    pieces: Pieces,
+    part: HeldBlob,
+    revision: u64,
+}
+
+impl Sharing {
+    /// `None` if its part is gone.
+    fn of(Entry { change, fact }: Entry) -> Option<Self> {
+        let (Subject::Sharing { path, manifest, pieces, .. }, Fact::Version(record)) = (change.subject, fact) else {
+            return None;
+        };
+        let part = HeldBlob { path: share::part_in(&pieces)?, record, holders: Vec::new(), retired: Vec::new() };
+        Some(Self { path, manifest, pieces, part, revision: change.revision })
+    }
+}
+
 impl Survey<'_> {
-    /// Tells the findings about both blobs of each sharing what they are now.
+    /// Tells the findings about the blobs of each sharing what they are now.
     pub(super) async fn follow_sharings(&self) -> Result<(), RecoveryError> {
-        let mut sharings = self.outside.groups("sharing");
-        while let entries @ [_, ..] = &*sharings.next_states()? {
+        let (outside, mut logged) = (self.outside, self.outside.groups("sharing"));
+        while let entries @ [_, ..] = &*logged.next_states()? {
             for entry in entries {
-                self.outside.follow(entry).await?;
+                if let Some(Sharing { manifest, part, .. }) = Sharing::of(entry.clone()) {
+                    outside.keep(&format!("shared {}\0{manifest}", part.record.blob), &entry.to_string())?;
+                }
             }
         }
+        let mut by_blob = outside.groups("shared");
+        while let Some((_, lines)) = by_blob.next()? {
+            let mut sharings = lines.iter().map(|line| line.parse().ok().and_then(Sharing::of).ok_or_else(garbled));
+            let (mut best, mut others) = (sharings.next().ok_or_else(garbled)??, Vec::new());
+            for sharing in sharings {
+                let sharing = sharing?;
+                let is_better = self.rank(&sharing).await? > self.rank(&best).await?;
+                others.push(if is_better { core::mem::replace(&mut best, sharing) } else { sharing });
+            }
+            others.iter().try_for_each(|other| outside.replace_manifest(other, &best))?;
+            outside.follow(best).await?;
+        }
         Ok(())
+    }
+
+    /// The manifest that the catalog has comes first, unless an earlier recovery has had it deleted.
+    async fn rank(&self, sharing: &Sharing) -> Result<(bool, bool, u64), RecoveryError> {
+        let is_held = self.outside.held(sharing.manifest).await?.is_some();
+        let is_found = !self.outside.holders_of(sharing.manifest)?.is_empty();
+        Ok((is_found || (is_held && self.options.lacks_servers), is_held, sharing.revision))
     }
 }
 
 impl Outside<'_> {
-    async fn follow(self, Entry { change, fact }: &Entry) -> Result<(), RecoveryError> {
-        let (Subject::Sharing { path, manifest, pieces, .. }, Fact::Version(record)) = (&change.subject, fact) else {
-            return Ok(());
-        };
-        let Some(part_path) = share::part_in(pieces) else { return Ok(()) };
-        let part = HeldBlob { path: part_path, record: record.clone(), holders: Vec::new(), retired: Vec::new() };
-        self.file(record.blob, "part", &Clue::Part(part.clone()))?;
-        let label = VersionLabel { version: record.version, written: record.written };
-        // By its name, this clue is read before the logged entries.
-        self.file(*manifest, "is manifest", &Clue::Manifest(label, change.revision))?;
-        self.hand_over_entries(record.blob, *manifest, pieces)?;
+    async fn held(self, blob: BlobId) -> Result<Option<HeldBlob>, RecoveryError> {
+        Ok(self.fetch(query::blobs(None, blob.before(), 1)).await?.pop().filter(|held| held.record.blob == blob))
+    }
 
-        let held = self.fetch(query::blobs(None, record.blob.before(), 1)).await?.pop();
-        let Some(held) = held.filter(|held| held.record.blob == record.blob && held.path == *path) else {
-            return Ok(());
-        };
+    /// Notes that this manifest stands for the version that was shared.
+    fn file_manifest(self, manifest: BlobId, Sharing { part, revision, .. }: &Sharing) -> Result<(), RecoveryError> {
+        let label = VersionLabel { version: part.record.version, written: part.record.written };
+        // By its name, this clue is read before the logged entries.
+        self.file(manifest, &format!("is manifest {revision:020}"), &Clue::Manifest(label, *revision))
+    }
+
+    fn replace_manifest(self, of: &Sharing, by: &Sharing) -> Result<(), RecoveryError> {
+        self.file_manifest(by.manifest, of)?;
+        self.hand_over_entries(of.manifest, by.manifest, &by.pieces)?;
+        // Only the log tells that a client has removed it. The garbage of the catalog may be from a recovery.
+        if !self.clues(of.manifest, "gone by")?.is_empty() {
+            self.file(by.manifest, "gone", &Clue::Gone)?;
+        }
+        self.file(of.manifest, "gone", &Clue::Gone)
+    }
+
+    async fn follow(self, sharing: Sharing) -> Result<(), RecoveryError> {
+        self.file_manifest(sharing.manifest, &sharing)?;
+        let Sharing { path, manifest, pieces, part, .. } = sharing;
+        let blob = part.record.blob;
+        self.file(blob, "part", &Clue::Part(part.clone()))?;
+        self.hand_over_entries(blob, manifest, &pieces)?;
+
+        let Some(held) = self.held(blob).await?.filter(|held| held.path == path) else { return Ok(()) };
         let refused = || RecoveryError::Refused { path: path.clone(), version: held.record.version };
         let source = Clue::Held(HeldBlob {
             path: held.path,
-            record: with_manifest(&held.record, *manifest, pieces).ok_or_else(refused)?,
-            holders: self.holders_of(*manifest)?,
+            record: with_manifest(&held.record, manifest, &pieces).ok_or_else(refused)?,
+            holders: self.holders_of(manifest)?,
             retired: Vec::new(),
         });
         self.keep(&format!("unshared {manifest}"), &source.to_line())?;
-        self.file(*manifest, "held", &source)?;
-        self.file(record.blob, "held", &Clue::Held(HeldBlob { holders: held.holders, retired: held.retired, ..part }))
+        self.file(manifest, "held", &source)?;
+        self.file(blob, "held", &Clue::Held(HeldBlob { holders: held.holders, retired: held.retired, ..part }))
     }
 
-    /// Gives the manifest the entries that were logged while its version had the shared blob.
-    fn hand_over_entries(self, shared: BlobId, manifest: BlobId, pieces: &Pieces) -> Result<(), RecoveryError> {
-        for (name, line) in self.clues(shared, "logged")? {
+    /// Gives the manifest the entries that were logged while its version had this other blob.
+    fn hand_over_entries(self, other: BlobId, manifest: BlobId, pieces: &Pieces) -> Result<(), RecoveryError> {
+        for (name, line) in self.clues(other, "logged")? {
             let Some(Clue::Logged(Entry { change, fact: Fact::Version(record) })) = Clue::of_line(&line) else {
                 return Err(garbled());
             };

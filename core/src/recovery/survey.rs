@@ -137,7 +137,7 @@ impl Log {
             Subject::Version { .. } => outside.file_version(entry, None, origin)?,
             Subject::VersionField { field, .. } => outside.file_version(entry, Some(field), origin)?,
             Subject::Removal { path, blob, .. } => {
-                outside.file(blob, "gone", &Clue::Gone)?;
+                outside.file(blob, "gone by the log", &Clue::Gone)?;
                 // One that tells more does not replace one that tells less, nor the other way round.
                 let line = entry.to_string();
                 outside.keep(&format!("key {path}\0removal {blob} {}", line.len()), &line)?;

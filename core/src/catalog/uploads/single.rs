@@ -12,7 +12,7 @@ use super::parts_prefix;
 #[allow(deprecated, reason = "they stay at their place")]
 pub use super::waiting::{MayBeDead, UNFINISHED, first_recent_note, note_of};
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{Bucket, ObjectPath};
+use crate::catalog::{BlobId, Bucket, ObjectPath};
 use crate::time::WallTime;
 
 /// The IDs of these uploads begin with this text. The IDs of clients' uploads are random, and one in 2^48 does.
@@ -26,6 +26,12 @@ pub const UNFINISHED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
 #[must_use]
 pub fn single_upload(now: WallTime, random: u128) -> Option<UploadId> {
     UploadId::new(&alloc::format!("{SINGLE}{:012x}{:024x}", now.as_millis() & 0xffff_ffff_ffff, random >> 32))
+}
+
+/// The ID for a blob that is shared. A restored catalog may share it a second time, and a blob can be only one part. So the ID
+/// depends on nothing else. No time begins with `ffff`.
+pub(crate) fn upload_sharing(blob: BlobId) -> Option<UploadId> {
+    UploadId::new(&alloc::format!("{SINGLE}ffff{:032x}", u128::from_be_bytes(blob.to_bytes())))
 }
 
 /// Whether an API server has made this upload of one request.

@@ -10,8 +10,9 @@ use super::parts::COPY_ATTEMPTS;
 use super::single_part::SinglePart;
 use super::{Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionHead};
-use crate::catalog::ObjectPath;
 use crate::catalog::share::{can_be_shared, part_in};
+use crate::catalog::uploads::single::upload_sharing;
+use crate::catalog::{ObjectPath, query};
 use crate::conditions::Conditions;
 use crate::s3::error::{ErrorCode, S3Error};
 
@@ -26,7 +27,12 @@ impl Service {
             if !self.is_shared_by_a_copy(&from) {
                 break;
             }
-            let Some((new, text)) = self.manifest_to_share(&self.new_single_part().await?, path, &from) else { break };
+            let found = self.query(query::version(path.clone(), Some(from.version))).await?;
+            let upload =
+                upload_sharing(found.ok_or(ErrorCode::NoSuchUpload)?.record.blob).ok_or_else(answer::unexpected)?;
+            let Some((new, text)) = self.manifest_to_share(&self.new_single_part(upload).await?, path, &from) else {
+                break;
+            };
             let stored = self.host.store(new, vec![Source::Bytes(text)], Vec::new(), None).await;
             match answer::granted(stored.response) {
                 Err(error) if error.code() != ErrorCode::PreconditionFailed => return Err(error),

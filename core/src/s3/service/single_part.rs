@@ -10,7 +10,7 @@ use super::buckets::no_such_bucket;
 use super::complete::check_conditions;
 use super::encryption::Encrypting;
 use super::parts::new_part;
-use super::{Context, Event, Host, ReceivedBody, Reply, Sealing, Service, Source, answer};
+use super::{Context, Event, ReceivedBody, Reply, Sealing, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::catalog::uploads::single::{part_path, single_upload};
 use crate::catalog::{Bucket, ObjectPath, Properties, Version, query};
@@ -34,8 +34,7 @@ pub(super) struct SinglePart {
 }
 
 impl SinglePart {
-    fn new(host: &(dyn Host + 'static)) -> Option<Self> {
-        let upload = single_upload(host.time_of_day(), host.random_u128())?;
+    fn new(upload: UploadId) -> Option<Self> {
         let name = PartName { number: PartNumber::new(1)?, token: 0 };
         Some(Self { path: part_path(&upload)?, upload, name, bucket_created: None })
     }
@@ -85,18 +84,19 @@ impl Service {
         if new.conditions.restrict_writes() {
             check_conditions(&new.conditions, self.current(&new.path).await?.as_ref())?;
         }
-        Ok(SinglePart { bucket_created, ..self.new_single_part().await? })
+        let upload = single_upload(self.host.time_of_day(), self.host.random_u128()).ok_or_else(answer::unexpected)?;
+        Ok(SinglePart { bucket_created, ..self.new_single_part(upload).await? })
     }
 
-    /// Chooses a name for a part, and makes sure that its bucket exists.
-    pub(super) async fn new_single_part(&self) -> Result<SinglePart, S3Error> {
+    /// Names the part of this upload, and makes sure that its bucket exists.
+    pub(super) async fn new_single_part(&self, upload: UploadId) -> Result<SinglePart, S3Error> {
         match self.settings(&Bucket::uploads()).await {
             Err(error) if error.code() == ErrorCode::NoSuchBucket => {
                 self.query(query::create_bucket(Bucket::uploads())).await?;
             }
             found => _ = found?,
         }
-        SinglePart::new(&*self.host).ok_or_else(answer::unexpected)
+        SinglePart::new(upload).ok_or_else(answer::unexpected)
     }
 
     /// Writes the object whose data was stored in this part. Returns its version, and the checksum of the data.

@@ -1,7 +1,7 @@
 //! Shares the blob of a version: see [`lode_core::catalog::share`].
 //!
 //! The transaction locks the key of the version and raises its revision, so that everything else that changes or removes the
-//! version comes before it or reads again. The upload needs no lock: nobody else knows its ID yet.
+//! version comes before it or reads again. The upload needs no lock: only a sharing of the same version has its ID.
 
 use lode_core::catalog::share::{self, Before, Shared};
 use lode_core::catalog::write::NotWritten;
