@@ -78,6 +78,7 @@ pub struct Rebuild {
     newest: Option<WallTime>,
     keeps_earlier_buckets: bool,
     is_of_one_server: bool,
+    expects_more_shards: bool,
 }
 
 /// The result of a rebuild.
@@ -191,6 +192,12 @@ impl Rebuild {
         self
     }
 
+    /// Assumes that the shards which a blob lacks are on data servers that were not read.
+    pub(crate) const fn expecting_more_shards(mut self) -> Self {
+        self.expects_more_shards = true;
+        self
+    }
+
     /// Assumes that only one API server has run at a time, so that the order of uploads is known without notes. The age of a
     /// blob without one then counts from the newest blob of its own run: a server that was killed has left its last blobs
     /// without notes, however long ago that was. More uploads that had failed come back, too.
@@ -224,7 +231,8 @@ impl Rebuild {
         for (blob, found) in self.blobs {
             let newest = ends.get(&blob.uploader()).copied().unwrap_or(newest);
             let may_be_there = found.is_of_newest(&created) || locked.contains(&blob);
-            let may_be_committed = found.stored + believed_for >= newest && found.contents.values().any(is_readable);
+            let may_be_whole = self.expects_more_shards || found.contents.values().any(is_readable);
+            let may_be_committed = found.stored + believed_for >= newest && may_be_whole;
             if may_be_there && (found.label.is_some() || may_be_committed) {
                 keys.entry(found.description.path.clone()).or_default().push((blob, found));
             } else {

@@ -8,6 +8,9 @@
 //! | has no version number, and is too old or has too few shards            | -              | is left out          |
 //! | is beyond what the bucket keeps                                        | is removed     | is left out          |
 //! | is none of these                                                       | is updated     | is restored          |
+//!
+//! If some data servers were not read, too few shards do not show that an upload has failed. Its shards would be deleted if it
+//! was left out. So it is restored, unless that could cost another version.
 
 use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
@@ -147,7 +150,10 @@ impl Survey<'_> {
         }
         let Some(wanted) = &bucket.wanted else { return plan };
         let retention = uploads::retention_of(path, wanted.record.retention);
-        let found = self.versions_of(path, &living, retention);
+        let keeps_all = retention == Retention::Unlimited && !wanted.record.rules().replaces_null();
+        let expects_more_shards = self.options.lacks_servers
+            && (keeps_all || living.values().filter(|finding| self.may_have_data(finding)).count() == 1);
+        let found = self.versions_of(path, &living, retention, expects_more_shards);
         let is_surplus = |blob: &BlobId| found.binary_search_by_key(blob, |held| held.record.blob).is_err();
         plan.left_out
             .extend(living.iter().filter(|(blob, of)| of.held.is_none() && is_surplus(blob)).map(|(blob, _)| blob));
@@ -231,16 +237,26 @@ impl Survey<'_> {
         path.bucket.is_hidden() && *path == settings_copy::path() && series.is_some() && series != self.series
     }
 
+    /// Whether something of this blob was found, or none of its holders was read.
+    fn may_have_data(&self, finding: &Finding) -> bool {
+        let mut listed = finding.held.iter().flat_map(|held| &held.holders);
+        !finding.copies.is_empty() || !listed.any(|entry| self.options.read.contains(&Holder::of(entry).server))
+    }
+
     /// The versions that the copies of these blobs make, ordered by blob.
     fn versions_of(
         &self,
         path: &ObjectPath,
         blobs: &BTreeMap<BlobId, &Finding>,
         retention: Retention,
+        expects_more_shards: bool,
     ) -> Vec<HeldBlob> {
         let mut rebuild = Rebuild::default().keeping_earlier_buckets();
         if self.options.is_of_one_server {
             rebuild = rebuild.of_one_server();
+        }
+        if expects_more_shards {
+            rebuild = rebuild.expecting_more_shards();
         }
         for finding in blobs.values() {
             let (label, properties) = (finding.label(), finding.properties().unwrap_or_default());

@@ -1,10 +1,8 @@
 //! Turns the shards that data servers hold into holders of their blobs.
 
-use alloc::collections::BTreeSet;
-
 use super::FoundCopy;
 use crate::address::ServerAddress;
-use crate::erasure::{Holder, ShardNote};
+use crate::erasure::{self, Holder, ShardNote};
 
 impl FoundCopy {
     /// Describes a shard as the catalog does: by the id, length, checksum and properties of the whole blob, and with the
@@ -28,7 +26,5 @@ impl FoundCopy {
 
 /// Whether these entries have a copy, or enough different shards of one code.
 pub(crate) fn is_readable<'a>(entries: impl IntoIterator<Item = &'a ServerAddress>) -> bool {
-    let shards: Option<BTreeSet<_>> = entries.into_iter().map(|entry| Holder::of(entry).shard).collect();
-    let Some(shards) = shards else { return true };
-    shards.iter().any(|one| shards.iter().filter(|other| other.code() == one.code()).count() >= one.code().data())
+    erasure::is_readable(entries.into_iter().map(|entry| Holder::of(entry).shard))
 }

@@ -112,6 +112,27 @@ fn an_upload_without_a_label_replaces_an_object_only_if_it_can_be_read() {
 }
 
 #[test]
+fn an_upload_whose_other_shards_may_be_on_unread_servers_comes_back_unless_that_costs_a_version() {
+    for (older, size_bytes) in [("deleted", 6), ("versioned", 6), ("found", 4), ("unread", 4)] {
+        let store = Store::with_object(if older == "unread" { "7" } else { CODED });
+        if older == "versioned" {
+            store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+        } else if older != "found" {
+            store.converted.lock().unwrap().values_mut().for_each(Vec::clear);
+        }
+        store.set_back(|| {
+            store.put(path(), "longer".into());
+            store.convert("1/2+1.0");
+            store.change_disks(|shards| shards[0].label = None);
+        });
+        let mut survey = store.survey(false).unwrap();
+        survey.options.lacks_servers = true;
+        mend(survey);
+        assert_eq!(store.object().size_bytes, size_bytes, "{older}");
+    }
+}
+
+#[test]
 fn a_version_with_too_few_shards_keeps_them_and_is_reported() {
     let store = Store::with_object("2/2+1.1");
     let before = store.found(path());
