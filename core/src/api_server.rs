@@ -24,6 +24,7 @@ mod held;
 mod known_settings;
 mod locate;
 mod locate_queries;
+pub mod losses;
 pub mod messages;
 mod patience;
 mod pending;
@@ -409,6 +410,10 @@ impl ApiServer {
         self.look_at_work(now, effects);
         self.begin_waiting_writes(now, effects);
         loop {
+            // A request that has just gone on may have given the upkeep something to do.
+            if self.upkeep.as_ref().and_then(|upkeep| upkeep.next_deadline()).is_some_and(|at| at <= now) {
+                self.keep_up(now, effects, |upkeep, context| upkeep.wake(context));
+            }
             let ended = self.locate_queries.wake(now, &self.membership, &mut self.ids, effects);
             if ended.is_empty() {
                 return;

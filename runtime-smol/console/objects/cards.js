@@ -176,7 +176,7 @@ export function copiesCard({ session, signal }, place) {
     const copies = codes.length
       ? `the code ${codes.join(" or ")}, with ${shards(fewest_copies)}`
       : counted(fewest_copies, "copy", "copies");
-    const advice = `It should have ${codes.length ? shards(wanted) : wanted}.`;
+    const advice = cluster ? `It should have ${codes.length ? shards(wanted) : wanted}.` : "";
     const sample = searched < parts ? `the ${number(searched)} that were checked of ` : "";
     const told = parts > 1 ? `Each of ${sample}its ${number(parts)} parts has ${copies} or more.` : `It has ${copies}.`;
     fill(

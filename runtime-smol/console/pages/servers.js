@@ -211,18 +211,18 @@ async function forget({ address, label }) {
   };
   const loss = all.content_is_unknown
     ? "Nobody knows all that it holds, so data may be lost."
-    : `${number(all.without_copy)} of its ${counted(all.versions, "piece")} of data would be lost: no working disk has another copy.`;
+    : `${number(all.without_copy)} of its ${counted(all.versions, "piece")} of data would be lost: the working disks have no copy and too few shards.`;
   const examples = h(
     "ul",
     {},
-    all.examples.map((example) => h("li", {}, name(`${example.bucket}/${example.name}`))),
+    [...new Set(all.examples.map((example) => `${example.bucket}/${example.name}`))].map((path) => h("li", {}, name(path))),
   );
   show(
     form(
       { submit: "Forget", action, isDangerous: true, beside: button("Cancel", close) },
       h("p", {}, "Do this only if the disk is lost for good. What the other disks have a copy of is then copied again at once."),
       isSafe
-        ? notice("good", `Nothing is lost: all it holds (${counted(all.versions, "piece")}) has another copy.`)
+        ? notice("good", `Nothing is lost: all it holds (${counted(all.versions, "piece")}) can be read without it.`)
         : [notice("bad", loss, examples), checkbox("I accept the loss", false, { required: true }).shown],
     ),
   );

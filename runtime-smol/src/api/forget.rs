@@ -8,8 +8,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use http_types::StatusCode;
 use lode_core::address::ServerAddress;
+use lode_core::api_server::losses::Search;
 use lode_core::api_server::messages::ApiInput;
-use lode_core::catalog::{BlobId, CatalogFailure, HeldBlob, query};
+use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, HeldBlob, ObjectPath, UploadRequest, query};
 use lode_core::erasure::{Holder, is_readable};
 use lode_core::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use lode_core::refusal::Refusal;
@@ -26,9 +27,6 @@ use crate::rebuild::{recollection, tell_former};
 use crate::reply::Reply;
 use crate::request::CommandMethod;
 
-/// How many of the versions without another copy a page names. All are counted.
-const NAMED: usize = 10;
-
 /// Time limit for a data server's answer about a page.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -39,8 +37,8 @@ pub(super) async fn answer(
     server: &ServerAddress,
     command: CommandMethod,
 ) -> Reply {
-    let Ok(after) = exchange.target().query().map(after_of).transpose() else {
-        return Reply::error(StatusCode::BadRequest, "bad_target", "the only parameter is after=BLOB");
+    let Some(search) = exchange.target().query().map_or_else(|| Some(Search::default()), search_of) else {
+        return Reply::error(StatusCode::BadRequest, "bad_target", "the only parameter is after=NEXT");
     };
     let is_member = engine.driver.look(|machine, _| machine.membership().member(server).is_some());
     if is_member && !is_drained(&engine.own.client, server).await {
@@ -53,7 +51,7 @@ pub(super) async fn answer(
     if command == CommandMethod::Begin {
         return forget(engine, server).await;
     }
-    losses(engine, server, after).await.unwrap_or_else(|refusal| Reply::refusal(&refusal))
+    losses(engine, server, search).await.unwrap_or_else(|refusal| Reply::refusal(&refusal))
 }
 
 /// Whether a data server has refused to record former servers because it does not know the path.
@@ -61,8 +59,8 @@ pub(super) fn is_of_earlier_release(failure: &TransferFailure) -> bool {
     *failure == TransferFailure::Refused { status: 404 }
 }
 
-fn after_of(query: &[u8]) -> Result<BlobId, ()> {
-    str::from_utf8(query).ok().and_then(|query| query.strip_prefix("after=")?.parse().ok()).ok_or(())
+fn search_of(query: &[u8]) -> Option<Search> {
+    Search::parse(str::from_utf8(query).ok()?.strip_prefix("after=")?)
 }
 
 async fn forget(engine: &Engine<Node>, server: &ServerAddress) -> Reply {
@@ -80,40 +78,53 @@ async fn forget(engine: &Engine<Node>, server: &ServerAddress) -> Reply {
 }
 
 /// One page of the versions that the catalog lists on this server, and which of them are lost without it.
-async fn losses(engine: &Engine<Node>, server: &ServerAddress, after: Option<BlobId>) -> Result<Reply, Refusal> {
-    let page = listed(engine, server, after).await?;
-    let is_unlisted = after.is_none() && page.is_empty();
+async fn losses(engine: &Engine<Node>, server: &ServerAddress, search: Search) -> Result<Reply, Refusal> {
+    let page = listed(engine, server, &search).await?;
+    let is_first = search == Search::default();
+    let is_unlisted = is_first && page.is_empty();
     if is_unlisted && !is_known(engine, server).await {
         let message = format!("{server} is not a data server of this cluster: `lode status` shows their addresses");
         return Ok(Reply::error(StatusCode::NotFound, "no_such_server", &message));
     }
     // After a recovery without this server, the catalog lists only the copies that it knew before.
-    let is_unknown = after.is_none() && may_hold_unlisted(engine, server).await?;
-    let readable = readable_elsewhere(engine, &page).await;
-    let lost: Vec<_> = page.iter().filter(|version| !readable.contains(&version.record.blob)).collect();
-    let named = lost.iter().take(NAMED).map(|HeldBlob { path, record, .. }| {
-        json!({ "bucket": path.bucket.as_str(), "name": path.key.as_str(), "version": record.version.number() })
-    });
-    let next = page.last().map(|last| last.record.blob.to_string());
+    let is_unknown = is_first && may_hold_unlisted(engine, server).await?;
+    let on_server = if search.reads_all { &[] } else { &page[..] };
+    let readable = readable_elsewhere(engine, on_server).await;
+    let lost: BTreeSet<_> =
+        on_server.iter().map(|held| held.record.blob).filter(|blob| !readable.contains(blob)).collect();
+    let found = search.turn(&page, &lost);
+    let mut examples: Vec<_> =
+        found.versions.iter().map(|held| example(&held.path, held.record.version.number())).collect();
+    for id in found.uploads {
+        let row = engine.own.ask_catalog(UploadRequest::Read { id }.into()).await.map_err(unavailable)?;
+        if let CatalogAnswer::Upload(Some(upload)) = row
+            && upload.is_open()
+        {
+            examples.push(example(&upload.record.path, 0));
+        }
+    }
+    let next = found.next.map(|search| search.to_string());
     let report = json!({
-        "versions": page.len(), "without_copy": lost.len(), "examples": named.collect::<Vec<_>>(),
+        "versions": on_server.len(), "without_copy": lost.len(), "examples": examples,
         "content_is_unknown": is_unknown, "next": next,
     });
     Ok(Reply::json(StatusCode::Ok, &report))
 }
 
-async fn listed(
-    engine: &Engine<Node>,
-    server: &ServerAddress,
-    after: Option<BlobId>,
-) -> Result<Vec<HeldBlob>, Refusal> {
+/// An unfinished upload has the version 0.
+fn example(path: &ObjectPath, version: u64) -> serde_json::Value {
+    json!({ "bucket": path.bucket.as_str(), "name": path.key.as_str(), "version": version })
+}
+
+async fn listed(engine: &Engine<Node>, server: &ServerAddress, search: &Search) -> Result<Vec<HeldBlob>, Refusal> {
     if engine.own.catalog.is_none() {
         return Ok(Vec::new());
     }
     if engine.driver.look(|machine, _| machine.catalog_standing().is_some_and(|standing| standing.is_stale)) {
         return Err(Refusal::StaleCatalog);
     }
-    engine.own.query(query::blobs(Some(server.clone()), after, MAX_BLOBS_AT_A_TIME)).await.map_err(unavailable)
+    let on = (!search.reads_all).then(|| server.clone());
+    engine.own.query(query::blobs(on, search.after, MAX_BLOBS_AT_A_TIME)).await.map_err(unavailable)
 }
 
 /// Whether any server has heard of this address. If none has, it is mistyped.

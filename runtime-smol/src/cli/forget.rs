@@ -29,10 +29,11 @@ struct Losses {
     next: Option<String>,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, PartialEq, Deserialize, Serialize)]
 struct Example {
     bucket: String,
     name: String,
+    /// 0 for an unfinished upload.
     version: u64,
 }
 
@@ -93,10 +94,12 @@ impl Losses {
         let progress = Counting::without_end(output, "checking", "versions");
         let (mut all, mut page_target) = (Self::default(), target.to_owned());
         loop {
-            let page: Self = read(servers.read(&Request::new(Method::Get, &page_target)).await?).await?;
+            let mut page: Self = read(servers.read(&Request::new(Method::Get, &page_target)).await?).await?;
             all.versions += page.versions;
             all.without_copy += page.without_copy;
             all.content_is_unknown |= page.content_is_unknown;
+            // An object may lose both its parts and the list of them.
+            page.examples.retain(|example| !all.examples.contains(example));
             all.examples.extend(page.examples);
             all.examples.truncate(NAMED);
             progress.done(all.versions);
@@ -112,12 +115,14 @@ impl Losses {
                 "nobody knows all that {server} holds: there is no catalog, or its last recovery did not read this server"
             ));
         }
-        let named = self.examples.iter();
-        let named = named.map(|Example { bucket, name, version }| format!("{name:?} version {version} in {bucket}"));
-        let more = if self.without_copy > self.examples.len() as u64 { ", …" } else { "" };
+        let named = self.examples.iter().map(|Example { bucket, name, version }| match version {
+            0 => format!("the unfinished upload of {name:?} in {bucket}"),
+            _ => format!("{name:?} version {version} in {bucket}"),
+        });
+        let lead = if self.examples.is_empty() { "" } else { ". The loss includes " };
         (self.without_copy > 0).then(|| {
             format!(
-                "the live data servers have no copy and too few shards of {} of the {} versions on {server}: {}{more}",
+                "the live data servers have no copy and too few shards of {} of the {} versions, parts and internal records on {server}{lead}{}",
                 self.without_copy,
                 self.versions,
                 named.collect::<Vec<_>>().join(", ")

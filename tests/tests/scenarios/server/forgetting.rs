@@ -5,6 +5,7 @@ use serde_json::Value;
 
 use super::disks::id_of;
 use super::printed;
+use super::redundancy::upload;
 
 #[test]
 fn a_coded_object_would_be_lost_only_with_more_disks_than_it_has_parity_shards() {
@@ -13,6 +14,7 @@ fn a_coded_object_would_be_lost_only_with_more_disks_than_it_has_parity_shards()
     let file = store.scratch.join("large");
     std::fs::write(&file, vec![7; 1 << 20]).expect("it can be written");
     let _ = store.send_with("/photos/large", &["-T", &file.to_string_lossy()]).expect(200);
+    upload(&store, "/photos/parts");
     let catalog = store.catalog_folder();
     store.folders.swap(0, catalog);
     let dead = id_of(&store, 3);
@@ -22,7 +24,9 @@ fn a_coded_object_would_be_lost_only_with_more_disks_than_it_has_parity_shards()
         store.start();
         let told = printed(&store.lode(&["forget", &dead, "--dry-run", "--json"]));
         let told: Value = serde_json::from_str(&told).expect("it is JSON");
-        let is_named = told["examples"].as_array().expect("a list").iter().any(|lost| lost["name"] == "large");
-        assert_eq!(is_named, disks == 1, "{told}");
+        let examples = told["examples"].as_array().expect("a list");
+        let mut named: Vec<_> = examples.iter().filter_map(|lost| lost["name"].as_str()).collect();
+        named.sort_unstable();
+        assert_eq!(named.join(" "), if disks == 1 { "large parts" } else { "" }, "{told}");
     }
 }
