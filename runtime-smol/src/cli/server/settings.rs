@@ -234,3 +234,19 @@ fn private_credentials() -> Result<Credentials, Failure> {
     let keys = ClusterKeys::new(ClusterKey::new(random_secret().map_err(cluster_key::no_random_bytes)?), None);
     Credentials::new(ClusterGuard::new(keys, KeyMode::Require)).map_err(cluster_key::no_random_bytes)
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+    use crate::cli::args::{Cli, Command};
+
+    #[test]
+    fn the_claims_of_a_crashed_run_hold_up_repairs_for_20_seconds_at_most() {
+        for (line, seconds) in [("lode server d", 20), ("lode server d --repair-after 3s", 3)] {
+            let Command::Server(args) = Cli::try_parse_from(line.split(' ')).unwrap().command else { panic!("{line}") };
+            assert_eq!(config(&args).unwrap().upkeep.unwrap().claim_lasts.as_secs(), seconds, "{line}");
+        }
+    }
+}
