@@ -56,6 +56,8 @@ use lode_core::wire::FolderName;
 use smol::{Async, Executor};
 
 pub use self::console::ConsoleEndpoint;
+#[doc(hidden)]
+pub use self::redundancy::json as redundancy_json;
 pub(crate) use self::upkeep::{exchange_former, exchange_memory};
 
 use self::auth::Auth;

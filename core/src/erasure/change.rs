@@ -1,8 +1,12 @@
 //! An operator's change of a setting, and why it can be refused.
 
-use super::{Redundancy, Settings};
-use crate::catalog::{Bucket, CatalogRequest};
 use alloc::string::ToString as _;
+use core::time::Duration;
+
+use super::{Redundancy, Settings};
+use crate::catalog::upkeep::LeaseRequest;
+use crate::catalog::{Bucket, CatalogRequest};
+use crate::id::Incarnation;
 
 /// A new setting for the cluster or for a bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +33,8 @@ pub enum ChangeRefusal {
     Weaker { from: Redundancy, to: Redundancy, domains: &'static str, before: usize, after: usize },
     #[error("disks are missing, so it is not known whether as many machines may fail with {to:#} as with {from:#}")]
     MayBeWeaker { from: Redundancy, to: Redundancy },
+    #[error("another change of the redundancy may be under way: try again")]
+    Busy,
 }
 
 impl Change {
@@ -36,6 +42,15 @@ impl Change {
     #[must_use]
     pub const fn new(bucket: Option<Bucket>, to: Option<Redundancy>) -> Self {
         Self { bucket, to, is_confirmed: false }
+    }
+
+    /// The requests that take and release the right to change settings. Two changes that are checked against the same
+    /// settings could weaken each other. `by` must be new for each change.
+    #[must_use]
+    pub fn lease(by: Incarnation, lasting: Duration) -> [CatalogRequest; 2] {
+        let task = || "redundancy".to_string();
+        let take = LeaseRequest::Take { task: task(), by, lasting, view: 0, max_age: Duration::ZERO };
+        [take, LeaseRequest::Release { task: task(), by, result: None }].map(Into::into)
     }
 
     /// What stores it. [Check it](crate::api_server::ApiServer::check_change) first, unless the store is new.
@@ -58,6 +73,7 @@ impl ChangeRefusal {
     pub const fn code(self) -> &'static str {
         match self {
             Self::HiddenBucket => "reserved_bucket",
+            Self::Busy => "change_under_way",
             Self::TooFewServers { .. } => "too_few_disks",
             Self::Weaker { .. } | Self::MayBeWeaker { .. } => Self::NEEDS_CONFIRMATION,
         }

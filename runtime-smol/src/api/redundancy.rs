@@ -1,19 +1,23 @@
 //! `/redundancy`: the settings, how many shards the blobs have, and how far their conversion is.
 
-use std::collections::BTreeMap;
+pub mod json;
+
+use std::time::Duration;
 
 use http_types::{Method, StatusCode};
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
 use lode_core::api_server::upkeep::report;
-use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
+use lode_core::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest};
-use lode_core::erasure::CODED_FROM_BYTES;
+use lode_core::erasure::{CODED_FROM_BYTES, Change, ChangeRefusal, Settings};
+use lode_core::id::Incarnation;
 use lode_core::resource::redundancy::{ChangeTargetError, INHERIT, parse_change};
 use lode_core::time::Instant;
-use serde::Serialize;
 
+pub(super) use self::json::Redundancy;
+use self::json::{Amount, Conversion, Stored};
 use super::node::Node;
 use super::replies::reply_of;
 use super::versions::ask;
@@ -23,49 +27,8 @@ use crate::metrics::Figures;
 use crate::reply::{Misunderstood, Reply};
 use crate::request;
 
-/// The answer, which is also a part of `/cluster`.
-#[derive(Debug, Serialize)]
-pub(super) struct Redundancy {
-    /// `None` unless it is set.
-    cluster: Option<String>,
-    /// That setting, or else the copies of this server's configuration.
-    effective: String,
-    buckets: BTreeMap<String, String>,
-    coded_from_bytes: u64,
-    /// Why new large objects do not get all their shards now.
-    warning: Option<String>,
-    /// `None` before the first count.
-    stored: Option<Stored>,
-    /// `None` until the blobs are counted under the present settings.
-    conversion: Option<Conversion>,
-}
-
-/// Numbers of blobs at the last count.
-#[derive(Debug, Serialize)]
-struct Stored {
-    coded: u64,
-    by_code: BTreeMap<String, u64>,
-    /// Those that can be read, by how many more shards they may lose.
-    by_spare: BTreeMap<usize, u64>,
-    short: u64,
-    unreadable: u64,
-    /// Those that cannot be completed, converted or drained, because too few disks have room.
-    lack_room: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct Conversion {
-    done: Amount,
-    left: Amount,
-    /// The part of `left` for which too few disks have room.
-    blocked: Amount,
-}
-
-#[derive(Debug, Serialize)]
-struct Amount {
-    blobs: u64,
-    bytes: u64,
-}
+/// How long other changes are refused if a server dies in the middle of one.
+const LEASE_LASTS: Duration = Duration::from_secs(30);
 
 /// Tells the settings, after changing one if the request is a PUT.
 ///
@@ -81,28 +44,54 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
             Err(error) => return Ok(Reply::error(StatusCode::BadRequest, "bad_target", &error.to_string())),
         }
     }
-    // The machine takes note of what it reads and writes here.
-    let read = ask(engine, VersionOperation::AskCatalog(CatalogRequest::Upkeep(UpkeepRequest::Redundancy))).await;
-    let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)))) =
-        read
-    else {
-        return Ok(reply_of(read));
+    let outcome = match change {
+        Some(change) => change_alone(engine, &change).await,
+        None => read(engine).await.map(drop),
     };
-    if let Some(change) = change {
-        if let Err(refusal) = engine.driver.look(|machine, _| machine.check_change(&settings, &change)) {
-            return Ok(Reply::error(StatusCode::Conflict, refusal.code(), &refusal.to_string()));
-        }
-        let written = ask(engine, VersionOperation::AskCatalog(change.request())).await;
-        if written != ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Done)) {
-            return Ok(reply_of(written));
-        }
-        let to = change.to.map_or_else(|| INHERIT.to_owned(), |to| to.to_string());
-        tracing::info!(
-            bucket = change.bucket.as_ref().map(Bucket::as_str),
-            "an operator has set the redundancy to {to}"
-        );
+    Ok(outcome.err().unwrap_or_else(|| Reply::json(StatusCode::Ok, &engine.driver.look(Redundancy::of))))
+}
+
+async fn change_alone(engine: &Engine<Node>, change: &Change) -> Result<(), Reply> {
+    let [take, release] = Change::lease(Incarnation::new(fastrand::u64(..)), LEASE_LASTS);
+    // The other half of the lease is left for the write.
+    let write_by = engine.driver.look(|_, now| now) + LEASE_LASTS / 2;
+    if ask_catalog(engine, take).await? != CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Proceed)) {
+        return Err(refused(ChangeRefusal::Busy));
     }
-    Ok(Reply::json(StatusCode::Ok, &engine.driver.look(Redundancy::of)))
+    let outcome = check_and_write(engine, change, write_by).await;
+    let _it_expires_anyway = ask_catalog(engine, release).await;
+    outcome
+}
+
+async fn check_and_write(engine: &Engine<Node>, change: &Change, write_by: Instant) -> Result<(), Reply> {
+    let settings = read(engine).await?;
+    let checked = engine.driver.look(|machine, now| {
+        if now < write_by { machine.check_change(&settings, change) } else { Err(ChangeRefusal::Busy) }
+    });
+    checked.map_err(refused)?;
+    ask_catalog(engine, change.request()).await?;
+    let to = change.to.map_or_else(|| INHERIT.to_owned(), |to| to.to_string());
+    tracing::info!(bucket = change.bucket.as_ref().map(Bucket::as_str), "an operator has set the redundancy to {to}");
+    Ok(())
+}
+
+async fn read(engine: &Engine<Node>) -> Result<Settings, Reply> {
+    let answer = ask_catalog(engine, CatalogRequest::Upkeep(UpkeepRequest::Redundancy)).await?;
+    let CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)) = answer else {
+        unreachable!("the answer of the catalog fits the request")
+    };
+    Ok(settings)
+}
+
+/// Asks through the machine, which takes note of the settings that are read and written.
+async fn ask_catalog(engine: &Engine<Node>, request: CatalogRequest) -> Result<CatalogAnswer, Reply> {
+    let response = ask(engine, VersionOperation::AskCatalog(request)).await;
+    let ApiResponse::Version(VersionResponse::Catalog(answer)) = response else { return Err(reply_of(response)) };
+    Ok(answer)
+}
+
+fn refused(refusal: ChangeRefusal) -> Reply {
+    Reply::error(StatusCode::Conflict, refusal.code(), &refusal.to_string())
 }
 
 impl Redundancy {

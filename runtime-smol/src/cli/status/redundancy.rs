@@ -1,8 +1,7 @@
 //! The settings of redundancy, the shards of the stored data, and its conversion.
 
-use std::collections::BTreeMap;
-
 use lode_core::erasure;
+use lode_smol::api::redundancy_json::{self, Conversion, Stored};
 use serde::Deserialize;
 
 use super::counted;
@@ -14,72 +13,43 @@ const BUCKETS_IN_STATUS: usize = 5;
 
 /// The answer to `GET /redundancy`.
 #[derive(Debug, Deserialize)]
-pub(in crate::cli) struct Redundancy {
-    cluster: Option<String>,
-    effective: String,
-    buckets: BTreeMap<String, String>,
-    coded_from_bytes: u64,
-    warning: Option<String>,
-    stored: Option<Stored>,
-    conversion: Option<Conversion>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Stored {
-    by_code: BTreeMap<String, u64>,
-    by_spare: BTreeMap<u64, u64>,
-    short: u64,
-    unreadable: u64,
-    lack_room: u64,
-}
-
-#[derive(Debug, Deserialize)]
-struct Conversion {
-    done: Amount,
-    left: Amount,
-}
-
-#[derive(Debug, Deserialize)]
-struct Amount {
-    blobs: u64,
-    bytes: u64,
-}
+pub(in crate::cli) struct Redundancy(redundancy_json::Redundancy);
 
 impl Redundancy {
     /// Whether the cluster has a setting.
     pub(in crate::cli) const fn is_set(&self) -> bool {
-        self.cluster.is_some()
+        self.0.cluster.is_some()
     }
 
     /// Whether there is more to tell than the copies of the configuration.
     pub(super) fn is_used(&self) -> bool {
         self.is_set()
-            || !self.buckets.is_empty()
-            || self.stored.as_ref().is_some_and(|stored| !stored.by_code.is_empty())
+            || !self.0.buckets.is_empty()
+            || self.0.stored.as_ref().is_some_and(|stored| !stored.by_code.is_empty())
     }
 
     /// All of it.
     pub(in crate::cli) fn render(&self, colours: bool) -> String {
-        let conversion = self.conversion.as_ref().map_or_else(|| "not counted yet".to_owned(), Conversion::render);
+        let conversion = self.0.conversion.as_ref().map_or_else(|| "not counted yet".to_owned(), progress);
         format!("{}{}conversion   {conversion}\n", self.render_settings(usize::MAX), self.render_shards(colours))
     }
 
     /// The lines for `lode status`.
     pub(super) fn render_briefly(&self, colours: bool) -> String {
         let mut text = self.render_settings(BUCKETS_IN_STATUS) + &self.render_shards(colours);
-        let running = self.conversion.iter().filter(|conversion| conversion.left.blobs > 0);
-        text.extend(running.map(|conversion| format!("conversion   {}\n", conversion.render())));
+        let running = self.0.conversion.iter().filter(|conversion| conversion.left.blobs > 0);
+        text.extend(running.map(|conversion| format!("conversion   {}\n", progress(conversion))));
         text
     }
 
     pub(in crate::cli) fn render_settings(&self, most_buckets: usize) -> String {
         let origin = if self.is_set() { "" } else { " (not set)" };
-        let mut text = format!("redundancy   {}{origin}\n", self.explain(&self.effective));
-        for (bucket, setting) in self.buckets.iter().take(most_buckets) {
+        let mut text = format!("redundancy   {}{origin}\n", self.explain(&self.0.effective));
+        for (bucket, setting) in self.0.buckets.iter().take(most_buckets) {
             text += &format!("bucket       {bucket}: {}\n", self.explain(setting));
         }
-        if self.buckets.len() > most_buckets {
-            text += &format!("             and {} more: see `lode redundancy`\n", self.buckets.len() - most_buckets);
+        if self.0.buckets.len() > most_buckets {
+            text += &format!("             and {} more: see `lode redundancy`\n", self.0.buckets.len() - most_buckets);
         }
         text
     }
@@ -87,7 +57,7 @@ impl Redundancy {
     fn explain(&self, setting: &str) -> String {
         match setting.parse::<erasure::Redundancy>() {
             Ok(form) if form.code().is_some() => {
-                format!("{form:#}, and {} copies of objects below {}", form.copies(), size(self.coded_from_bytes))
+                format!("{form:#}, and {} copies of objects below {}", form.copies(), size(self.0.coded_from_bytes))
             }
             Ok(form) => format!("{form:#}"),
             Err(_of_a_later_release) => setting.to_owned(),
@@ -96,8 +66,8 @@ impl Redundancy {
 
     fn render_shards(&self, colours: bool) -> String {
         let warn = |warning: &str| format!("warning      {}\n", Tone::Doubtful.paint(warning, colours));
-        let mut text = self.warning.as_deref().map(warn).unwrap_or_default();
-        let Some(Stored { by_code, by_spare, short, unreadable, lack_room }) = &self.stored else { return text };
+        let mut text = self.0.warning.as_deref().map(warn).unwrap_or_default();
+        let Some(Stored { by_code, by_spare, short, unreadable, lack_room, .. }) = &self.0.stored else { return text };
         if !by_code.is_empty() {
             let codes = by_code.iter().map(|(code, blobs)| format!("{} as {code}", versions(*blobs)));
             let spares = by_spare.iter().rev().map(|(spare, blobs)| format!("{blobs} with {spare} spare"));
@@ -118,14 +88,11 @@ impl Redundancy {
     }
 }
 
-impl Conversion {
-    fn render(&self) -> String {
-        let Self { done, left } = self;
-        if left.blobs == 0 {
-            return "nothing to do".to_owned();
-        }
-        format!("{} done, {} in {} to go", size(done.bytes), size(left.bytes), versions(left.blobs))
+fn progress(Conversion { done, left, .. }: &Conversion) -> String {
+    if left.blobs == 0 {
+        return "nothing to do".to_owned();
     }
+    format!("{} done, {} in {} to go", size(done.bytes), size(left.bytes), versions(left.blobs))
 }
 
 fn versions(count: u64) -> String {
@@ -140,8 +107,8 @@ mod tests {
     fn spare_shards_and_the_conversion_are_told() {
         let told = serde_json::json!({
             "cluster": "4+2", "effective": "4+2", "buckets": {"cache": "1"}, "coded_from_bytes": 1024,
-            "stored": {"by_code": {"4+2": 9}, "by_spare": {"0": 1, "2": 7}, "short": 2, "unreadable": 1, "lack_room": 1},
-            "conversion": {"done": {"blobs": 9, "bytes": 2048}, "left": {"blobs": 3, "bytes": 1024}}
+            "stored": {"coded": 9, "by_code": {"4+2": 9}, "by_spare": {"0": 1, "2": 7}, "short": 2, "unreadable": 1, "lack_room": 1},
+            "conversion": {"done": {"blobs": 9, "bytes": 2048}, "left": {"blobs": 3, "bytes": 1024}, "blocked": {"blobs": 0, "bytes": 0}}
         });
         let expected = "\
 redundancy   the code 4+2, and 3 copies of objects below 1.0 KiB
@@ -152,7 +119,7 @@ conversion   2.0 KiB done, 1.0 KiB in 3 versions to go
 ";
         let mut redundancy = Redundancy::deserialize(&told).unwrap();
         assert_eq!([redundancy.render(false), redundancy.render_briefly(false)], [expected; 2]);
-        redundancy.conversion = None;
+        redundancy.0.conversion = None;
         assert!(redundancy.render(false).ends_with("conversion   not counted yet\n"));
     }
 }

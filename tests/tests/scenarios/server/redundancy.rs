@@ -21,7 +21,7 @@ fn set(store: &OneMachine, arguments: &[&str]) -> String {
 }
 
 /// Stores an object in one part.
-fn upload(store: &OneMachine, path: &str) {
+pub(super) fn upload(store: &OneMachine, path: &str) {
     let file = store.scratch.join("large");
     fs::write(&file, content::bytes("large", LARGE)).expect("it can be written");
     let begun = store.send("POST", &format!("{path}?uploads="), "").expect(200).text();
@@ -126,6 +126,20 @@ fn a_change_is_checked_logged_carried_out_and_shown() {
     assert_says(&printed(&store.lode(&["status"])), &["usable, with the code 2+2", "1 version as 2+2, 1 with 2 spare"]);
     assert_says(&store.page("/metrics").text(), &["\nlode_coded_blobs 1\n", "\nlode_conversion_left_blobs 0\n"]);
     wait::until_true(LIMIT, "the audit log has the change", || store.printed().contains("to=2%2B2"));
+}
+
+#[test]
+fn of_two_changes_at_once_the_weaker_does_not_replace_the_stronger() {
+    let store = filled(4);
+    for _ in 0..20 {
+        set(&store, &["2", "--yes"]);
+        let is_set = |to| store.lode(&["redundancy", "set", to]).status.success();
+        let [three, four] = std::thread::scope(|scope| {
+            ["3", "4"].map(|to| scope.spawn(move || is_set(to))).map(|thread| thread.join().expect("lode runs"))
+        });
+        assert!(three || four);
+        assert_eq!(told(&store)["cluster"], if four { "4" } else { "3" });
+    }
 }
 
 #[test]
