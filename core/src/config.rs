@@ -214,6 +214,12 @@ pub struct DataConfig {
 }
 
 impl DataConfig {
+    /// The part of the reserve that no object may take. The rest lets a disk become full before it refuses small writes.
+    #[must_use]
+    pub const fn kept_free_bytes(&self) -> u64 {
+        self.reserve_bytes / 4 * 3
+    }
+
     /// Checks the settings.
     ///
     /// # Errors

@@ -151,8 +151,8 @@ impl Membership {
         // A new process starts with a clean record.
         let health = if heard == Heard::Restarted { Health::default() } else { known.clone() };
         self.sick -= usize::from(known.is_sick() && !health.is_sick());
-        let (hardware, dead_bytes) = (member.hardware.take(), member.dead_bytes);
-        let renewed = Member { number, last_heard: now, expires, health, details, hardware, dead_bytes };
+        let hardware = member.hardware.take();
+        let renewed = Member { number, last_heard: now, expires, health, details, hardware, ..*member };
         if member.weighted() != renewed.weighted() {
             self.sampler.take();
         }
@@ -208,6 +208,11 @@ impl Membership {
         self.judge(address, |health, _| health.is_doubted(now, Symptom::StandsStill));
     }
 
+    /// The server works, but [lags](crate::transfer::lag).
+    pub(crate) fn note_lag(&mut self, now: Instant, address: &ServerAddress) {
+        self.judge(address, |health, _| health.lags(now));
+    }
+
     /// Records a failure of the server in work that was not reported with [`work_begins`](Membership::work_begins) and
     /// [`work_ends`](Membership::work_ends).
     pub fn note_failure(&mut self, now: Instant, address: &ServerAddress, failure: &TransferFailure) {
@@ -255,10 +260,10 @@ impl Membership {
         self.judge(address, |health, _| health.says(now, trouble));
     }
 
-    /// Records the dead bytes that a server reports with each heartbeat.
-    pub(crate) fn dead_bytes_told(&mut self, address: &ServerAddress, bytes: u64) {
+    /// Records what a server reports about its space with each heartbeat.
+    pub(crate) fn space_told(&mut self, address: &ServerAddress, dead_bytes: u64, kept_free_bytes: u64) {
         if let Some(member) = self.members.get_mut(address) {
-            member.dead_bytes = bytes;
+            (member.dead_bytes, member.kept_free_bytes) = (dead_bytes, kept_free_bytes);
         }
     }
 
@@ -537,6 +542,7 @@ impl Membership {
             details,
             hardware: None,
             dead_bytes: 0,
+            kept_free_bytes: 0,
         };
         self.expiries.insert((expires, self.joins), address.clone());
         self.members.insert(address, member);

@@ -15,6 +15,7 @@
 //! | `lode-draining` | heartbeat | `yes` if the sender is being drained; otherwise `no` or missing |
 //! | `lode-damaged-blobs` | heartbeat | damaged blobs that are not yet replaced, decimal; missing if there are none |
 //! | `lode-dead-bytes` | heartbeat | what compaction has yet to give back, decimal; missing if there is nothing |
+//! | `lode-kept-free-bytes` | heartbeat | the free space that no object may take, decimal; missing from earlier releases |
 //! | `lode-disk` | heartbeat | `stuck` or `broken` if the sender's disk is ([`DiskTrouble`]); otherwise missing |
 //! | `lode-software` | heartbeat | the sender's [`SoftwareVersion`] |
 //! | `lode-negative-answers` | query | `yes` if the sender understands negative answers; otherwise `no` or missing |

@@ -92,7 +92,11 @@ impl ApiServer {
         let (is_draining, damaged) = self.to_be_moved(&address);
         self.membership.disk_told(now, &address, DiskTrouble::told_by(message));
         self.membership.hardware_told(&address, Hardware::told_by(message));
-        self.membership.dead_bytes_told(&address, Heartbeat::dead_bytes_told_by(message));
+        self.membership.space_told(
+            &address,
+            Heartbeat::dead_bytes_told_by(message),
+            Heartbeat::kept_free_told_by(message),
+        );
         match heard {
             Heard::Joined => self.counters.joined += 1,
             Heard::Restarted | Heard::Renewed => {}

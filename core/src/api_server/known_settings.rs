@@ -16,7 +16,7 @@ use super::context::Context;
 use super::upkeep::{Upkeep, UpkeepContext};
 use crate::catalog::{ObjectPath, Properties};
 use crate::copies::Copies;
-use crate::erasure::{CODED_FROM_BYTES, Redundancy, Settings, Wanted};
+use crate::erasure::{CODED_FROM_BYTES, Redundancy, Settings, ShardNote, Wanted};
 use crate::time::Instant;
 
 const ASK_EVERY: Duration = Duration::from_secs(5);
@@ -149,7 +149,7 @@ impl KnownSettings {
     fn wanted(&self, configured: Copies, path: &ObjectPath, properties: &Properties, bytes: Option<u64>) -> Wanted {
         let wanted = Wanted::by(self.get().and_then(|settings| settings.of(path, properties, configured)), configured);
         let is_large = bytes.is_none_or(|bytes| bytes >= self.coded_from_bytes);
-        Wanted { code: wanted.code.filter(|_| is_large), ..wanted }
+        Wanted { code: wanted.code.filter(|_| is_large && ShardNote::fits(properties)), ..wanted }
     }
 
     fn of_cluster(&self) -> Option<Redundancy> {

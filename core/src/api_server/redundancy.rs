@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use super::ApiServer;
+use super::capacity::is_too_full_for;
 use super::context::Context;
 use super::readiness::copies_now;
 use super::upkeep::report::Backlog;
@@ -59,12 +60,13 @@ impl fmt::Display for Shortfall {
 pub struct ShardShortfall {
     pub code: Code,
     pub servers: usize,
+    makes_copies: bool,
 }
 
 impl fmt::Display for ShardShortfall {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { code, servers } = *self;
-        let outcome = if servers < code.quorum() { "are stored as copies" } else { "lack shards" };
+        let Self { code, servers, makes_copies } = *self;
+        let outcome = if makes_copies { "are stored as copies" } else { "lack shards" };
         write!(
             f,
             "the code {code} has only {servers} of {} disks to write to, so new large objects {outcome}",
@@ -81,7 +83,8 @@ impl ApiServer {
         let stored = self.upkeep.as_ref()?.least_spread(now, &self.membership)?;
         let new = self.all_wanted().flat_map(|wanted| {
             let copies = copies_now(now, &self.config, wanted.copies, &self.membership, takes_versions);
-            let of_shards = wanted.code.and_then(|code| self.best_spread(Redundancy::Code(code), code.quorum()));
+            let code = wanted.code.filter(|code| !is_too_full_for(*code, 0, now, &self.membership));
+            let of_shards = code.and_then(|code| self.best_spread(Redundancy::Code(code), code.quorum()));
             self.best_spread(Redundancy::Copies(copies), quorum_of(copies)).into_iter().chain(of_shards)
         });
         let spare = stored.into_iter().chain(new).reduce(Domains::least)?.without(Domains::ONE);
@@ -106,7 +109,12 @@ impl ApiServer {
         let code = self.all_wanted().filter_map(|wanted| wanted.code).max_by_key(|code| code.total())?;
         let works = |member: &Member| takes_versions(member) && self.membership.trust_in(now, member) != Trust::Sick;
         let servers = self.membership.members().filter(|(_, member)| works(member)).count();
-        (servers < code.total() && self.obstacle(now).is_none()).then_some(ShardShortfall { code, servers })
+        let makes_copies = servers < code.quorum() || is_too_full_for(code, 0, now, &self.membership);
+        (servers < code.total() && self.obstacle(now).is_none()).then_some(ShardShortfall {
+            code,
+            servers,
+            makes_copies,
+        })
     }
 
     /// Whether new versions get fewer copies than usual. `None` also without a catalog, and if no server takes any.

@@ -60,6 +60,7 @@ impl DataServer {
         };
         let mut message = Heartbeat { address: self.address.clone(), details: Some(details) }.to_message();
         Heartbeat::tell_dead_bytes(&mut message, self.dead_bytes);
+        Heartbeat::tell_kept_free(&mut message, self.config.kept_free_bytes());
         if let Some(hardware) = &self.hardware {
             hardware.tell(&mut message);
         }

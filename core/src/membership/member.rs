@@ -20,6 +20,7 @@ pub struct Member {
     pub(super) details: Option<HeartbeatDetails>,
     pub(super) hardware: Option<Hardware>,
     pub(super) dead_bytes: u64,
+    pub(super) kept_free_bytes: u64,
 }
 
 impl Member {
@@ -33,6 +34,16 @@ impl Member {
     #[must_use]
     pub const fn dead_bytes(&self) -> u64 {
         self.dead_bytes
+    }
+
+    /// The free bytes that objects may take.
+    pub(crate) fn room_bytes(&self) -> u64 {
+        self.details().map_or(0, |details| details.space.free_bytes.saturating_sub(self.kept_free_bytes))
+    }
+
+    /// Whether it accepts a copy or a shard of this length.
+    pub(crate) fn has_room_for(&self, bytes: u64) -> bool {
+        self.accepts_writes() && bytes <= self.room_bytes()
     }
 
     /// When its last heartbeat arrived.

@@ -19,6 +19,7 @@ pub(super) const FILE_SYSTEM: &str = "lode-file-system";
 pub(super) const DRAINING: &str = "lode-draining";
 pub(super) const DAMAGED_BLOBS: &str = "lode-damaged-blobs";
 pub(super) const DEAD_BYTES: &str = "lode-dead-bytes";
+pub(super) const KEPT_FREE_BYTES: &str = "lode-kept-free-bytes";
 pub(super) const DISK: &str = "lode-disk";
 pub(super) const SOFTWARE: &str = "lode-software";
 pub(super) const NEGATIVE_ANSWERS: &str = "lode-negative-answers";

@@ -109,6 +109,16 @@ impl Heartbeat {
         }
     }
 
+    /// How many of its free bytes the server gives to no object. Earlier releases do not tell.
+    pub(crate) fn kept_free_told_by(heartbeat: &BusMessage) -> u64 {
+        header::number(heartbeat, header::KEPT_FREE_BYTES).ok().flatten().unwrap_or(0)
+    }
+
+    /// Adds these bytes to a heartbeat.
+    pub(crate) fn tell_kept_free(heartbeat: &mut BusMessage, bytes: u64) {
+        header::set(heartbeat, header::KEPT_FREE_BYTES, bytes.to_string());
+    }
+
     /// Parses a heartbeat.
     ///
     /// # Errors

@@ -236,8 +236,9 @@ impl Cluster {
 
     /// Adds how many objects and bytes there are.
     pub(super) fn using(mut self, usage: Option<Usage>) -> Self {
-        self.space.used_bytes = usage.map(|usage| usage.bytes);
-        self.space.objects = usage.map(|usage| usage.objects);
+        if let Some(usage) = usage {
+            self.space.add(usage);
+        }
         self
     }
 }

@@ -48,9 +48,9 @@ pub(super) fn carry_out(engine: &Engine<Node>, effect: UpkeepEffect) {
             UpkeepEffect::RemoveMany { removal, server, blobs, patience } => {
                 UpkeepInput::RemovedMany { removal, outcomes: remove_many(client, &server, &blobs, patience).await }
             }
-            UpkeepEffect::Recode { recode, blob, size_bytes, checksum, from, to, patience } => {
+            UpkeepEffect::Recode { recode, blob, size_bytes, checksum, description, from, to, patience } => {
                 let (client, local) = (client.clone(), engine.own.local.clone());
-                let work = Recode { client, local, blob, size_bytes, checksum, from, to, patience };
+                let work = Recode { client, local, blob, size_bytes, checksum, description, from, to, patience };
                 let (outcome, bytes) = work.run().await;
                 if outcome != RecodeOutcome::Done {
                     engine.feed(UpkeepInput::Transferred { transfer: recode, bytes }.into());

@@ -59,9 +59,7 @@ impl Opening {
             tracing::info!(removed, root = %self.root.display(), "removed uploads that an earlier run had not finished");
         }
         let space = store.space()?;
-        // Keep only three quarters of the reserve free. The machine checks the reserve only now and then. This way,
-        // uploads can use some of it, and the machine then notices that the disk is full.
-        store.keep_free(self.config.reserve_bytes / 4 * 3);
+        store.keep_free(self.config.kept_free_bytes());
         let batches = Batches::new(self.client, self.config.max_requests);
         let machine = Machine::new(self.config, self.address, fresh_incarnation(), space)?;
         let mut machine = machine.draining(store.is_draining()).scrubbed(store.scrub_record()).measuring_from_start();

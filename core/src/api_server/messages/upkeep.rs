@@ -14,7 +14,7 @@ use super::ApiResponse;
 use super::versions::VersionOperation;
 use crate::address::ServerAddress;
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{BlobId, ObjectPath, Version};
+use crate::catalog::{BlobId, Description, ObjectPath, Version};
 use crate::checksum::Checksum;
 use crate::erasure::Holder;
 use crate::id::OperationId;
@@ -153,6 +153,8 @@ pub enum UpkeepEffect {
         blob: CommittedBlob,
         size_bytes: u64,
         checksum: Checksum,
+        /// According to the catalog; see [`describe`](crate::erasure::ShardNote::describe).
+        description: Box<Description>,
         /// One copy, or `k` different shards of one code.
         from: Vec<Holder>,
         /// Copies, or shards of one code. It may differ from that of the sources.

@@ -69,6 +69,11 @@ impl Absences {
         self.gone.get(server) == Some(&Absence::GivenUp)
     }
 
+    /// The absent servers that were not given up.
+    pub(super) fn awaited(&self) -> impl Iterator<Item = &ServerAddress> {
+        self.awaited.iter().map(|(_, server)| server)
+    }
+
     /// Whether any server is absent.
     pub(super) fn is_anybody_missed(&self) -> bool {
         !self.gone.is_empty()

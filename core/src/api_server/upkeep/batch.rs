@@ -21,7 +21,7 @@ use super::repairs::{Kind, RepairJob};
 use crate::address::ServerAddress;
 use crate::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome};
 use crate::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Description};
 use crate::checksum::Checksum;
 use crate::erasure::Holder;
 use crate::id::{Incarnation, OperationId};
@@ -56,6 +56,7 @@ pub(super) struct Recode {
     pub(super) blob: CommittedBlob,
     pub(super) size_bytes: u64,
     pub(super) checksum: Checksum,
+    pub(super) description: Description,
     pub(super) from: Vec<Holder>,
     pub(super) to: Vec<Holder>,
 }

@@ -166,10 +166,12 @@ impl<'a> UpkeepContext<'a> {
     pub(super) fn recode(
         &mut self,
         task: Task,
-        Recode { blob, size_bytes, checksum, from, to }: Recode,
+        Recode { blob, size_bytes, checksum, description, from, to }: Recode,
     ) -> OperationId {
         let (recode, patience) = (self.await_for(task), self.config.long_patience);
-        self.effects.push(UpkeepEffect::Recode { recode, blob, size_bytes, checksum, from, to, patience }.into());
+        let description = description.into();
+        self.effects
+            .push(UpkeepEffect::Recode { recode, blob, size_bytes, checksum, description, from, to, patience }.into());
         recode
     }
 
@@ -245,10 +247,7 @@ impl<'a> UpkeepContext<'a> {
 
     /// Whether this server accepts a copy of this size, according to its last heartbeat.
     pub(super) fn takes(&self, server: &ServerAddress, size_bytes: u64) -> bool {
-        let has_room = |member: &Member| {
-            let free_bytes = member.details().map_or(0, |details| details.space.free_bytes);
-            member.accepts_writes() && size_bytes <= free_bytes
-        };
+        let has_room = |member: &Member| member.has_room_for(size_bytes);
         self.live(server).is_some_and(has_room) && self.membership.trust(self.now, server) != Trust::Sick
     }
 
@@ -271,6 +270,11 @@ impl<'a> UpkeepContext<'a> {
             Some(member) => !member.is_draining() && !self.state.sick.has_given_up(server),
             None => !self.membership.is_forgotten(server) && self.state.absences.awaits(self.now, server),
         }
+    }
+
+    /// How many servers are no members now, but may come back soon.
+    pub(super) fn away_servers(&self) -> usize {
+        self.state.absences.awaited().filter(|server| !self.membership.is_forgotten(server)).count()
     }
 
     /// Whether this server is gone and was forgotten.

@@ -54,6 +54,8 @@ pub(super) struct Situation<'a> {
     pub(super) wanted_move: Option<&'a Move>,
     /// All members, best place first.
     pub(super) sites: Vec<Site<'a>>,
+    /// How many other servers may come back soon, with or without a piece.
+    pub(super) away_servers: usize,
 }
 
 /// What to do next for a blob.
@@ -124,7 +126,7 @@ impl Situation<'_> {
         let is_wanted = self.wanted_form().is_none_or(|wanted| wanted == goal);
         if is_wanted && self.held.iter().all(|holder| goal.has(holder)) {
             Rest::Done
-        } else if self.conversion_waits() {
+        } else if self.conversion_waits() || self.away_servers > 0 {
             Rest::Patience
         } else {
             Rest::Room
@@ -165,7 +167,8 @@ impl Situation<'_> {
     fn total(&self, form: Form) -> usize {
         let Form(None) = form else { return form.most(self.wanted.copies) };
         let of_codes = Form::all_of(&self.held).filter(|other| *other != form).map(|code| self.worth(code));
-        self.wanted.copies.among(of_codes.fold(self.sites.iter().filter(|site| site.stays).count(), usize::max))
+        let servers = self.sites.iter().filter(|site| site.stays).count() + self.away_servers;
+        self.wanted.copies.among(of_codes.fold(servers, usize::max))
     }
 
     /// The pieces of other forms that the goal replaces. If it is only a fallback, what is better than it stays.

@@ -55,7 +55,7 @@ use alloc::vec::Vec;
 pub(super) use self::judge::{has_shards, is_planned, judge, wanted_for};
 use self::known::{Known, News};
 pub(super) use self::movable::movable;
-use self::places::{better_place, is_spare, places};
+use self::places::{are_too_few, better_place, is_spare, places};
 use super::batch::Recode;
 use super::context::UpkeepContext;
 use super::need::{BlobCopies, Need};
@@ -243,6 +243,7 @@ impl Repair {
                     blob,
                     size_bytes,
                     checksum,
+                    description: self.what.description.clone(),
                     from: from.clone(),
                     to: to.clone(),
                 });
@@ -497,6 +498,9 @@ impl Repair {
         };
         let membership = context.membership;
         let mut need = copies.need_on(&|server| membership.hardware_of(server));
+        if matches!(&need, Need::Retire { keep, .. } if are_too_few(keep.len(), wanted, context)) {
+            need = Need::Room;
+        }
         if need == Need::Nothing
             && let Some(to) = better_place(self.blob(), self.what.blob_bytes, &self.known, &refused, context)
         {

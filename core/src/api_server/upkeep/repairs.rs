@@ -16,7 +16,7 @@ use super::batch::{Batch, Ended};
 use super::context::{UpkeepContext, UpkeepState};
 use super::repair::{Repair, has_shards};
 use super::throttle::Priority;
-use crate::catalog::{BlobId, HeldBlob, ObjectPath, Properties, State, VersionRecord};
+use crate::catalog::{BlobId, Described, Description, HeldBlob, State, VersionRecord};
 use crate::checksum::Checksum;
 use crate::config::UpkeepConfig;
 use crate::erasure::Wanted;
@@ -45,9 +45,8 @@ pub(super) struct RepairJob {
     pub(super) blob_bytes: u64,
     /// `None` for a tombstone.
     pub(super) checksum: Option<Checksum>,
-    /// The path and the properties say which setting applies.
-    path: ObjectPath,
-    properties: Properties,
+    /// According to the catalog. It says which setting applies.
+    pub(super) description: Description,
     /// How many copies the confirmed pieces are worth.
     pub(super) copies: usize,
     /// Whether the blob has shards, or is to get some.
@@ -107,9 +106,12 @@ enum Urgency {
 
 impl RepairJob {
     pub(super) fn of(held: &HeldBlob, copies: usize) -> Self {
-        let (checksum, properties) = match &held.record.state {
-            State::Object(stored) => (Some(stored.blob_checksum()), stored.metadata.properties().clone()),
-            State::Tombstone => (None, Properties::default()),
+        let (checksum, what) = match &held.record.state {
+            State::Object(stored) => (
+                Some(stored.blob_checksum()),
+                Described::Object { content_type: stored.content_type.clone(), metadata: stored.metadata.clone() },
+            ),
+            State::Tombstone => (None, Described::Tombstone),
         };
         let blob_bytes = size_of(held);
         Self {
@@ -117,8 +119,7 @@ impl RepairJob {
             size_bytes: blob_bytes,
             blob_bytes,
             checksum,
-            path: held.path.clone(),
-            properties,
+            description: Description { path: held.path.clone(), what },
             copies,
             is_planned: has_shards(&held.holders),
             is_conversion: false,
@@ -146,7 +147,7 @@ impl RepairJob {
 
     /// The form that the settings want now.
     pub(super) fn wanted(&self, context: &UpkeepContext<'_>) -> Wanted {
-        context.wanted(&self.path, &self.properties, Some(self.blob_bytes))
+        context.wanted(&self.description.path, self.description.properties(), Some(self.blob_bytes))
     }
 
     /// Whether it can share a batch. Each recoding needs buffers of its own.
@@ -408,7 +409,7 @@ fn most_of(urgency: Urgency, config: &UpkeepConfig) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalog::{Bucket, Version};
+    use crate::catalog::{Bucket, ObjectPath, Version};
     use crate::time::WallTime;
 
     fn job(number: u8, copies: usize) -> RepairJob {

@@ -18,8 +18,8 @@ const PATIENCE: Duration = Duration::from_secs(2);
 #[derive(Debug, Serialize)]
 pub(super) struct Totals {
     /// Old versions count. `None` without a catalog, and if it does not tell.
-    pub(super) used_bytes: Option<u64>,
-    pub(super) objects: Option<u64>,
+    used_bytes: Option<u64>,
+    objects: Option<u64>,
     usable_bytes: u64,
     free_bytes: u64,
     /// The copies of each object that the last two assume, unless they assume a code.
@@ -40,6 +40,14 @@ impl From<Capacity> for Totals {
     }
 }
 
+impl Totals {
+    /// The store may hold more than its setting would fit: objects can have another form, or share their data.
+    pub(super) fn add(&mut self, Usage { bytes, objects }: Usage) {
+        (self.used_bytes, self.objects) = (Some(bytes), Some(objects));
+        self.usable_bytes = self.usable_bytes.max(bytes.saturating_add(self.free_bytes));
+    }
+}
+
 /// What all buckets of users hold together.
 #[derive(Debug, Clone, Copy, Default)]
 pub(in crate::api) struct Usage {
@@ -55,4 +63,20 @@ pub(in crate::api) async fn usage(engine: &Engine<Node>) -> Option<Usage> {
         bytes: sum.bytes.saturating_add(size.bytes),
         objects: sum.objects.saturating_add(size.objects),
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use lode_core::space::Space;
+
+    use super::*;
+
+    #[test]
+    fn what_is_used_or_free_is_usable() {
+        for (bytes, usable_bytes) in [(50, 100), (300, 310)] {
+            let mut totals = Totals::from(Capacity::of([(1, Space { free_bytes: 10, total_bytes: 100 })], 1));
+            totals.add(Usage { bytes, objects: 1 });
+            assert_eq!(totals.usable_bytes, usable_bytes);
+        }
+    }
 }

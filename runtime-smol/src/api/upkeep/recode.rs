@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures::channel::oneshot;
 use futures::future::{join_all, try_join_all};
 use lode_core::api_server::messages::upkeep::RecodeOutcome;
+use lode_core::catalog::Description;
 use lode_core::checksum::Checksum;
 use lode_core::erasure::{CELL_BYTES, Code, Holder, Layout, Shard, ShardNote};
 use lode_core::inventory::CommittedBlob;
@@ -29,6 +30,7 @@ pub(super) struct Recode {
     pub(super) blob: CommittedBlob,
     pub(super) size_bytes: u64,
     pub(super) checksum: Checksum,
+    pub(super) description: Box<Description>,
     pub(super) from: Vec<Holder>,
     pub(super) to: Vec<Holder>,
     pub(super) patience: Duration,

@@ -17,7 +17,7 @@ use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, remember};
 use crate::catalog::{
     BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Described, Description, HeldBlob, Metadata,
-    ObjectPath, State, Stored, VersionLabel,
+    ObjectPath, Properties, State, Stored, VersionLabel,
 };
 use crate::checksum::Checksum;
 use crate::conditions::Conditions;
@@ -77,6 +77,10 @@ pub(super) struct Cluster {
     pub(super) hardware: BTreeMap<ServerAddress, Hardware>,
     /// The sizes of the disks that tell how full they are. Each blob takes [`FOOTPRINT`].
     pub(super) sizes: BTreeMap<ServerAddress, u64>,
+    /// What each disk says that it keeps free.
+    pub(super) kept_free_bytes: u64,
+    /// Those of the next objects.
+    pub(super) properties: Properties,
     /// When copies were removed.
     removed: Vec<(ServerAddress, Instant)>,
     /// How much later their space comes back.
@@ -144,6 +148,8 @@ impl Cluster {
             drained: BTreeSet::new(),
             hardware: BTreeMap::new(),
             sizes: BTreeMap::new(),
+            kept_free_bytes: 0,
+            properties: Properties::default(),
             removed: Vec::new(),
             freeing_takes: 12 * HEARTBEAT,
             fewest_copies: usize::MAX,
@@ -202,7 +208,7 @@ impl Cluster {
         for holder in on {
             self.disks.get_mut(&holder.server).unwrap().insert(holder.stored_id(blob), self.now);
         }
-        let (content_type, metadata) = (None, Metadata::default());
+        let (content_type, metadata) = (None, Metadata::default().with_properties(self.properties.clone()));
         let state = State::Object(Stored { size_bytes, checksum: Checksum::new([1; 32]), content_type, metadata });
         let path = ObjectPath { bucket: Bucket::objects(), key: key.parse().unwrap() };
         let (holders, conditions) = (on.iter().map(Holder::entry).collect(), Conditions::default());
@@ -364,6 +370,7 @@ impl Cluster {
                     }
                 }
                 let mut message = heartbeat.to_message();
+                crate::wire::Heartbeat::tell_kept_free(&mut message, self.kept_free_bytes);
                 self.hardware.get(&server).inspect(|hardware| hardware.tell(&mut message));
                 self.feed(api, ApiInput::Bus(BusEvent::Heartbeat(message.into())));
             }

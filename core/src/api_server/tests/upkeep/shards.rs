@@ -12,9 +12,10 @@ use super::cluster::{Cluster, FOOTPRINT, upkeep};
 use super::random::trouble;
 use super::stories::{MINUTE, calm};
 use crate::api_server::tests::bench::address;
-use crate::catalog::BlobId;
+use crate::catalog::{BlobId, MAX_PROPERTIES_BYTES};
 use crate::config::UpkeepConfig;
 use crate::erasure::{Holder, Redundancy, Settings, Shard};
+use crate::placement::hardware::Hardware;
 
 const SIX: [u8; 6] = [1, 2, 3, 4, 5, 6];
 const SECOND: Duration = Duration::from_secs(1);
@@ -101,6 +102,75 @@ fn blobs_follow_the_setting_and_are_never_weaker_than_both_forms() {
     cluster.set(Settings::OF_BUCKET, "3+2");
     cluster.pass(MINUTE);
     assert_form(&mut cluster, large[0], "3+2");
+}
+
+#[test]
+fn a_blob_without_room_for_the_note_of_a_shard_keeps_enough_copies() {
+    let mut cluster = calm(6);
+    cluster.properties = format!("a={}", "b".repeat(MAX_PROPERTIES_BYTES - 100)).parse().unwrap();
+    let blob = cluster.put("a", &[1, 2, 3]);
+    cluster.set_redundancy("3+3");
+    cluster.pass(2 * MINUTE);
+    assert_form(&mut cluster, blob, "4");
+    assert_eq!(cluster.recodes, []);
+    assert_eq!(cluster.apis[0].coding().unwrap().conversion.unwrap().left.blobs, 0);
+}
+
+#[test]
+fn a_disk_that_has_only_its_reserve_left_is_not_tried_but_reported() {
+    let mut cluster = Cluster::of(1, 6, 3, &upkeep());
+    cluster.kept_free_bytes = 1 << 30;
+    cluster.sizes.insert(address(6), cluster.kept_free_bytes + 1);
+    cluster.set_redundancy("4+2");
+    cluster.put_shards("a", "4+2", &SIX[..5]);
+    cluster.put("b", &[1, 2, 3]);
+    cluster.pass(2 * MINUTE);
+    assert_eq!(cluster.recodes, []);
+    assert_eq!(cluster.apis[0].coding().unwrap().tally.unwrap().lack_room, 2);
+    assert_eq!(cluster.apis[0].capacity(cluster.now).free_bytes, 4);
+}
+
+#[test]
+fn a_conversion_waits_for_a_machine_that_restarts_and_has_no_piece() {
+    let mut cluster = Cluster::of(1, 5, 2, &upkeep());
+    for (number, machine) in (1..).zip(["a", "a", "b", "b", "c"]) {
+        let hardware = Hardware::new(machine.parse().unwrap(), format!("disk-{number}").parse().ok());
+        cluster.hardware.insert(address(number), hardware);
+    }
+    let blob = cluster.put("a", &[1, 3]);
+    let before = cluster.pieces(blob);
+    cluster.pass(MINUTE);
+    cluster.stops(5);
+    cluster.pass(20 * SECOND);
+    cluster.set_redundancy("2+1");
+    cluster.pass(30 * SECOND);
+    assert_eq!(cluster.pieces(blob), before);
+    cluster.starts(5);
+    cluster.pass(2 * MINUTE);
+    assert_form(&mut cluster, blob, "2+1");
+}
+
+#[test]
+fn a_drain_of_copies_waits_for_a_server_that_is_full_or_restarts() {
+    for (is_full, setting) in [(true, "3"), (false, "3"), (true, "4+2"), (false, "4+2")] {
+        let mut cluster = calm(4);
+        cluster.set_redundancy(setting);
+        let blob = cluster.put("a", &[1, 2, 3]);
+        cluster.pass(MINUTE);
+        if is_full {
+            cluster.sizes.insert(address(4), 1);
+        } else {
+            cluster.stops(4);
+        }
+        cluster.pass(20 * SECOND);
+        cluster.drained.insert(address(1));
+        cluster.pass(30 * SECOND);
+        assert_eq!(cluster.holders(blob), [1, 2, 3].map(address), "{is_full} {setting}");
+        cluster.sizes.clear();
+        cluster.starts(4);
+        cluster.pass(3 * MINUTE);
+        assert_eq!(cluster.holders(blob), [2, 3, 4].map(address), "{is_full} {setting}");
+    }
 }
 
 #[test]

@@ -9,9 +9,10 @@ use super::cluster::Cluster;
 use crate::api_server::messages::ApiInput;
 use crate::api_server::messages::versions::VersionOperation;
 use crate::bus::BusEvent;
-use crate::catalog::CatalogRequest;
-use crate::catalog::upkeep::UpkeepRequest;
+use crate::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
+use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::erasure::{Change, ChangeRefusal, Settings};
+use crate::id::Incarnation;
 use crate::placement::hardware::Hardware;
 
 /// Without a bucket it is for the cluster.
@@ -68,5 +69,27 @@ fn a_change_needs_its_disks_and_a_weaker_one_a_confirmation() {
             |is_confirmed| cluster.bench.server.check_change(&settings, &Change { is_confirmed, ..change(bucket, to) });
         assert_eq!(check(false).err().map(|refusal| refusal.to_string()).unwrap_or_default(), refusal);
         assert_eq!(check(true).is_ok(), refusal.is_empty() || refusal.starts_with("fewer"), "{to}");
+    }
+}
+
+#[test]
+fn one_change_is_made_at_a_time() {
+    let mut cluster = Cluster::of(0);
+    let [[first, release], [second, _]] = [1, 2].map(|by| Change::lease(Incarnation::new(by), Duration::from_secs(9)));
+    let granted = CatalogAnswer::Upkeep(UpkeepAnswer::Lease(LeaseAnswer::Proceed));
+    let answers = [&first, &second, &release, &second].map(|request| cluster.catalog.answer(cluster.clock, request));
+    assert_eq!(answers.map(|answer| answer == granted), [true, false, false, true]);
+}
+
+#[test]
+fn a_full_disk_that_the_code_needs_is_reported() {
+    for (servers, expected) in [(6, Some(true)), (7, None)] {
+        let mut cluster = Cluster::kept_up(servers);
+        cluster.request(VersionOperation::AskCatalog(change("", "4+2").request()));
+        let mut full = of_ours(1);
+        full.details.as_mut().unwrap().accepts_writes = false;
+        cluster.bench.feed(ApiInput::Bus(BusEvent::Heartbeat(full.to_message().into())));
+        let warning = cluster.bench.server.shard_shortfall(cluster.bench.now);
+        assert_eq!(warning.map(|warning| warning.to_string().ends_with("are stored as copies")), expected);
     }
 }

@@ -138,7 +138,7 @@ impl<'a> Verdicts<'a> {
     fn takers(&mut self, size_bytes: u64) -> usize {
         let free = self.free.get_or_insert_with(|| {
             let taking = self.context.servers().filter(|(server, _)| self.context.takes(server, 0));
-            let mut free: Vec<_> = taking.filter_map(|(_, member)| Some(member.details()?.space.free_bytes)).collect();
+            let mut free: Vec<_> = taking.map(|(_, member)| member.room_bytes()).collect();
             free.sort_unstable();
             free
         });

@@ -16,7 +16,7 @@ pub(super) fn is_on_different_servers(new: &[Holder]) -> bool {
 }
 
 /// No piece has a better place. If the new form survives less than the old one, servers that are full or failing count as
-/// places, too: the conversion waits for them.
+/// places, too: the conversion waits for them, and for those that restart.
 pub(super) fn is_spread_over_machines(
     situation: &Situation<'_>,
     form: Form,
@@ -28,6 +28,9 @@ pub(super) fn is_spread_over_machines(
         let before = other.spread(&situation.positions(&pieces));
         before.least(form.spread(new)) != before
     });
+    if is_weaker && situation.away_servers > 0 {
+        return false;
+    }
     let places = if is_weaker { situation.stayers() } else { situation.takers(form) };
     better_place(form, new, 0, &places).is_none()
 }

@@ -63,6 +63,7 @@ impl World {
             spoilt: self.spoilt.iter().cloned().collect(),
             evidence: &self.evidence,
             wanted_move: self.wanted_move.as_ref(),
+            away_servers: 0,
             sites: sites.filter(|site| !is_silent(&Holder::of_copy(site.position.address().clone()))).collect(),
         }
     }

@@ -90,6 +90,7 @@ pub(in crate::api_server::upkeep) fn judge(
         wanted_move: None,
         // A server that fails now may work soon, and only a repair is tried again.
         sites: sites(held.record.blob, |_| true, context),
+        away_servers: context.away_servers(),
     };
     let bytes_of = |holder: &Holder| Form::of(holder).piece_bytes(situation.size_bytes);
     let bytes = match situation.plan() {

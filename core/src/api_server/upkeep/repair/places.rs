@@ -9,6 +9,7 @@ use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::need::Place;
 use crate::api_server::upkeep::plan::Site;
 use crate::catalog::BlobId;
+use crate::copies::Copies;
 use crate::membership::{Member, Trust};
 use crate::placement::spread::Spot;
 use crate::placement::{Candidate, Weight, position, rank};
@@ -73,6 +74,12 @@ pub(super) fn better_place(
     Some(target.address().clone())
 }
 
+/// Whether a drain would leave fewer copies than the cluster has servers for. Those that are full or restart count, too.
+pub(super) fn are_too_few(kept: usize, wanted: Copies, context: &UpkeepContext<'_>) -> bool {
+    let staying = context.servers().filter(|(server, _)| context.stays(server));
+    kept < wanted.most() && kept < wanted.among(staying.count() + context.away_servers())
+}
+
 /// Whether the copy on `server` can go: the other `holders` are enough, all count, and are no closer together without it.
 pub(super) fn is_spare<'a>(
     server: &ServerAddress,
@@ -123,7 +130,10 @@ pub(super) fn sites<'a>(
     let site = |address: &'a ServerAddress| Site {
         position: membership.position(address),
         stays: context.stays(address),
-        free_bytes: context.live(address).filter(|member| member.accepts_writes() && works(address)).map(free_bytes),
+        free_bytes: context
+            .live(address)
+            .filter(|member| member.accepts_writes() && works(address))
+            .map(Member::room_bytes),
         is_slow: membership.trust(now, address) != Trust::Healthy || context.state.backoff.avoids(now, address),
     };
     let mut sites: Vec<_> = rank(blob.name().as_bytes(), candidates).into_iter().map(site).collect();

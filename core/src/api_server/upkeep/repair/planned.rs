@@ -59,6 +59,7 @@ impl Repair {
             evidence: &self.evidence,
             wanted_move: self.what.wanted_move.as_ref(),
             sites: sites(self.blob(), works, context),
+            away_servers: context.away_servers(),
         };
         situation.plan()
     }

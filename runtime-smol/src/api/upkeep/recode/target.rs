@@ -88,8 +88,9 @@ impl<'a> Target<'a> {
 impl Way {
     async fn open(recode: &Recode, holder: &Holder, of_source: Option<&Description>) -> Result<Self, TransferFailure> {
         let (name, bytes) = (holder.stored_id(recode.blob.blob).name(), recode.stored_bytes(holder));
-        let description = with_note(of_source, recode.note_of(holder))?;
-        let label = description.is_some().then(|| recode.blob.label());
+        let description = ShardNote::describe(recode.note_of(holder), of_source, &recode.description)
+            .ok_or_else(|| broken_off(&"the properties of the blob have no room for the note of a shard"))?;
+        let (description, label) = (Some(description), Some(recode.blob.label()));
         let Some(disk) = recode.local.find(&holder.server) else {
             let (notes, has_trailer) = (Notes { description, label }, holder.shard.is_some());
             let upload =
@@ -133,26 +134,6 @@ impl Way {
             }
         }
     }
-}
-
-/// The description with this note in the place of its own.
-fn with_note(
-    description: Option<&Description>,
-    note: Option<ShardNote>,
-) -> Result<Option<Description>, TransferFailure> {
-    let Some(description) = description else {
-        return note.map_or(Ok(None), |_| Err(broken_off(&"a blob without a description cannot be coded")));
-    };
-    let mut properties = description.properties().clone();
-    match note {
-        Some(note) => {
-            // The real checksum follows the body. This one shows beforehand that there is room for it.
-            let reserved = ShardNote::set_own_checksum(&mut properties, Checksum::new([0; 32]));
-            reserved.and_then(|()| note.add_to(&mut properties)).map_err(|error| broken_off(&error))?;
-        }
-        None => ShardNote::remove_from(&mut properties),
-    }
-    Ok(Some(description.clone().with_properties(properties)))
 }
 
 fn blame(holder: &Holder, failure: TransferFailure) -> RecodeOutcome {

@@ -46,7 +46,8 @@ impl Disk {
         let [from, to] = [from, to].map(|forms| forms.split_whitespace().map(holder).collect());
         let (size_bytes, checksum) = (self.content.len() as u64, Checksum::new(blake3::hash(&self.content).into()));
         let (client, local) = (self.client.clone(), self.local.clone());
-        Recode { client, local, blob: committed(1), size_bytes, checksum, from, to, patience: LONG }
+        let description = Box::new(DESCRIPTION.parse().unwrap());
+        Recode { client, local, blob: committed(1), size_bytes, checksum, description, from, to, patience: LONG }
     }
 
     fn recode(&self, from: &str, to: &str) -> RecodeOutcome {
@@ -97,6 +98,18 @@ fn lost_shards_are_rebuilt_and_a_blob_survives_each_change_of_form() {
         assert!(take_two() == lost);
         assert_eq!(disk.recode("3+1.1 3+1.2 3+1.3", COPY), Done);
         assert!(disk.take(COPY) == Some((PROPERTIES.to_owned(), disk.content.clone())));
+    }
+}
+
+#[test]
+fn a_copy_without_a_description_is_coded_with_that_of_the_catalog() {
+    for disk in disks(600_000) {
+        assert_eq!(disk.send(&Request::new(Method::Delete, &format!("/objects/{}", id(COPY)))).status(), 204);
+        let bare = disk.send(&Request::new(Method::Put, &format!("/objects/{}", id(COPY))).body(&disk.content));
+        assert_eq!(bare.status(), 200);
+        assert_eq!(disk.recode(COPY, "2+1.0 2+1.2"), Done);
+        assert_eq!(disk.recode("2+1.0 2+1.2", ""), Done);
+        assert!(disk.take("2+1.2").is_some());
     }
 }
 
