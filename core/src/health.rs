@@ -178,7 +178,14 @@ impl Health {
         }
         let Some(took) = took else { return };
         self.pace.saw(took);
-        if self.pace.is_far_behind(peers) && !self.is_sick() {
+        if self.pace.is_far_behind(peers) {
+            self.lags(now);
+        }
+    }
+
+    /// Prefers other servers for a while, even if this one completes its work.
+    pub(crate) fn lags(&mut self, now: Instant) {
+        if !self.is_sick() {
             self.suffers(now, Symptom::Slow);
             self.condition = Condition::Slow { until: now + DOUBT_LASTS };
             // Judge its speed from scratch when it gets work again.

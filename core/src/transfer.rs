@@ -1,5 +1,6 @@
 //! The possible results of moving an object between two servers, or of asking a server over HTTP.
 
+pub mod lag;
 pub mod pace;
 
 use alloc::string::String;

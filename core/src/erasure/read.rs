@@ -7,7 +7,7 @@
 //! | holder          | event                           | next                                     |
 //! |-----------------|---------------------------------|------------------------------------------|
 //! | usable          | it sends its shard              | usable, and counts as healthy            |
-//! | usable          | it takes too long               | usable, and counts as sick               |
+//! | usable          | it takes too long, or lags      | usable, and counts as sick               |
 //! | usable          | it has no such shard, or fails  | out                                      |
 //! | usable          | its time is over                | late; out, if it was late here before    |
 //! | late            | no way is left without it       | usable, and counts as sick               |
@@ -45,7 +45,7 @@ pub(crate) struct ShardRead {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Standing {
     Good,
-    /// It has failed at an earlier position.
+    /// It has failed or lagged at an earlier position.
     Suspect,
     Late,
     /// It was late at this position, and has its second chance.
@@ -121,6 +121,12 @@ impl ShardRead {
         self.best(counts).is_some()
     }
 
+    /// Whether there is a way without this server that needs only healthy holders.
+    pub(crate) fn does_well_without(&self, server: &ServerAddress, trust: impl Fn(&ServerAddress) -> Trust) -> bool {
+        let rank = |part: &ShardPart| (part.place.1 != *server).then(|| self.rank(part, &trust));
+        self.best(rank).is_some_and(|(worst, ..)| worst == Trust::Healthy)
+    }
+
     /// The parts to fetch now. Call [`asked`](Self::asked) for each.
     pub(crate) fn wanted(&self, trust: impl Fn(&ServerAddress) -> Trust) -> Vec<ShardPart> {
         let rank = |part: &ShardPart| Some(self.rank(part, &trust));
@@ -177,6 +183,11 @@ impl ShardRead {
     pub(crate) fn failed(&mut self, id: OperationId, failure: &TransferFailure) -> Vec<OperationId> {
         let is_late = |before| *failure == TransferFailure::TimedOut && before != Standing::Awaited;
         self.rule_out(id, |before| if is_late(before) { Standing::Late } else { Standing::Failed })
+    }
+
+    /// The server sends its part too slowly. That is still better than nothing.
+    pub(crate) fn lags(&mut self, id: OperationId) {
+        self.rule_out(id, |_| Standing::Suspect);
     }
 
     /// Gives the late ones among these servers their second chance.

@@ -4,11 +4,12 @@
 //! abandoned if it makes no progress while enough others for a quorum wait for it.
 //!
 //! Shards have fewer to spare. So their body starts only when a quorum has consented to take it: until then, it can still go
-//! elsewhere.
+//! elsewhere. A shard is abandoned if its server [lags](super::lag). Only the time counts in which a quorum has nothing to do.
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
+use super::lag::Lag;
 use crate::id::OperationId;
 use crate::time::Instant;
 
@@ -18,6 +19,9 @@ const CHECKS: u32 = 10;
 /// How many timeouts a body waits for the first consent. If no server answers, the cause is probably none of them.
 const TIMEOUTS_FOR_THE_FIRST: u32 = 3;
 
+/// How many timeouts a shard may stand still while its server is busy with other bodies.
+const TIMEOUTS_FOR_THE_BUSY: u32 = 5;
+
 /// Decides for one body whether its next piece may be passed on.
 #[derive(Debug, Clone)]
 pub struct Pace {
@@ -26,10 +30,20 @@ pub struct Pace {
     timeout: Duration,
     /// How much each copy had sent when it last made progress or was not behind, and when that was.
     seen: BTreeMap<OperationId, (u64, Instant)>,
-    /// Whether a standstill counts only while a quorum waits.
-    is_lenient: bool,
+    is_coded: bool,
+    shards: BTreeMap<OperationId, Watched>,
+    /// The time of the last check, if a quorum had nothing to do then.
+    idle_since: Option<Instant>,
     /// How many servers have consented, and since when.
     consents: Option<(usize, Instant)>,
+}
+
+/// How much one shard delays the body.
+#[derive(Debug, Clone, Copy)]
+struct Watched {
+    was_behind: bool,
+    server: Lag,
+    connection: Lag,
 }
 
 /// Whether a coded body may be read from its client.
@@ -53,6 +67,8 @@ pub struct Progress {
     pub waiting_bytes: u64,
     /// The bytes that the network has accepted. Only changes count.
     pub sent_bytes: u64,
+    /// The bytes that its server has taken and sent, for all bodies. Only changes count.
+    pub server_bytes: u64,
 }
 
 /// What the driver does next.
@@ -71,13 +87,22 @@ impl Pace {
     /// `quorum` copies must be stored. A copy is behind if `lead_bytes` wait for it. It may then stand still for `timeout`.
     #[must_use]
     pub const fn new(quorum: usize, lead_bytes: u64, timeout: Duration) -> Self {
-        Self { quorum, lead_bytes, timeout, seen: BTreeMap::new(), is_lenient: false, consents: None }
+        Self {
+            quorum,
+            lead_bytes,
+            timeout,
+            seen: BTreeMap::new(),
+            is_coded: false,
+            shards: BTreeMap::new(),
+            idle_since: None,
+            consents: None,
+        }
     }
 
     /// Like [`new`](Self::new), for shards. After all have stood still, the last one to go on is not abandoned for that.
     #[must_use]
     pub fn of_shards(quorum: usize, lead_bytes: u64, timeout: Duration) -> Self {
-        Self { is_lenient: true, ..Self::new(quorum, lead_bytes, timeout) }
+        Self { is_coded: true, ..Self::new(quorum, lead_bytes, timeout) }
     }
 
     /// Call this before a coded body is read, with the numbers of servers that have consented and that have not answered.
@@ -98,8 +123,11 @@ impl Pace {
 
     /// Call this before each piece, with the copies that have not ended.
     pub fn check(&mut self, now: Instant, copies: impl IntoIterator<Item = Progress>) -> Step {
+        if self.is_coded {
+            return self.check_shards(now, copies);
+        }
         let (mut ahead, mut behind, mut standing) = (0, 0, None);
-        for Progress { upload, waiting_bytes, sent_bytes } in copies {
+        for Progress { upload, waiting_bytes, sent_bytes, .. } in copies {
             let is_behind = waiting_bytes >= self.lead_bytes;
             let seen = self.seen.entry(upload).or_insert((sent_bytes, now));
             if !is_behind || seen.0 != sent_bytes {
@@ -108,16 +136,42 @@ impl Pace {
             *(if is_behind { &mut behind } else { &mut ahead }) += 1;
             standing = standing.or((is_behind && now - seen.1 >= self.timeout).then_some(upload));
         }
-        if self.is_lenient && ahead < self.quorum {
-            self.seen.clear();
+        self.step(ahead, behind, standing)
+    }
+
+    fn check_shards(&mut self, now: Instant, shards: impl IntoIterator<Item = Progress>) -> Step {
+        // If a check comes much too late, this process has stood still itself.
+        let is_punctual = |waited: &Duration| *waited <= self.timeout / CHECKS * 2;
+        let waited = self.idle_since.map(|since| now - since).filter(is_punctual).unwrap_or_default();
+        let (server, connection) = (Lag::new(self.timeout), Lag::of_standstill(self.timeout * TIMEOUTS_FOR_THE_BUSY));
+        let (mut idle, mut behind, mut lagging) = (0, 0, None);
+        for Progress { upload, waiting_bytes, sent_bytes, server_bytes } in shards {
+            let shard = self.shards.entry(upload).or_insert(Watched { was_behind: false, server, connection });
+            let awaited = if shard.was_behind { waited } else { Duration::ZERO };
+            shard.server.note(now, awaited, server_bytes);
+            shard.connection.note(now, awaited, sent_bytes);
+            shard.was_behind = waiting_bytes >= self.lead_bytes;
+            idle += usize::from(waiting_bytes == 0);
+            behind += usize::from(shard.was_behind);
+            if shard.was_behind && (shard.server.is_too_long() || shard.connection.is_too_long()) {
+                lagging = Some(upload);
+            }
         }
-        match standing {
+        self.idle_since = (idle >= self.quorum).then_some(now);
+        self.step(idle, behind, lagging)
+    }
+
+    fn step(&self, ahead: usize, behind: usize, overdue: Option<OperationId>) -> Step {
+        match overdue {
             _ if behind == 0 => Step::GoOn,
             Some(upload) if ahead >= self.quorum => Step::Abandon(upload),
             Some(_) | None => Step::Wait(self.timeout / CHECKS),
         }
     }
 }
+
+#[cfg(test)]
+mod shard_tests;
 
 #[cfg(test)]
 mod tests {
@@ -138,7 +192,12 @@ mod tests {
         let mut ids = OperationIds::new(Incarnation::new(1));
         let ids = [0; 3].map(|_| ids.fresh());
         (ids, move |second, copies| {
-            let progress = |(upload, (waiting_bytes, sent_bytes))| Progress { upload, waiting_bytes, sent_bytes };
+            let progress = |(upload, (waiting_bytes, sent_bytes))| Progress {
+                upload,
+                waiting_bytes,
+                sent_bytes,
+                server_bytes: sent_bytes,
+            };
             pace.check(Instant::since_start(Duration::from_secs(second)), ids.into_iter().zip(copies).map(progress))
         })
     }
@@ -159,6 +218,7 @@ mod tests {
         let (ids, mut check) = three_with(Pace::of_shards(2, 100, Duration::from_secs(10)));
         assert_eq!(check(0, [(100, 0), (100, 0), (0, 100)]), WAIT);
         assert_eq!(check(600, [(100, 0), (0, 100), (0, 100)]), WAIT);
+        (601..610).for_each(|second| assert_eq!(check(second, [(100, 0), (0, 100), (0, 100)]), WAIT));
         assert_eq!(check(610, [(100, 0), (0, 100), (0, 100)]), Step::Abandon(ids[0]));
     }
 

@@ -293,6 +293,9 @@ pub enum VersionEffect {
         fetches: Vec<OperationId>,
         /// How long the body of a shard may stall.
         patience: Duration,
+        /// The fetches that healthy servers can stand in for, and how long each may [lag](crate::transfer::lag). After that, the
+        /// driver should report it as [given up](crate::transfer::TransferFailure::GivenUp).
+        replaceable: Vec<(OperationId, Duration)>,
     },
     /// Abort the response that was begun, because the rest of the body is unavailable. This ends the request.
     BreakOff {

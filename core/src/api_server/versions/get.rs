@@ -482,8 +482,16 @@ impl Sending {
         }
     }
 
-    /// Drops all running fetches, except these of shards.
+    fn cancel_queries(&mut self, context: &mut Context<'_>) {
+        while let Some((query, _)) = self.queries.pop_first() {
+            context.withdraw(query);
+            context.locate_queries.cancel(query, context.effects);
+        }
+    }
+
+    /// Drops all running queries and fetches, except these of shards.
     fn withdraw_all_but(&mut self, kept: &[OperationId], context: &mut Context<'_>) {
+        self.cancel_queries(context);
         let of_copies = self.fetches.drain(..).map(|(fetch, _)| fetch);
         of_copies.chain(self.shards.keep_only(kept)).for_each(|fetch| context.withdraw(fetch));
     }

@@ -91,7 +91,7 @@ impl Targets<'_> {
 pub(super) fn has_room(member: &Member, description: &Description, declared_bytes: Option<u64>) -> bool {
     match member.details() {
         Some(details) if description.may_use_reserve() => !details.draining,
-        Some(details) => details.accepts_writes && declared_bytes.unwrap_or(0) <= details.space.free_bytes,
+        Some(details) => details.accepts_writes && declared_bytes.unwrap_or(0) <= member.room_bytes(),
         None => false,
     }
 }

@@ -208,8 +208,8 @@ fn too_few_shards_and_those_of_a_faulty_body_are_removed() {
 }
 
 #[test]
-fn a_code_needs_a_quorum_of_servers_with_room_for_a_shard() {
-    for (tight, free_bytes, forms) in [(6, LARGE / 4, (6, 0)), (1, LARGE / 4 - 1, (5, 0)), (2, LARGE / 4 - 1, (0, 3))] {
+fn a_code_needs_room_for_all_its_shards() {
+    for (tight, free_bytes, forms) in [(6, LARGE / 4, (6, 0)), (1, LARGE / 4 - 1, (0, 3)), (2, LARGE / 4 - 1, (0, 3))] {
         let mut writer = Writer::new(6, "4+2");
         (1..=tight).for_each(|number| writer.cluster.says(number, |details| details.space.free_bytes = free_bytes));
         writer.put(Some(LARGE), Properties::default());

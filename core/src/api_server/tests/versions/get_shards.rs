@@ -98,6 +98,18 @@ fn a_shard_that_breaks_off_is_replaced_until_too_few_are_left() {
 }
 
 #[test]
+fn a_shard_that_lags_is_replaced_and_the_next_read_avoids_it() {
+    let mut world = coded(&[(2, Fault::Lags)]);
+    assert!(world.get(0..SIZE));
+    assert_eq!(
+        world.relays.drain(..).map(|holders| indexes(&holders)).collect::<Vec<_>>(),
+        [[0, 1, 2, 3], [0, 2, 3, 4]]
+    );
+    assert!(world.get(0..SIZE));
+    assert_eq!(world.relays.iter().map(indexes).collect::<Vec<_>>(), [[0, 2, 3, 4]]);
+}
+
+#[test]
 fn a_read_outlives_failures_of_all_shards_in_different_places() {
     let mut world = coded(&[]);
     world.breaks.resize(12, Break { after_bytes: 300_000, ..Break::default() });
@@ -140,6 +152,19 @@ fn forms() -> impl Strategy<Value = BTreeSet<Holder>> {
 }
 
 proptest! {
+    #[test]
+    fn shards_that_lag_never_fail_a_read_and_are_not_swapped_back_and_forth(
+        mut faults in btree_map(1..=6_u8, Just(Fault::Lags), 0..6),
+        lost in btree_map(1..=6_u8, select(&[Fault::Wiped, Fault::Refuses, Fault::Dead, HANGS][..]), 0..3),
+    ) {
+        faults.extend(lost);
+        let mut world = coded(&faults.clone().into_iter().collect::<Vec<_>>());
+        prop_assert!(world.get(0..SIZE));
+        prop_assert!(world.relays.len() <= 1 + faults.len(), "{:?}", world.relays);
+        let is_fast = |holder: &Holder| faults.keys().all(|on| address(*on) != holder.server);
+        prop_assert!(faults.len() > 2 || world.relays.last().unwrap().iter().all(is_fast));
+    }
+
     #[test]
     fn a_read_succeeds_if_one_form_is_left_and_is_unavailable_otherwise(
         holders in forms(),

@@ -37,6 +37,10 @@ impl GetVersion {
             }
             NextRead::GiveUp if sending.head.is_some() => {
                 let failing = sending.out_of_reach();
+                if failing.is_empty() {
+                    // After a restore it may have a code that is neither listed nor set. The audit knows more codes.
+                    context.look_at_blob(sending.blob);
+                }
                 self.refuse(Refusal::NoCopy { failing: failing.into_iter().collect() }, context);
             }
             NextRead::GiveUp => self.break_off(context),
@@ -64,7 +68,7 @@ impl GetVersion {
         let properties = sending.head.as_ref().map_or(&none, |head| head.metadata.properties());
         let mut codes = sending.shards.codes();
         codes.extend(context.wanted(&self.path, properties, Some(sending.size_bytes)).code);
-        sending.queries.clear();
+        sending.cancel_queries(context);
         for shard in [None].into_iter().chain(codes.into_iter().flat_map(Code::shards).map(Some)) {
             let (stored, known_not_to_hold) = match shard {
                 Some(shard) => (sending.blob.of_shard(shard), &nobody),

@@ -90,6 +90,10 @@ impl GetVersion {
         let is_old = sending.shards_asked.is_some_and(|at| context.now - at >= patience_with_others(context.config));
         if is_old && matches!(failure, TransferFailure::BrokenOff { .. }) && !sending.late.has_reopened {
             sending.late.has_reopened = true;
+        } else if failure == TransferFailure::GivenUp {
+            // This is no failure: three of those make a server sick, and new blobs would lack its shard.
+            context.membership.note_lag(context.now, &server);
+            sending.shards.lags(fetch);
         } else {
             context.membership.note_failure(context.now, &server, &failure);
             sending.shards.failed(fetch, &failure);
@@ -111,11 +115,27 @@ impl GetVersion {
         let servers = fetches.iter().filter_map(|fetch| sending.shards.server_of(*fetch));
         let patience =
             servers.map(|server| sending.patience_with(server, self.step, context)).max().unwrap_or_default();
+        let is_replaceable = |fetch: &&OperationId| {
+            let server = sending.shards.server_of(**fetch);
+            server.is_some_and(|server| sending.shards.does_well_without(server, |other| context.trust(other)))
+        };
+        // A read loses nothing by a change, so it has less patience than a write.
+        let may_lag = patience_with_others(context.config) / 2;
+        let replaceable = fetches.iter().filter(is_replaceable).map(|fetch| (*fetch, may_lag)).collect();
         self.step = Step::Relaying;
         let (request, relay, head) = (self.request, context.await_for(self.request), sending.head.clone());
         let (first, length_bytes) = sending.left();
-        let effect =
-            VersionEffect::RelayShards { relay, request, head, layout, first, length_bytes, fetches, patience };
+        let effect = VersionEffect::RelayShards {
+            relay,
+            request,
+            head,
+            layout,
+            first,
+            length_bytes,
+            fetches,
+            patience,
+            replaceable,
+        };
         context.effects.push(effect.into());
     }
 }

@@ -1,6 +1,7 @@
 //! Chooses between shards and copies, and decides how long shards are waited for.
 //!
-//! A body is coded if its setting says so, and if `k + 1` servers that are not sick have room for a shard.
+//! A body is coded if its setting says so, and if `k + 1` servers that are not sick have room for a shard. But if full disks
+//! leave a shard without a place, it gets copies as long as those fit.
 //!
 //! | the body is | a shard                       | then                                            |
 //! |-------------|-------------------------------|-------------------------------------------------|
@@ -46,7 +47,9 @@ impl PutVersion {
     /// Prepares to write shards, and returns their servers. `None` if there are too few.
     pub(super) fn place_shards(&mut self, code: Code, context: &Context<'_>) -> Option<Vec<ServerAddress>> {
         self.write = QuorumWrite::of_shards(code);
-        Some(self.targets().next(code.total(), context)).filter(|servers| servers.len() >= code.quorum())
+        let servers = self.targets().next(code.total(), context);
+        let stays_short = servers.len() < code.total() && context.is_too_full_for(code, self.declared_bytes);
+        (servers.len() >= code.quorum() && !stays_short).then_some(servers)
     }
 
     /// A streamed body takes as long as its client likes. But once a quorum has stored it, the other shards are due.

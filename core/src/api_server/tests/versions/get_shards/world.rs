@@ -32,6 +32,8 @@ const TICK: Duration = Duration::from_millis(100);
 pub(super) enum Fault {
     Wiped,
     Refuses,
+    /// It answers at once, and sends slowly.
+    Lags,
     /// It answers this many seconds after the start.
     Sleeps(u64),
     /// It neither answers nor sends heartbeats.
@@ -169,12 +171,19 @@ impl World {
                 first,
                 length_bytes,
                 fetches,
+                replaceable,
                 ..
             }) => {
                 assert_eq!(first..first + length_bytes, self.left);
                 self.assert_enough(layout, &fetches);
-                let (at, outcome) = self.relay(&fetches, head.is_some());
-                let failed = outcome.is_err().then_some(fetches[0]);
+                let lags = |fetch: &OperationId| self.faults.get(&self.fetches[fetch].0.server) == Some(&Fault::Lags);
+                let lagging = replaceable.into_iter().map(|(fetch, _)| fetch).find(lags);
+                self.breaks.extend(lagging.map(|_| Break { after_bytes: 1000, after: 10 * TICK, becomes: None }));
+                let (at, mut outcome) = self.relay(&fetches, head.is_some());
+                if let (Some(_), Err(broken)) = (lagging, &mut outcome) {
+                    broken.failure = RelayFailure::Server(TransferFailure::GivenUp);
+                }
+                let failed = outcome.is_err().then_some(lagging.unwrap_or(fetches[0]));
                 self.due.push((at, VersionInput::RelayedShards { relay, outcome, failed }.into()));
             }
             ApiEffect::Bus(command) => return self.answer_query(&command),
@@ -211,7 +220,7 @@ impl World {
         let answer = if self.stored.contains(&holder) { sent } else { FetchOutcome::Missing };
         let wakes = |seconds: &u64| self.began + Duration::from_secs(*seconds);
         let (at, outcome) = match self.faults.get(&holder.server) {
-            None | Some(Fault::Wiped) => (now, answer),
+            None | Some(Fault::Wiped | Fault::Lags) => (now, answer),
             Some(Fault::Refuses) => (now, FetchOutcome::Failed(unreachable_server())),
             Some(Fault::Sleeps(seconds)) if wakes(seconds) <= now + patience => (wakes(seconds), answer),
             Some(Fault::Sleeps(_) | Fault::Dead) => (now + patience, FetchOutcome::Failed(TransferFailure::TimedOut)),
@@ -234,6 +243,7 @@ impl World {
     fn relay(&mut self, fetches: &[OperationId], has_head: bool) -> (Instant, Result<(), BrokenRelay>) {
         assert!(fetches.iter().all(|fetch| self.open.contains(fetch)) && has_head == self.relays.is_empty());
         self.relays.push(fetches.iter().map(|fetch| self.fetches[fetch].0.clone()).collect());
+        assert_eq!(self.bench.server.queries_under_way(), 0, "the search is over");
         self.open.clear();
         self.due.retain(|(_, input)| !matches!(input, ApiInput::Fetched { .. }));
         let broken = self.breaks.pop_front().filter(|broken| self.left.start + broken.after_bytes < self.left.end);
@@ -252,8 +262,8 @@ impl World {
     fn answer_query(&mut self, command: &BusCommand) -> Vec<ApiEffect> {
         let BusCommand::Query { message, .. } = command else { return Vec::new() };
         let stored: BlobId = core::str::from_utf8(&message.body).unwrap().trim_matches('"').parse().unwrap();
-        let answering =
-            (1..=SERVERS).filter(|number| matches!(self.faults.get(&address(*number)), None | Some(Fault::Wiped)));
+        let answering = (1..=SERVERS)
+            .filter(|number| matches!(self.faults.get(&address(*number)), None | Some(Fault::Wiped | Fault::Lags)));
         let answer = |number| {
             let holds = self.stored.contains(&Holder { server: address(number), shard: stored.split_shard().1 });
             self.bench.answer(
