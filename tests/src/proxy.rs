@@ -1,17 +1,18 @@
-//! A proxy that damages a server's responses: it truncates them, flips a bit or slows them down.
+//! A proxy that damages a server's responses: it truncates them, flips a bit or slows them down. It can slow down requests, too.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
 const PIECE_BYTES: usize = 16 * 1024;
 
-/// What the proxy does to the bytes that come from the server.
+/// What the proxy does to the bytes that come from the server, unless a variant says otherwise.
 #[derive(Debug, Clone, Copy)]
 pub enum Spoil {
+    Nothing,
     /// Truncates the first `connections` connections after `after_bytes`, and leaves later ones alone.
     Cut {
         connections: usize,
@@ -28,6 +29,19 @@ pub enum Spoil {
         /// How many bytes get through in a tenth of a second.
         bytes: usize,
     },
+    /// Like [`Slow`](Self::Slow), in both directions.
+    SlowBothWays {
+        bytes: usize,
+    },
+}
+
+impl Spoil {
+    const fn of_requests(self) -> Self {
+        match self {
+            Self::SlowBothWays { .. } => self,
+            Self::Nothing | Self::Cut { .. } | Self::Turn { .. } | Self::Slow { .. } => Self::Nothing,
+        }
+    }
 }
 
 /// A running proxy. Its threads end when their connections do.
@@ -35,7 +49,14 @@ pub enum Spoil {
 pub struct Proxy {
     /// The address on which the proxy listens.
     pub address: SocketAddr,
-    connections: Arc<AtomicUsize>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    spoil: Mutex<Spoil>,
+    connections: AtomicUsize,
+    carried_bytes: AtomicUsize,
 }
 
 impl Proxy {
@@ -47,42 +68,61 @@ impl Proxy {
     pub fn start(server: SocketAddr, spoil: Spoil) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port is left");
         let address = listener.local_addr().expect("it is bound");
-        let connections = Arc::new(AtomicUsize::new(0));
-        let count = Arc::clone(&connections);
+        let shared = Arc::new(Shared { spoil: Mutex::new(spoil), connections: 0.into(), carried_bytes: 0.into() });
+        let proxy = Self { address, shared: Arc::clone(&shared) };
         thread::spawn(move || {
             for client in listener.incoming().flatten() {
-                let number = count.fetch_add(1, Ordering::Relaxed);
+                let number = shared.connections.fetch_add(1, Ordering::Relaxed);
                 if let Ok(upstream) = TcpStream::connect(server) {
-                    carry(&client, &upstream, spoil, number);
+                    carry(&client, &upstream, &shared, number);
                 }
             }
         });
-        Self { address, connections }
+        proxy
+    }
+
+    /// Applies to open connections, too.
+    pub fn change(&self, spoil: Spoil) {
+        *self.shared.spoil.lock().expect("nobody panics with it") = spoil;
+    }
+
+    /// The bytes that have passed, in both directions.
+    #[must_use]
+    pub fn carried_bytes(&self) -> usize {
+        self.shared.carried_bytes.load(Ordering::Relaxed)
     }
 
     /// The number of connections that the proxy has accepted.
     #[must_use]
     pub fn connections(&self) -> usize {
-        self.connections.load(Ordering::Relaxed)
+        self.shared.connections.load(Ordering::Relaxed)
     }
 }
 
-fn carry(client: &TcpStream, server: &TcpStream, spoil: Spoil, number: usize) {
+fn carry(client: &TcpStream, server: &TcpStream, shared: &Arc<Shared>, number: usize) {
+    let (up, down) = (Arc::clone(shared), Arc::clone(shared));
     let clone = |stream: &TcpStream| stream.try_clone().expect("a socket can be cloned");
     let (mut up_from, mut up_to) = (clone(client), clone(server));
     thread::spawn(move || {
-        let _ = std::io::copy(&mut up_from, &mut up_to);
+        let _ = carry_one_way(&mut up_from, &mut up_to, &up, Spoil::of_requests, number);
         let _ = up_to.shutdown(Shutdown::Write);
     });
     let (mut from, mut to) = (clone(server), clone(client));
     thread::spawn(move || {
-        let _ = carry_back(&mut from, &mut to, spoil, number);
+        let _ = carry_one_way(&mut from, &mut to, &down, |spoil| spoil, number);
         let _ = from.shutdown(Shutdown::Both);
         let _ = to.shutdown(Shutdown::Both);
     });
 }
 
-fn carry_back(from: &mut TcpStream, to: &mut TcpStream, spoil: Spoil, number: usize) -> std::io::Result<()> {
+fn carry_one_way(
+    from: &mut TcpStream,
+    to: &mut TcpStream,
+    shared: &Shared,
+    this_way: fn(Spoil) -> Spoil,
+    number: usize,
+) -> std::io::Result<()> {
+    to.set_nodelay(true)?;
     let (mut piece, mut carried) = (vec![0; PIECE_BYTES], 0);
     loop {
         let count = from.read(&mut piece)?;
@@ -90,19 +130,21 @@ fn carry_back(from: &mut TcpStream, to: &mut TcpStream, spoil: Spoil, number: us
         if bytes.is_empty() {
             return Ok(());
         }
-        match spoil {
+        let spoil = *shared.spoil.lock().expect("nobody panics with it");
+        match this_way(spoil) {
             Spoil::Cut { connections, after_bytes } if number < connections && carried + count > after_bytes => {
                 return to.write_all(bytes.get(..after_bytes - carried).unwrap_or_default());
             }
             Spoil::Turn { at_byte } if (carried..carried + count).contains(&at_byte) => {
                 bytes.iter_mut().skip(at_byte - carried).take(1).for_each(|byte| *byte ^= 1);
             }
-            Spoil::Slow { bytes } => thread::sleep(
+            Spoil::Slow { bytes } | Spoil::SlowBothWays { bytes } => thread::sleep(
                 Duration::from_millis(100) * u32::try_from(count).unwrap_or(0) / u32::try_from(bytes).unwrap_or(1),
             ),
-            Spoil::Cut { .. } | Spoil::Turn { .. } => {}
+            Spoil::Nothing | Spoil::Cut { .. } | Spoil::Turn { .. } => {}
         }
         to.write_all(bytes)?;
         carried += count;
+        shared.carried_bytes.fetch_add(count, Ordering::Relaxed);
     }
 }

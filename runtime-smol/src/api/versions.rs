@@ -2,11 +2,13 @@
 
 mod copies;
 mod copy;
+mod decoding_room;
 mod fetch;
 mod fetch_shard;
 mod fetches;
 mod incoming;
 mod joining;
+mod paced;
 mod pieces;
 mod reading;
 mod relaying;
@@ -15,6 +17,7 @@ mod source_reading;
 mod stored_body;
 mod streams;
 mod striping;
+mod traffic;
 mod understand;
 
 use std::pin::pin;
@@ -25,6 +28,8 @@ use lode_core::api_server::messages::versions::{
     NewVersion, VersionEffect, VersionHead, VersionOperation, VersionResponse,
 };
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse, RelayFailure};
+use lode_core::fair_share;
+use lode_core::refusal::Refusal;
 use lode_core::s3::service::{Service, Stored};
 use lode_core::select::Content;
 
@@ -39,6 +44,7 @@ pub(super) use self::stored_body::StoredBody;
 pub(super) use self::understand::understand;
 use super::auth::Admitted;
 use super::node::Node;
+use super::places::client_of;
 use super::replies;
 use crate::engine::Engine;
 use crate::http::server::{BodyWriter, Exchange, ResponseHead};
@@ -56,6 +62,8 @@ struct VersionTask<'a> {
     body: Option<&'a mut CopiesBody>,
     answer: Answer,
     fetches: Fetches<'a>,
+    /// The client of a read.
+    reader: Option<fair_share::Client>,
     over: bool,
 }
 
@@ -161,7 +169,7 @@ impl<'a> VersionTask<'a> {
     ) -> Self {
         let mailbox = engine.mailboxes.open();
         engine.feed(ApiInput::Request { request: mailbox.request(), operation });
-        Self { engine, mailbox, body, answer, fetches: Fetches::default(), over: false }
+        Self { engine, mailbox, body, answer, fetches: Fetches::default(), reader: None, over: false }
     }
 
     /// Carries out the effects of the state machine until the request is complete. Returns the response, if it was not
@@ -215,9 +223,17 @@ impl<'a> VersionTask<'a> {
                     | VersionEffect::Relay { .. }
                     | VersionEffect::RelayShards { .. }),
                 ) => {
-                    let Some((relaying, head)) = self.fetches.carry_out(self.engine, effect) else { continue };
+                    if self.reader.is_none() {
+                        self.reader = self.answer.client().as_deref().map(client_of);
+                    }
+                    let Some((relaying, head)) = self.fetches.carry_out(self.engine, effect, self.reader.as_ref())
+                    else {
+                        continue;
+                    };
                     // Boxed, so that the futures of all other operations stay small.
-                    Box::pin(self.relay(relaying, head, &head_of)).await;
+                    if let Err(refusal) = Box::pin(self.relay(relaying, head, &head_of)).await {
+                        return Some(ApiResponse::Refused(refusal));
+                    }
                 }
                 ApiEffect::Version(VersionEffect::BreakOff { .. }) => self.over = true,
                 ApiEffect::Respond { response, .. } => {
@@ -252,11 +268,17 @@ impl<'a> VersionTask<'a> {
         mut relaying: Relaying,
         head: Option<VersionHead>,
         head_of: &impl Fn(&VersionHead) -> ResponseHead,
-    ) {
+    ) -> Result<(), Refusal> {
+        if head.is_some() && !relaying.take_room().await {
+            self.over = true;
+            self.engine.feed(relaying.end(Err(RelayFailure::Client)));
+            return Err(Refusal::Busy);
+        }
         let head = head.map(|head| (length_of(&head.object.content), head_of(&head)));
         let outcome = self.pass_on(&mut relaying, head).await;
         self.over = !matches!(&outcome, Err(RelayFailure::Server(_)));
         self.engine.feed(relaying.end(outcome));
+        Ok(())
     }
 
     /// Passes on the fetched data. `head` contains the length of the whole body and the head of the response.

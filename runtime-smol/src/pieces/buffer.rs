@@ -74,6 +74,12 @@ impl Recycled {
     }
 }
 
+impl AsRef<[u8]> for Recycled {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
 impl Drop for Recycled {
     fn drop(&mut self) {
         if capacity_for(self.0.capacity()) == Some(self.0.capacity()) {

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod one_machine;
+mod slow_server;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

@@ -2,6 +2,7 @@
 //! sent to another server after a failure. A larger one is streamed (`streams`).
 
 mod coded;
+mod held_shards;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +20,7 @@ use lode_core::s3::service::{ReceivedBody, Sealing, Stored, describe_body};
 use lode_core::transfer::pace::Pace;
 use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
+use self::held_shards::HeldShards;
 use super::super::client_body::ClientBody;
 use super::super::held::HeldBody;
 use super::super::node::Node;
@@ -50,6 +52,8 @@ pub(crate) struct CopiesBody {
     held: Option<Held>,
     /// What the copies of the held body are stored as.
     blob: Option<Arc<NewBlob>>,
+    /// The shards of the held body.
+    shards: Option<Arc<HeldShards>>,
     room: Option<StripeRoom>,
 }
 
@@ -103,7 +107,16 @@ impl CopiesBody {
     }
 
     fn of(body: ClientBody) -> Self {
-        Self { body, beginning: None, is_whole: None, may_be_short: false, held: None, blob: None, room: None }
+        Self {
+            body,
+            beginning: None,
+            is_whole: None,
+            may_be_short: false,
+            held: None,
+            blob: None,
+            shards: None,
+            room: None,
+        }
     }
 
     /// The outcome of the PUT that the state machine has answered like this.
@@ -119,21 +132,22 @@ impl CopiesBody {
         engine: &Engine<Node>,
         wanted: CopiesWanted,
     ) {
-        match self.hold(exchange.as_deref_mut(), engine, wanted.terms.hold_up_to_bytes).await {
-            Ok(true) => self.keep_whole(engine, wanted.request),
-            Ok(false) => {}
-            Err(fault) => return wanted.all_end(engine, &UploadOutcome::BodyFault(fault)),
-        }
-        match (&self.held, wanted.targets.first().and_then(|(.., shard)| shard.map(Shard::code))) {
-            (Some(held), None) => {
-                self.blob = Some(NewBlob::new(wanted.blob.name(), extended(wanted.description, &held.properties)));
+        let is_whole = self.hold(exchange.as_deref_mut(), engine, wanted.terms.hold_up_to_bytes).await;
+        match (is_whole, wanted.targets.first().and_then(|(.., shard)| shard.map(Shard::code))) {
+            (Err(fault), _) => wanted.all_end(engine, &UploadOutcome::BodyFault(fault)),
+            (Ok(true), None) => {
+                let description = extended(wanted.description, &self.keep_whole(engine, wanted.request).properties);
+                self.blob = Some(NewBlob::new(wanted.blob.name(), description));
                 for (upload, server, _) in wanted.targets {
                     self.send_again(engine, upload, server, wanted.terms);
                 }
             }
-            (Some(held), Some(code)) => held.send_shards(engine, code, wanted),
-            (None, None) => Box::pin(self.stream(exchange, engine, wanted)).await,
-            (None, Some(code)) => Box::pin(self.stream_shards(exchange, engine, code, wanted)).await,
+            (Ok(true), Some(code)) => {
+                let client = exchange.as_deref().map(client_of);
+                Box::pin(self.send_held_shards(client, engine, code, wanted)).await;
+            }
+            (Ok(false), None) => Box::pin(self.stream(exchange, engine, wanted)).await,
+            (Ok(false), Some(code)) => Box::pin(self.stream_shards(exchange, engine, code, wanted)).await,
         }
     }
 
@@ -154,12 +168,13 @@ impl CopiesBody {
     }
 
     /// The buffer has the whole body. Tells the state machine, if this is the first time.
-    fn keep_whole(&mut self, engine: &Engine<Node>, request: RequestId) {
+    fn keep_whole(&mut self, engine: &Engine<Node>, request: RequestId) -> &Held {
         if let Some(whole) = self.beginning.take() {
             let (sent, properties) = (Sent::of(whole.bytes()), self.describe(engine, request));
             self.held = Some(Held { bytes: Arc::new(Bytes::from_owner(whole)), sent, properties });
             engine.feed(ApiInput::BodyHeld { request });
         }
+        self.held.as_ref().unwrap_or_else(|| unreachable!("a whole body is in its buffer until it is held"))
     }
 
     /// Sends the buffered body to one server.

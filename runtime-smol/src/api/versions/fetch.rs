@@ -175,6 +175,11 @@ impl Body for Fetched {
                 let read = response.read_body(&mut into[..room]).await;
                 read.map_err(|error| RelayFailure::Server(transfer_failure(&error)))? as u64
             }
+            (Self::Remote(..), Sink::Shared(_)) => unreachable!("only a local body is asked to share its bytes"),
+            (Self::Local(body, timeout), Sink::Shared(into)) => {
+                **into = body.next_shared(room, *timeout).await.map_err(RelayFailure::Server)?;
+                into.len() as u64
+            }
             (Self::Local(body, timeout), Sink::Client(writer)) => body.send_to(writer, room as u64, *timeout).await?,
             (Self::Local(body, timeout), sink @ Sink::Buffer(_)) => {
                 let piece = body.next(room, *timeout).await.map_err(RelayFailure::Server)?;

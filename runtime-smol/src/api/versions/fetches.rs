@@ -8,14 +8,17 @@ use futures::StreamExt as _;
 use futures::future::{BoxFuture, FutureExt as _};
 use futures::stream::FuturesUnordered;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionHead};
+use lode_core::fair_share::Client;
 use lode_core::id::OperationId;
 use lode_core::name::ObjectName;
 use lode_core::transfer::FetchOutcome;
 
 use super::super::node::Node;
+use super::decoding_room::DecodingRoom;
 use super::fetch::{Fetched, Wanted, fetch};
 use super::fetch_shard::WantedShard;
 use super::joining::{Joining, OpenShard};
+use super::paced::Paced;
 use super::relaying::{Origin, Relaying};
 use crate::engine::Engine;
 
@@ -27,8 +30,8 @@ pub(super) struct Fetches<'a> {
     asked: FuturesUnordered<BoxFuture<'a, Asked<Fetched>>>,
     sent: Option<Fetched>,
     /// `None` for a read of copies, which saves an allocation.
-    shards_asked: Option<FuturesUnordered<BoxFuture<'a, Asked<OpenShard<Fetched>>>>>,
-    shards_sent: Vec<OpenShard<Fetched>>,
+    shards_asked: Option<FuturesUnordered<BoxFuture<'a, Asked<OpenShard<Paced>>>>>,
+    shards_sent: Vec<OpenShard<Paced>>,
 }
 
 type Asked<T> = (OperationId, FetchOutcome, Option<T>);
@@ -39,6 +42,7 @@ impl<'a> Fetches<'a> {
         &mut self,
         engine: impl Borrow<Engine<Node>> + Send + Sync + 'a,
         effect: VersionEffect,
+        client: Option<&Client>,
     ) -> Option<(Relaying, Option<VersionHead>)> {
         match effect {
             VersionEffect::Fetch {
@@ -52,6 +56,7 @@ impl<'a> Fetches<'a> {
                 let wanted = WantedShard { server, blob, note, bytes: first..first + length_bytes, patience };
                 self.shards_asked.get_or_insert_default().push(Box::pin(async move {
                     let (outcome, body) = wanted.fetch(&engine.borrow().own).await;
+                    let body = body.map(|body| Paced::new(body, &wanted.server));
                     (fetch, outcome, body.map(|body| OpenShard { fetch, shard: note.shard, bytes: wanted.bytes, body }))
                 }));
                 None
@@ -60,11 +65,25 @@ impl<'a> Fetches<'a> {
                 (self.shards_asked, self.shards_sent) = (None, Vec::new());
                 Some((Relaying::new(relay, Origin::Copy(self.sent.take())), head))
             }
-            VersionEffect::RelayShards { relay, head, layout, first, length_bytes, fetches, patience, .. } => {
+            VersionEffect::RelayShards {
+                relay,
+                head,
+                layout,
+                first,
+                length_bytes,
+                fetches,
+                patience,
+                replaceable,
+                ..
+            } => {
                 let chosen = std::mem::take(self).shards_sent.into_iter().filter(|open| fetches.contains(&open.fetch));
-                let chosen = chosen.map(|open| OpenShard { body: open.body.with_patience(patience), ..open }).collect();
+                let may_lag = |fetch| replaceable.iter().find(|(id, _)| *id == fetch).map(|(_, time)| *time);
+                let chosen = chosen
+                    .map(|open| OpenShard { body: open.body.with_patience(patience, may_lag(open.fetch)), ..open })
+                    .collect();
                 let joining = Joining::new(layout, first..first + length_bytes, chosen, patience);
-                Some((Relaying::new(relay, Origin::Shards(Box::new(joining))), head))
+                let room = DecodingRoom::new(client.cloned(), joining.decoding_bytes());
+                Some((Relaying::new(relay, Origin::Shards(Box::new(joining), Box::new(room))), head))
             }
             VersionEffect::AskCatalog { .. }
             | VersionEffect::UploadCopies { .. }

@@ -6,6 +6,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use bytes::Bytes;
 use lode_core::api_server::messages::RelayFailure;
 use lode_core::erasure::{CELL_BYTES, Cell, Layout, Shard};
 use lode_core::id::OperationId;
@@ -39,12 +40,14 @@ pub(super) struct Joining<B> {
     /// `None` if nothing is decoded.
     decoder: Option<Decoder>,
     /// The missing cells of the stripe, once one of them was needed.
-    restored: Vec<(Shard, bytes::Bytes)>,
+    restored: Vec<(Shard, Bytes)>,
 }
 
 /// A cell in memory, or a part of one.
 #[derive(Default)]
 struct Held {
+    /// All of it, if a local disk has read it in one piece. Otherwise it is gathered in the buffer.
+    shared: Option<Bytes>,
     buffer: Option<Buffer>,
     /// Where it is in its shard.
     bytes: Range<u64>,
@@ -60,6 +63,14 @@ impl<B: Body> Joining<B> {
         let held = (0..if is_direct { 1 } else { shards.len() }).map(|_| Held::default()).collect();
         let decoder = (!is_direct).then(|| Decoder::new(layout.code()));
         Self { layout, left, shards, patience, last_read: None, held, decoder, restored: Vec::new() }
+    }
+
+    /// The memory for the fetched and the restored cells of a stripe. 0 if nothing is decoded.
+    pub(super) fn decoding_bytes(&self) -> usize {
+        // Each parity shard stands in for one that is restored.
+        let cells = |open: &OpenShard<B>| if open.shard.is_data() { 1 } else { 2 };
+        let bytes = |open: &OpenShard<B>| cells(open) * index(CELL_BYTES.min(open.bytes.end - open.bytes.start));
+        if self.decoder.is_some() { self.shards.iter().map(bytes).sum() } else { 0 }
     }
 
     /// The fetch that was read last, and so has caused a failure.
@@ -132,16 +143,26 @@ impl<B: Body> Joining<B> {
 
 impl Held {
     fn begin(&mut self, bytes: Range<u64>) {
-        (self.bytes, self.filled_bytes) = (bytes, 0);
+        (self.bytes, self.filled_bytes, self.shared) = (bytes, 0, None);
     }
 
     /// Reads what is lacking. The future may be dropped and this called again.
     async fn fill(&mut self, body: &mut impl Body, patience: Duration) -> Result<(), RelayFailure> {
         let length = index(self.bytes.end - self.bytes.start);
         self.buffer.take_if(|buffer| buffer.len() < length);
-        let (buffer, filled) = (self.buffer.get_or_insert_with(|| Buffer::new(length)), &mut self.filled_bytes);
+        let Self { shared, buffer, filled_bytes: filled, .. } = self;
         let filling = async {
+            if *filled == 0 && body.is_local() {
+                let mut first = Bytes::new();
+                *filled = body.pour(&mut Sink::Shared(&mut first), length as u64).await?;
+                if *filled == length {
+                    *shared = Some(first);
+                } else {
+                    buffer.get_or_insert_with(|| Buffer::new(length))[..*filled].copy_from_slice(&first);
+                }
+            }
             while *filled < length {
+                let buffer = buffer.get_or_insert_with(|| Buffer::new(length));
                 *filled += body.pour(&mut Sink::Buffer(&mut buffer[*filled..length]), CELL_BYTES).await?;
             }
             Ok(())
@@ -150,7 +171,7 @@ impl Held {
     }
 
     fn content(&self) -> &[u8] {
-        self.buffer.as_ref().map_or(&[], |buffer| &buffer[..self.filled_bytes])
+        &self.shared.as_deref().or(self.buffer.as_deref()).unwrap_or_default()[..self.filled_bytes]
     }
 }
 

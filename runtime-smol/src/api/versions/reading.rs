@@ -8,6 +8,7 @@ use async_io::Timer;
 use futures::future::{Either, select};
 use lode_core::api_server::messages::versions::{VersionEffect, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiResponse, RelayFailure};
+use lode_core::fair_share::Client;
 use lode_core::refusal::Refusal;
 
 use super::super::node::Node;
@@ -28,6 +29,7 @@ const FIRST_PAUSE: Duration = Duration::from_millis(250);
 pub(super) struct Reading {
     engine: Arc<Engine<Node>>,
     operation: VersionOperation,
+    client: Option<Client>,
     mailbox: Mailbox<ApiEffect>,
     fetches: Fetches<'static>,
     relaying: Option<Relaying>,
@@ -66,11 +68,17 @@ impl From<Unreadable> for Refusal {
 }
 
 impl Reading {
-    pub(super) fn begin(engine: &Arc<Engine<Node>>, operation: VersionOperation, length_bytes: u64) -> Self {
+    pub(super) fn begin(
+        engine: &Arc<Engine<Node>>,
+        operation: VersionOperation,
+        length_bytes: u64,
+        client: Option<Client>,
+    ) -> Self {
         Self {
             engine: Arc::clone(engine),
             mailbox: request(engine, &operation),
             operation,
+            client,
             fetches: Fetches::default(),
             relaying: None,
             left_bytes: length_bytes,
@@ -97,9 +105,14 @@ impl Reading {
         }
     }
 
-    /// Like [`open`](Self::open), and says why no data server will send it.
+    /// Like [`open`](Self::open), and says why it cannot be sent.
     pub(super) async fn check(&mut self) -> Result<(), Unreadable> {
         self.open().await;
+        if let Some(relaying) = &mut self.relaying
+            && !relaying.take_room().await
+        {
+            return Err(Unreadable::Refused(Refusal::Busy));
+        }
         self.failure.clone().map_or(Ok(()), Err)
     }
 
@@ -168,7 +181,10 @@ impl Reading {
                 Err(Unreadable::BrokenOff)
             }
             ApiEffect::Version(effect) => {
-                self.relaying = self.fetches.carry_out(Arc::clone(&self.engine), effect).map(|(relaying, _)| relaying);
+                self.relaying = self
+                    .fetches
+                    .carry_out(Arc::clone(&self.engine), effect, self.client.as_ref())
+                    .map(|(relaying, _)| relaying);
                 Ok(())
             }
             ApiEffect::Bus(_)

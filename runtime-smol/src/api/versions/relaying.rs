@@ -5,8 +5,10 @@ use lode_core::api_server::messages::{ApiInput, RelayFailure};
 use lode_core::id::OperationId;
 
 use super::super::relay::broken_off;
+use super::decoding_room::DecodingRoom;
 use super::fetch::{Body as _, Fetched};
 use super::joining::Joining;
+use super::paced::Paced;
 use super::sink::Sink;
 
 /// A relay that the state machine has asked for.
@@ -18,7 +20,7 @@ pub(super) struct Relaying {
 
 pub(super) enum Origin {
     Copy(Option<Fetched>),
-    Shards(Box<Joining<Fetched>>),
+    Shards(Box<Joining<Paced>>, Box<DecodingRoom>),
 }
 
 impl Relaying {
@@ -26,12 +28,26 @@ impl Relaying {
         Self { relay, origin, passed_on_bytes: 0 }
     }
 
+    /// Returns whether there is memory for it. Call this while the client can still be refused.
+    pub(super) async fn take_room(&mut self) -> bool {
+        match &mut self.origin {
+            Origin::Copy(_) => true,
+            Origin::Shards(_, room) => room.take().await,
+        }
+    }
+
     /// See [`Body::pour`](super::fetch::Body::pour).
     pub(super) async fn pour(&mut self, sink: &mut Sink<'_>, most_bytes: u64) -> Result<usize, RelayFailure> {
         let count = match &mut self.origin {
             Origin::Copy(Some(fetched)) => fetched.pour(sink, most_bytes).await?,
             Origin::Copy(None) => return Err(broken_off("nothing was fetched".to_owned())),
-            Origin::Shards(joining) => joining.pour(sink, most_bytes).await?,
+            Origin::Shards(joining, room) => {
+                if !room.take_in_a_body().await {
+                    // No shard was read yet, so no server is blamed.
+                    return Err(broken_off("there is no memory to decode it".to_owned()));
+                }
+                joining.pour(sink, most_bytes).await?
+            }
         };
         self.passed_on_bytes += count as u64;
         Ok(count)
@@ -47,7 +63,7 @@ impl Relaying {
         }
         match origin {
             Origin::Copy(_) => VersionInput::Relayed { relay, outcome }.into(),
-            Origin::Shards(joining) => {
+            Origin::Shards(joining, _) => {
                 VersionInput::RelayedShards { relay, outcome, failed: joining.last_read().filter(|_| is_of_server) }
                     .into()
             }

@@ -2,6 +2,7 @@
 
 use std::io::Write as _;
 
+use bytes::Bytes;
 use lode_core::api_server::messages::RelayFailure;
 
 use crate::http::server::BodyWriter;
@@ -10,6 +11,8 @@ use crate::http::server::BodyWriter;
 pub(super) enum Sink<'a> {
     /// It is filled from its beginning. A future that writes to it may be dropped, and no byte is lost.
     Buffer(&'a mut [u8]),
+    /// Like a buffer, but the bytes of a local disk are not copied.
+    Shared(&'a mut Bytes),
     Client(&'a mut BodyWriter),
 }
 
@@ -19,7 +22,7 @@ impl Sink<'_> {
         let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
         match self {
             Self::Buffer(into) => bytes.min(into.len()),
-            Self::Client(_) => bytes,
+            Self::Shared(_) | Self::Client(_) => bytes,
         }
     }
 
@@ -27,6 +30,10 @@ impl Sink<'_> {
     pub(super) async fn put(&mut self, bytes: &[u8]) -> Result<usize, RelayFailure> {
         match self {
             Self::Buffer(into) => Ok((&mut **into).write(bytes).unwrap_or(0)),
+            Self::Shared(into) => {
+                **into = Bytes::copy_from_slice(bytes);
+                Ok(bytes.len())
+            }
             Self::Client(writer) => {
                 writer.write_all(bytes).await.map(|()| bytes.len()).map_err(|_| RelayFailure::Client)
             }

@@ -26,7 +26,7 @@ impl SourceReading {
     pub(super) fn begin(engine: &Arc<Engine<Node>>, source: NextSource) -> Self {
         let Some((operation, stored_bytes)) = source.relayed else { return Self::InMemory(source.bytes.into()) };
         let opening = source.encrypted.map(|source| Box::new(Opening::new(&source.key, source.segments, source.tags)));
-        Self::Stored { reading: Box::new(Reading::begin(engine, operation, stored_bytes)), opening }
+        Self::Stored { reading: Box::new(Reading::begin(engine, operation, stored_bytes, None)), opening }
     }
 
     /// How many stored bytes are left.

@@ -23,6 +23,7 @@ use super::super::failure::{failure_of_status, transfer_failure};
 use super::super::node::Node;
 use super::copies::CopiesWanted;
 use super::copy::{NewBlob, Sent, failed, local_outcome};
+use super::traffic::Traffic;
 use crate::clock::within;
 use crate::data::local::{Body, Chunk, LocalDisk, Request};
 use crate::engine::Engine;
@@ -83,6 +84,7 @@ struct Counters {
     /// Bytes that the operating system or a local disk has accepted.
     sent_bytes: Arc<AtomicU64>,
     has_consented: AtomicBool,
+    traffic: Traffic,
 }
 
 enum Part {
@@ -108,7 +110,8 @@ impl<'a> Streams<'a> {
             let name = shard.map_or(wanted.blob, |shard| wanted.blob.of_shard(shard)).name();
             // The pace limits how much is in this queue.
             let (parts, coming) = smol::channel::unbounded();
-            let (blob, counters) = (NewBlob::new(name, wanted.description.clone()), Arc::<Counters>::default());
+            let blob = NewBlob::new(name, wanted.description.clone());
+            let counters = Arc::new(Counters { traffic: Traffic::of(&server), ..Counters::default() });
             let carrier = Carrier { blob, terms, parts: coming, counters: Arc::clone(&counters), moves: moves.clone() };
             let task = engine.spawn_owned(move |engine| carrier.run(engine, upload, server))?;
             Some(Stream { upload, index: shard.map_or(0, Shard::index), parts, counters, task })
@@ -176,14 +179,14 @@ impl<'a> Streams<'a> {
         }
     }
 
-    /// Waits until no stream is too far behind, and abandons those that stand still.
+    /// Waits until no stream is too far behind, and abandons those that take too long.
     pub(super) async fn wait_for_the_slow(&mut self) {
         loop {
             self.streams.retain(|stream| !stream.has_ended());
             match self.pace.check(self.engine.driver.now(), self.streams.iter().map(Stream::progress)) {
                 Step::Wait(timeout) => _ = within(timeout, self.moved.recv()).await,
                 Step::Abandon(upload) => {
-                    tracing::debug!(?upload, "a copy is given up because it makes no progress and delays the others");
+                    tracing::debug!(?upload, "a copy or shard is given up because it delays the others");
                     let standing = self.streams.extract_if(.., |stream| stream.upload == upload).next();
                     if let Some(stream) = standing {
                         stream.break_off(self.engine, failed(TransferFailure::TimedOut, false)).await;
@@ -207,7 +210,8 @@ impl Stream {
 
     fn progress(&self) -> Progress {
         let waiting_bytes = self.counters.waiting_bytes.load(Ordering::Relaxed) as u64;
-        Progress { upload: self.upload, waiting_bytes, sent_bytes: self.counters.sent_bytes.load(Ordering::Relaxed) }
+        let sent_bytes = self.counters.sent_bytes.load(Ordering::Relaxed);
+        Progress { upload: self.upload, waiting_bytes, sent_bytes, server_bytes: self.counters.traffic.bytes() }
     }
 
     /// Closes the connection. Reports the outcome to the state machine, unless the task has already reported one.
@@ -304,6 +308,7 @@ impl Carrier {
     }
 
     fn has_passed(&self, bytes: usize) {
+        self.counters.traffic.add(bytes);
         self.counters.waiting_bytes.fetch_sub(bytes, Ordering::Relaxed);
         self.notify();
     }

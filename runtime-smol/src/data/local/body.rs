@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::os::fd::AsFd as _;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use lode_core::api_server::messages::RelayFailure;
 use lode_core::data_server::messages::{DiskFailure, SendFailure};
 use lode_core::inventory::Notes;
@@ -18,7 +19,6 @@ use crate::data::send::disk_failure;
 use crate::disk::{BlobReader, BlobStream, LentFile};
 use crate::http::deadline::within;
 use crate::http::server::BodyWriter;
-use crate::pieces::Recycled;
 use crate::workers::{Lane, lane, let_others_go_first};
 
 /// How long a piece is taken to stay in memory. A client that needs longer gets copies.
@@ -59,7 +59,7 @@ struct Piece {
 }
 
 enum Content {
-    Read(Recycled),
+    Read(Bytes),
     InMemory { file: LentFile, until: Instant },
 }
 
@@ -100,7 +100,21 @@ impl LocalBody {
     /// If they do not come in time.
     pub(crate) async fn next(&mut self, most_bytes: usize, timeout: Duration) -> Result<&[u8], TransferFailure> {
         let range = self.wait(most_bytes as u64, false, timeout).await?;
-        Ok(self.take(range))
+        Ok(self.take(range).map_or(&[], |(piece, part)| &piece[part]))
+    }
+
+    /// Like [`next`](Self::next), for a reader that keeps the bytes.
+    pub(crate) async fn next_shared(&mut self, most_bytes: usize, timeout: Duration) -> Result<Bytes, TransferFailure> {
+        let range = self.wait(most_bytes as u64, false, timeout).await?;
+        Ok(self.take(range).map(|(piece, part)| piece.slice(part)).unwrap_or_default())
+    }
+
+    /// Waits until the disk has the next bytes.
+    ///
+    /// # Errors
+    /// If they do not come in time.
+    pub(crate) async fn ready(&mut self, takes_file: bool, timeout: Duration) -> Result<(), TransferFailure> {
+        self.wait(0, takes_file, timeout).await.map(drop)
     }
 
     /// Sends the [next](Self::next) bytes to a client, and returns their number.
@@ -125,7 +139,7 @@ impl LocalBody {
             // Reading and writing separately shows whether the disk or the client is at fault.
             range = self.wait(most_bytes, false, timeout).await.map_err(RelayFailure::Server)?;
         }
-        let bytes = self.take(range);
+        let bytes: &[u8] = self.take(range).map_or(&[], |(piece, part)| &piece[part]);
         writer.write_all(bytes).await.map_err(|_| RelayFailure::Client)?;
         Ok(bytes.len() as u64)
     }
@@ -153,12 +167,13 @@ impl LocalBody {
         Ok(first..self.piece.range.end.min(first.saturating_add(most_bytes)))
     }
 
-    fn take(&mut self, range: Range<u64>) -> &[u8] {
+    /// Returns the piece, and where this range is in it. `None` if the range is empty.
+    fn take(&mut self, range: Range<u64>) -> Option<(&Bytes, Range<usize>)> {
         self.left.start = range.end;
         let index = |at: u64| usize::try_from(at - self.piece.range.start).unwrap_or(usize::MAX);
         match &self.piece.content {
-            _ if range.is_empty() => &[],
-            Content::Read(bytes) => &bytes.0[index(range.start)..index(range.end)],
+            _ if range.is_empty() => None,
+            Content::Read(bytes) => Some((bytes, index(range.start)..index(range.end))),
             Content::InMemory { .. } => unreachable!("bytes are taken only from a piece that was read"),
         }
     }
@@ -196,7 +211,7 @@ impl Piece {
             return Ok(Self { range, content: Content::InMemory { file, until: Instant::now() + IN_MEMORY_FOR } });
         }
         let bytes = stream.next_owned().await.map_err(|error| disk_failure(&error))?.unwrap_or_default();
-        Ok(Self { range: first..first + bytes.0.len() as u64, content: Content::Read(bytes) })
+        Ok(Self { range: first..first + bytes.0.len() as u64, content: Content::Read(Bytes::from_owner(bytes)) })
     }
 
     fn has(&self, position: u64, takes_file: bool) -> bool {

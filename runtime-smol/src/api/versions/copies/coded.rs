@@ -1,9 +1,7 @@
-//! Sends a client's body as shards, one to each data server.
+//! Streams a client's body as shards, one to each data server.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use lode_core::api_server::messages::ApiInput;
 use lode_core::api_server::messages::versions::VersionInput;
 use lode_core::catalog::Properties;
 use lode_core::erasure::{Code, Layout, Shard, ShardNote};
@@ -11,11 +9,11 @@ use lode_core::id::OperationId;
 use lode_core::transfer::pace::Pace;
 use lode_core::transfer::{BodyFault, TransferFailure};
 
-use super::super::copy::{NewBlob, Sent, failed};
+use super::super::copy::{Sent, failed};
 use super::super::incoming::Incoming;
 use super::super::streams::{End, StreamTerms, Streams};
-use super::super::striping::{CELL, StripeRoom, cells_of_pieces, shards_of};
-use super::{CopiesBody, CopiesWanted, Held, extended};
+use super::super::striping::{CELL, StripeRoom, cells_of_pieces};
+use super::{CopiesBody, CopiesWanted};
 use crate::api::node::Node;
 use crate::api::places::client_of;
 use crate::engine::Engine;
@@ -52,8 +50,7 @@ impl CopiesBody {
             self.room = StripeRoom::reserve(code, exchange.as_deref().map(client_of)).await;
         }
         let Some(room) = &self.room else {
-            tracing::debug!("there is no memory to code a body, so it is stored as copies and converted later");
-            return wanted.all_end(engine, &failed(TransferFailure::GivenUp, true));
+            return wanted.lack_memory(engine);
         };
         let terms = StreamTerms {
             bytes: self.body.declared_bytes().map(|bytes| Layout::new(code, bytes).shard_bytes()),
@@ -82,20 +79,10 @@ impl CopiesBody {
     }
 }
 
-impl Held {
-    pub(super) fn send_shards(&self, engine: &Engine<Node>, code: Code, wanted: CopiesWanted) {
-        let (shards, whole) = (shards_of(code, self.bytes.slice(..)), self.sent);
-        for (upload, server, shard) in wanted.targets {
-            let shard = shard.unwrap_or_else(|| unreachable!("each target of a coded upload gets a shard"));
-            let sent = Sent::of(&shards[shard.index()]);
-            let description = extended(wanted.description.clone(), &noted(&self.properties, shard, sent, whole));
-            let blob = NewBlob::new(wanted.blob.of_shard(shard).name(), description);
-            let (bytes, patience) = (Arc::new(shards[shard.index()].clone()), wanted.terms.held_patience);
-            engine.spawn(move |engine| async move {
-                let outcome = blob.store(&engine.own, &server, Some(&bytes), sent, patience).await;
-                engine.feed(ApiInput::Uploaded { upload, outcome: whole.in_place_of(outcome) });
-            });
-        }
+impl CopiesWanted {
+    pub(super) fn lack_memory(&self, engine: &Engine<Node>) {
+        tracing::debug!("there is no memory to code a body, so it is stored as copies and converted later");
+        self.all_end(engine, &failed(TransferFailure::GivenUp, true));
     }
 }
 
@@ -120,7 +107,7 @@ async fn pass_on(incoming: &mut Incoming<'_>, code: Code, streams: &mut Streams<
 }
 
 /// The properties that follow a body, with the note and the checksum of this shard.
-fn noted(properties: &Properties, shard: Shard, sent: Sent, whole: Sent) -> Properties {
+pub(super) fn noted(properties: &Properties, shard: Shard, sent: Sent, whole: Sent) -> Properties {
     let mut all = properties.clone();
     let added = ShardNote { shard, size_bytes: whole.size_bytes, checksum: whole.checksum }.add_to(&mut all);
     let added = added.and_then(|()| ShardNote::set_own_checksum(&mut all, sent.checksum));

@@ -79,6 +79,9 @@ proptest! {
             let into = &mut piece[..random.usize(1..400_000)];
             // Each call that has to wait is dropped.
             let poured = joining.pour(&mut Sink::Buffer(into), expected.len() as u64).now_or_never();
+            let held: usize = joining.held.iter().map(|held| held.filled_bytes).sum();
+            let restored: usize = joining.restored.iter().map(|(_, cell)| cell.len()).sum();
+            prop_assert!(joining.decoder.is_none() || held + restored <= joining.decoding_bytes());
             match poured {
                 Some(Ok(count)) => prop_assert!(expected.split_off(..count) == Some(&piece[..count])),
                 Some(Err(_)) => blamed = Some(joining.last_read().unwrap()),
