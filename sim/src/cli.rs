@@ -47,8 +47,8 @@ fn start(cli: &Cli, simulator: &Simulator, output: &mut Output<'_>) -> Result<Ex
     let wishes = &cli.wishes;
     match cli.job() {
         Job::List => scenarios::list(simulator, output),
-        Job::AllScenarios => scenarios::run_all(simulator, wishes, output),
-        Job::Scenario(name) => one::run(case::of_scenario(simulator, &name)?, simulator, wishes, output),
+        Job::AllScenarios => scenarios::run_all(simulator, cli.seed, wishes, output),
+        Job::Scenario(name) => one::run(case::of_scenario(simulator, &name, cli.seed)?, simulator, wishes, output),
         Job::Replay(path) => one::run(case::of_file(simulator, &path)?, simulator, wishes, output),
         Job::Seed(seed) => one::run(case::of_seed(simulator, seed)?, simulator, wishes, output),
         Job::Scale(study) => study::scale(study.plot.as_deref(), output),

@@ -66,7 +66,9 @@ pub(super) struct Cli {
     pub(super) runs: Option<u64>,
 
     /// Run the scenario with this name; `all` runs all of them and prints only their results
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["seed", "runs"], help_heading = "What to run")]
+    ///
+    /// With --seed, the story stays the same, but random details such as the delays of messages change.
+    #[arg(long, value_name = "NAME", conflicts_with = "runs", help_heading = "What to run")]
     pub(super) scenario: Option<String>,
 
     /// List the scenarios with their descriptions, and run nothing

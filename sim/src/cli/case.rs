@@ -41,19 +41,23 @@ pub(super) fn drawn(simulator: &Simulator, seed: u64) -> Case {
 }
 
 /// The plan of the scenario of this name.
-pub(super) fn of_scenario(simulator: &Simulator, name: &str) -> Result<Case, Failure> {
-    of(simulator, &scenarios::find(simulator, name)?)
+pub(super) fn of_scenario(simulator: &Simulator, name: &str, seed: Option<u64>) -> Result<Case, Failure> {
+    of(simulator, &scenarios::find(simulator, name)?, seed)
 }
 
-/// The plan of the scenario.
-pub(super) fn of(simulator: &Simulator, scenario: &Scenario) -> Result<Case, Failure> {
-    let case = Case {
+/// The plan of the scenario, with another seed if one is given.
+pub(super) fn of(simulator: &Simulator, scenario: &Scenario, seed: Option<u64>) -> Result<Case, Failure> {
+    let mut case = Case {
         title: format!("scenario {}", scenario.name),
         plan: simulator.demanding((scenario.plan)()),
         command: command("--scenario", scenario.name),
         stem: scenario.name.to_owned(),
         scenario: Some(*scenario),
     };
+    if let Some(seed) = seed {
+        case.plan.seed = seed;
+        case.command = format!("{} --seed {seed}", case.command);
+    }
     checked(simulator, case)
 }
 

@@ -55,10 +55,15 @@ struct Told {
 }
 
 /// Runs them all, one after the other. What is wished is done for the first that fails.
-pub(super) fn run_all(simulator: &Simulator, wishes: &WishArgs, output: &mut Output<'_>) -> Result<Exit, Failure> {
+pub(super) fn run_all(
+    simulator: &Simulator,
+    seed: Option<u64>,
+    wishes: &WishArgs,
+    output: &mut Output<'_>,
+) -> Result<Exit, Failure> {
     let (mut ran, mut failed, mut exit) = (Vec::new(), 0, Exit::Held);
     for scenario in (simulator.scenarios)() {
-        let case = case::of(simulator, &scenario)?;
+        let case = case::of(simulator, &scenario, seed)?;
         let run = pursuit::run_of(simulator, &case);
         if !output.is_json() {
             output.print(&report::verdict(&case, &run))?;

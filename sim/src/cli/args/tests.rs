@@ -31,6 +31,7 @@ fn what_is_typed_is_what_is_run() {
     assert_eq!(job("lode-sim --seed 42"), Job::Seed(42));
     assert_eq!(job("lode-sim --scenario disk-full --html a.html"), Job::Scenario("disk-full".into()));
     assert_eq!(job("lode-sim --scenario all -q"), Job::AllScenarios);
+    assert_eq!(job("lode-sim --scenario all --seed 2"), Job::AllScenarios);
     assert_eq!(job("lode-sim --scenarios --json"), Job::List);
     assert_eq!(job("lode-sim --replay a.json --shrink --save b.json"), Job::Replay("a.json".into()));
     let threads = NonZeroUsize::new(3).unwrap();
@@ -56,7 +57,7 @@ fn mistakes_are_refused() {
         "lode-sim --quiet",
         "lode-sim --seed",
         "lode-sim --seed -1",
-        "lode-sim --seed 1 --scenario a",
+        "lode-sim --runs 5 --scenario a",
         "lode-sim --seed 1 --replay a.json",
         "lode-sim --replay a.json --scenario a",
         "lode-sim --runs 0",
