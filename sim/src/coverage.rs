@@ -316,6 +316,7 @@ points! {
         ShardsRelayTheRest = "relay the rest from shards",
         ShardsReadAsCells = "read from data shards",
         ShardsDecoded = "read by decoding",
+        ShardLags = "slow shard given up",
         ShardsRelayed = "shards relayed",
         ShardsRelayFailedClient = "shards not relayed: client failed",
         ShardsRelayFailedServer = "shards not relayed: server failed",

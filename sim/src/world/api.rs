@@ -354,12 +354,15 @@ impl World<'_> {
                 return self.end_held_back_request(node, request);
             }
             Owner::Fetch { request, fetch } => {
-                if self.task(node, request).is_none() {
-                    self.abandon(exchange);
-                }
-                self.fetch_answered(node, exchange, request, fetch, &answer)
+                ApiInput::Fetched { fetch, outcome: self.fetch_answered(node, exchange, request, &answer) }
             }
-            Owner::FetchShard { request, fetch } => self.shard_answered(node, exchange, request, fetch, &answer),
+            Owner::FetchShard { request, fetch } => {
+                let outcome = self.shard_answered(node, request, fetch, &answer).unwrap_or_else(|useless| {
+                    self.abandon(exchange);
+                    useless
+                });
+                ApiInput::Fetched { fetch, outcome }
+            }
             Owner::Recode(recode, index) => return self.recode_answered(node, recode, index, &answer),
             Owner::Ask(ask) => {
                 self.abandon(exchange);
@@ -378,17 +381,15 @@ impl World<'_> {
         node: Node,
         exchange: ExchangeId,
         request: RequestId,
-        fetch: OperationId,
         answer: &Answer,
-    ) -> ApiInput {
-        let has_body = matches!(answer, Answer::Object { body: Some(_), .. });
-        if self.task(node, request).is_some_and(|task| task.versioned.is_some()) {
-            return self.version_fetched(node, exchange, request, fetch, answer);
+    ) -> FetchOutcome {
+        let outcome = outcomes::fetch_outcome(answer);
+        match self.task(node, request) {
+            Some(task) if task.versioned.is_some() => return self.version_fetched(node, exchange, request, outcome),
+            Some(task) => task.fetched = matches!(answer, Answer::Object { body: Some(_), .. }).then_some(exchange),
+            None => self.abandon(exchange),
         }
-        if let Some(task) = self.task(node, request) {
-            task.fetched = has_body.then_some(exchange);
-        }
-        ApiInput::Fetched { fetch, outcome: outcomes::fetch_outcome(answer) }
+        outcome
     }
 
     /// An exchange with a data server has failed.

@@ -86,7 +86,7 @@ impl World<'_> {
                     );
                 }
             }
-            UpkeepEffect::Recode { recode, blob, size_bytes, checksum, from, to, patience } => {
+            UpkeepEffect::Recode { recode, blob, size_bytes, checksum, from, to, patience, .. } => {
                 self.begin_recode(asker, recode, Order { blob, size_bytes, checksum, from, to, patience });
             }
             UpkeepEffect::Verify { verify, blob, server, patience } => {

@@ -87,8 +87,19 @@ impl World<'_> {
                 let wanted = shards::Wanted { name, note, range: first..first + length_bytes };
                 self.fetch_shard(asker, target, request, fetch, wanted, patience);
             }
-            VersionEffect::RelayShards { relay, request, head, layout, first, length_bytes, fetches, patience } => {
-                let coded = shards::CodedRelay { layout, range: first..first + length_bytes, fetches, patience };
+            VersionEffect::RelayShards {
+                relay,
+                request,
+                head,
+                layout,
+                first,
+                length_bytes,
+                fetches,
+                patience,
+                replaceable,
+            } => {
+                let coded =
+                    shards::CodedRelay { layout, range: first..first + length_bytes, fetches, patience, replaceable };
                 self.relay_shards(asker, request, relay, head, coded);
             }
             VersionEffect::StoreMarker { copies, blob, description, patience } => {

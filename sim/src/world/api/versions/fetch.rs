@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use lode_core::api_server::messages::RelayFailure;
 use lode_core::api_server::messages::versions::{BrokenRelay, VersionHead, VersionInput};
-use lode_core::api_server::messages::{ApiInput, RelayFailure};
 use lode_core::checksum::Checksum;
 use lode_core::id::{OperationId, RequestId};
 use lode_core::range::ByteRange;
@@ -15,7 +15,6 @@ use crate::coverage::Point;
 use crate::history::{NameId, Required};
 use crate::node::Node;
 use crate::world::World;
-use crate::world::api::outcomes;
 use crate::world::exchange::{Answer, AnswerBody, Ask, Exchange, ExchangeId, Owner, Party, VersionedAsk};
 
 /// A part of a blob.
@@ -40,7 +39,7 @@ impl World<'_> {
         let range = ByteRange::between(wanted.first, wanted.last);
         let selection = Selection { conditions, range, head_only: false };
         let what = Some((wanted.name, wanted.first, wanted.last));
-        let versioned = self.task(asker.node, request).and_then(|task| task.versioned.as_mut());
+        let versioned = self.versioned(asker.node, request);
         if versioned.is_some_and(|versioned| std::mem::replace(&mut versioned.wanted, what) != what) {
             self.drop_fetches(asker.node, request);
         }
@@ -49,14 +48,14 @@ impl World<'_> {
         if let Some(open) = self.exchanges.get_mut(exchange.0) {
             open.stall_limit = wanted.patience;
         }
-        if let Some(versioned) = self.task(asker.node, request).and_then(|task| task.versioned.as_mut()) {
+        if let Some(versioned) = self.versioned(asker.node, request) {
             versioned.asked.push(exchange);
         }
     }
 
     /// Abandons all fetches of whole copies for this request that are still open.
     pub(super) fn drop_fetches(&mut self, node: Node, request: RequestId) {
-        let versioned = self.task(node, request).and_then(|task| task.versioned.as_mut());
+        let versioned = self.versioned(node, request);
         let asked = versioned.map(|versioned| std::mem::take(&mut versioned.asked));
         asked.into_iter().flatten().for_each(|exchange| self.abandon(exchange));
     }
@@ -74,15 +73,14 @@ impl World<'_> {
         node: Node,
         exchange: ExchangeId,
         request: RequestId,
-        fetch: OperationId,
-        answer: &Answer,
-    ) -> ApiInput {
-        let versioned = self.task(node, request).and_then(|task| task.versioned.as_mut());
+        outcome: FetchOutcome,
+    ) -> FetchOutcome {
+        let versioned = self.versioned(node, request);
         let wanted = versioned.and_then(|versioned| {
             versioned.asked.retain(|asked| *asked != exchange);
             versioned.wanted.map(|(_, first, last)| (first, last))
         });
-        let outcome = match outcomes::fetch_outcome(answer) {
+        let outcome = match outcome {
             outcome @ FetchOutcome::Part { first, last, .. } if Some((first, last)) == wanted => outcome,
             FetchOutcome::Part { .. } | FetchOutcome::Whole { .. } => {
                 let reason = "it did not send the requested part".to_owned();
@@ -103,7 +101,7 @@ impl World<'_> {
         } else {
             self.abandon(exchange);
         }
-        ApiInput::Fetched { fetch, outcome }
+        outcome
     }
 
     /// Forwards the fetched part to the client, after the head or after the part that the client already has.

@@ -19,9 +19,11 @@ use super::VersionedTask;
 use crate::coverage::Point;
 use crate::history::NameId;
 use crate::node::Node;
+use crate::plan::kind::Kind;
 use crate::world::World;
 use crate::world::api::outcomes;
-use crate::world::exchange::{Answer, AnswerBody, Ask, Exchange, ExchangeId, Fate, Owner, Party};
+use crate::world::exchange::{Answer, AnswerBody, Ask, Exchange, ExchangeId, ExchangeStep, Fate, Owner, Party};
+use crate::world::queue::Event;
 
 /// A part of a shard.
 #[derive(Debug, Clone)]
@@ -48,6 +50,8 @@ pub(super) struct CodedRelay {
     pub(super) range: Range<u64>,
     pub(super) fetches: Vec<OperationId>,
     pub(super) patience: Duration,
+    /// The fetches that the read can do without, and how long each may lag.
+    pub(super) replaceable: Vec<(OperationId, Duration)>,
 }
 
 /// How parts of shards give a range of their blob.
@@ -107,7 +111,7 @@ impl CodedRelay {
 }
 
 impl World<'_> {
-    fn versioned(&mut self, node: Node, request: RequestId) -> Option<&mut VersionedTask> {
+    pub(super) fn versioned(&mut self, node: Node, request: RequestId) -> Option<&mut VersionedTask> {
         self.task(node, request)?.versioned.as_mut()
     }
 
@@ -139,26 +143,25 @@ impl World<'_> {
         }
     }
 
+    /// An error means that nobody will read the body.
     pub(in crate::world::api) fn shard_answered(
         &mut self,
         node: Node,
-        exchange: ExchangeId,
         request: RequestId,
         fetch: OperationId,
         answer: &Answer,
-    ) -> ApiInput {
-        let mut outcome = outcomes::fetch_outcome(answer);
+    ) -> Result<FetchOutcome, FetchOutcome> {
+        let outcome = outcomes::fetch_outcome(answer);
         let name = self.shard_fetch(node, request, fetch).map(|fetch| fetch.wanted.name);
         let note = name.and_then(|name| self.note_of(name));
-        match (self.shard_fetch(node, request, fetch), answer) {
-            (Some(fetch), Answer::Object { body, .. }) if note == Some(fetch.wanted.note) => fetch.body = *body,
-            (Some(_), Answer::Object { .. }) => {
-                outcome = FetchOutcome::Missing;
-                self.abandon(exchange);
-            }
-            _ => self.abandon(exchange),
+        let (Some(fetch), Answer::Object { body, .. }) = (self.shard_fetch(node, request, fetch), answer) else {
+            return Err(outcome);
+        };
+        if note != Some(fetch.wanted.note) {
+            return Err(FetchOutcome::Missing);
         }
-        ApiInput::Fetched { fetch, outcome }
+        fetch.body = *body;
+        Ok(outcome)
     }
 
     /// Abandons all fetches of shards but these.
@@ -219,7 +222,20 @@ impl World<'_> {
             if let Some(open) = self.exchanges.get_mut(fetch.exchange.0) {
                 open.stall_limit = coded.patience;
             }
+            if let Some((_, may_lag)) = coded.replaceable.iter().find(|(replaceable, _)| replaceable == id) {
+                self.give_up_if_slow(&fetch, *may_lag);
+            }
             self.let_body_flow(fetch.exchange);
+        }
+    }
+
+    /// All bodies flow at one pace here, so the shard of a slow disk stands for one that lags.
+    fn give_up_if_slow(&mut self, fetch: &ShardFetch, may_lag: Duration) {
+        let (exchange, range) = (fetch.exchange, &fetch.wanted.range);
+        if self.exchanges.get(exchange.0).is_some_and(|open| self.faults.on(Kind::SlowDisk, open.target)) {
+            self.hit(Point::ShardLags);
+            let at = self.now + may_lag.min(self.body_time(range.end - range.start) / 2);
+            self.queue.push(at, Event::Exchange { exchange, step: ExchangeStep::Breaks(TransferFailure::GivenUp) });
         }
     }
 
