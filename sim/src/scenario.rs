@@ -190,6 +190,8 @@ pub const ALL: &[Scenario] = &[
     erasure::NOT_APART,
     erasure::NOT_COMPLETE,
     erasure::ONE_MACHINE,
+    erasure::MACHINE_AWAY,
+    erasure::DRAIN_WAITS,
     lasting::DISK_HANGS,
     lasting::NO_QUORUM,
     lasting::HALF_OPEN,

@@ -1,6 +1,6 @@
 //! What the copies and shards of a blob survive. The checkers try out all losses, so they share no arithmetic with the servers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lode_core::erasure::Shard;
 
@@ -18,6 +18,15 @@ pub(crate) fn is_readable(files: impl IntoIterator<Item = NameId>) -> bool {
 /// shards of 4+2, and 0 for a blob that cannot be read.
 pub(crate) fn fatal_losses<P: PartialEq + Clone>(files: &[(P, NameId)]) -> usize {
     (0..files.len()).find(|losses| can_be_lost(files, 0, *losses)).unwrap_or(files.len())
+}
+
+/// The [`fatal_losses`] of the strongest single form. The remains of several forms may survive more together, but only by luck.
+pub(crate) fn fatal_to_best_form<P: PartialEq + Clone>(files: &[(P, NameId)]) -> usize {
+    let mut forms = BTreeMap::<_, Vec<_>>::new();
+    for file in files {
+        forms.entry(file.1.shard().map(Shard::code)).or_default().push(file.clone());
+    }
+    forms.values().map(|form| fatal_losses(form)).max().unwrap_or(0)
 }
 
 /// Whether the loss of this many places can make the blob unreadable. The first `spared` files were tried before.

@@ -37,7 +37,9 @@ const LASTING_SEEDS: [u64; 19] = [
 /// - A needed copy was removed because its server expired in the middle of a repair.
 /// - The simulator kept a fetch open that began in the same step as a relay.
 /// - A checker demanded what the remains of two forms had survived together.
-const CODED_SEEDS: [u64; 3] = [9_628, 2_223, 998];
+/// - A removal of the null version raced with the enabling of versioning.
+/// - A read that found no holder left the timer of the audit due.
+const CODED_SEEDS: [u64; 5] = [9_628, 2_223, 998, 8_429, 138];
 
 #[test]
 fn seeds_that_once_failed_hold() {

@@ -13,6 +13,12 @@ fn cluster(datas: u16) -> Story {
     Story::of(2, datas).with_catalog(CatalogSetup::kept_up())
 }
 
+/// Two disks share a machine, and a server that is gone is awaited for a minute.
+fn patient_cluster(datas: u16) -> Story {
+    let upkeep = Some(UpkeepSetup { zones: 1, repair_after_us: 60_000_000, ..UpkeepSetup::usual() });
+    Story::of(2, datas).with_catalog(CatalogSetup { upkeep, ..CatalogSetup::usual() })
+}
+
 fn set(story: Story, at: f64, redundancy: &str) -> Story {
     story.at(at).operation(Api(1), 0, Action::SetRedundancy { of: Scope::Cluster, to: redundancy.parse().ok() })
 }
@@ -171,5 +177,37 @@ pub(super) const ONE_MACHINE: Scenario = Scenario {
         have(run, 59.0, 2, 0)?;
         have(run, 100.0, 0, 3)?;
         Seen::of(run).all_served(7.0, 101.0)
+    },
+};
+
+pub(super) const MACHINE_AWAY: Scenario = Scenario {
+    name: "copies-stay-while-a-machine-restarts",
+    story: "Two copies are to become 2+1 while the third machine, which holds none of them, restarts. Shards on two \
+            machines would not survive the loss of one, so the copies stay until it is back.",
+    plan: || {
+        let (story, machine) = (set(patient_cluster(6), 1.0, "2"), [Data(5), Data(6)]);
+        let story = story.fault_of_each(machine, 0.0, 9.0, |node| FaultKind::StartsLate { node });
+        let story = story.fault_of_each(machine, 15.0, 60.0, |node| FaultKind::Kill { node });
+        read_all(set(with_objects(story), 30.0, "2+1"), 100.0).plan()
+    },
+    expect: ONE_MACHINE.expect,
+};
+
+pub(super) const DRAIN_WAITS: Scenario = Scenario {
+    name: "a-drain-waits-for-the-only-other-server",
+    story: "One of three holders is drained. The fourth server first restarts, and then is full. The cluster is large \
+            enough for three copies, so none is given up until that server has its own.",
+    plan: || {
+        let (story, node) = (with_objects(set(patient_cluster(4), 1.0, "3")), Data(4));
+        let story = story.fault(0.0, 9.0, FaultKind::StartsLate { node });
+        let story = story.fault(15.0, 40.0, FaultKind::Kill { node }).fault(35.0, 60.0, FaultKind::DiskFull { node });
+        read_all(story.at(30.0).drain(Data(1)), 100.0).plan()
+    },
+    expect: |run| {
+        [39.0, 59.0, 100.0].into_iter().try_for_each(|at| have(run, at, 3, 0))?;
+        let content = Seen::of(run).content(7.0)?;
+        let drained = run.history.holdings.iter().find(|held| (held.node, held.content) == (Data(1), content));
+        let until = drained.and_then(|held| held.until);
+        ensure(until > Some(second(60.0)), || format!("the drained server has its copy until {until:?}"))
     },
 };

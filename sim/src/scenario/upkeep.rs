@@ -135,8 +135,11 @@ pub(super) const REPAIRED_BEFORE_GIVEN_UP: Scenario = Scenario {
         let seen = Seen::of(run);
         seen.touched(Point::UpkeepCopied)?;
         seen.touched(Point::CatalogRetired)?;
-        let holders = seen.copies_at(18.0, 28.0)?;
-        ensure(holders == [Data(2), Data(3)], || format!("it was on {holders:?}"))?;
+        // The drain waits until the second server answers again.
+        for (at, expected) in [(28.0, &[Data(1), Data(2), Data(3)][..]), (35.0, &[Data(2), Data(3)])] {
+            let holders = seen.copies_at(18.0, at)?;
+            ensure(holders == expected, || format!("at {at} s it was on {holders:?}"))?;
+        }
         seen.whole(28.0, 18.0)
     },
 };

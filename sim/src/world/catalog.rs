@@ -31,7 +31,7 @@ use lode_core::time::{Instant, WallTime};
 use super::World;
 use super::ending::recovered::Snapshot;
 use super::exchange::Party;
-use super::forms::Place;
+use super::forms::{Place, Retirement};
 use super::window::Window;
 use crate::coverage::Point;
 use crate::history::{NameId, SHARD_SHIFT};
@@ -75,8 +75,8 @@ pub(crate) struct CatalogNode {
     shards: BTreeMap<NameId, BTreeSet<NameId>>,
     /// The settings of redundancy, each with the time from which it held.
     pub(crate) settings: Vec<(Instant, Settings)>,
-    /// For each retired copy or shard, when the repair began that last retired it.
-    pub(crate) retiring_since: BTreeMap<Place, Instant>,
+    /// For each retired copy or shard, the repair that last retired it.
+    pub(crate) retirements: BTreeMap<Place, Retirement>,
     /// The parity shards from which a recoding has got their blob.
     pub(crate) decoded: BTreeSet<Place>,
     committed: BTreeSet<BlobId>,
@@ -186,7 +186,7 @@ impl CatalogNode {
             blob_names: BTreeMap::new(),
             shards: BTreeMap::new(),
             settings: vec![(Instant::START, Settings::default())],
-            retiring_since: BTreeMap::new(),
+            retirements: BTreeMap::new(),
             decoded: BTreeSet::new(),
             committed: BTreeSet::new(),
             descriptions: BTreeMap::new(),

@@ -22,6 +22,14 @@ use crate::trace::MarkKind;
 /// A data server, and the name of a copy or a shard on it.
 pub(crate) type Place = (Node, NameId);
 
+/// A repair that has retired a copy or a shard.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Retirement {
+    pub(crate) began: Instant,
+    /// It knew that at least this many servers stay in the cluster.
+    pub(crate) servers: usize,
+}
+
 /// The length of a shard or a copy of a blob with this length.
 pub(crate) fn stored_bytes(shard: Option<Shard>, size_bytes: u64) -> u64 {
     shard.map_or(size_bytes, |shard| Layout::new(shard.code(), size_bytes).shard_bytes())

@@ -8,7 +8,7 @@
 //! | `answered_in_time` | each request is answered, whatever happens, within the sum of all timeouts |
 //! | `locate_in_time` | a locate ends by its deadline, or in twice the time if direct questions had to wait for a slot |
 //! | `heartbeats` | a connected data server sends a heartbeat at least once per period, and never two at once |
-//! | `bounds` | requests, members and queries stay within their limits |
+//! | `bounds` | requests and members stay within their limits; a request has one query, and a read one more for each shard |
 
 mod conversion;
 mod shards;
@@ -47,6 +47,7 @@ pub(crate) enum Noticed {
     Asked {
         request: RequestId,
         is_locate: bool,
+        may_search: bool,
         declared_bytes: Option<u64>,
     },
     Gone(RequestId),
@@ -79,6 +80,8 @@ pub(crate) struct ApiWatch {
 struct OpenRequest {
     began: Instant,
     is_locate: bool,
+    /// It may ask all servers for the shards of a blob.
+    may_search: bool,
     /// It stores a batch of the change log.
     is_log: bool,
     declared_bytes: Option<u64>,
@@ -95,6 +98,15 @@ impl Noticed {
             ApiInput::Request { request, operation } => Self::Asked {
                 request: *request,
                 is_locate: matches!(**operation, ApiOperation::Locate { .. }),
+                may_search: matches!(
+                    **operation,
+                    ApiOperation::Version(
+                        VersionOperation::Get { .. }
+                            | VersionOperation::GetManifest { .. }
+                            | VersionOperation::GetFound { .. }
+                            | VersionOperation::Locate { .. }
+                    )
+                ),
                 declared_bytes: match &**operation {
                     ApiOperation::Put { declared_bytes, .. } => *declared_bytes,
                     ApiOperation::Get { .. } | ApiOperation::Delete { .. } | ApiOperation::Locate { .. } => None,
@@ -137,11 +149,12 @@ impl World<'_> {
         let Some(mut watch) = self.apis.get_mut(slot).map(|api| api.watch.take().unwrap_or_default()) else { return };
         self.watch_members(node, local, &mut watch, &noticed);
         match noticed {
-            Noticed::Asked { request, is_locate, declared_bytes } => {
+            Noticed::Asked { request, is_locate, may_search, declared_bytes } => {
                 let (uploaded_to, copies, sending) = (BTreeSet::new(), None, Sending::NotBegun);
                 let open = OpenRequest {
                     began: local,
                     is_locate,
+                    may_search,
                     is_log: false,
                     declared_bytes,
                     uploaded_to,
@@ -165,7 +178,7 @@ impl World<'_> {
         if let Noticed::Gone(request) = noticed {
             watch.open.remove(&request);
         }
-        self.watch_bounds(node);
+        self.watch_bounds(node, &watch);
         if let Some(api) = self.apis.get_mut(slot) {
             api.watch = Some(watch);
         }
@@ -341,7 +354,7 @@ impl World<'_> {
         }
     }
 
-    fn watch_bounds(&mut self, node: Node) {
+    fn watch_bounds(&mut self, node: Node, watch: &ApiWatch) {
         let Some(machine) = self.api(node).and_then(|api| api.machine.as_ref()) else { return };
         let (requests, members) = (machine.requests_under_way(), machine.membership().len());
         let queries = machine.queries_under_way();
@@ -350,8 +363,8 @@ impl World<'_> {
         let most_late = config.max_requests * lode_core::copies::MAX_COPIES;
         let too_many = requests > config.max_requests || late > most_late;
         // A read that searches for its blob asks for a copy, and for each shard.
-        let too_many_queries =
-            queries > config.max_requests && queries > config.max_requests * (1 + self.plan.shards());
+        let reads = || watch.open.values().filter(|open| open.may_search).count();
+        let too_many_queries = queries > requests && queries > requests + reads() * self.plan.shards();
         if too_many || members > config.max_members || too_many_queries {
             let text = format!("{requests} requests, {late} late copies, {members} members, {queries} queries");
             self.violated("bounds", node, text);

@@ -203,6 +203,8 @@ impl World<'_> {
         let what = format!("version {} of {} ({})", held.record.version, held.path.key, held.record.blob);
         let has_failed = |node: &Node| servers.iter().any(|server| server.node == *node && server.disk_has_failed);
         let usable = servers.iter().filter(|server| !server.draining && !server.disk_has_failed);
+        // A drain also waits for servers that are full.
+        let after_drain = self.copies_by(self.wanted_form(held)).among(usable.clone().count());
         let usable = usable.filter(|server| server.takes_objects || sound.contains(&server.node));
         let usable: BTreeSet<Node> = usable.map(|server| server.node).collect();
         let counting: BTreeSet<Node> = sound.intersection(&usable).copied().collect();
@@ -218,7 +220,7 @@ impl World<'_> {
         if counting.len() > most {
             complain("no_surplus", Node::Catalog, format!("has copies on {counting:?}, but should have {most}"));
         }
-        for node in sound.difference(&usable).filter(|node| counting.len() >= most && !has_failed(node)) {
+        for node in sound.difference(&usable).filter(|node| counting.len() >= after_drain && !has_failed(node)) {
             complain("drained_is_empty", *node, "is still there".to_owned());
         }
         let noted: BTreeSet<Node> = held.holders.iter().map(|holder: &ServerAddress| self.owner_of(holder)).collect();

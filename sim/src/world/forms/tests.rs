@@ -29,6 +29,12 @@ fn remove(world: &mut World<'_>, (node, name): Place) {
     world.watch_removal(node, &removed);
 }
 
+fn put_on_the_free_server(world: &mut World<'_>, places: &[Place], name: NameId) {
+    let free = (1..=4).map(Data).find(|free| places.iter().all(|(node, _)| node != free)).unwrap();
+    let file = world.data(places[0].0).unwrap().disk.blobs[&places[0].1];
+    world.data_mut(free).unwrap().disk.blobs.insert(name, file);
+}
+
 #[test]
 fn shards_that_are_removed_are_missed() {
     assert_eq!(found(|world, places| remove(world, places[0])), ["never_weaker", "form_is_wanted", "copies_are_noted"]);
@@ -37,13 +43,17 @@ fn shards_that_are_removed_are_missed() {
 }
 
 #[test]
-fn a_shard_that_exists_twice_is_caught() {
-    let doubled = found(|world, places| {
-        let (node, name) = places[0];
-        let free = (1..=4).map(Data).find(|free| places.iter().all(|(node, _)| node != free)).unwrap();
-        let file = world.data(node).unwrap().disk.blobs[&name];
-        world.data_mut(free).unwrap().disk.blobs.insert(name, file);
+fn the_beginning_of_another_form_is_no_excuse_for_a_removal() {
+    let weaker = found(|world, places| {
+        put_on_the_free_server(world, places, places[0].1.whole());
+        remove(world, places[0]);
     });
+    assert!(weaker.contains(&"never_weaker"), "{weaker:?}");
+}
+
+#[test]
+fn a_shard_that_exists_twice_is_caught() {
+    let doubled = found(|world, places| put_on_the_free_server(world, places, places[0].1));
     assert_eq!(doubled, ["no_stray_shard", "copies_are_noted", "labels_are_told"]);
 }
 

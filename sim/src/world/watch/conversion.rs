@@ -1,10 +1,10 @@
-//! The rules for the moment at which the catalog retires a copy or a shard for shards of another form.
+//! The rules for the moment at which the catalog retires a copy or a shard for another form.
 //!
 //! | checker | the rule |
 //! |---|---|
-//! | `new_form_is_complete` | these are all shards of their code, and some of their parity was decoded |
-//! | `new_form_is_apart` | each is on a server of its own |
-//! | `new_form_is_spread` | they survive as many lost machines as the old form, unless no other server would help |
+//! | `new_form_is_complete` | a new code has all its shards, and some of its parity was decoded |
+//! | `new_form_is_apart` | each piece is on a server of its own |
+//! | `new_form_is_spread` | the pieces survive as many lost machines as the old form, unless no other server would help |
 
 use std::collections::BTreeSet;
 
@@ -18,14 +18,14 @@ use crate::node::Node;
 use crate::plan::Fault;
 use crate::plan::kind::Kind;
 use crate::survival::{fatal_losses, is_readable};
-use crate::world::World;
 use crate::world::forms::{Place, listed};
+use crate::world::{World, at};
 
 impl World<'_> {
     /// `began` is the beginning of the repair, and `by` its server.
     pub(super) fn watch_conversion(&mut self, retired: Place, keep: &[Place], by: Incarnation, began: Instant) {
         let code_of = |(_, name): &Place| name.shard().map(Shard::code);
-        let Some(code) = keep.iter().find_map(code_of).filter(|code| Some(*code) != code_of(&retired)) else { return };
+        let Some(code) = keep.first().map(code_of).filter(|code| *code != code_of(&retired)) else { return };
         let mut old = self.places_that(retired.1.whole(), |file| {
             let durable = self.history.holdings.get(file.holding).and_then(|held| held.durable);
             !file.rotten && !file.is_doubtful && durable.is_some_and(|since| since < began)
@@ -41,11 +41,11 @@ impl World<'_> {
         self.hit(Point::CheckedConversion);
         let (servers, shards): (BTreeSet<Node>, BTreeSet<NameId>) = keep.iter().copied().unzip();
         let is_decoded = |place: &Place| self.catalog.as_ref().is_some_and(|catalog| catalog.decoded.contains(place));
-        let (checker, flaw) = if shards.len() < code.total() {
+        let (checker, flaw) = if code.is_some_and(|code| shards.len() < code.total()) {
             ("new_form_is_complete", "shards are missing".to_owned())
-        } else if !keep.iter().any(is_decoded) {
+        } else if code.is_some() && !keep.iter().any(is_decoded) {
             ("new_form_is_complete", "no parity was decoded".to_owned())
-        } else if servers.len() < code.total() {
+        } else if servers.len() < keep.len() {
             ("new_form_is_apart", "a server has several".to_owned())
         } else if let Some(better) = self.better_server(&old, keep, by, began) {
             ("new_form_is_spread", format!("fewer machines may fail now, although {better} could have one"))
@@ -67,7 +67,11 @@ impl World<'_> {
             on_machines.collect::<Option<Vec<_>>>().map(|files| fatal_losses(&files))
         };
         let known: Vec<Node> = self.surely_known(by, began).collect();
-        let old: Vec<Place> = old.iter().copied().filter(|(node, _)| known.contains(node)).collect();
+        let old: Vec<Place> = old
+            .iter()
+            .copied()
+            .filter(|(node, _)| known.contains(node) || new.iter().any(|(other, _)| other == node))
+            .collect();
         let now = fatal_machines(new);
         let helps = |to: Node, from: &Place| {
             let moved: Vec<_> = new.iter().map(|place| if place == from { (to, from.1) } else { *place }).collect();
@@ -79,18 +83,18 @@ impl World<'_> {
     }
 
     /// The data servers that this API server has known since that time, and has no reason to give up. They may be full.
-    fn surely_known(&self, by: Incarnation, since: Instant) -> impl Iterator<Item = Node> {
+    pub(super) fn surely_known(&self, by: Incarnation, since: Instant) -> impl Iterator<Item = Node> {
         let is_it =
             move |api| self.api(api).and_then(|api| api.machine.as_ref()).is_some_and(|api| api.incarnation() == by);
-        let beliefs = self
-            .history
-            .beliefs
-            .iter()
-            .filter(move |belief| belief.from < since && belief.until.is_none() && is_it(belief.api));
+        let beliefs = self.history.beliefs.iter().filter(move |belief| {
+            belief.from < since && !belief.of_the_seed && belief.until.is_none() && is_it(belief.api)
+        });
         beliefs.map(|belief| belief.member).filter(|node| {
             let harms = |fault: &Fault| {
                 let (one, other) = fault.kind.subject().ends();
-                [one, other].contains(node) && !matches!(fault.kind.kind(), Kind::DiskFull | Kind::ShortWrite)
+                at(fault.from_us) <= self.now
+                    && [one, other].contains(node)
+                    && !matches!(fault.kind.kind(), Kind::DiskFull | Kind::ShortWrite)
             };
             !self.plan.faults.iter().any(harms) && !self.was_drained(*node)
         })

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `commit_is_durable` | a coded version is committed with durable shards that survive the loss of one more disk |
 //! | `stays_decodable` | no removal makes a version unreadable |
-//! | `never_weaker` | no removal leaves a version surviving fewer lost disks than the weaker of its old and its wanted form |
+//! | `never_weaker` | no removal leaves the best form of a version surviving fewer lost disks than the weaker of its old and its wanted form |
 //! | `recodes_fit` | the sources are one copy or `k` different shards; the targets are of one form, and on different servers |
 //! | `whole_ids` | the catalog never sees the id of a shard |
 //!
@@ -21,7 +21,7 @@ use crate::coverage::Point;
 use crate::history::{Holding, HoldingEnd, NameId};
 use crate::node::Node;
 use crate::plan::Action;
-use crate::survival::fatal_losses;
+use crate::survival::{fatal_losses, fatal_to_best_form};
 use crate::world::disk::Blob;
 use crate::world::forms::{Place, listed};
 use crate::world::{World, at};
@@ -70,8 +70,8 @@ impl World<'_> {
             return;
         }
         let place = (self.twins.get(&node).copied().unwrap_or(node), name);
-        let retiring = self.catalog.as_ref().and_then(|catalog| catalog.retiring_since.get(&place)).copied();
-        let began = retiring.or_else(|| self.last_claimed(blob)).unwrap_or(self.now);
+        let retiring = self.catalog.as_ref().and_then(|catalog| catalog.retirements.get(&place)).copied();
+        let began = retiring.map(|repair| repair.began).or_else(|| self.last_claimed(blob)).unwrap_or(self.now);
         let left = self.places_known_at(name.whole(), began);
         let before = [left.as_slice(), &[(node, name)]].concat();
         // What an upload has left behind without a confirmation has never counted.
@@ -79,12 +79,13 @@ impl World<'_> {
         // Unless the number of copies is exact, a drain lowers it in a cluster that has no other server for them.
         let shrinks =
             name.shard().is_none() && matches!(self.api_config.copies, Copies::UpTo(_)) && self.was_drained(place.0);
-        let promised = if has_counted && !shrinks { self.weaker_form(held, &before, name, began) } else { 1 };
-        let fatal = fatal_losses(&left);
-        if fatal < promised && fatal < fatal_losses(&before) {
+        let room = retiring.filter(|_| shrinks).map_or(usize::MAX, |repair| repair.servers);
+        let promised = if has_counted { self.weaker_form(held, &before, name, began).min(room) } else { 1 };
+        let (fatal, promised) = (fatal_to_best_form(&left), promised.min(fatal_to_best_form(&before)));
+        if fatal < promised {
             let (key, version, before) = (&held.path.key, held.record.version, listed(&before));
             let text = format!(
-                "version {version} of {key} was on {before}; without the last, {fatal} lost disks destroy it, and not {promised}"
+                "version {version} of {key} was on {before}; without the last, {fatal} lost disks destroy its best form, and not {promised}"
             );
             self.violated(if fatal == 0 { "stays_decodable" } else { "never_weaker" }, node, text);
         }
@@ -110,12 +111,7 @@ impl World<'_> {
         let wanted = self
             .settings_since(began)
             .filter_map(|settings| self.form_by(settings, held).map(Redundancy::copies).or(unset));
-        // Pieces of several forms may survive more together than any form does. That was never promised.
-        let code = |place: &Place| place.1.shard().map(Shard::code);
-        let alone =
-            |form| fatal_losses(&places.iter().copied().filter(|place| code(place) == form).collect::<Vec<_>>());
-        let best = places.iter().map(code).collect::<BTreeSet<_>>().into_iter().map(alone).max();
-        wanted.chain(of_code(removed)).chain(best).min().unwrap_or(1)
+        wanted.chain(of_code(removed)).min().unwrap_or(1)
     }
 
     pub(super) fn was_drained(&self, node: Node) -> bool {

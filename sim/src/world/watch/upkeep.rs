@@ -21,6 +21,7 @@ use crate::history::{HoldingEnd, NameId};
 use crate::node::Node;
 use crate::world::World;
 use crate::world::disk::Blob;
+use crate::world::forms::Retirement;
 
 impl World<'_> {
     pub(super) fn watch_upkeep_effect(&mut self, node: Node, effect: &UpkeepEffect) {
@@ -134,8 +135,9 @@ impl World<'_> {
         by: Incarnation,
     ) {
         let (retired, began) = (self.place_of(blob, server), self.last_claimed(blob).unwrap_or(self.now));
+        let servers = self.surely_known(by, began).count().max(keep.len());
         if let Some(catalog) = &mut self.catalog {
-            catalog.retiring_since.insert(retired, began);
+            catalog.retirements.insert(retired, Retirement { began, servers });
         }
         let keep = self.places_of(blob, keep);
         self.watch_conversion(retired, &keep, by, began);
