@@ -8,7 +8,7 @@ mod buffer;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-pub(crate) use self::buffer::{Buffer, PAGE_BYTES, Recycled};
+pub(crate) use self::buffer::{Buffer, PAGE_BYTES};
 
 /// Piece size for a body that is being stored, in bytes. For measurements see MEASURED.md, "Speed".
 pub(crate) const PIECE_BYTES: usize = 256 * 1024;
@@ -74,9 +74,9 @@ impl PieceRoom {
         LEAD_PIECES * self.step_bytes
     }
 
-    /// Allocates a buffer for one piece, no longer than the body.
-    pub(crate) fn buffer(&self) -> Vec<u8> {
-        vec![0; self.most_bytes()]
+    /// A buffer for one piece, no longer than the body. It may hold bytes of another body.
+    pub(crate) fn buffer(&self) -> Buffer {
+        Buffer::new(self.most_bytes())
     }
 
     /// Allocates the first buffer for a body that a client sends. The client may be slow, so the buffer starts small;

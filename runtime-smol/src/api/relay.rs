@@ -6,7 +6,7 @@ use lode_core::transfer::TransferFailure;
 use super::failure::transfer_failure;
 use crate::http::client::{ClientError, Response};
 use crate::http::server::BodyWriter;
-use crate::pieces::PieceRoom;
+use crate::pieces::{Buffer, PieceRoom};
 
 /// The buffer for one body.
 ///
@@ -14,14 +14,14 @@ use crate::pieces::PieceRoom;
 /// eighth and made the transfer 4 % faster. Most of the work is in the sockets.
 pub(super) struct Relay {
     /// Allocated when data must first be read into it.
-    piece: Vec<u8>,
+    piece: Buffer,
     room: PieceRoom,
 }
 
 impl Relay {
     /// Creates the buffer for the body of this response, including any part to be skipped.
     pub(super) fn of(response: &Response) -> Self {
-        Self { piece: Vec::new(), room: PieceRoom::of_answer(response.body_bytes()) }
+        Self { piece: Buffer::default(), room: PieceRoom::of_answer(response.body_bytes()) }
     }
 
     /// Passes on the next piece, up to `most_bytes`, and returns its length. Returns 0 at the end of the body.

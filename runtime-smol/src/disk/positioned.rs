@@ -2,48 +2,45 @@
 //! needed.
 
 use std::io::IoSliceMut;
+use std::ops::DerefMut;
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 
 use rustix::io::{Errno, ReadWriteFlags};
 
-/// Reads `length` bytes at `offset` into `buffer`, and replaces what was there. Returns fewer bytes only at the end of
-/// the file.
+/// Fills `buffer` with the bytes at `offset`. Also returns their number, which is lower only at the end of the file.
 ///
 /// Data in the page cache is read on this thread, because that costs less than handing it to another one. As soon as
 /// the disk is needed, the rest is read on the blocking pool. Otherwise, a thread that waits for the disk would hold up
 /// all its connections. `on_miss` is called before.
-pub(super) async fn read_at(
+pub(super) async fn read_at<B: DerefMut<Target = [u8]> + Send + 'static>(
     file: &Arc<OwnedFd>,
-    buffer: Vec<u8>,
-    length: usize,
+    buffer: B,
     offset: u64,
     on_miss: impl FnOnce(),
-) -> Result<Vec<u8>, Errno> {
-    read_at_with(read_now, file, buffer, length, offset, on_miss).await
+) -> Result<(B, usize), Errno> {
+    read_at_with(read_now, file, buffer, offset, on_miss).await
 }
 
 /// Reads a part of a file without waiting, starting at this offset. Returns how many bytes it has read.
 type ReadNow = fn(&OwnedFd, &mut [u8], u64) -> Result<usize, Errno>;
 
-async fn read_at_with(
+async fn read_at_with<B: DerefMut<Target = [u8]> + Send + 'static>(
     read_now: ReadNow,
     file: &Arc<OwnedFd>,
-    mut buffer: Vec<u8>,
-    length: usize,
+    mut buffer: B,
     offset: u64,
     on_miss: impl FnOnce(),
-) -> Result<Vec<u8>, Errno> {
-    buffer.resize(length, 0);
+) -> Result<(B, usize), Errno> {
+    let length = buffer.len();
     match read_cached(read_now, file, &mut buffer, offset)? {
-        Cached::All => Ok(buffer),
+        Cached::All => Ok((buffer, length)),
         Cached::Cold(filled) => {
             on_miss();
             let file = Arc::clone(file);
             smol::unblock(move || {
                 let filled = read_blocking(&file, &mut buffer, filled, offset)?;
-                buffer.truncate(filled);
-                Ok(buffer)
+                Ok((buffer, filled))
             })
             .await
         }
@@ -179,6 +176,10 @@ pub(crate) mod bad_sectors {
 mod tests {
     use super::*;
 
+    fn filled((buffer, count): (Vec<u8>, usize)) -> Vec<u8> {
+        buffer[..count].to_vec()
+    }
+
     fn file_with(bytes: &[u8]) -> Arc<OwnedFd> {
         let file: OwnedFd = tempfile::tempfile().unwrap().into();
         write_at(&file, bytes, 0).unwrap();
@@ -188,7 +189,7 @@ mod tests {
     #[test]
     fn all_is_read_up_to_the_end_of_the_file() {
         let file = file_with(b"0123456789");
-        let read = |length, offset| smol::block_on(read_at(&file, vec![9; 3], length, offset, || ())).unwrap();
+        let read = |length, offset| smol::block_on(read_at(&file, vec![9; length], offset, || ())).map(filled).unwrap();
         assert_eq!(read(4, 2), b"2345");
         assert_eq!(read(100, 7), b"789");
         assert_eq!(read(5, 10), b"");
@@ -201,7 +202,7 @@ mod tests {
         let file = file_with(&bytes);
         rustix::fs::fsync(&file).unwrap();
         rustix::fs::fadvise(&file, 4096, None, rustix::fs::Advice::DontNeed).unwrap();
-        let read = smol::block_on(read_at(&file, Vec::new(), bytes.len(), 0, || ())).unwrap();
+        let read = smol::block_on(read_at(&file, vec![9; bytes.len()], 0, || ())).map(filled).unwrap();
         assert!(read == bytes);
         let mut half = bytes.clone();
         half[1000..].fill(0);
@@ -223,7 +224,7 @@ mod tests {
             (half, 100, 2, b"23456789"),
             (half, 5, 10, b""),
         ] {
-            let read = smol::block_on(read_at_with(read_now, &file, vec![9; 3], length, offset, || ()));
+            let read = smol::block_on(read_at_with(read_now, &file, vec![9; length], offset, || ())).map(filled);
             assert_eq!(read.as_deref(), Ok(expected));
         }
     }
@@ -233,6 +234,6 @@ mod tests {
         let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
         assert_eq!(write_at(&full, b"x", 0), Err(Errno::NOSPC));
         let folder = std::fs::File::open("/").unwrap();
-        assert!(smol::block_on(read_at(&Arc::new(folder.into()), Vec::new(), 1, 0, || ())).is_err());
+        assert!(smol::block_on(read_at(&Arc::new(folder.into()), vec![9], 0, || ())).is_err());
     }
 }

@@ -1,9 +1,10 @@
 //! Reading a blob. No byte of the body is handed out before its block has been checked against its checksum.
 
-use std::ops::Range;
+use std::ops::{DerefMut, Range};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use lode_core::catalog::BlobId;
 use lode_core::inventory::{CommittedBlob, FullEntry, Notes};
 use lode_core::name::ObjectName;
@@ -23,7 +24,7 @@ use super::positioned::{read_at, write_at};
 use super::verified::{FileState, Run, SENT_BYTES_MIN, VerifiedParts};
 use super::{BlobInfo, Shared};
 use crate::http::server::ResponseHead;
-use crate::pieces::{PieceRoom, Recycled};
+use crate::pieces::{Buffer, PieceRoom};
 
 /// How much of the end of a file we read first. This is enough for the description, and for the block table of bodies
 /// up to 60 MB.
@@ -87,7 +88,7 @@ struct FileStream {
     /// The part of the block table that was needed last, unless that was the first part.
     later_table: Option<TablePart>,
     room: PieceRoom,
-    held: Recycled,
+    held: Bytes,
     /// Where `held` starts in the body. This is always the start of a block.
     held_from: u64,
     position: u64,
@@ -252,7 +253,7 @@ impl FileReader {
             blob,
             later_table: None,
             room,
-            held: Recycled(body),
+            held: body.into(),
             held_from: 0,
             position: range.start,
             end,
@@ -369,21 +370,19 @@ impl BlobStream {
     }
 
     /// Like [`next`](Self::next), but gives the piece away.
-    pub(crate) async fn next_owned(&mut self) -> Result<Option<Recycled>, StoreError> {
+    pub(crate) async fn next_owned(&mut self) -> Result<Option<Bytes>, StoreError> {
         match &mut self.0 {
             Form::Small(small) if small.left == (0..small.body.len() as u64) && !small.left.is_empty() => {
                 small.left = 0..0;
-                Ok(Some(Recycled(std::mem::take(&mut small.body))))
+                Ok(Some(std::mem::take(&mut small.body).into()))
             }
             Form::File(stream) if stream.blob.held_body.get().is_none() => {
                 let from = stream.position;
                 let Some(length) = stream.next().await?.map(<[u8]>::len) else { return Ok(None) };
-                let mut piece = std::mem::take(&mut stream.held);
-                piece.0.drain(..usize::try_from(from - stream.held_from).unwrap_or(usize::MAX));
-                piece.0.truncate(length);
-                Ok(Some(piece))
+                let first = usize::try_from(from - stream.held_from).unwrap_or(usize::MAX);
+                Ok(Some(std::mem::take(&mut stream.held).slice(first..first + length)))
             }
-            Form::Small(_) | Form::File(_) => Ok(self.next().await?.map(|piece| Recycled(piece.to_vec()))),
+            Form::Small(_) | Form::File(_) => Ok(self.next().await?.map(Bytes::copy_from_slice)),
         }
     }
 
@@ -473,13 +472,10 @@ impl FileStream {
             Run::go_on(&mut self.run, &self.blob.source.file, start);
         }
         if !self.holds(start, stop) {
-            // Give up the buffer before we wait. So nothing is wrong if the future of `next` is dropped halfway.
+            // The buffer goes back first, so that it can be used again at once.
+            self.held = Bytes::new();
             let length = usize::try_from(stop - start).unwrap_or(usize::MAX);
-            if self.held.0.capacity() < length {
-                self.held = Recycled::new(length);
-            }
-            let buffer = std::mem::take(&mut self.held.0);
-            self.held.0 = self.blob.source.read(buffer, start..stop).await?;
+            self.held = self.blob.source.fill(Buffer::new(length), start).await?.freeze(length);
             self.held_from = start;
         }
         if let Some(block) = self.table().first_bad(blocks.start, self.between(start, stop)) {
@@ -498,12 +494,12 @@ impl FileStream {
     }
 
     fn holds(&self, start: u64, stop: u64) -> bool {
-        self.held_from <= start && stop <= self.held_from + self.held.0.len() as u64
+        self.held_from <= start && stop <= self.held_from + self.held.len() as u64
     }
 
     fn between(&self, from: u64, to: u64) -> &[u8] {
         let index = |position: u64| usize::try_from(position - self.held_from).unwrap_or(usize::MAX);
-        self.held.0.get(index(from)..index(to)).unwrap_or_default()
+        self.held.get(index(from)..index(to)).unwrap_or_default()
     }
 }
 
@@ -542,18 +538,17 @@ impl Source {
         Ok(None)
     }
 
-    async fn read(&self, buffer: Vec<u8>, range: Range<u64>) -> Result<Vec<u8>, StoreError> {
-        // No caller asks for a range longer than one piece or the longest possible metadata.
-        let length = usize::try_from(range.end - range.start).unwrap_or(usize::MAX);
-        let forget = || self.verified.forget_from(&self.file, range.start);
-        let bytes = match read_at(&self.file, buffer, length, range.start, forget).await {
-            Ok(bytes) => bytes,
-            Err(error) => return Err(self.explain(range.start, error).await),
-        };
-        if bytes.len() < length {
-            return Err(self.corrupt(range.start + bytes.len() as u64, Damage::Length));
+    async fn read(&self, range: Range<u64>) -> Result<Vec<u8>, StoreError> {
+        // No caller asks for more than a small file or the longest possible metadata.
+        self.fill(vec![0; usize::try_from(range.end - range.start).unwrap_or(usize::MAX)], range.start).await
+    }
+
+    async fn fill<B: DerefMut<Target = [u8]> + Send + 'static>(&self, buffer: B, first: u64) -> Result<B, StoreError> {
+        match read_at(&self.file, buffer, first, || self.verified.forget_from(&self.file, first)).await {
+            Ok((buffer, filled)) if filled == buffer.len() => Ok(buffer),
+            Ok((_, filled)) => Err(self.corrupt(first + filled as u64, Damage::Length)),
+            Err(error) => Err(self.explain(first, error).await),
         }
-        Ok(bytes)
     }
 
     /// Reads a part of the block table. It has no checksum of its own. That is safe: a damaged entry does not match its
@@ -561,7 +556,7 @@ impl Source {
     async fn read_table(&self, size_bytes: u64, first_block: u64) -> Result<TablePart, StoreError> {
         let start = size_bytes + first_block * ENTRY_BYTES;
         let stop = (size_bytes + table_bytes(size_bytes)).min(start + TABLE_PART_BLOCKS * ENTRY_BYTES);
-        Ok(TablePart::new(first_block, self.read(Vec::new(), start..stop).await?))
+        Ok(TablePart::new(first_block, self.read(start..stop).await?))
     }
 
     fn corrupt(&self, at: u64, damage: Damage) -> StoreError {
@@ -618,11 +613,11 @@ impl Opened {
         };
         let file_bytes = u64::try_from(stat.st_size).unwrap_or(0);
         let mut held_from = if file_bytes <= whole_bytes { 0 } else { file_bytes.saturating_sub(TAIL_BYTES) };
-        let mut held = source.read(Vec::new(), held_from..file_bytes).await?;
+        let mut held = source.read(held_from..file_bytes).await?;
         let mut decoded = decode_tail(&held, file_bytes);
         if let Err(TailError::MoreNeeded(bytes)) = decoded {
             held_from = file_bytes.saturating_sub(bytes as u64);
-            held = source.read(held, held_from..file_bytes).await?;
+            held = source.read(held_from..file_bytes).await?;
             decoded = decode_tail(&held, file_bytes);
         }
         let (tail, table) = decoded.map_err(|error| source.tail_error(error, file_bytes))?;

@@ -26,9 +26,13 @@ struct Spare {
 
 /// A vector whose memory is used again after it is dropped.
 #[derive(Default)]
-pub(crate) struct Recycled(pub(crate) Vec<u8>);
+struct Recycled(Vec<u8>);
 
-/// A recycled buffer that begins at a page.
+/// A recycled buffer. If it is longer than a page, it begins at one.
+///
+/// Reads need that, too. A large vector begins 16 bytes into a page, and on AMD's Zen 3 the kernel takes seven times as long to
+/// copy cached pages to there.
+#[derive(Default)]
 pub(crate) struct Buffer {
     memory: Recycled,
     start: usize,
@@ -64,19 +68,12 @@ impl Spare {
 }
 
 impl Recycled {
-    /// It may hold bytes of another body.
-    pub(crate) fn new(length: usize) -> Self {
+    fn new(length: usize) -> Self {
         let Some(capacity) = capacity_for(length) else { return Self(vec![0; length]) };
         let spare = Spare::shared().take(capacity);
         let mut memory = spare.unwrap_or_else(|| vec![0; capacity]);
         memory.resize(length, 0);
         Self(memory)
-    }
-}
-
-impl AsRef<[u8]> for Recycled {
-    fn as_ref(&self) -> &[u8] {
-        &self.0
     }
 }
 
@@ -91,6 +88,9 @@ impl Drop for Recycled {
 impl Buffer {
     /// It may hold bytes of another body, so pass on only what you have filled.
     pub(crate) fn new(length: usize) -> Self {
+        if length <= PAGE_BYTES {
+            return Self { memory: Recycled::new(length), start: 0, length };
+        }
         let memory = Recycled::new(length + PAGE_BYTES);
         Self { start: memory.0.as_ptr().addr().wrapping_neg() % PAGE_BYTES, memory, length }
     }
@@ -144,7 +144,8 @@ mod tests {
             prop_assert_eq!(buffer.len(), filled + rest);
             buffer[..filled].fill(7);
             let bytes = buffer.freeze(filled);
-            prop_assert!(bytes == vec![7; filled] && bytes.as_ptr().addr().is_multiple_of(PAGE_BYTES));
+            prop_assert!(bytes == vec![7; filled]);
+            prop_assert!(filled + rest <= PAGE_BYTES || bytes.as_ptr().addr().is_multiple_of(PAGE_BYTES));
         }
     }
 }

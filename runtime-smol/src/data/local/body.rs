@@ -211,7 +211,7 @@ impl Piece {
             return Ok(Self { range, content: Content::InMemory { file, until: Instant::now() + IN_MEMORY_FOR } });
         }
         let bytes = stream.next_owned().await.map_err(|error| disk_failure(&error))?.unwrap_or_default();
-        Ok(Self { range: first..first + bytes.0.len() as u64, content: Content::Read(Bytes::from_owner(bytes)) })
+        Ok(Self { range: first..first + bytes.len() as u64, content: Content::Read(bytes) })
     }
 
     fn has(&self, position: u64, takes_file: bool) -> bool {

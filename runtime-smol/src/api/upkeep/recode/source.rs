@@ -57,27 +57,30 @@ impl<'a> Source<'a> {
 
     /// Reads exactly this many bytes.
     pub(super) async fn read(&mut self, bytes: usize) -> Result<Bytes, RecodeOutcome> {
-        let (mut cell, mut filled) = (Buffer::new(bytes), 0);
-        while filled < bytes {
-            filled += self.read_some(&mut cell[filled..]).await.map_err(|fault| blame(self.holder, fault))?;
-        }
-        Ok(cell.freeze(bytes))
+        self.read_cell(bytes).await.map_err(|fault| blame(self.holder, fault))
     }
 
-    async fn read_some(&mut self, into: &mut [u8]) -> Result<usize, SourceFault> {
+    async fn read_cell(&mut self, bytes: usize) -> Result<Bytes, SourceFault> {
         let cut_short = || SourceFault::Failed(broken_off(&"its body is shorter than announced"));
-        match &mut self.body {
-            Body::Remote(body) => body.next(into).await?.ok_or_else(cut_short),
-            Body::Local(body) => {
-                let piece = body.next(into.len(), self.recode.patience).await.map_err(SourceFault::Failed)?;
-                into[..piece.len()].copy_from_slice(piece);
-                match piece.len() {
-                    0 if body.is_damaged() => Err(SourceFault::NoSoundOne),
-                    0 => Err(cut_short()),
-                    count => Ok(count),
+        let (mut cell, mut filled) = (Buffer::new(bytes), 0);
+        while filled < bytes {
+            let into = &mut cell[filled..];
+            filled += match &mut self.body {
+                Body::Remote(body) => body.next(into).await?.ok_or_else(cut_short)?,
+                Body::Local(body) => {
+                    let piece =
+                        body.next_shared(into.len(), self.recode.patience).await.map_err(SourceFault::Failed)?;
+                    match piece.len() {
+                        0 if body.is_damaged() => return Err(SourceFault::NoSoundOne),
+                        0 => return Err(cut_short()),
+                        count if count == bytes => return Ok(piece),
+                        count => into[..count].copy_from_slice(&piece),
+                    }
+                    piece.len()
                 }
-            }
+            };
         }
+        Ok(cell.freeze(bytes))
     }
 }
 
