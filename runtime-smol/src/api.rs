@@ -211,7 +211,7 @@ impl ApiServerBuilder {
 
     /// Sets how much memory all buffered request bodies together may use ([`ApiConfig::held_body_bytes`]). The default
     /// is 256 MiB. When it is used up, further bodies are streamed instead, and cannot be sent to another data server
-    /// if one fails.
+    /// if one fails. Reads that need parity may use four times as much, and at least 64 MiB.
     #[must_use]
     pub const fn held_memory(mut self, bytes: u64) -> Self {
         self.held_memory_bytes = bytes;
@@ -391,6 +391,7 @@ impl ApiServerBuilder {
             catalog: self.catalog,
             catalog_reads: 0.into(),
             held: HeldMemory::new(self.held_memory_bytes),
+            decoding: HeldMemory::new(held::decoding_bytes(self.held_memory_bytes)),
             places: Places::new(max_requests, max_connections),
             state: Mutex::default(),
             bucket_figures: BucketFigures::default(),

@@ -15,7 +15,7 @@ use lode_core::s3::service::{
 
 use super::auth::note_login;
 use super::node::Node;
-use super::places::{Class, Place};
+use super::places::{Class, Place, client_of};
 use super::replies::reply_of;
 use super::versions::{CopiesBody, FirstBytes, carry_out};
 use crate::engine::Engine;
@@ -110,7 +110,7 @@ impl service::Exchange for Client<'_> {
 
     fn send(&mut self, head: Head, sources: Vec<Source>) -> BoxFuture<'_, Result<(), Refusal>> {
         Box::pin(async move {
-            let first = FirstBytes::of(self.engine, sources).await?;
+            let first = FirstBytes::of(self.engine, sources, self.waiting.as_deref().map(client_of)).await?;
             let start = |exchange: Box<Exchange>| exchange.start(head_of(&head), Some(first.length_bytes()));
             if let Some(writer) = self.waiting.take().map(start).and_then(unless_gone) {
                 first.pass_on(writer).await;

@@ -18,6 +18,12 @@ use crate::pieces::PIECE_BYTES;
 /// Default limit for all buffered bodies together.
 pub(super) const DEFAULT_BYTES: u64 = 256 << 20;
 
+/// The limit for all reads that decode, beside this one for bodies. It is higher, because a read without memory fails. The
+/// default is enough for 680 reads of 4+2 without two data shards.
+pub(super) fn decoding_bytes(held_bytes: u64) -> u64 {
+    held_bytes.saturating_mul(4).max(64 << 20)
+}
+
 /// Initial size of a body's buffer, unless the body is shorter.
 const FIRST_BYTES: usize = 16 << 10;
 

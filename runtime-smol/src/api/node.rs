@@ -33,6 +33,8 @@ pub(crate) struct Node {
     pub(super) catalog_reads: AtomicU64,
     /// The memory budget for buffered bodies.
     pub(super) held: Arc<HeldMemory>,
+    /// The memory budget for reads that decode. It is apart, because an S3 copy needs both.
+    pub(super) decoding: Arc<HeldMemory>,
     pub(super) places: Places,
     /// What the rules of both interfaces remember between requests.
     pub(super) state: Mutex<State>,

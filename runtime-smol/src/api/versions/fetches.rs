@@ -82,7 +82,7 @@ impl<'a> Fetches<'a> {
                     .map(|open| OpenShard { body: open.body.with_patience(patience, may_lag(open.fetch)), ..open })
                     .collect();
                 let joining = Joining::new(layout, first..first + length_bytes, chosen, patience);
-                let room = DecodingRoom::new(client.cloned(), joining.decoding_bytes());
+                let room = DecodingRoom::new(&engine.borrow().own.decoding, client.cloned(), joining.decoding_bytes());
                 Some((Relaying::new(relay, Origin::Shards(Box::new(joining), Box::new(room))), head))
             }
             VersionEffect::AskCatalog { .. }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use http_types::StatusCode;
 use lode_core::api_server::messages::versions::{ObjectInPieces, VersionHead};
+use lode_core::fair_share;
 use lode_core::refusal::Refusal;
 use lode_core::s3::service::{Entrance, Head, Service, Source};
 
@@ -48,8 +49,12 @@ pub(in super::super) struct FirstBytes {
 impl FirstBytes {
     /// # Errors
     /// If the first source cannot be read.
-    pub(in super::super) async fn of(engine: &Arc<Engine<Node>>, sources: Vec<Source>) -> Result<Self, Refusal> {
-        let mut body = StoredBody::new(Arc::clone(engine), sources, Vec::new());
+    pub(in super::super) async fn of(
+        engine: &Arc<Engine<Node>>,
+        sources: Vec<Source>,
+        client: Option<fair_share::Client>,
+    ) -> Result<Self, Refusal> {
+        let mut body = StoredBody::new(Arc::clone(engine), sources, Vec::new()).for_client(client);
         body.check().await?;
         Ok(Self { body })
     }

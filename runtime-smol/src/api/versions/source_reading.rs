@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use lode_core::fair_share::Client;
 use lode_core::s3::service::NextSource;
 
 use super::super::node::Node;
@@ -23,10 +24,10 @@ pub(super) enum SourceReading {
 
 impl SourceReading {
     /// Begins to read a source.
-    pub(super) fn begin(engine: &Arc<Engine<Node>>, source: NextSource) -> Self {
+    pub(super) fn begin(engine: &Arc<Engine<Node>>, source: NextSource, client: Option<&Client>) -> Self {
         let Some((operation, stored_bytes)) = source.relayed else { return Self::InMemory(source.bytes.into()) };
         let opening = source.encrypted.map(|source| Box::new(Opening::new(&source.key, source.segments, source.tags)));
-        Self::Stored { reading: Box::new(Reading::begin(engine, operation, stored_bytes, None)), opening }
+        Self::Stored { reading: Box::new(Reading::begin(engine, operation, stored_bytes, client.cloned())), opening }
     }
 
     /// How many stored bytes are left.
@@ -49,7 +50,12 @@ impl SourceReading {
         match self {
             Self::InMemory(_) => Ok(()),
             Self::Stored { reading, opening: None } => reading.check().await,
-            Self::Stored { reading, opening: Some(opening) } => decrypt(reading, opening).await,
+            Self::Stored { reading, opening: Some(opening) } => {
+                if reading.left_bytes() > 0 {
+                    reading.check().await?;
+                }
+                decrypt(reading, opening).await
+            }
         }
     }
 

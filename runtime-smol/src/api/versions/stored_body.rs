@@ -4,6 +4,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::future::join;
+use lode_core::fair_share::Client;
 use lode_core::refusal::Refusal;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
@@ -25,6 +26,8 @@ const OPEN_NEXT_BYTES: u64 = 1 << 20;
 /// The concatenated content of several sources, and how much of it was read.
 pub(crate) struct StoredBody {
     server: Server,
+    /// Who sets the pace, if this is a response.
+    client: Option<Client>,
     sources: SourceQueue,
     length_bytes: u64,
     taken_bytes: u64,
@@ -49,6 +52,7 @@ impl StoredBody {
         let hashers = algorithms.into_iter().map(ChecksumHasher::new).collect();
         Self {
             server: Server(engine),
+            client: None,
             sources: SourceQueue::new(sources),
             length_bytes,
             taken_bytes: 0,
@@ -56,6 +60,11 @@ impl StoredBody {
             hashers,
             sums: None,
         }
+    }
+
+    /// The same body, as a response to this client.
+    pub(super) fn for_client(self, client: Option<Client>) -> Self {
+        Self { client, ..self }
     }
 
     pub(crate) const fn length_bytes(&self) -> u64 {
@@ -125,7 +134,7 @@ impl StoredBody {
     /// If the first source cannot be read.
     pub(super) async fn check(&mut self) -> Result<(), Unreadable> {
         let Readings { current, .. } = self.readings.get_mut().unwrap_or_else(PoisonError::into_inner);
-        begin(&self.server, &mut self.sources, current).await;
+        begin(&self.server, self.client.as_ref(), &mut self.sources, current).await;
         let Some(reading) = current else { return Ok(()) };
         reading.check().await
     }
@@ -153,14 +162,16 @@ impl StoredBody {
                 } else {
                     // Nothing polls `next` between two calls. If it were left half open while a slow client reads, its data
                     // servers would seem to stand still.
-                    join(reading.take(into), open(&self.server, &mut self.sources, next)).await.0?
+                    join(reading.take(into), open(&self.server, self.client.as_ref(), &mut self.sources, next))
+                        .await
+                        .0?
                 };
                 if count > 0 {
                     return Ok(count);
                 }
             }
             *current = next.take();
-            begin(&self.server, &mut self.sources, current).await;
+            begin(&self.server, self.client.as_ref(), &mut self.sources, current).await;
             if current.is_none() {
                 return Ok(0);
             }
@@ -169,15 +180,25 @@ impl StoredBody {
 }
 
 /// Begins to read the next source, unless there is a reading already or no source is left.
-async fn begin(server: &Server, sources: &mut SourceQueue, reading: &mut Option<SourceReading>) {
+async fn begin(
+    server: &Server,
+    client: Option<&Client>,
+    sources: &mut SourceQueue,
+    reading: &mut Option<SourceReading>,
+) {
     if reading.is_none() {
-        *reading = sources.next(server).await.map(|source| SourceReading::begin(&server.0, source));
+        *reading = sources.next(server).await.map(|source| SourceReading::begin(&server.0, source, client));
     }
 }
 
 /// Like [`begin`], and waits until a data server sends the source.
-async fn open(server: &Server, sources: &mut SourceQueue, reading: &mut Option<SourceReading>) {
-    begin(server, sources, reading).await;
+async fn open(
+    server: &Server,
+    client: Option<&Client>,
+    sources: &mut SourceQueue,
+    reading: &mut Option<SourceReading>,
+) {
+    begin(server, client, sources, reading).await;
     if let Some(reading) = reading {
         reading.open().await;
     }

@@ -105,6 +105,8 @@ pub(in crate::cli) struct ServerArgs {
     pub(in crate::cli) bounds: BoundsArgs,
 
     /// Memory for uploads of up to 1 MiB, which are held until they are stored
+    ///
+    /// Reads that need parity may take four times as much.
     #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "256MiB", help_heading = "Bounds")]
     pub(in crate::cli) held_memory: ByteSize,
 

@@ -140,6 +140,7 @@ pub(in crate::cli) struct ApiArgs {
     /// Memory for all held uploads together
     ///
     /// When it is used up, a further upload waits a moment and is then passed on as it arrives, like a larger one.
+    /// Reads that need parity may take four times as much.
     #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "256MiB", help_heading = "Bounds")]
     pub(in crate::cli) held_memory: ByteSize,
 
