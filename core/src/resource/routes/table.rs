@@ -81,7 +81,7 @@ pub static ROUTES: &[Route] = &[
     route("PUT", "/redundancy", Right::OperatorAlways, "redundancy", Redundancy, Catalog)
         .told(
             "Set the copies or the code of the cluster or of a bucket",
-            &[SETTINGS, (404, "There is no such bucket."), (409, "`needs_confirmation`, `too_few_disks` or `reserved_bucket`.")],
+            &[SETTINGS, (404, "There is no such bucket."), (409, "`needs_confirmation`, `too_few_disks`, `change_under_way` or `reserved_bucket`.")],
         )
         .with(&[
             ("to", "A code such as `4+2`, a number of copies, or `inherit`. Required."),
