@@ -10,3 +10,9 @@ mod missing_object;
 mod patience;
 mod private_routes;
 mod server;
+
+/// The limits for an idle server include the mapped program, and are those of the packaged one. The program of `--release` is
+/// larger by this much.
+fn surplus_program_bytes() -> u64 {
+    if lode_tests::lode::binary().ends_with("dist/lode") { 0 } else { 3 << 20 }
+}
