@@ -39,7 +39,8 @@ const LASTING_SEEDS: [u64; 19] = [
 /// - A checker demanded what the remains of two forms had survived together.
 /// - A removal of the null version raced with the enabling of versioning.
 /// - A read that found no holder left the timer of the audit due.
-const CODED_SEEDS: [u64; 5] = [9_628, 2_223, 998, 8_429, 138];
+/// - Sound pieces were retired for a weaker form, because those on sick servers did not count.
+const CODED_SEEDS: [u64; 8] = [9_628, 2_223, 998, 8_429, 138, 7_186, 7_384, 15_715];
 
 #[test]
 fn seeds_that_once_failed_hold() {

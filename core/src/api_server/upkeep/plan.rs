@@ -183,13 +183,22 @@ impl Situation<'_> {
     }
 
     fn drop_old(&self, goal: Form, kept: &[Holder], old: &[Holder]) -> Option<Plan> {
-        let holder = old.first()?.clone();
+        let holder = old.iter().find(|holder| self.makes_up_for(goal, kept, holder))?.clone();
         let staying: Vec<_> = self.staying(goal).cloned().collect();
         let keep = matching::with_other_shards(kept.to_vec(), &staying);
         let may_go = guards::is_complete_and_verified(&keep, self.total(goal), self.evidence)
             && guards::is_on_different_servers(&keep)
             && guards::is_spread_over_machines(self, goal, &self.positions(&keep), old);
         may_go.then_some(Plan::Retire { holder, keep })
+    }
+
+    /// Pieces on sick servers are not counted, but may be sound. So a goal that is weaker than the setting replaces only a code
+    /// that is no better even when it is complete.
+    fn makes_up_for(&self, goal: Form, kept: &[Holder], old: &Holder) -> bool {
+        let complete_worth = old.shard.map_or(usize::MAX, |shard| shard.code().parity() + 1);
+        !self.wanted.is_set
+            || self.site(&old.server).is_none_or(|site| !site.stays)
+            || goal.worth(kept) >= complete_worth.min(self.wanted.copies.most())
     }
 
     /// The pieces to make. Shards that exist nowhere come first. `None` stands for a copy.
