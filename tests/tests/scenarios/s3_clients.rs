@@ -96,13 +96,17 @@ impl Store {
     /// Runs a client, which must succeed, and returns its output.
     #[track_caller]
     pub(crate) fn run(&self, command: &mut Command) -> String {
+        self.try_run(command).unwrap_or_else(|said| panic!("{command:?}: {said}"))
+    }
+
+    /// Like [`run`](Self::run), for a client that may fail.
+    fn try_run(&self, command: &mut Command) -> Result<String, String> {
         // Several clients written in Go end at once if this is set.
         command.env_remove("AWS_CA_BUNDLE");
         let ran = command.envs(self.variables.iter().map(|(name, value)| (name, value))).output();
         let Output { status, stdout, stderr } = ran.unwrap_or_else(|error| panic!("{command:?} does not run: {error}"));
         let said = String::from_utf8_lossy(&stdout).into_owned() + &String::from_utf8_lossy(&stderr);
-        assert!(status.success(), "{command:?}: {said}");
-        said
+        if status.success() { Ok(said) } else { Err(said) }
     }
 
     /// Creates a folder of files whose names clients have to escape.

@@ -75,14 +75,24 @@ mod terraform {
     }
 
     fn run(store: &Store, folder: &Path, arguments: &[&str]) -> String {
+        try_run(store, folder, arguments).unwrap_or_else(|said| panic!("terraform {arguments:?}: {said}"))
+    }
+
+    fn try_run(store: &Store, folder: &Path, arguments: &[&str]) -> Result<String, String> {
         let mut command = of_conda("terraform");
         // Otherwise it asks the internet for its latest version.
-        store.run(command.current_dir(folder).args(arguments).env("CHECKPOINT_DISABLE", "1"))
+        store.try_run(command.current_dir(folder).args(arguments).env("CHECKPOINT_DISABLE", "1"))
     }
 
     fn apply(store: &Store, folder: &Path, value: &str) {
         let value = format!("value={value}");
-        run(store, folder, &["apply", "-auto-approve", "-input=false", "-lock-timeout=2m", "-var", &value]);
+        let arguments = ["apply", "-auto-approve", "-input=false", "-lock-timeout=2m", "-var", &value];
+        // Terraform gives up if a lock is released between its refused PUT and its GET. Each of two rivals can cause that once.
+        for _ in 0..2 {
+            let Err(said) = try_run(store, folder, &arguments) else { return };
+            assert!(said.contains("PreconditionFailed") && said.contains("NoSuchKey"), "{said}");
+        }
+        run(store, folder, &arguments);
     }
 
     #[test]
