@@ -1,6 +1,6 @@
 //! Decides when a server that still moves is too slow to be waited for.
 //!
-//! A count begins when a body waits for this server alone. Whichever comes first ends it:
+//! The measurement starts when a body waits only for this server. It ends as soon as one of these rows applies:
 //!
 //! | since then                                          | the server                                              |
 //! |-----------------------------------------------------|---------------------------------------------------------|

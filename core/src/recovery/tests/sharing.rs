@@ -29,7 +29,7 @@ impl Store {
         part
     }
 
-    /// The versions of the object, whichever blobs they have.
+    /// The versions of the object, without the ids of their blobs.
     fn versions(&self) -> Vec<(Version, WallTime, State)> {
         let all = at_once(Outside(self).fetch(query::versions(path(), None, 9))).unwrap();
         all.into_iter().map(|record| (record.version, record.written, record.state)).collect()

@@ -1,4 +1,4 @@
-//! Six data servers behind proxies, one of which is slow.
+//! One of six data servers is behind a slow proxy.
 
 use std::fs;
 
