@@ -60,7 +60,6 @@ use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
-use smol::channel::Sender;
 
 pub use self::error::OpenError;
 pub(super) use self::export::Export;
@@ -69,20 +68,21 @@ pub use self::unfinished::UnfinishedCatalog;
 use self::place::FileId;
 use self::readers::Readers;
 use self::request::{Way, way_of};
-use self::writer::{MOST_WAITING, Order, Outcome, Writer};
+use self::writer::{Order, Outcome, Writer, WriterThread};
 use super::{Catalog, CatalogUrl};
 
 /// There is a connection for reading for each processor, within these limits. Each has a cache of its own.
 const FEWEST_READERS: usize = 4;
 const MOST_READERS: usize = 32;
 
-/// A catalog in a file. The writer thread ends once this is dropped and all queued requests are done.
+/// A catalog in a file. Dropping it blocks until the running write is done and the file is closed.
 pub struct SqliteCatalog {
     /// As it was given. It may be a symbolic link.
     path: PathBuf,
     file: Option<FileId>,
     readers: Arc<Readers>,
-    orders: Sender<Order>,
+    /// Dropped after the readers: only the last connection writes the journal back.
+    writer: WriterThread,
     has_failed: AtomicBool,
 }
 
@@ -111,12 +111,9 @@ impl SqliteCatalog {
         let writer = Writer::new(connection, path, &real, file);
         let readers = std::thread::available_parallelism().map_or(1, usize::from).clamp(FEWEST_READERS, MOST_READERS);
         let readers = Arc::new(Readers::open(real, readers)?);
-        let (orders, waiting) = smol::channel::bounded(MOST_WAITING);
-        let thread = std::thread::Builder::new().name("catalog".to_owned());
-        let started = thread.spawn(move || writer.run(&waiting));
         let other = |error: std::io::Error| OpenError::Other { path: path.to_owned(), reason: error.to_string() };
-        started.map_err(other)?;
-        Ok(Self { path: path.to_owned(), file, readers, orders, has_failed: AtomicBool::new(false) })
+        let writer = writer.spawn().map_err(other)?;
+        Ok(Self { path: path.to_owned(), file, readers, writer, has_failed: AtomicBool::new(false) })
     }
 
     /// Whether a request has failed since the last call, for another reason than a full disk. That is a reason to look
@@ -150,7 +147,7 @@ impl SqliteCatalog {
     async fn write(&self, request: CatalogRequest) -> Result<CatalogAnswer, CatalogFailure> {
         let (outcome, told) = oneshot::channel();
         let ended = "the thread that writes it has ended".to_owned();
-        if self.orders.send(Order { request, outcome }).await.is_err() {
+        if self.writer.orders.send(Order { request, outcome }).await.is_err() {
             return Err(CatalogFailure::Unavailable { reason: ended });
         }
         told.await.unwrap_or(Err(CatalogFailure::Unknown { reason: ended }))

@@ -114,12 +114,7 @@ mod tests {
         unfinished.finish().unwrap();
         drop(catalog);
         assert_eq!(names(folder.path()), ["catalog.db"]);
-        // In one process, SQLite has trouble with the new name until the threads of the first catalog have closed the file.
-        let opened = (0..1000).any(|_| {
-            std::thread::sleep(std::time::Duration::from_millis(10));
-            SqliteCatalog::open(&name).is_ok()
-        });
-        assert!(opened);
+        SqliteCatalog::open(&name).unwrap();
 
         let unfinished = UnfinishedCatalog::new(&name);
         fs::write(unfinished.path(), "complete").unwrap();

@@ -1,12 +1,14 @@
 //! The writer thread: takes all waiting writes and commits them together.
 
+use std::io;
 use std::path::{Path, PathBuf};
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use futures::channel::oneshot;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Commit};
 use rusqlite::{Connection, TransactionBehavior};
-use smol::channel::Receiver;
+use smol::channel::{Receiver, Sender};
 
 use super::change_log::carry_out;
 use super::checkpoint::Checkpoints;
@@ -20,7 +22,7 @@ use super::room::Reserve;
 use crate::clock::time_of_day;
 
 /// Capacity of the writer's queue. When it is full, callers wait for a place in it.
-pub(super) const MOST_WAITING: usize = 1024;
+const MOST_WAITING: usize = 1024;
 
 /// The error message while the remaining space is reserved for deletions.
 const NO_ROOM: &str =
@@ -52,6 +54,24 @@ impl Order {
             return None;
         };
         Some((commit, matches!(self.request, CatalogRequest::CommitMarker(_))))
+    }
+}
+
+/// A running [`Writer`].
+pub(super) struct WriterThread {
+    pub(super) orders: Sender<Order>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Drop for WriterThread {
+    /// Waits for the thread. When SQLite closes the file, it removes the journal by its name. If another catalog had that place
+    /// by then, it would lose its journal.
+    fn drop(&mut self) {
+        self.orders.close();
+        // The thread itself may drop the catalog, with a cancelled task that it wakes.
+        if let Some(writer) = self.thread.take().filter(|writer| writer.thread().id() != thread::current().id()) {
+            let _has_panicked = writer.join();
+        }
     }
 }
 
@@ -91,12 +111,18 @@ impl Writer {
         super::place::if_replaced(&self.name, self.file).map_or(Ok(()), Err)
     }
 
-    /// Blocks until all senders are gone.
-    pub(super) fn run(mut self, orders: &Receiver<Order>) {
+    pub(super) fn spawn(self) -> io::Result<WriterThread> {
+        let (orders, waiting) = smol::channel::bounded(MOST_WAITING);
+        let thread = thread::Builder::new().name("catalog".to_owned()).spawn(move || self.run(&waiting))?;
+        Ok(WriterThread { orders, thread: Some(thread) })
+    }
+
+    /// Blocks until the queue is closed.
+    fn run(mut self, orders: &Receiver<Order>) {
         let (mut last_writes, mut last_took) = (0, Duration::ZERO);
         while let Ok(first) = orders.recv_blocking() {
             if last_writes >= BUSY_WRITES && 1 + orders.len() < last_writes {
-                std::thread::sleep(last_took.min(MAX_COMMIT_DELAY));
+                thread::sleep(last_took.min(MAX_COMMIT_DELAY));
             }
             let mut rows = rows_of(&first.request);
             let mut together = vec![first];

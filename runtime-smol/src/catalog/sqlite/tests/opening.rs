@@ -158,3 +158,15 @@ fn a_file_with_two_names_is_refused() {
     fs::remove_file(folder.path().join("second")).unwrap();
     drop(open(&file));
 }
+
+/// SQLite removes its journal by name. Later, that name may belong to the journal of another catalog.
+#[test]
+fn a_catalog_is_done_with_its_files_once_it_is_dropped() {
+    let folder = tempfile::tempdir().unwrap();
+    for number in 0..10 {
+        let catalog = open(&folder.path().join("catalog"));
+        assert!(is_written(&ask(&catalog, commit("a", number, 1))));
+        drop(catalog);
+        assert_eq!(["catalog-wal", "catalog-shm"].map(|name| folder.path().join(name).exists()), [false; 2]);
+    }
+}
