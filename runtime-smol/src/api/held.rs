@@ -19,7 +19,7 @@ use crate::pieces::PIECE_BYTES;
 pub(super) const DEFAULT_BYTES: u64 = 256 << 20;
 
 /// The limit for all reads that decode, beside this one for bodies. It is higher, because a read without memory fails. The
-/// default is enough for 680 reads of 4+2 without two data shards.
+/// default is enough for 680 reads of 4+2.
 pub(super) fn decoding_bytes(held_bytes: u64) -> u64 {
     held_bytes.saturating_mul(4).max(64 << 20)
 }
@@ -55,6 +55,12 @@ pub(super) struct Reserved {
     memory: Arc<HeldMemory>,
     client: Option<Client>,
     bytes: usize,
+}
+
+impl Reserved {
+    pub(super) const fn bytes(&self) -> usize {
+        self.bytes
+    }
 }
 
 impl Drop for Reserved {

@@ -28,7 +28,6 @@ use lode_core::api_server::messages::versions::{
     NewVersion, VersionEffect, VersionHead, VersionOperation, VersionResponse,
 };
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse, RelayFailure};
-use lode_core::fair_share;
 use lode_core::refusal::Refusal;
 use lode_core::s3::service::{Service, Stored};
 use lode_core::select::Content;
@@ -36,6 +35,7 @@ use lode_core::select::Content;
 pub(crate) use self::copies::CopiesBody;
 use self::copies::CopiesWanted;
 pub(super) use self::copies::store_marker;
+use self::decoding_room::DecodingRoom;
 use self::fetches::Fetches;
 pub(super) use self::pieces::FirstBytes;
 use self::relaying::Relaying;
@@ -62,8 +62,8 @@ struct VersionTask<'a> {
     body: Option<&'a mut CopiesBody>,
     answer: Answer,
     fetches: Fetches<'a>,
-    /// The client of a read.
-    reader: Option<fair_share::Client>,
+    /// That of a read, between two relays.
+    room: Option<DecodingRoom>,
     over: bool,
 }
 
@@ -169,7 +169,7 @@ impl<'a> VersionTask<'a> {
     ) -> Self {
         let mailbox = engine.mailboxes.open();
         engine.feed(ApiInput::Request { request: mailbox.request(), operation });
-        Self { engine, mailbox, body, answer, fetches: Fetches::default(), reader: None, over: false }
+        Self { engine, mailbox, body, answer, fetches: Fetches::default(), room: None, over: false }
     }
 
     /// Carries out the effects of the state machine until the request is complete. Returns the response, if it was not
@@ -223,11 +223,7 @@ impl<'a> VersionTask<'a> {
                     | VersionEffect::Relay { .. }
                     | VersionEffect::RelayShards { .. }),
                 ) => {
-                    if self.reader.is_none() {
-                        self.reader = self.answer.client().as_deref().map(client_of);
-                    }
-                    let Some((relaying, head)) = self.fetches.carry_out(self.engine, effect, self.reader.as_ref())
-                    else {
+                    let Some((relaying, head)) = self.fetches.carry_out(self.engine, effect) else {
                         continue;
                     };
                     // Boxed, so that the futures of all other operations stay small.
@@ -269,13 +265,17 @@ impl<'a> VersionTask<'a> {
         head: Option<VersionHead>,
         head_of: &impl Fn(&VersionHead) -> ResponseHead,
     ) -> Result<(), Refusal> {
-        if head.is_some() && !relaying.take_room().await {
+        let mut room = self.room.take().unwrap_or_else(|| {
+            DecodingRoom::new(&self.engine.own.decoding, self.answer.client().as_deref().map(client_of))
+        });
+        if head.is_some() && !room.take(relaying.decoding_bytes()).await {
             self.over = true;
             self.engine.feed(relaying.end(Err(RelayFailure::Client)));
             return Err(Refusal::Busy);
         }
         let head = head.map(|head| (length_of(&head.object.content), head_of(&head)));
-        let outcome = self.pass_on(&mut relaying, head).await;
+        let outcome = self.pass_on(&mut relaying, &mut room, head).await;
+        self.room = Some(room);
         self.over = !matches!(&outcome, Err(RelayFailure::Server(_)));
         self.engine.feed(relaying.end(outcome));
         Ok(())
@@ -285,6 +285,7 @@ impl<'a> VersionTask<'a> {
     async fn pass_on(
         &mut self,
         relaying: &mut Relaying,
+        room: &mut DecodingRoom,
         head: Option<(u64, ResponseHead)>,
     ) -> Result<(), RelayFailure> {
         let answer = std::mem::replace(&mut self.answer, Answer::Over);
@@ -297,7 +298,7 @@ impl<'a> VersionTask<'a> {
             (Answer::Waiting(_), None) | (Answer::Over, _) => return Err(RelayFailure::Client),
         };
         while left_bytes > 0 {
-            match relaying.pour(&mut Sink::Client(&mut writer), left_bytes).await {
+            match relaying.pour(&mut Sink::Client(&mut writer), left_bytes, room).await {
                 Ok(count) => left_bytes -= count as u64,
                 Err(failure) => {
                     self.answer = Answer::Begun { writer, left_bytes };

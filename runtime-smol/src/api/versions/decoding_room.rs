@@ -1,6 +1,7 @@
 //! Limits the memory of reads that decode. Each keeps a stripe for as long as its client takes.
 //!
-//! A part that is opened ahead takes its room only when its turn comes. So no read waits for room while it has some.
+//! A body keeps its room from part to part, so later requests cannot crowd it out. A part that is opened ahead needs none until
+//! its turn comes.
 
 use std::sync::Arc;
 
@@ -11,36 +12,38 @@ use super::super::held::{HeldMemory, Reserved};
 /// How often a response that has begun asks for room. That takes about a minute.
 const ATTEMPTS_IN_A_BODY: usize = 30;
 
-/// The memory of one relay.
+/// The memory of one body.
 pub(super) struct DecodingRoom {
     memory: Arc<HeldMemory>,
+    /// Who sets the pace, if the body is that of a response.
     client: Option<Client>,
-    bytes: usize,
     reserved: Option<Reserved>,
 }
 
 impl DecodingRoom {
     /// Takes nothing yet.
-    pub(super) fn new(memory: &Arc<HeldMemory>, client: Option<Client>, bytes: usize) -> Self {
-        Self { memory: Arc::clone(memory), client, bytes, reserved: None }
+    pub(super) fn new(memory: &Arc<HeldMemory>, client: Option<Client>) -> Self {
+        Self { memory: Arc::clone(memory), client, reserved: None }
     }
 
-    /// Waits a short time if there is none. Returns whether the relay has its room.
-    pub(super) async fn take(&mut self) -> bool {
-        self.ask(1).await
+    /// Returns whether the body has at least this much room. Waits a short time for it.
+    pub(super) async fn take(&mut self, bytes: usize) -> bool {
+        self.ask(bytes, 1).await
     }
 
     /// Like [`take`](Self::take), but waits longer: it is too late to tell the client to come again.
-    pub(super) async fn take_in_a_body(&mut self) -> bool {
-        self.ask(ATTEMPTS_IN_A_BODY).await
+    pub(super) async fn take_in_a_body(&mut self, bytes: usize) -> bool {
+        self.ask(bytes, ATTEMPTS_IN_A_BODY).await
     }
 
-    async fn ask(&mut self, mut attempts: usize) -> bool {
-        while self.bytes > 0 && self.reserved.is_none() {
+    async fn ask(&mut self, bytes: usize, mut attempts: usize) -> bool {
+        while self.reserved.as_ref().map_or(0, Reserved::bytes) < bytes {
             let Some(left) = attempts.checked_sub(1) else { return false };
             attempts = left;
+            // Bodies that kept some room while they waited for more could block each other.
+            self.reserved = None;
             // Boxed, so that the futures of other reads stay small.
-            self.reserved = Box::pin(self.memory.reserve(self.client.clone(), self.bytes)).await;
+            self.reserved = Box::pin(self.memory.reserve(self.client.clone(), bytes)).await;
         }
         true
     }
@@ -52,17 +55,31 @@ mod tests {
 
     use super::*;
 
+    fn takes(room: &mut DecodingRoom, bytes: usize) -> bool {
+        room.take(bytes).now_or_never() == Some(true)
+    }
+
     #[test]
     fn room_is_taken_once_and_one_client_leaves_some_for_the_next() {
         let memory = HeldMemory::new(1600);
-        let room = |host| DecodingRoom::new(&memory, Some(Client::of_address([10, 0, 0, host].into())), 100);
-        let takes = |room: &mut DecodingRoom| room.take().now_or_never() == Some(true);
+        let room = |host| DecodingRoom::new(&memory, Some(Client::of_address([10, 0, 0, host].into())));
         let mut slow = [1; 20].map(room);
         for _ in 0..2 {
-            assert_eq!(slow.iter_mut().map(takes).filter(|has_room| *has_room).count(), 14);
+            assert_eq!(slow.iter_mut().map(|room| takes(room, 100)).filter(|has_room| *has_room).count(), 14);
         }
-        assert!(takes(&mut room(2)));
+        assert!(takes(&mut room(2), 100));
         drop(slow);
         assert_eq!(memory.taken_bytes(), 0);
+    }
+
+    #[test]
+    fn a_body_keeps_its_room_through_parts_that_need_less_but_not_while_it_waits() {
+        let memory = HeldMemory::new(150);
+        let [mut begun, mut new] = [(); 2].map(|()| DecodingRoom::new(&memory, None));
+        for bytes in [100, 0, 10, 100] {
+            assert!(takes(&mut begun, bytes) && !takes(&mut new, 100));
+        }
+        assert!(takes(&mut new, 50) && !takes(&mut new, 100));
+        assert!(takes(&mut begun, 150));
     }
 }

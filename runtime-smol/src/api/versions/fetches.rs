@@ -8,13 +8,11 @@ use futures::StreamExt as _;
 use futures::future::{BoxFuture, FutureExt as _};
 use futures::stream::FuturesUnordered;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionHead};
-use lode_core::fair_share::Client;
 use lode_core::id::OperationId;
 use lode_core::name::ObjectName;
 use lode_core::transfer::FetchOutcome;
 
 use super::super::node::Node;
-use super::decoding_room::DecodingRoom;
 use super::fetch::{Fetched, Wanted, fetch};
 use super::fetch_shard::WantedShard;
 use super::joining::{Joining, OpenShard};
@@ -42,7 +40,6 @@ impl<'a> Fetches<'a> {
         &mut self,
         engine: impl Borrow<Engine<Node>> + Send + Sync + 'a,
         effect: VersionEffect,
-        client: Option<&Client>,
     ) -> Option<(Relaying, Option<VersionHead>)> {
         match effect {
             VersionEffect::Fetch {
@@ -82,8 +79,7 @@ impl<'a> Fetches<'a> {
                     .map(|open| OpenShard { body: open.body.with_patience(patience, may_lag(open.fetch)), ..open })
                     .collect();
                 let joining = Joining::new(layout, first..first + length_bytes, chosen, patience);
-                let room = DecodingRoom::new(&engine.borrow().own.decoding, client.cloned(), joining.decoding_bytes());
-                Some((Relaying::new(relay, Origin::Shards(Box::new(joining), Box::new(room))), head))
+                Some((Relaying::new(relay, Origin::Shards(Box::new(joining))), head))
             }
             VersionEffect::AskCatalog { .. }
             | VersionEffect::UploadCopies { .. }

@@ -67,10 +67,9 @@ impl<B: Body> Joining<B> {
 
     /// The memory for the fetched and the restored cells of a stripe. 0 if nothing is decoded.
     pub(super) fn decoding_bytes(&self) -> usize {
-        // Each parity shard stands in for one that is restored.
-        let cells = |open: &OpenShard<B>| if open.shard.is_data() { 1 } else { 2 };
-        let bytes = |open: &OpenShard<B>| cells(open) * index(CELL_BYTES.min(open.bytes.end - open.bytes.start));
-        if self.decoder.is_some() { self.shards.iter().map(bytes).sum() } else { 0 }
+        let Some(OpenShard { bytes, .. }) = self.shards.first().filter(|_| self.decoder.is_some()) else { return 0 };
+        // This is enough for any loss: the next part of the body may lack more data shards than this one.
+        (self.shards.len() + self.layout.code().parity()) * index(CELL_BYTES.min(bytes.end - bytes.start))
     }
 
     /// The fetch that was read last, and so has caused a failure.

@@ -8,10 +8,10 @@ use async_io::Timer;
 use futures::future::{Either, select};
 use lode_core::api_server::messages::versions::{VersionEffect, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiResponse, RelayFailure};
-use lode_core::fair_share::Client;
 use lode_core::refusal::Refusal;
 
 use super::super::node::Node;
+use super::decoding_room::DecodingRoom;
 use super::fetches::Fetches;
 use super::relaying::Relaying;
 use super::sink::Sink;
@@ -29,7 +29,6 @@ const FIRST_PAUSE: Duration = Duration::from_millis(250);
 pub(super) struct Reading {
     engine: Arc<Engine<Node>>,
     operation: VersionOperation,
-    client: Option<Client>,
     mailbox: Mailbox<ApiEffect>,
     fetches: Fetches<'static>,
     relaying: Option<Relaying>,
@@ -68,17 +67,11 @@ impl From<Unreadable> for Refusal {
 }
 
 impl Reading {
-    pub(super) fn begin(
-        engine: &Arc<Engine<Node>>,
-        operation: VersionOperation,
-        length_bytes: u64,
-        client: Option<Client>,
-    ) -> Self {
+    pub(super) fn begin(engine: &Arc<Engine<Node>>, operation: VersionOperation, length_bytes: u64) -> Self {
         Self {
             engine: Arc::clone(engine),
             mailbox: request(engine, &operation),
             operation,
-            client,
             fetches: Fetches::default(),
             relaying: None,
             left_bytes: length_bytes,
@@ -106,24 +99,22 @@ impl Reading {
     }
 
     /// Like [`open`](Self::open), and says why it cannot be sent.
-    pub(super) async fn check(&mut self) -> Result<(), Unreadable> {
+    pub(super) async fn check(&mut self, room: &mut DecodingRoom) -> Result<(), Unreadable> {
         self.open().await;
-        if let Some(relaying) = &mut self.relaying
-            && !relaying.take_room().await
-        {
+        if !room.take(self.relaying.as_ref().map_or(0, Relaying::decoding_bytes)).await {
             return Err(Unreadable::Refused(Refusal::Busy));
         }
         self.failure.clone().map_or(Ok(()), Err)
     }
 
     /// Passes on the next bytes. Returns 0 at the end.
-    pub(super) async fn take(&mut self, sink: &mut Sink<'_>) -> Result<usize, Unreadable> {
+    pub(super) async fn take(&mut self, sink: &mut Sink<'_>, room: &mut DecodingRoom) -> Result<usize, Unreadable> {
         while self.left_bytes > 0 {
             if let Some(failure) = self.failure.take() {
                 return Err(failure);
             }
             if let Some(relaying) = &mut self.relaying {
-                match relaying.pour(sink, self.left_bytes).await {
+                match relaying.pour(sink, self.left_bytes, room).await {
                     Ok(count) => {
                         self.left_bytes -= count as u64;
                         if self.left_bytes == 0 {
@@ -181,10 +172,7 @@ impl Reading {
                 Err(Unreadable::BrokenOff)
             }
             ApiEffect::Version(effect) => {
-                self.relaying = self
-                    .fetches
-                    .carry_out(Arc::clone(&self.engine), effect, self.client.as_ref())
-                    .map(|(relaying, _)| relaying);
+                self.relaying = self.fetches.carry_out(Arc::clone(&self.engine), effect).map(|(relaying, _)| relaying);
                 Ok(())
             }
             ApiEffect::Bus(_)

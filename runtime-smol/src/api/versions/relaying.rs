@@ -20,7 +20,7 @@ pub(super) struct Relaying {
 
 pub(super) enum Origin {
     Copy(Option<Fetched>),
-    Shards(Box<Joining<Paced>>, Box<DecodingRoom>),
+    Shards(Box<Joining<Paced>>),
 }
 
 impl Relaying {
@@ -28,21 +28,26 @@ impl Relaying {
         Self { relay, origin, passed_on_bytes: 0 }
     }
 
-    /// Returns whether there is memory for it. Call this while the client can still be refused.
-    pub(super) async fn take_room(&mut self) -> bool {
-        match &mut self.origin {
-            Origin::Copy(_) => true,
-            Origin::Shards(_, room) => room.take().await,
+    /// The room that it needs. Take that while the client can still be refused.
+    pub(super) fn decoding_bytes(&self) -> usize {
+        match &self.origin {
+            Origin::Copy(_) => 0,
+            Origin::Shards(joining) => joining.decoding_bytes(),
         }
     }
 
     /// See [`Body::pour`](super::fetch::Body::pour).
-    pub(super) async fn pour(&mut self, sink: &mut Sink<'_>, most_bytes: u64) -> Result<usize, RelayFailure> {
+    pub(super) async fn pour(
+        &mut self,
+        sink: &mut Sink<'_>,
+        most_bytes: u64,
+        room: &mut DecodingRoom,
+    ) -> Result<usize, RelayFailure> {
         let count = match &mut self.origin {
             Origin::Copy(Some(fetched)) => fetched.pour(sink, most_bytes).await?,
             Origin::Copy(None) => return Err(broken_off("nothing was fetched".to_owned())),
-            Origin::Shards(joining, room) => {
-                if !room.take_in_a_body().await {
+            Origin::Shards(joining) => {
+                if !room.take_in_a_body(joining.decoding_bytes()).await {
                     // No shard was read yet, so no server is blamed.
                     return Err(broken_off("there is no memory to decode it".to_owned()));
                 }
@@ -63,7 +68,7 @@ impl Relaying {
         }
         match origin {
             Origin::Copy(_) => VersionInput::Relayed { relay, outcome }.into(),
-            Origin::Shards(joining, _) => {
+            Origin::Shards(joining) => {
                 VersionInput::RelayedShards { relay, outcome, failed: joining.last_read().filter(|_| is_of_server) }
                     .into()
             }

@@ -3,10 +3,10 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use lode_core::fair_share::Client;
 use lode_core::s3::service::NextSource;
 
 use super::super::node::Node;
+use super::decoding_room::DecodingRoom;
 use super::reading::{Reading, Unreadable};
 use super::sink::Sink;
 use crate::encryption::Opening;
@@ -24,10 +24,10 @@ pub(super) enum SourceReading {
 
 impl SourceReading {
     /// Begins to read a source.
-    pub(super) fn begin(engine: &Arc<Engine<Node>>, source: NextSource, client: Option<&Client>) -> Self {
+    pub(super) fn begin(engine: &Arc<Engine<Node>>, source: NextSource) -> Self {
         let Some((operation, stored_bytes)) = source.relayed else { return Self::InMemory(source.bytes.into()) };
         let opening = source.encrypted.map(|source| Box::new(Opening::new(&source.key, source.segments, source.tags)));
-        Self::Stored { reading: Box::new(Reading::begin(engine, operation, stored_bytes, client.cloned())), opening }
+        Self::Stored { reading: Box::new(Reading::begin(engine, operation, stored_bytes)), opening }
     }
 
     /// How many stored bytes are left.
@@ -46,26 +46,26 @@ impl SourceReading {
     }
 
     /// Waits until the first bytes are on their way, and decrypts them if they are encrypted.
-    pub(super) async fn check(&mut self) -> Result<(), Unreadable> {
+    pub(super) async fn check(&mut self, room: &mut DecodingRoom) -> Result<(), Unreadable> {
         match self {
             Self::InMemory(_) => Ok(()),
-            Self::Stored { reading, opening: None } => reading.check().await,
+            Self::Stored { reading, opening: None } => reading.check(room).await,
             Self::Stored { reading, opening: Some(opening) } => {
                 if reading.left_bytes() > 0 {
-                    reading.check().await?;
+                    reading.check(room).await?;
                 }
-                decrypt(reading, opening).await
+                decrypt(reading, opening, room).await
             }
         }
     }
 
     /// Passes on the next bytes of the content. Returns 0 at the end.
-    pub(super) async fn take(&mut self, sink: &mut Sink<'_>) -> Result<usize, Unreadable> {
+    pub(super) async fn take(&mut self, sink: &mut Sink<'_>, room: &mut DecodingRoom) -> Result<usize, Unreadable> {
         let put = match self {
             Self::InMemory(bytes) => sink.put(bytes.as_slices().0).await.inspect(|count| drop(bytes.drain(..*count))),
-            Self::Stored { reading, opening: None } => return reading.take(sink).await,
+            Self::Stored { reading, opening: None } => return reading.take(sink, room).await,
             Self::Stored { reading, opening: Some(opening) } => {
-                decrypt(reading, opening).await?;
+                decrypt(reading, opening, room).await?;
                 sink.put(opening.take(sink.room(u64::MAX))).await
             }
         };
@@ -74,11 +74,11 @@ impl SourceReading {
 }
 
 /// Reads until decrypted bytes are ready, or the range has ended.
-async fn decrypt(reading: &mut Reading, opening: &mut Opening) -> Result<(), Unreadable> {
+async fn decrypt(reading: &mut Reading, opening: &mut Opening, room: &mut DecodingRoom) -> Result<(), Unreadable> {
     while !opening.is_ready()
-        && let Some(room) = opening.room()
+        && let Some(buffer) = opening.room()
     {
-        match reading.take(&mut Sink::Buffer(room)).await? {
+        match reading.take(&mut Sink::Buffer(buffer), room).await? {
             0 => return Err(Unreadable::BrokenOff),
             count => opening.received(count)?,
         }

@@ -13,6 +13,7 @@ use lode_core::transfer::BodyFault;
 
 use super::super::host::Server;
 use super::super::node::Node;
+use super::decoding_room::DecodingRoom;
 use super::reading::Unreadable;
 use super::sink::Sink;
 use super::source_reading::SourceReading;
@@ -26,8 +27,7 @@ const OPEN_NEXT_BYTES: u64 = 1 << 20;
 /// The concatenated content of several sources, and how much of it was read.
 pub(crate) struct StoredBody {
     server: Server,
-    /// Who sets the pace, if this is a response.
-    client: Option<Client>,
+    room: DecodingRoom,
     sources: SourceQueue,
     length_bytes: u64,
     taken_bytes: u64,
@@ -51,8 +51,8 @@ impl StoredBody {
         let length_bytes = sources.iter().map(Source::length_bytes).sum();
         let hashers = algorithms.into_iter().map(ChecksumHasher::new).collect();
         Self {
+            room: DecodingRoom::new(&engine.own.decoding, None),
             server: Server(engine),
-            client: None,
             sources: SourceQueue::new(sources),
             length_bytes,
             taken_bytes: 0,
@@ -64,7 +64,7 @@ impl StoredBody {
 
     /// The same body, as a response to this client.
     pub(super) fn for_client(self, client: Option<Client>) -> Self {
-        Self { client, ..self }
+        Self { room: DecodingRoom::new(&self.server.0.own.decoding, client), ..self }
     }
 
     pub(crate) const fn length_bytes(&self) -> u64 {
@@ -134,9 +134,9 @@ impl StoredBody {
     /// If the first source cannot be read.
     pub(super) async fn check(&mut self) -> Result<(), Unreadable> {
         let Readings { current, .. } = self.readings.get_mut().unwrap_or_else(PoisonError::into_inner);
-        begin(&self.server, self.client.as_ref(), &mut self.sources, current).await;
+        begin(&self.server, &mut self.sources, current).await;
         let Some(reading) = current else { return Ok(()) };
-        reading.check().await
+        reading.check(&mut self.room).await
     }
 
     /// Sends the whole content to a client. No checksum is computed, so the bytes need not pass through this process.
@@ -158,20 +158,18 @@ impl StoredBody {
         loop {
             if let Some(reading) = current {
                 let count = if reading.left_bytes() > OPEN_NEXT_BYTES {
-                    reading.take(into).await?
+                    reading.take(into, &mut self.room).await?
                 } else {
                     // Nothing polls `next` between two calls. If it were left half open while a slow client reads, its data
                     // servers would seem to stand still.
-                    join(reading.take(into), open(&self.server, self.client.as_ref(), &mut self.sources, next))
-                        .await
-                        .0?
+                    join(reading.take(into, &mut self.room), open(&self.server, &mut self.sources, next)).await.0?
                 };
                 if count > 0 {
                     return Ok(count);
                 }
             }
             *current = next.take();
-            begin(&self.server, self.client.as_ref(), &mut self.sources, current).await;
+            begin(&self.server, &mut self.sources, current).await;
             if current.is_none() {
                 return Ok(0);
             }
@@ -180,25 +178,15 @@ impl StoredBody {
 }
 
 /// Begins to read the next source, unless there is a reading already or no source is left.
-async fn begin(
-    server: &Server,
-    client: Option<&Client>,
-    sources: &mut SourceQueue,
-    reading: &mut Option<SourceReading>,
-) {
+async fn begin(server: &Server, sources: &mut SourceQueue, reading: &mut Option<SourceReading>) {
     if reading.is_none() {
-        *reading = sources.next(server).await.map(|source| SourceReading::begin(&server.0, source, client));
+        *reading = sources.next(server).await.map(|source| SourceReading::begin(&server.0, source));
     }
 }
 
 /// Like [`begin`], and waits until a data server sends the source.
-async fn open(
-    server: &Server,
-    client: Option<&Client>,
-    sources: &mut SourceQueue,
-    reading: &mut Option<SourceReading>,
-) {
-    begin(server, client, sources, reading).await;
+async fn open(server: &Server, sources: &mut SourceQueue, reading: &mut Option<SourceReading>) {
+    begin(server, sources, reading).await;
     if let Some(reading) = reading {
         reading.open().await;
     }
