@@ -1,5 +1,6 @@
 """Stores large objects of every kind with boto3 (`write`), and reads them back, whole and in ranges (`check`)."""
 
+import concurrent.futures
 import io
 import random
 import sys
@@ -7,6 +8,7 @@ import sys
 import boto3
 import boto3.s3.transfer
 import botocore.config
+import botocore.exceptions
 
 BUCKET = "coded"
 CELL, MIB = 1 << 18, 1 << 20
@@ -52,4 +54,29 @@ def check():
                 assert part["Body"].read() == body[first : first + length], (key, first)
 
 
-{"write": write, "check": check}[sys.argv[1]]()
+def crowd():
+    """Begins downloads and reads nothing, until one is refused. All others must then arrive whole."""
+    body, begun = body_of(40 * MIB), []
+    while True:
+        assert len(begun) < 100, "no download is refused"
+        try:
+            begun.append(s3.get_object(Bucket=BUCKET, Key="long")["Body"])
+        except botocore.exceptions.ClientError as error:
+            assert error.response["ResponseMetadata"]["HTTPStatusCode"] == 503, error
+            break
+    assert len(begun) > 30, len(begun)
+
+    def is_whole(stream):
+        return all(stream.read(MIB) == body[at : at + MIB] for at in range(0, len(body), MIB))
+
+    with concurrent.futures.ThreadPoolExecutor(len(begun)) as threads:
+        assert all(threads.map(is_whole, begun))
+    assert is_whole(s3.get_object(Bucket=BUCKET, Key="long")["Body"])
+
+
+def write_long():
+    s3.create_bucket(Bucket=BUCKET)
+    s3.upload_fileobj(io.BytesIO(body_of(40 * MIB)), BUCKET, "long")
+
+
+{"write": write, "check": check, "write-long": write_long, "crowd": crowd}[sys.argv[1]]()

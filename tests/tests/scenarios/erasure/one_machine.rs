@@ -4,18 +4,28 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
+use lode_core::erasure::Shard;
 use lode_tests::server::OneMachine;
 use lode_tests::{folder, lode, wait};
 
 use super::{LIMIT, await_form, large_blobs, not_in_form};
 
-fn filled() -> (OneMachine, Vec<PathBuf>) {
+fn six_disks() -> OneMachine {
     let mut store = OneMachine::with_folders(6);
     let key = String::from_utf8_lossy(&lode::run(&["encryption-key"]).stdout).trim().to_owned();
     store.variables.push(("LODE_ENCRYPTION_KEY".into(), key));
+    store
+}
+
+fn roots_of(store: &OneMachine) -> Vec<PathBuf> {
+    store.folders.iter().map(|folder| folder.join("lode.sys/data")).collect()
+}
+
+fn filled() -> (OneMachine, Vec<PathBuf>) {
+    let mut store = six_disks();
     store.start();
     client(&store, "write");
-    let roots: Vec<_> = store.folders.iter().map(|folder| folder.join("lode.sys/data")).collect();
+    let roots = roots_of(&store);
     await_form(&roots, "4+2");
     (store, roots)
 }
@@ -87,6 +97,44 @@ fn shards_that_are_damaged_or_mixed_up_are_worked_around_and_rebuilt() {
     wait::until_true(LIMIT, "a scrub finds no damage", || store.lode(&scrub).status.success());
     await_form(&roots, "4+2");
     client(&store, "check");
+}
+
+#[test]
+fn a_full_disk_fails_no_write_and_gets_its_shards_once_it_has_room() {
+    let disks = [512, 512, 512, 512, 512, 64].map(|mebibytes| folder::SmallDisk::mount(mebibytes << 20));
+    let mut store = six_disks().and(&["--reserve", "1MiB", "--audit-every", "4s"]);
+    store.folders = disks.iter().map(|disk| disk.path().to_owned()).collect();
+    store.start();
+    let (roots, filler) = (roots_of(&store), disks[5].path().join("filler"));
+    assert!(fs::write(&filler, vec![1; 64 << 20]).is_err(), "the disk is full");
+    client(&store, "write");
+    client(&store, "check");
+    assert!(!not_in_form(&roots, "4+2").is_empty());
+    fs::remove_file(filler).expect("it can be removed");
+    await_form(&roots, "4+2");
+    client(&store, "check");
+}
+
+#[test]
+#[ignore = "reads 1.5 GiB: tests/run --all"]
+fn reads_beyond_the_memory_for_decoding_are_refused_and_begun_ones_end_whole() {
+    let mut store = six_disks().and(&["--held-memory", "16MiB"]);
+    store.start();
+    client(&store, "write-long");
+    let roots = roots_of(&store);
+    await_form(&roots, "4+2");
+    store.stop();
+    // Each part must lack a data shard, and none may get it back.
+    let lacks_data = |gone: &[usize; 2]| {
+        let is_gone = |(shard, disk): &(Option<Shard>, usize)| gone.contains(disk) && shard.is_some_and(Shard::is_data);
+        large_blobs(&roots).values().all(|held| held.iter().any(is_gone))
+    };
+    let mut pairs = (0..6).flat_map(|high| (0..high).map(move |low| [high, low]));
+    for disk in pairs.find(lacks_data).expect("there are more pairs than parts") {
+        store.folders.remove(disk);
+    }
+    store.start();
+    client(&store, "crowd");
 }
 
 #[test]
