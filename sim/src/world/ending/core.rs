@@ -39,7 +39,7 @@ impl World<'_> {
         let (took, mut limit) = (ended - call.began, self.longest_core_call());
         let is_write = matches!(call.asked, Asked::Put { .. });
         // A live server that may have the only copy gets its full time, after all servers were asked for another one.
-        let is_in_core = if self.has_catalog() { self.core_can_send(call.name) } else { self.core_holds(call.name) };
+        let is_in_core = if self.has_catalog() { self.core_can_send(&call) } else { self.core_holds(call.name) };
         if !is_write && !is_in_core {
             limit += self.api_config.short_patience + self.api_config.last_patience();
         }
@@ -50,7 +50,7 @@ impl World<'_> {
             self.plan.cluster.held_body_bytes > 0 && self.core_has_quorum() && self.has_room()
         } else {
             let has_copies = self.has_catalog() && self.usual_copies().most() > 1;
-            let can_continue = call.outcome != Outcome::CutBody || (has_copies && self.core_can_send(call.name));
+            let can_continue = call.outcome != Outcome::CutBody || (has_copies && self.core_can_send(&call));
             can_continue && !self.has_one_known_copy(&call) && !self.most_are_outside()
         };
         if self.plan.demands.prompt && can_go_elsewhere && took > limit {
@@ -66,12 +66,18 @@ impl World<'_> {
         }
     }
 
-    /// Whether the core has an intact copy or enough shards of the current version of an object.
-    fn core_can_send(&mut self, name: NameId) -> bool {
-        let key = format!("o{}", name.0);
+    /// Whether the core has an intact copy or enough shards of the current version of an object, and had them when the call
+    /// began. A repair may bring them while the call waits for the only other holder.
+    fn core_can_send(&mut self, call: &Call) -> bool {
+        let key = format!("o{}", call.name.0);
         let versions = self.kept_blobs().into_iter().filter(|held| held.path.key.as_str() == key);
         let current = versions.max_by_key(|held| held.record.version).map(|held| self.blob_id(held.record.blob));
-        current.is_some_and(|blob| self.is_readable_in_core(blob))
+        let Some(blob) = current else { return false };
+        let at_first = self.history.holdings.iter().filter(|held| {
+            let is_sound = [held.until, held.rotten].into_iter().flatten().all(|end| end > call.began);
+            held.name.whole() == blob && held.from <= call.began && is_sound && !self.is_outside(held.node)
+        });
+        self.is_readable_in_core(blob) && is_readable(at_first.map(|held| held.name))
     }
 
     fn is_readable_in_core(&self, blob: NameId) -> bool {
