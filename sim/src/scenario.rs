@@ -192,6 +192,7 @@ pub const ALL: &[Scenario] = &[
     erasure::ONE_MACHINE,
     erasure::MACHINE_AWAY,
     erasure::DRAIN_WAITS,
+    erasure::DRAIN_BESIDE_SICK,
     lasting::DISK_HANGS,
     lasting::NO_QUORUM,
     lasting::HALF_OPEN,

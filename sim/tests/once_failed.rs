@@ -40,7 +40,9 @@ const LASTING_SEEDS: [u64; 19] = [
 /// - A removal of the null version raced with the enabling of versioning.
 /// - A read that found no holder left the timer of the audit due.
 /// - Sound pieces were retired for a weaker form, because those on sick servers did not count.
-const CODED_SEEDS: [u64; 8] = [9_628, 2_223, 998, 8_429, 138, 7_186, 7_384, 15_715];
+/// - A checker demanded a prompt read of shards that a repair made only later.
+const CODED_SEEDS: [u64; 10] =
+    [9_628, 2_223, 998, 8_429, 138, 7_186, 7_384, 15_715, 1_000_000_002_142, 1_000_000_003_413];
 
 #[test]
 fn seeds_that_once_failed_hold() {

@@ -211,3 +211,16 @@ pub(super) const DRAIN_WAITS: Scenario = Scenario {
         ensure(until > Some(second(60.0)), || format!("the drained server has its copy until {until:?}"))
     },
 };
+
+pub(super) const DRAIN_BESIDE_SICK: Scenario = Scenario {
+    name: "a-drain-waits-for-a-sick-server",
+    story: "One of three holders is drained, while the fourth server hangs for so long that it is given up. It still \
+            belongs to the cluster, so no copy goes until it works again and has its own.",
+    plan: || {
+        let (story, node) = (with_objects(set(cluster(4), 1.0, "3")), Data(4));
+        let story = story.fault(0.0, 9.0, FaultKind::StartsLate { node });
+        let story = story.fault(10.0, 60.0, FaultKind::Stall { node, permille: 1000 });
+        read_all(story.at(30.0).drain(Data(1)), 100.0).plan()
+    },
+    expect: DRAIN_WAITS.expect,
+};

@@ -277,6 +277,15 @@ impl<'a> UpkeepContext<'a> {
         self.state.absences.awaited().filter(|server| !self.membership.is_forgotten(server)).count()
     }
 
+    /// How many members were given up as sick, but may take copies again. One whose disk is broken will not.
+    pub(super) fn sick_servers(&self) -> usize {
+        let may_recover = |member: &&Member| {
+            let health = member.health();
+            !member.is_draining() && (health.sick_by_own_word().is_none() || health.has_stuck_disk())
+        };
+        self.state.sick.given_up().filter_map(|server| self.membership.member(server)).filter(may_recover).count()
+    }
+
     /// Whether this server is gone and was forgotten.
     pub(super) fn is_lost(&self, server: &ServerAddress) -> bool {
         self.membership.is_forgotten(server) && self.membership.member(server).is_none()

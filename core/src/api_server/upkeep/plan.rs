@@ -56,6 +56,8 @@ pub(super) struct Situation<'a> {
     pub(super) sites: Vec<Site<'a>>,
     /// How many other servers may come back soon, with or without a piece.
     pub(super) away_servers: usize,
+    /// How many members were given up as sick, but may take pieces again.
+    pub(super) sick_servers: usize,
 }
 
 /// What to do next for a blob.
@@ -196,9 +198,17 @@ impl Situation<'_> {
     /// that is no better even when it is complete.
     fn makes_up_for(&self, goal: Form, kept: &[Holder], old: &Holder) -> bool {
         let complete_worth = old.shard.map_or(usize::MAX, |shard| shard.code().parity() + 1);
-        !self.wanted.is_set
-            || self.site(&old.server).is_none_or(|site| !site.stays)
-            || goal.worth(kept) >= complete_worth.min(self.wanted.copies.most())
+        let is_as_good = goal.worth(kept) >= complete_worth.min(self.wanted.copies.most());
+        is_as_good || if self.is_leaving(old) { !self.drain_waits(goal, kept) } else { !self.wanted.is_set }
+    }
+
+    fn is_leaving(&self, holder: &Holder) -> bool {
+        self.site(&holder.server).is_none_or(|site| !site.stays)
+    }
+
+    /// Whether the goal lacks copies that sick servers could take later. A drain must not count the cluster as smaller for them.
+    fn drain_waits(&self, goal: Form, kept: &[Holder]) -> bool {
+        goal.0.is_none() && self.sick_servers > 0 && kept.len() < self.wanted.copies.most()
     }
 
     /// The pieces to make. Shards that exist nowhere come first. `None` stands for a copy.
@@ -248,7 +258,7 @@ impl Situation<'_> {
     /// Gives up what the complete goal does not need. The only piece of its kind that stays may have damage that nobody has
     /// found, so it is read first.
     fn tidy(&self, goal: Form, keep: &[Holder]) -> Option<Plan> {
-        let surplus = goal.among(&self.held).filter(|holder| !keep.contains(holder));
+        let surplus = goal.among(&self.held).filter(|holder| !keep.contains(holder) && !self.drain_waits(goal, keep));
         let holder = self.retired.iter().chain(&self.spoilt).chain(surplus).next()?.clone();
         let twins: Vec<_> = keep.iter().filter(|kept| kept.shard == holder.shard || keep.len() == 1).cloned().collect();
         let is_at_stake = keep.len() == 1 || !self.spoilt.contains(&holder);

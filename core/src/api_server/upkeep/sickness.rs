@@ -36,6 +36,10 @@ impl SickServers {
         self.given_up.contains(server)
     }
 
+    pub(super) fn given_up(&self) -> impl Iterator<Item = &ServerAddress> {
+        self.given_up.iter()
+    }
+
     /// This server has been sick for long enough. Returns whether it is given up now. That depends on the number of
     /// members, and on whose word it is.
     pub(super) fn gives_up(&mut self, server: &ServerAddress, members: usize, word: Word) -> bool {

@@ -64,6 +64,7 @@ impl World {
             evidence: &self.evidence,
             wanted_move: self.wanted_move.as_ref(),
             away_servers: 0,
+            sick_servers: 0,
             sites: sites.filter(|site| !is_silent(&Holder::of_copy(site.position.address().clone()))).collect(),
         }
     }

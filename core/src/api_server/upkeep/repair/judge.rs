@@ -91,6 +91,7 @@ pub(in crate::api_server::upkeep) fn judge(
         // A server that fails now may work soon, and only a repair is tried again.
         sites: sites(held.record.blob, |_| true, context),
         away_servers: context.away_servers(),
+        sick_servers: context.sick_servers(),
     };
     let bytes_of = |holder: &Holder| Form::of(holder).piece_bytes(situation.size_bytes);
     let bytes = match situation.plan() {

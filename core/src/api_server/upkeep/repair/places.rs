@@ -74,10 +74,10 @@ pub(super) fn better_place(
     Some(target.address().clone())
 }
 
-/// Whether a drain would leave fewer copies than the cluster has servers for. Those that are full or restart count, too.
+/// Whether a drain would leave fewer copies than the cluster has servers for. Those that are full, sick or away count, too.
 pub(super) fn are_too_few(kept: usize, wanted: Copies, context: &UpkeepContext<'_>) -> bool {
     let staying = context.servers().filter(|(server, _)| context.stays(server));
-    kept < wanted.most() && kept < wanted.among(staying.count() + context.away_servers())
+    kept < wanted.most() && kept < wanted.among(staying.count() + context.away_servers() + context.sick_servers())
 }
 
 /// Whether the copy on `server` can go: the other `holders` are enough, all count, and are no closer together without it.
