@@ -195,7 +195,8 @@ impl Situation<'_> {
     }
 
     /// Pieces on sick servers are not counted, but may be sound. So a goal that is weaker than the setting replaces only a code
-    /// that is no better even when it is complete.
+    /// that is no better even when it is complete. A piece on a leaving server also goes, unless the drain waits. Without a
+    /// setting, any other piece may go.
     fn makes_up_for(&self, goal: Form, kept: &[Holder], old: &Holder) -> bool {
         let complete_worth = old.shard.map_or(usize::MAX, |shard| shard.code().parity() + 1);
         let is_as_good = goal.worth(kept) >= complete_worth.min(self.wanted.copies.most());
