@@ -120,9 +120,10 @@ impl History {
 
     /// Records that the DELETE was acknowledged. `version` is the tombstone.
     pub fn deleted(&self, name: &str, before: Before, version: u64) {
-        self.delete_did_nothing(name);
+        // Under one lock, so that another client finds either the running DELETE or its tombstone.
         let mut names = self.lock();
         let known = names.entry(name.to_owned()).or_default();
+        known.deletes -= 1;
         assert!(version > before.version, "a DELETE of {name} became version {version}, after {before:?}");
         let other = known.versions.insert(version, State::Tombstone);
         assert_eq!(other, None, "version {version} of {name} is a tombstone, and was something else");
@@ -249,6 +250,23 @@ mod tests {
             history.wrote("a", history.before("a"), "a 10", &told(4));
             history.missing("a", before);
         }));
+    }
+
+    /// Of two DELETEs at once, one gets 404. That is right at every moment while the answer to the other is recorded.
+    #[test]
+    fn a_delete_excuses_a_missing_name_until_its_tombstone_does() {
+        let history = History::default();
+        for version in (1..1000).step_by(2) {
+            history.wrote("a", history.before("a"), &history.new_label("a"), &told(version));
+            let before = history.before("a");
+            history.delete_begins("a");
+            std::thread::scope(|scope| {
+                let winner = scope.spawn(|| history.deleted("a", before, version + 1));
+                while !winner.is_finished() {
+                    history.missing("a", before);
+                }
+            });
+        }
     }
 
     #[test]
