@@ -25,6 +25,9 @@ fn boto3_sets_rules_and_sees_what_they_remove() {
     // The other upload has ended with its bucket, and not by a rule.
     wait::until_true(Duration::from_secs(60), "the upload is counted", || removed()[2] >= 1);
     assert_eq!(removed(), [6, 4, 1]);
-    let log = store.dev.process.stderr();
-    assert!(log.contains("lifecycle rules have removed what was due") && store.dev.process.is_alive(), "{log}");
+    // A pass is logged some time after it has ended.
+    wait::until_true(Duration::from_secs(60), "the log tells of a pass", || {
+        store.dev.process.stderr().contains("lifecycle rules have removed what was due")
+    });
+    assert!(store.dev.process.is_alive(), "{}", store.dev.process.stderr());
 }

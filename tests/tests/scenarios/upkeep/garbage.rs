@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use lode_tests::folder;
 use lode_tests::http::Connection;
+use lode_tests::upkeep::LIMIT;
+use lode_tests::{folder, wait};
 
 use super::stage::Stage;
 
@@ -26,8 +27,9 @@ fn what_is_overwritten_deleted_or_broken_off_is_gone_after_the_garbage_age_also_
     stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
     stage.assert_readable();
     for index in 0..6 {
-        let incoming = folder::files(&stage.cluster.root(index).join("incoming"));
-        assert!(incoming.is_empty(), "data server {index} keeps {incoming:?}");
+        let incoming = stage.cluster.root(index).join("incoming");
+        let what = format!("data server {index} keeps no temporary file");
+        wait::until_true(LIMIT, &what, || folder::files(&incoming).is_empty());
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use lode_tests::broker::Broker;
 use lode_tests::cluster::{Cluster, is_ready};
@@ -67,15 +67,15 @@ fn no_crash_of_anybody_loses_or_doubles_or_shows_a_part() {
     let mut left = rounds;
     while left > 0 {
         let now = left.min(ROUNDS_A_LOOK);
-        let (work, began) = (Mixed::start(&world.plan(), &world.history), Instant::now());
+        let work = Mixed::start(&world.plan(), &world.history);
         let down: Vec<Down> = (rounds - left..rounds - left + now)
             .flat_map(|round| {
                 let victim = victim_of(round);
                 *killed.entry(victim).or_default() += 1;
-                world.crash(victim, round, began)
+                world.crash(victim, round, &work)
             })
             .collect();
-        let part = work.stop();
+        let part = work.stop_after(20 * usize::try_from(now).unwrap() + 1);
         part.assert_excused(|failed| is_excused(failed, &down));
         done.add(part);
         world.look();
@@ -137,9 +137,9 @@ impl World {
 
     /// Kills the victim at a moment that differs from round to round, keeps it down for a varying time, and restarts
     /// it.
-    fn crash(&mut self, victim: Victim, round: u64, began: Instant) -> Vec<Down> {
+    fn crash(&mut self, victim: Victim, round: u64, work: &Mixed) -> Vec<Down> {
         thread::sleep(Duration::from_millis(200 + round * 37 % 300));
-        let from = began.elapsed();
+        let from = work.elapsed();
         let (apis, datas) = self.indices(victim, round);
         apis.iter().for_each(|index| self.cluster.apis[*index].kill());
         datas.iter().for_each(|index| self.cluster.datas[*index].kill());
@@ -171,7 +171,7 @@ impl World {
         for server in again.chain(datas.iter().map(|index| &self.cluster.datas[*index])) {
             wait::until_true(QUIET_LIMIT, "who was killed is ready again", || is_ready(server.address));
         }
-        let until = began.elapsed();
+        let until = work.elapsed();
         let down = |index: &usize| Down { api: self.cluster.apis[*index].address, from, until };
         apis.iter().map(down).collect()
     }

@@ -23,16 +23,16 @@ fn no_reader_sees_an_older_version_after_a_newer_one() {
     thread::sleep(Duration::from_secs(6));
     cluster.add_data();
     thread::sleep(Duration::from_secs(8));
-    cluster.datas[1].kill();
     let killed_at = work.elapsed();
+    cluster.datas[1].kill();
+    let dead_at = work.elapsed();
     thread::sleep(Duration::from_secs(12));
     wait::until_true(Duration::from_secs(300), "enough versions are written", || history.versions() > 50);
     let done = work.stop_after(500);
     // A body of more than 1 MiB is not buffered. So if a data server is killed while it receives one, that PUT may
     // fail. So may a GET from that server, if its version is replaced meanwhile and the other copies are gone.
     done.assert_excused(|failed| {
-        let fell_into_it =
-            failed.began <= killed_at && killed_at <= failed.began + failed.took + Duration::from_secs(1);
+        let fell_into_it = failed.began <= dead_at && killed_at <= failed.began + failed.took + Duration::from_secs(1);
         fell_into_it
             && matches!((failed.step, &failed.why), (Step::Put, Why::Unavailable(_)) | (Step::Get, Why::Broken(_)))
     });

@@ -31,6 +31,7 @@ fn kill_two_and_restart(survivor: usize) {
     // Send both signals first. Waiting for the first process to end would give the second one more time.
     VICTIMS.iter().for_each(|victim| cluster.datas[*victim].process().signal(Signal::KILL));
     VICTIMS.iter().for_each(|victim| cluster.datas[*victim].kill());
+    let dead_at = load.elapsed();
     thread::sleep(Duration::from_secs(12));
     cluster.datas[survivor].start_again();
     thread::sleep(Duration::from_secs(3));
@@ -38,7 +39,7 @@ fn kill_two_and_restart(survivor: usize) {
     cluster.wait_until_ready();
     let failed = records.failed();
     println!("{} requests, {} failed", records.0.len(), failed.len());
-    failed.iter().for_each(|record| assert_honest(record, killed_at));
+    failed.iter().for_each(|record| assert_honest(record, killed_at, dead_at));
     let acknowledged: Vec<Record> =
         records.of(Kind::Put).0.into_iter().filter(|record| record.outcome == Outcome::Good).collect();
     assert!(acknowledged.len() > 100, "only {} PUTs were acknowledged", acknowledged.len());
@@ -51,9 +52,9 @@ fn kill_two_and_restart(survivor: usize) {
 }
 
 /// Checks that a failure is a 503 with a message, or a visibly truncated body if the servers were killed during the
-/// transfer. A 404, any other status or wrong data is not acceptable.
+/// transfer. A 404, any other status or wrong data is not acceptable. The servers died between the two times.
 #[track_caller]
-fn assert_honest(record: &Record, killed_at: Duration) {
+fn assert_honest(record: &Record, killed_at: Duration, dead_at: Duration) {
     assert!(record.began + record.took >= killed_at, "it failed before anything was wrong: {record}");
     match &record.outcome {
         Outcome::Refused(503, body) => {
@@ -61,7 +62,7 @@ fn assert_honest(record: &Record, killed_at: Duration) {
             let sentence = error["error"]["message"].as_str().unwrap_or_default();
             assert!(sentence.len() > 10, "503 without a sentence: {record}");
         }
-        Outcome::Broken(why) => assert!(why.starts_with("cut short") && record.began <= killed_at, "{record}"),
+        Outcome::Broken(why) => assert!(why.starts_with("cut short") && record.began <= dead_at, "{record}"),
         Outcome::Good | Outcome::Refused(..) | Outcome::WrongBytes => panic!("{record}"),
     }
 }
