@@ -230,8 +230,11 @@ fn a_refusal_comes_before_the_body_and_does_not_tell_which_keys_exist() {
     assert_eq!(other.json()["error"]["code"], "digest_mismatch");
     let _ = doors.curl("/objects/o", &signed).expect(404);
     let _ = put(&signed).expect(200);
-    let metrics = doors.curl("/metrics", &["--user", &user]).expect(200).text();
-    assert!(metrics.lines().any(|line| line == "lode_failed_logins_total 2"), "{metrics}");
+    // A request is counted just after its answer.
+    wait::until_true(Duration::from_secs(60), "two failed logins are counted", || {
+        let metrics = doors.curl("/metrics", &["--user", &user]).expect(200).text();
+        metrics.lines().any(|line| line == "lode_failed_logins_total 2")
+    });
 }
 
 #[test]
