@@ -28,7 +28,9 @@ fn each_request_is_in_the_audit_log() {
     cluster.wait_until_ready();
     let lines = |path: &Path| -> Vec<serde_json::Value> {
         let text = std::fs::read_to_string(path).unwrap_or_default();
-        text.lines().map(|line| serde_json::from_str(line).expect("a line is JSON")).collect()
+        // The server may be in the middle of writing the last line.
+        let whole = text.split_inclusive('\n').filter(|line| line.ends_with('\n'));
+        whole.map(|line| serde_json::from_str(line).expect("a line is JSON")).collect()
     };
     let find = |path: &Path, request: &str| {
         wait::until(WRITTEN, "the request is in the audit log", || {

@@ -127,10 +127,11 @@ fn a_data_server_whose_folder_is_unmounted_says_so_and_takes_nothing() {
     assert!(unmounted.success());
     wait::until_true(LIMIT, "the data server is not ready", || !cluster::is_ready(data.address));
     let sentence = format!("the data of the folder {} is not there", disk.path().display());
-    let said = [data.get("/readyz").expect(503).text(), data.put("/objects/y", b"y").expect(503).text(), data.log()];
+    let said = [data.get("/readyz").expect(503).text(), data.put("/objects/y", b"y").expect(503).text()];
     for said in said {
         assert!(said.contains(&sentence), "{said}");
     }
+    wait::until_true(LIMIT, "the log tells of it", || data.log().contains(&sentence));
     let left: BTreeSet<_> = folder::files(disk.path()).into_iter().collect();
     assert!(left.is_empty(), "something was written below the mount point: {left:?}");
 }

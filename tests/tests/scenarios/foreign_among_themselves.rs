@@ -106,10 +106,13 @@ fn the_load_notices_the_seeds_fifth_failure() {
         pause: Duration::from_millis(20),
         limit: http::DEFAULT_LIMIT,
     });
-    std::thread::sleep(Duration::from_secs(2));
+    wait::until_true(Duration::from_secs(60), "objects are stored", || {
+        lode_tests::folder::files(&seed.datas[0].objects()).len() >= 20
+    });
     let killed_at = load.elapsed();
     seed.datas[0].process.kill();
     std::thread::sleep(Duration::from_secs(2));
+    wait::until_true(Duration::from_secs(60), "a PUT fails", || !seed.api.seen("failed_put").is_empty());
     let records = load.stop();
     let failed = records.failed();
     assert!(!failed.is_empty() && failed.len() < records.0.len(), "{} of {}", failed.len(), records.0.len());

@@ -64,7 +64,8 @@ fn connections_that_are_cut_in_the_middle_of_commits_cost_no_answer() {
                (SELECT pid FROM pg_stat_activity WHERE application_name = 'lode' ORDER BY random() LIMIT 3) those";
     let mut cuts = 0;
     let began = Instant::now();
-    while began.elapsed() < Duration::from_secs(10) {
+    // A slow machine gets more time to make enough cuts.
+    while began.elapsed() < Duration::from_secs(if cuts > 30 { 10 } else { 60 }) {
         cuts += postgres.sql(&database, cut).parse::<u64>().expect("a number");
     }
     load.wait_for(100);
