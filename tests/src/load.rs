@@ -125,7 +125,7 @@ impl Load {
         self.stop_after(0)
     }
 
-    /// Stops the load after the current requests have finished, but not before it has made `puts` PUTs.
+    /// Stops the load after the current requests have finished, but not before `puts` PUTs have succeeded.
     ///
     /// # Panics
     /// If a client has panicked.
@@ -205,6 +205,7 @@ impl Client {
             let name = format!("load-{}-{round}", self.number);
             if self.make(Kind::Put, &name, size_bytes, round) == Outcome::Good {
                 stored.push((name, size_bytes));
+                self.stop.count();
             }
             if stored.len() > REMEMBERED {
                 stored.remove(0);
@@ -216,7 +217,6 @@ impl Client {
                     self.make(Kind::Get, &name, size_bytes, round + get + 1);
                 }
             }
-            self.stop.count();
             if self.stop.is_requested() {
                 return self.records;
             }

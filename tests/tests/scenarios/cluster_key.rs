@@ -160,12 +160,7 @@ fn a_running_cluster_gets_a_key_and_changes_it_without_losing_anything() {
         }
     }
     thread::sleep(Duration::from_secs(1));
-    // More than 30 PUTs must be acknowledged. Each of 10 restarts of an API server may cost 3 clients an answer.
-    wait::until_true(Duration::from_secs(60), "enough objects are stored", || {
-        let listed = cluster.apis[0].get("/objects/").json();
-        listed["objects"].as_array().is_some_and(|all| all.len() > 30 + 10 * 3)
-    });
-    let records = load.stop();
+    let records = load.stop_after(31);
     // While an API server restarts, its clients cannot connect, or are told to try again. Everything else must succeed.
     let failed: Vec<String> = records
         .failed()

@@ -23,7 +23,7 @@ fn boto3_sets_rules_and_sees_what_they_remove() {
         })
     };
     // The other upload has ended with its bucket, and not by a rule.
-    wait::until_true(Duration::from_secs(60), "the upload is counted", || removed()[2] >= 1);
+    wait::until_true(Duration::from_secs(60), "the removals are counted", || removed().iter().sum::<u64>() >= 11);
     assert_eq!(removed(), [6, 4, 1]);
     // A pass is logged some time after it has ended.
     wait::until_true(Duration::from_secs(60), "the log tells of a pass", || {

@@ -219,7 +219,7 @@ fn a_running_cluster_changes_over_to_tls_without_losing_anything() {
         }
     }
     std::thread::sleep(Duration::from_secs(1));
-    let records = load.stop();
+    let records = load.stop_after(101);
     let failed: Vec<String> = records
         .failed()
         .into_iter()
