@@ -239,6 +239,16 @@ fn copies_stay_while_the_machine_that_shards_need_is_full() {
 }
 
 #[test]
+fn a_drain_waits_for_a_sick_server_that_is_the_only_other_place() {
+    let mut world = World { drained: [0].into(), ..on("ab", "2+1") };
+    world.wanted.copies = Copies::UpTo(2);
+    world.listed.extend(world.pieces("2", 0..2));
+    world.evidence.matched(&world.pieces("1", [1]), &[]);
+    assert!(matches!(world.situation().plan(), Plan::Retire { .. }));
+    assert_eq!(Situation { sick_servers: 1, ..world.situation() }.plan(), Plan::Rest(Rest::Room));
+}
+
+#[test]
 fn a_zone_with_one_machine_gets_no_more_shards_than_may_be_lost() {
     let places = [["a", "m"], ["a", "m"], ["a", "m"], ["b", "n"], ["b", "n"], ["b", "o"], ["b", "o"]];
     let mut world = World::new(servers(&places.map(|[zone, machine]| [zone, machine, ""])), None);
