@@ -106,6 +106,11 @@ impl CopyRead {
         self.to_try.extend(core::mem::take(&mut self.failing));
     }
 
+    /// Forgets that this server has failed or had no copy. Returns whether that was so.
+    pub(crate) fn forgive_one(&mut self, server: &ServerAddress) -> bool {
+        self.not_holding.remove(server) || self.failing.remove(server)
+    }
+
     /// The blob comes from elsewhere. The servers that are being asked are asked again only if that fails.
     pub(crate) fn none_is_used(&mut self) {
         self.to_try.extend(self.asked.drain(..));

@@ -11,6 +11,7 @@
 //! | usable          | it has no such shard, or fails  | out                                      |
 //! | usable          | its time is over                | late; out, if it was late here before    |
 //! | late            | no way is left without it       | usable, and counts as sick               |
+//! | out             | it may have been repaired       | usable, and counts as sick               |
 //! | late or out     | the client has received bytes   | usable, and counts as sick               |
 //!
 //! The last row lets a long read outlive restarts of all servers, and damage in different places of all shards.
@@ -199,6 +200,17 @@ impl ShardRead {
         }
     }
 
+    /// Makes this holder usable again if it is out. Returns whether it was.
+    pub(crate) fn forgive(&mut self, shard: Shard, server: &ServerAddress) -> bool {
+        let place = (shard, server.clone());
+        let Some(standing @ (Standing::Failed | Standing::Missing)) = self.holders.get_mut(&place) else {
+            return false;
+        };
+        *standing = Standing::Suspect;
+        self.missing.remove(&place);
+        true
+    }
+
     /// The open fetches from which the range can be read, if there are enough.
     pub(crate) fn ready(&self) -> Option<(Layout, Vec<OperationId>)> {
         let open = |part: &ShardPart| self.fetch_of(part).filter(|fetch| fetch.progress == Progress::Open);
@@ -206,8 +218,13 @@ impl ShardRead {
         Some((self.layout(way), parts.iter().filter_map(open).map(|fetch| fetch.id).collect()))
     }
 
-    /// Forgets all other fetches, and returns them.
+    /// Forgets all other fetches, and returns them. A second chance that this cuts short is not used up.
     pub(crate) fn keep_only(&mut self, kept: &[OperationId]) -> Vec<OperationId> {
+        for fetch in self.fetches.iter().filter(|fetch| !kept.contains(&fetch.id)) {
+            if let Some(standing @ Standing::Awaited) = self.holders.get_mut(&fetch.part.place) {
+                *standing = Standing::Suspect;
+            }
+        }
         self.fetches.extract_if(.., |fetch| !kept.contains(&fetch.id)).map(|fetch| fetch.id).collect()
     }
 

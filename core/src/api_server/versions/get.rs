@@ -18,6 +18,7 @@
 //! | locating    | all servers have answered                      | fetching; waiting, if no other copy is left    |
 //! | waiting     | a server sends the blob after all              | relaying                                       |
 //! | waiting     | a server no longer has the blob                | rereading                                      |
+//! | waiting     | the catalog answers a poll                     | waiting; holders get another chance            |
 //! | waiting     | all have failed or are dead, or time is over   | done, 503                                      |
 //! | relaying    | the body was sent, or the client broke off     | done                                           |
 //! | relaying    | the server broke off                           | fetching the rest elsewhere                    |
@@ -30,6 +31,7 @@
 //!
 //! A server that is late is given up early while others may have a copy. If none has, the disks may only be asleep. So
 //! the late servers are asked once more, and get the rest of [`last_patience`](crate::config::ApiConfig::last_patience).
+//! A repair may finish meanwhile, so the catalog is polled. If a poll fails, the wait goes on.
 //!
 //! The catalog is read again before all servers are asked, because a version that was overwritten in the meantime has
 //! no copies left. In that case the new version is sent, unless a part of the old one was already sent. If no server is
@@ -116,8 +118,12 @@ struct Late {
     servers: BTreeSet<ServerAddress>,
     /// The servers that were asked a second time since then.
     asked_again: BTreeSet<ServerAddress>,
+    /// The servers that a poll has given another chance since then.
+    forgiven: BTreeSet<ServerAddress>,
     /// Whether a broken connection for a shard was excused since then.
     has_reopened: bool,
+    /// When the catalog last answered. `None` while a poll is under way.
+    catalog_answered: Option<Instant>,
 }
 
 impl GetVersion {
@@ -170,16 +176,18 @@ impl GetVersion {
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut Context<'_>,
     ) {
+        if let Some(sending) = &mut self.sending {
+            sending.late.catalog_answered = Some(context.now);
+        }
         match self.step {
             Step::Reading | Step::Rereading => {}
+            Step::Waiting => return self.polled(outcome, context),
             // A server has sent the blob in the meantime.
-            Step::Fetching | Step::Locating | Step::Waiting | Step::Relaying => return,
+            Step::Fetching | Step::Locating | Step::Relaying => return,
         }
         if let Some(sending) = self.sending.as_ref().filter(|sending| sending.head.is_none()) {
             let entries = match outcome {
-                Ok(CatalogAnswer::Blobs(mut blobs)) => {
-                    blobs.pop_if(|held| held.record.blob == sending.blob).map(|held| held.holders)
-                }
+                Ok(CatalogAnswer::Blobs(blobs)) => sending.entries_in(blobs),
                 // This was asked before the body began.
                 Ok(_) => return,
                 Err(_) => None,
@@ -195,6 +203,8 @@ impl GetVersion {
                 }
             }
             Ok(CatalogAnswer::Found(None)) => self.is_missing(context),
+            // This was asked during a wait that is over.
+            Ok(CatalogAnswer::Blobs(_)) => {}
             Err(failure) => self.refuse(refusal_of_read(failure), context),
             Ok(_) => unreachable!("the answer of the catalog fits the request"),
         }
@@ -213,8 +223,7 @@ impl GetVersion {
             FetchOutcome::Missing | FetchOutcome::PreconditionFailed | FetchOutcome::Unsatisfiable { .. } => {
                 sending.read.of(&holder).missing();
                 if self.step == Step::Waiting {
-                    // The blob may have been replaced or converted during the wait.
-                    sending.read.may_locate_again();
+                    sending.waited_in_vain(&holder);
                 }
             }
             FetchOutcome::Failed(TransferFailure::TimedOut) => {
@@ -370,7 +379,9 @@ impl GetVersion {
                 since: context.now,
                 servers: BTreeSet::new(),
                 asked_again: BTreeSet::new(),
+                forgiven: BTreeSet::new(),
                 has_reopened: false,
+                catalog_answered: Some(context.now),
             },
         });
         sending.recorded(holders, context);
@@ -473,6 +484,7 @@ impl Sending {
         if bytes > 0 {
             (self.late.since, self.late.has_reopened) = (context.now, false);
             self.late.asked_again.clear();
+            self.late.forgiven.clear();
             self.read.may_locate_again();
             if !self.shards.codes().is_empty() {
                 // The blob may have been converted back to copies, on the same servers.
@@ -492,6 +504,8 @@ impl Sending {
     /// Drops all running queries and fetches, except these of shards.
     fn withdraw_all_but(&mut self, kept: &[OperationId], context: &mut Context<'_>) {
         self.cancel_queries(context);
+        // A second chance that is cut short is not used up.
+        self.late.asked_again.retain(|asked| self.fetches.iter().all(|(_, server)| server != asked));
         let of_copies = self.fetches.drain(..).map(|(fetch, _)| fetch);
         of_copies.chain(self.shards.keep_only(kept)).for_each(|fetch| context.withdraw(fetch));
     }

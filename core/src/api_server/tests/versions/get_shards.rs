@@ -90,6 +90,55 @@ fn sleeping_disks_are_waited_for_but_not_forever() {
 }
 
 #[test]
+fn a_waiting_read_takes_what_a_repair_makes() {
+    for text in ["1", "3", "4+2"] {
+        let mut world = World::new(form(text, 1), &[(1, HANGS), (2, HANGS), (3, HANGS)]);
+        world.repair = form(text, 8).into_iter().find(|new| new.server == address(8)).map(|new| (15 * SECOND, new));
+        assert!(world.get(0..SIZE) && world.took() <= 17 * SECOND, "{text}: {:?}", world.took());
+        assert!(world.catalog_requests <= 10, "{text}: {}", world.catalog_requests);
+    }
+}
+
+#[test]
+fn a_waiting_read_takes_what_a_repair_puts_back() {
+    for text in ["3", "4+2"] {
+        let mut world = World::new(form(text, 1), &[(1, Fault::Wiped), (2, HANGS), (3, HANGS)]);
+        world.repair = form(text, 1).into_iter().find(|old| old.server == address(1)).map(|old| (15 * SECOND, old));
+        assert!(world.get(0..SIZE) && world.took() <= 17 * SECOND, "{text}: {:?}", world.took());
+        assert!(world.catalog_requests <= 10, "{text}: {}", world.catalog_requests);
+        assert_eq!(world.recorded, form(text, 1));
+    }
+}
+
+#[test]
+fn a_holder_that_breaks_off_again_does_not_end_the_wait_for_a_sleeping_one() {
+    // The connection for a shard is opened once more.
+    for (text, breaks) in [("2", 2), ("2+1", 3)] {
+        let mut world = World::new(form(text, 1), &[(2, Fault::Sleeps(19))]);
+        world.breaks.resize(breaks, Break::default());
+        assert!(world.get(0..SIZE) && world.took() == 19 * SECOND, "{text}: {:?}", world.took());
+        assert_eq!(world.relays.len(), breaks + 1);
+    }
+}
+
+#[test]
+fn a_waiting_read_does_without_the_catalog() {
+    for text in ["1", "3", "4+2"] {
+        let mut world = World::new(form(text, 1), &[1, 2, 3].map(|number| (number, Fault::Sleeps(25))));
+        world.catalog_hangs = 15 * SECOND..20 * SECOND;
+        assert!(world.get(0..SIZE) && world.took() == 25 * SECOND, "{text}: {:?}", world.took());
+    }
+}
+
+/// Server 1 wakes without its copy, so the catalog is read again just as the poll fails.
+#[test]
+fn a_failed_poll_is_not_taken_for_the_answer_to_a_later_question() {
+    let mut world = World::new(form("2", 1), &[(1, Fault::Sleeps(20)), (2, Fault::Sleeps(25))]);
+    (world.stored, world.catalog_hangs) = (form("1", 2), 15 * SECOND..20 * SECOND);
+    assert!(world.get(0..SIZE), "{:?}", world.response);
+}
+
+#[test]
 fn a_shard_that_breaks_off_is_replaced_until_too_few_are_left() {
     let mut world = coded(&[]);
     world.breaks.extend([77, 0, 0].map(|after_bytes| Break { after_bytes, ..Break::default() }));

@@ -3,24 +3,32 @@
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::time::Duration;
 
-use super::{GetVersion, Step};
+use super::{GetVersion, Sending, Step};
 use crate::address::ServerAddress;
 use crate::api_server::context::Context;
 use crate::api_server::locate_queries::Wanted;
-use crate::catalog::{CatalogRequest, Properties};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob, Properties};
 use crate::copies::NextRead;
-use crate::erasure::Code;
+use crate::erasure::{Code, Holder};
 use crate::id::OperationId;
 use crate::locate::{Collect, LocateOutcome};
+use crate::membership::Trust;
 use crate::refusal::Refusal;
+
+/// How often a waiting read asks the catalog for the holders.
+const POLL_EVERY: Duration = Duration::from_secs(2);
 
 impl GetVersion {
     /// Takes the next step of the search.
     pub(super) fn search(&mut self, context: &mut Context<'_>) {
         let Some(next) = self.sending.as_mut().map(|sending| sending.read.next_step()) else { return };
         if next == NextRead::GiveUp && self.waits_for_the_late(context) {
-            return;
+            return self.poll_if_due(context);
+        }
+        if next == NextRead::Locate {
+            self.withdraw_poll(context);
         }
         let Some(sending) = &self.sending else { return };
         match next {
@@ -32,8 +40,7 @@ impl GetVersion {
             // Only this blob will do now. It may no longer be the current version, or have become the part of a copy.
             NextRead::Locate => {
                 self.step = Step::Rereading;
-                let what = CatalogRequest::Blobs { on: None, after: sending.blob.before(), limit: 1 };
-                context.ask_catalog(self.request, what);
+                context.ask_catalog(self.request, sending.lookup());
             }
             NextRead::GiveUp if sending.head.is_some() => {
                 let failing = sending.out_of_reach();
@@ -121,5 +128,72 @@ impl GetVersion {
             self.ask_for_shards(context);
         }
         awaits_copy || awaits_shards
+    }
+
+    fn poll_if_due(&mut self, context: &mut Context<'_>) {
+        if let Some(sending) = &mut self.sending
+            && sending.late.catalog_answered.take_if(|at| context.now - *at >= POLL_EVERY).is_some()
+        {
+            context.ask_catalog(self.request, sending.lookup());
+        }
+    }
+
+    /// Drops a poll that is under way, so that its answer is not taken for that of the next question. Its id may have changed
+    /// with a new connection, so it is found by exclusion.
+    fn withdraw_poll(&self, context: &mut Context<'_>) {
+        let Some(sending) = self.sending.as_ref().filter(|sending| sending.late.catalog_answered.is_none()) else {
+            return;
+        };
+        for id in context.pending.of(self.request) {
+            let is_fetch =
+                sending.shards.server_of(id).is_some() || sending.fetches.iter().any(|(fetch, _)| *fetch == id);
+            if !is_fetch && !sending.queries.contains_key(&id) {
+                context.withdraw(id);
+            }
+        }
+    }
+
+    /// The catalog has answered during the wait.
+    pub(super) fn polled(&mut self, outcome: Result<CatalogAnswer, CatalogFailure>, context: &mut Context<'_>) {
+        let (Some(sending), Ok(CatalogAnswer::Blobs(blobs))) = (&mut self.sending, outcome) else { return };
+        let has_time = sending.late.time_left(context) >= context.config.short_patience;
+        let Some(entries) = sending.entries_in(blobs).filter(|_| has_time) else { return };
+        // A repair often puts a piece back where it was, and then the record looks the same.
+        for holder in entries.iter().map(Holder::of) {
+            // More failures would make a doubted server sick.
+            if context.trust(&holder.server) == Trust::Healthy || !sending.out_of_reach().contains(&holder.server) {
+                sending.forgive(holder);
+            }
+        }
+        sending.recorded(entries, context);
+        self.search(context);
+    }
+}
+
+impl Sending {
+    /// Lets this holder be asked again, if it has failed or lacked its piece.
+    fn forgive(&mut self, Holder { server, shard }: Holder) {
+        let was_out = match shard {
+            Some(shard) => self.shards.forgive(shard, &server),
+            None => !self.late.servers.contains(&server) && self.read.forgive_one(&server),
+        };
+        self.late.forgiven.extend(was_out.then_some(server));
+    }
+
+    /// This server turns out to lack its piece during the wait. If that is news, the blob may have been replaced or converted.
+    pub(super) fn waited_in_vain(&mut self, server: &ServerAddress) {
+        if !self.late.forgiven.contains(server) {
+            self.read.may_locate_again();
+        }
+    }
+
+    /// The request for the holders of the blob, whichever version has it by now.
+    fn lookup(&self) -> CatalogRequest {
+        CatalogRequest::Blobs { on: None, after: self.blob.before(), limit: 1 }
+    }
+
+    /// The holders in the answer to a [`lookup`](Self::lookup). `None` if the blob is gone.
+    pub(super) fn entries_in(&self, mut blobs: Vec<HeldBlob>) -> Option<Vec<ServerAddress>> {
+        blobs.pop_if(|held| held.record.blob == self.blob).map(|held| held.holders)
     }
 }

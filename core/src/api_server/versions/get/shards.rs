@@ -43,9 +43,10 @@ impl GetVersion {
             }
             FetchOutcome::Missing | FetchOutcome::PreconditionFailed | FetchOutcome::Unsatisfiable { .. } => {
                 context.look_at_blob(sending.blob);
-                if self.step == Step::Waiting {
-                    // The blob may have been replaced or converted during the wait.
-                    sending.read.may_locate_again();
+                if self.step == Step::Waiting
+                    && let Some(server) = sending.shards.server_of(fetch).cloned()
+                {
+                    sending.waited_in_vain(&server);
                 }
                 sending.shards.is_missing(fetch)
             }

@@ -12,7 +12,8 @@ use crate::api_server::messages::versions::{BrokenRelay, VersionEffect, VersionI
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse, RelayFailure};
 use crate::bus::BusCommand;
 use crate::catalog::{
-    BlobId, CatalogAnswer, CatalogRequest, Found, HeldBlob, Metadata, State, Stored, Version, VersionRecord,
+    BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Found, HeldBlob, Metadata, State, Stored, Version,
+    VersionRecord,
 };
 use crate::checksum::Checksum;
 use crate::erasure::{Code, Holder, Layout};
@@ -53,10 +54,15 @@ pub(super) struct World {
     pub(super) bench: Bench,
     pub(super) recorded: BTreeSet<Holder>,
     pub(super) breaks: VecDeque<Break>,
+    /// A repair adds this holder so long after the start.
+    pub(super) repair: Option<(Duration, Holder)>,
+    /// Requests to the catalog in this time after the start hang until its end, and then fail.
+    pub(super) catalog_hangs: Range<Duration>,
+    pub(super) catalog_requests: usize,
     pub(super) asked: Vec<(Holder, Range<u64>)>,
     pub(super) relays: Vec<Vec<Holder>>,
     pub(super) response: Option<ApiResponse>,
-    stored: BTreeSet<Holder>,
+    pub(super) stored: BTreeSet<Holder>,
     faults: BTreeMap<ServerAddress, Fault>,
     left: Range<u64>,
     began: Instant,
@@ -85,6 +91,9 @@ impl World {
             bench,
             recorded,
             breaks,
+            repair: None,
+            catalog_hangs: Range::default(),
+            catalog_requests: 0,
             asked,
             relays,
             response,
@@ -125,6 +134,10 @@ impl World {
                 effects.extend(self.bench.feed(input));
             } else {
                 effects.extend(self.bench.pass(TICK));
+                if let Some((_, holder)) = self.repair.take_if(|(after, _)| self.began + *after <= self.bench.now) {
+                    self.recorded.insert(holder.clone());
+                    self.stored.insert(holder);
+                }
                 if self.took().as_millis().is_multiple_of(4000) {
                     effects.extend(self.heartbeats());
                 }
@@ -141,8 +154,16 @@ impl World {
     fn carry_out(&mut self, effect: ApiEffect) -> Vec<ApiEffect> {
         match effect {
             ApiEffect::Version(VersionEffect::AskCatalog { ask, what }) => {
-                let outcome = Ok(self.ask(what));
-                self.due.push((self.bench.now, VersionInput::Catalogued { ask, outcome }.into()));
+                self.catalog_requests += 1;
+                let (at, outcome) = if self.catalog_hangs.contains(&self.took()) {
+                    (
+                        self.began + self.catalog_hangs.end,
+                        Err(CatalogFailure::Unavailable { reason: "it hangs".into() }),
+                    )
+                } else {
+                    (self.bench.now, Ok(self.ask(what)))
+                };
+                self.due.push((at, VersionInput::Catalogued { ask, outcome }.into()));
             }
             ApiEffect::Version(VersionEffect::Fetch { fetch, server, first, length_bytes, patience, .. }) => {
                 self.fetch(fetch, Holder::of_copy(server), first..first + length_bytes, patience);
