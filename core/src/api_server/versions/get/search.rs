@@ -187,7 +187,7 @@ impl Sending {
         }
     }
 
-    /// The request for the holders of the blob, whichever version has it by now.
+    /// Asks for the holders by blob id, because the blob may no longer belong to the current version.
     fn lookup(&self) -> CatalogRequest {
         CatalogRequest::Blobs { on: None, after: self.blob.before(), limit: 1 }
     }
