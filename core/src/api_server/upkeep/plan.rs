@@ -173,7 +173,8 @@ impl Situation<'_> {
         self.wanted.copies.among(of_codes.fold(servers, usize::max))
     }
 
-    /// The pieces of other forms that the goal replaces. If it is only a fallback, what is better than it stays.
+    /// The pieces of other forms that the goal replaces, in the order in which they go. If it is only a fallback, what is better
+    /// than it stays.
     fn old(&self, goal: Form) -> Vec<Holder> {
         let wanted = self.wanted_form();
         let is_replaced = |form| {
@@ -181,7 +182,10 @@ impl Situation<'_> {
             !self.conversion_waits() && (wanted == Some(goal) || self.worth(form) <= most)
         };
         let forms = Form::all_of(&self.held).filter(|form| *form != goal && is_replaced(*form));
-        forms.flat_map(|form| form.among(&self.held).cloned()).collect()
+        let mut old: Vec<_> = forms.flat_map(|form| form.among(&self.held).cloned()).collect();
+        // Those on leaving servers may go while the others have to stay.
+        old.sort_by_cached_key(|holder| !self.is_leaving(holder));
+        old
     }
 
     fn drop_old(&self, goal: Form, kept: &[Holder], old: &[Holder]) -> Option<Plan> {

@@ -3,6 +3,7 @@
 use super::places::better_place;
 use super::{Evidence, Form, Situation, count_distinct};
 use crate::erasure::Holder;
+use crate::placement::domains::Domains;
 use crate::placement::position::Position;
 
 /// All pieces are there, and have given the checksum of the blob. Each parity shard was decoded for that.
@@ -23,14 +24,23 @@ pub(super) fn is_spread_over_machines(
     new: &[Position<'_>],
     old: &[Holder],
 ) -> bool {
-    let is_weaker = Form::all_of(old).any(|other| {
-        let pieces = other.distinct(&[old, &situation.awaited].concat());
-        let before = other.spread(&situation.positions(&pieces));
-        before.least(form.spread(new)) != before
-    });
+    let is_weaker = survives_more(situation, old, form.spread(new));
     if is_weaker && situation.away_servers > 0 {
         return false;
     }
     let places = if is_weaker { situation.stayers() } else { situation.takers(form) };
     better_place(form, new, 0, &places).is_none()
+}
+
+/// Whether the old pieces survive the loss of more disks, machines or zones, now or once the first of them are retired.
+///
+/// A shard that exists twice, or a server that does not tell its hardware, can make pieces seem worse than a part of them. If
+/// that showed only after a retirement, the conversion would stop, make the piece again, and retire it again.
+fn survives_more(situation: &Situation<'_>, old: &[Holder], new: Domains) -> bool {
+    (0..old.len()).any(|first| {
+        let form = Form::of(&old[first]);
+        let pieces = form.distinct(&[&old[first..], &situation.awaited].concat());
+        let spread = form.spread(&situation.positions(&pieces));
+        spread.least(new) != spread
+    })
 }

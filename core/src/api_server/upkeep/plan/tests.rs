@@ -239,6 +239,24 @@ fn copies_stay_while_the_machine_that_shards_need_is_full() {
 }
 
 #[test]
+fn a_shard_that_leaves_a_drained_server_is_not_copied_and_retired_in_turns() {
+    let mut world = World { drained: [1].into(), full: [2].into(), ..on("abcad", "3") };
+    world.listed.extend(world.pieces("2+2", [2, 1, 4, 3]));
+    let (rest, steps) = world.run();
+    let moves = steps.iter().filter(|step| matches!(step, Plan::Copy { to, .. } if to.shard.is_some()));
+    assert_eq!((rest, moves.count(), world.listed.len(), world.worth()), (Rest::Done, 1, 3, 3));
+}
+
+#[test]
+fn a_copy_on_unknown_hardware_does_not_hide_what_the_others_survive() {
+    let places = ["", "m", "n", "n", "n"].map(|machine| ["", machine, ""]);
+    let mut world = World { full: [1].into(), ..World::new(servers(&places), Some("2+2")) };
+    let copies = world.pieces("3", 0..3);
+    world.listed.extend(copies.clone());
+    assert_eq!((world.run().0, Vec::from_iter(world.listed)), (Rest::Room, copies));
+}
+
+#[test]
 fn a_drain_waits_for_a_sick_server_that_is_the_only_other_place() {
     let mut world = World { drained: [0].into(), ..on("ab", "2+1") };
     world.wanted.copies = Copies::UpTo(2);
