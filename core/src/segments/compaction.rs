@@ -175,7 +175,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         self.open.take_if(|open| open.id == victim);
         let segment = self.segment(victim.number);
         let (has_gaps, length, needed_bytes) = (segment.has_gaps, segment.length, segment.needed_bytes());
-        let end = if has_gaps { length } else { self.files.length(victim.file())? };
+        let end = if has_gaps { length } else { length.min(self.files.length(victim.file())?) };
         if end == 0 || needed_bytes == 0 {
             return self.remove(victim);
         }
@@ -222,7 +222,8 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         }
         // No sync: if a crash brings the end back, the tombstones of the copies keep it dead.
         if !has_gaps {
-            self.files.truncate(victim.file(), cut)?;
+            // A cut within a sector writes that sector from the cache. That could complete a record whose sync has failed.
+            self.files.truncate(victim.file(), cut.next_multiple_of(sector_bytes))?;
         }
         self.segment(victim.number).length = cut;
         self.compaction.victim = Some(victim);

@@ -312,6 +312,16 @@ fn a_refused_deletion_that_a_start_has_not_seen_never_takes_effect() {
 }
 
 #[test]
+fn compaction_does_not_complete_a_record_that_a_start_has_found_torn() {
+    let puts = |numbers: core::ops::Range<u16>| Step::Commit(numbers.map(|number| (number, Some(100))).collect());
+    let steps = [puts(0..1), puts(0..5), Step::Maintain(1), Step::Restart(Fault::Kill)];
+    for random in 0..100 {
+        let calls = World::new(random, None).run(&steps[..2]).world.disk.borrow().calls;
+        (0..calls).for_each(|at| World::new(random, Some((at, Fault::Kill))).run(&steps).check());
+    }
+}
+
+#[test]
 fn a_moved_blob_stays_deleted_if_a_power_cut_has_brought_its_first_record_back() {
     let all = |numbers: core::ops::Range<u16>, length| Step::Commit(numbers.map(|number| (number, length)).collect());
     for random in 0..10 {
