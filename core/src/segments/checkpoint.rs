@@ -16,7 +16,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::files::FileName::{Checkpoint, NewCheckpoint};
-use super::files::{FileError, Files, Outcome, SegmentId, size};
+use super::files::{FileError, Files, Outcome, SegmentId, if_readable, size};
 use super::index::SharedIndex;
 use super::log::Log;
 use super::record::{crc, take};
@@ -141,9 +141,11 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
                     self.checkpoints.backlog_bytes -= writing.covered_bytes;
                     return Ok(None);
                 };
-                if self.checkpoints.unsynced.remove(&segment) {
+                // After a failure, the next checkpoint tries again. A file that is gone would fail them all.
+                if if_readable(self.files.length(segment.file()))?.is_some_and(|length| length > 0) {
                     self.files.sync(segment.file())?;
                 }
+                self.checkpoints.unsynced.remove(&segment);
             }
         }
         Ok(Some(writing))

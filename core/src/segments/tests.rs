@@ -397,6 +397,24 @@ fn filled(world: &World) -> Run<'_> {
 }
 
 #[test]
+fn a_checkpoint_syncs_the_labels_that_a_failed_one_has_not() {
+    let puts = Step::Commit((0..5).map(|number| (number, Some(100))).collect());
+    let steps = [puts, Step::Label(1), Step::Maintain(9), Step::Maintain(9)];
+    (0..40).for_each(|random| fail_at_every_call(&steps, random << 8));
+}
+
+#[test]
+fn a_labeled_segment_that_is_gone_does_not_stop_checkpoints() {
+    let world = World::default();
+    let mut run = filled(&world);
+    run.step(&Step::Label(0));
+    let file = world.index.borrow().find(blob(0)).unwrap().segment.file();
+    world.disk.borrow_mut().names.remove(&file);
+    while run.log.checkpoint_step(0).unwrap() {}
+    assert!(world.disk.borrow().names.contains_key(&FileName::Checkpoint));
+}
+
+#[test]
 fn a_segment_with_a_gap_is_set_aside_whole_even_if_the_error_has_passed() {
     let world = World::default();
     let mut run = filled(&world);
