@@ -42,6 +42,11 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..45)
 }
 
+/// One batch that gives all these blobs this length, or deletes them.
+fn all(numbers: core::ops::Range<u16>, length: Option<usize>) -> Step {
+    Step::Commit(numbers.map(|number| (number, length)).collect())
+}
+
 fn blob(number: u16) -> BlobId {
     BlobId::from_bytes((u128::from(number % 2) << 100 | u128::from(number)).to_be_bytes())
 }
@@ -313,8 +318,7 @@ fn a_refused_deletion_that_a_start_has_not_seen_never_takes_effect() {
 
 #[test]
 fn compaction_does_not_complete_a_record_that_a_start_has_found_torn() {
-    let puts = |numbers: core::ops::Range<u16>| Step::Commit(numbers.map(|number| (number, Some(100))).collect());
-    let steps = [puts(0..1), puts(0..5), Step::Maintain(1), Step::Restart(Fault::Kill)];
+    let steps = [all(0..1, Some(100)), all(0..5, Some(100)), Step::Maintain(1), Step::Restart(Fault::Kill)];
     for random in 0..100 {
         let calls = World::new(random, None).run(&steps[..2]).world.disk.borrow().calls;
         (0..calls).for_each(|at| World::new(random, Some((at, Fault::Kill))).run(&steps).check());
@@ -323,7 +327,6 @@ fn compaction_does_not_complete_a_record_that_a_start_has_found_torn() {
 
 #[test]
 fn a_moved_blob_stays_deleted_if_a_power_cut_has_brought_its_first_record_back() {
-    let all = |numbers: core::ops::Range<u16>, length| Step::Commit(numbers.map(|number| (number, length)).collect());
     for random in 0..10 {
         let world = World::new(random, None);
         // The idle store moves the last blobs. The busy one then compacts only their new segments.
@@ -398,8 +401,7 @@ fn filled(world: &World) -> Run<'_> {
 
 #[test]
 fn a_checkpoint_syncs_the_labels_that_a_failed_one_has_not() {
-    let puts = Step::Commit((0..5).map(|number| (number, Some(100))).collect());
-    let steps = [puts, Step::Label(1), Step::Maintain(9), Step::Maintain(9)];
+    let steps = [all(0..5, Some(100)), Step::Label(1), Step::Maintain(9), Step::Maintain(9)];
     (0..40).for_each(|random| fail_at_every_call(&steps, random << 8));
 }
 
