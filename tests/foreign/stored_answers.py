@@ -1,4 +1,6 @@
-"""Checks an unpacked fixture `features-*.tar.xz`. Usage: stored_answers.py LODE FOLDER PORT_BASE WAY read|write [POSTGRES_URL]
+"""Checks an unpacked fixture `features-*.tar.xz` or `coded-*.tar.xz`.
+
+Usage: stored_answers.py LODE FOLDER PORT_BASE WAY read|write [POSTGRES_URL]
 
 It brings the cluster up in one of the ways of `stored_cluster.py`, and compares its answers with the recorded ones. With
 `write`, it then goes on working with it.
@@ -12,13 +14,13 @@ from email.utils import parsedate_to_datetime
 from pathlib import Path
 from typing import Any
 
-from stored_cluster import MIB, WAYS, WITH_CLIENT_KEY, Answer, Cluster, Request, content
+from stored_cluster import MIB, WAYS, WITH_CLIENT_KEY, Answer, Cluster, OneMachine, Request, content
 
 STARTED = datetime.now(UTC).replace(microsecond=0)
 
 
 def corrected(request: Request, recorded: Answer) -> Answer:
-    """The recorded answer, without the mistakes of its release."""
+    """An answer that commit a6d53466 gave, without its mistakes."""
     right = dict(recorded)
     # Clients took the S3 ETag of an object from the plain interface for an MD5. Now it ends with `-1`.
     if not request.is_plain and request.target.startswith("/objects"):
@@ -47,14 +49,14 @@ def is_capped(name: str, recorded: str | None, value: str | None) -> bool:
     return STARTED <= parse(value.strip('"')) < parse(recorded.strip('"'))
 
 
-def differences(request: Request, recorded: Answer, answer: Answer) -> list[str]:
-    right = corrected(request, recorded)
+def differences(request: Request, recorded: Answer, answer: Answer, commit: str) -> list[str]:
+    right = corrected(request, recorded) if commit == "a6d53466" else recorded
     wrong = [name for name in right | answer if right.get(name) != answer.get(name)]
     wrong = [name for name in wrong if not is_capped(name, right.get(name), answer.get(name))]
     return [f"{request}: {name} is {answer.get(name)!r}, and not {right.get(name)!r}" for name in wrong]
 
 
-def compare(cluster: Cluster, exchanges: list[dict[str, Any]], way: str) -> list[str]:
+def compare(cluster: Cluster, exchanges: list[dict[str, Any]], way: str, commit: str) -> list[str]:
     """Where the old release loses something in a recovery, the answer may be the same as there, or the original one."""
     found = []
     for exchange in exchanges:
@@ -63,8 +65,8 @@ def compare(cluster: Cluster, exchanges: list[dict[str, Any]], way: str) -> list
         if way not in ("opened", "moved", "killed") and request.target == "/keys":
             # A key that a recovery brings back counts as created at that moment.
             answer |= {name: value for name, value in exchange.get(way, exchange["answer"]).items() if name.endswith("/created")}
-        if differences(request, exchange["answer"], answer):
-            found += differences(request, exchange.get(way, exchange["answer"]), answer)
+        if differences(request, exchange["answer"], answer, commit):
+            found += differences(request, exchange.get(way, exchange["answer"]), answer, commit)
     return found
 
 
@@ -127,10 +129,11 @@ def go_on(cluster: Cluster, uploads: list[dict[str, Any]]) -> None:
 
 def main() -> None:
     program, folder, port_base, way, work, *postgres = sys.argv[1:]
-    cluster = Cluster(program, Path(folder), int(port_base), postgres[0] if postgres else None)
+    kind = OneMachine if Path(folder, "d1").exists() else Cluster
+    cluster = kind(program, Path(folder), int(port_base), postgres[0] if postgres else None)
     expected = json.loads((cluster.folder / "expected.json").read_text())
     with WAYS[way](cluster):
-        found = compare(cluster, expected["exchanges"], way)
+        found = compare(cluster, expected["exchanges"], way, expected.get("commit", "a6d53466"))
         assert not found, "\n".join(["answers have changed:", *found])
         if work == "write":
             go_on(cluster, expected["uploads"])

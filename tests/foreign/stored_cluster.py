@@ -1,4 +1,4 @@
-"""A cluster in the folder of a fixture `features-*.tar.xz`, and the ways to bring it up.
+"""A cluster in the folder of a fixture `features-*.tar.xz` or `coded-*.tar.xz`, and the ways to bring it up.
 
 The release that writes a fixture and the one that is tested both go through this code, so their answers are comparable.
 """
@@ -9,6 +9,7 @@ import http.client
 import json
 import os
 import re
+import shutil
 import sqlite3
 import subprocess
 import time
@@ -153,20 +154,25 @@ class Cluster:
     @contextmanager
     def running(self, catalog: str | None = None) -> Iterator[None]:
         with self.start(catalog) as process:
-
-            def is_up() -> bool:
-                assert process.poll() is None, "the cluster has ended while starting"
-                try:
-                    return self.count_data_servers() == len(self.data_servers)
-                except ConnectionError:
-                    return False
-
             try:
-                until("the cluster is up", is_up)
+                self.wait_until_up(process)
                 yield
             finally:
                 process.terminate()
         assert process.returncode == 0, f"the cluster has ended with {process.returncode}"
+
+    def wait_until_up(self, process: subprocess.Popen[bytes]) -> None:
+        def is_up() -> bool:
+            assert process.poll() is None, "the cluster has ended while starting"
+            try:
+                return self.has_all_disks()
+            except ConnectionError:
+                return False
+
+        until("the cluster is up", is_up)
+
+    def has_all_disks(self) -> bool:
+        return self.count_data_servers() == len(self.data_servers)
 
     def count_data_servers(self) -> int:
         return len(json.loads(self.send(Request("/cluster", is_plain=True)).body).get("data_servers", []))
@@ -205,6 +211,27 @@ class Cluster:
         self.lose_catalog()
         with self.running("none"):
             self.lode("rebuild-catalog", "--catalog", self.catalog, "--data", *self.data_servers, *more)
+
+
+class OneMachine(Cluster):
+    """`lode server` on six folders. Its catalog is in the first one."""
+
+    @property
+    def disks(self) -> list[Path]:
+        return [self.folder / f"d{number}" for number in range(1, 7)]
+
+    def start(self, catalog: str | None = None) -> subprocess.Popen[bytes]:
+        assert catalog is None, "`lode server` finds its catalog by itself"
+        command = ["setpriv", "--pdeathsig", "KILL", self.program, "server", *map(str, self.disks), "--log-level", "warn"]
+        command += ["--address", f"127.0.0.1:{self.port_base + 201}", "--console-address", f"127.0.0.1:{self.port_base + 1}"]
+        command += ["--encryption-key", str(self.folder / "encryption.key")]
+        return subprocess.Popen(command, env=self.environment(), stdout=subprocess.DEVNULL)
+
+    def has_all_disks(self) -> bool:
+        return self.count_data_servers() == len(self.disks)
+
+    def lose_catalog(self) -> None:
+        shutil.rmtree(self.disks[0] / "lode.sys/catalog")
 
 
 @contextmanager
@@ -262,6 +289,29 @@ def moved(cluster: Cluster) -> Iterator[None]:
         yield
 
 
+@contextmanager
+def recovered(cluster: Cluster) -> Iterator[None]:
+    """Without its catalog, from the blobs and the change log. `lode server` does that by itself."""
+    cluster.lose_catalog()
+    if not isinstance(cluster, OneMachine):
+        with cluster.running("none"):
+            cluster.lode("catalog", "recover", "--catalog", cluster.catalog, "--data", *cluster.data_servers)
+    with cluster.running():
+        cluster.wait_until_ready()
+        yield
+
+
+@contextmanager
+def degraded(cluster: OneMachine) -> Iterator[None]:
+    """With empty disks in the place of the catalog's and one more, so that reads need the parity shards."""
+    for disk in cluster.disks[:2]:
+        shutil.rmtree(disk)
+        disk.mkdir()
+    with cluster.running():
+        cluster.wait_until_ready()
+        yield
+
+
 # Schema 7 deletes this row. The trigger then writes more than the cache holds, so that the journal gets half a migration.
 STALL_SQLITE = """
     CREATE TABLE ballast (bytes);
@@ -303,4 +353,4 @@ def killed(cluster: Cluster) -> Iterator[None]:
         yield
 
 
-WAYS = {way.__name__: way for way in (opened, restored, rebuilt, imported, moved, killed)}
+WAYS = {way.__name__: way for way in (opened, restored, rebuilt, imported, moved, killed, recovered, degraded)}

@@ -2,6 +2,7 @@
 //! two small clusters of that release. The one with a catalog was killed, so its last writes are in journals.
 //! `server-1.tar.gz` has the two folders of a `lode server` with format 1, which was killed, too.
 
+mod coded;
 mod features;
 mod killed_migration;
 

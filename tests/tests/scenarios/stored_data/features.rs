@@ -28,10 +28,19 @@ pub(super) fn with_postgres(way: &str) {
 
 /// The catalog knows its data servers by their addresses, and an upgrade keeps these. So each fixture has its own ports,
 /// above those of all claims, and its scenarios take turns.
+pub(super) fn wait_for_turn(port_base: u16) -> TcpListener {
+    wait::until(LIMIT, "the fixture's ports are free", || TcpListener::bind((LOCK_HOST, port_base)).ok())
+}
+
 fn check(catalog: &str, port_base: u16, how: [&str; 2], database: Option<String>) {
-    let _turn = wait::until(LIMIT, "the fixture's ports are free", || TcpListener::bind((LOCK_HOST, port_base)).ok());
+    let _turn = wait_for_turn(port_base);
+    check_answers(&format!("features-{catalog}"), port_base, how, database);
+}
+
+/// Unpacks a fixture, and runs `stored_answers.py` on it.
+pub(super) fn check_answers(fixture: &str, port_base: u16, how: [&str; 2], database: Option<String>) {
     let (folder, logs) = (Scratch::new(), Scratch::new());
-    let fixture = format!("{}/fixtures/features-{catalog}.tar.xz", env!("CARGO_MANIFEST_DIR"));
+    let fixture = format!("{}/fixtures/{fixture}.tar.xz", env!("CARGO_MANIFEST_DIR"));
     let unpacked = Command::new("tar").args(["-xJf", &fixture, "-C"]).arg(folder.path()).status();
     assert!(unpacked.expect("tar runs").success(), "{fixture} cannot be unpacked");
     let mut command = python("stored_answers.py");
