@@ -18,12 +18,15 @@ use lode_core::time::Instant;
 
 use super::upkeep::Complaint;
 use crate::coverage::Point;
-use crate::history::{Asked, Call, NameId, Outcome};
+use crate::history::{Asked, Call, Holding, NameId, Outcome};
 use crate::node::Node;
 use crate::plan::{Ability, Demands, Fault, FaultKind};
 use crate::survival::is_readable;
 use crate::world::World;
 use crate::world::forms::listed;
+
+/// A waiting read asks the catalog for new holders this often.
+const NOTICES_REPAIR: Duration = Duration::from_secs(2);
 
 impl World<'_> {
     /// Whether this server has a permanent fault.
@@ -39,9 +42,18 @@ impl World<'_> {
         let (took, mut limit) = (ended - call.began, self.longest_core_call());
         let is_write = matches!(call.asked, Asked::Put { .. });
         // A live server that may have the only copy gets its full time, after all servers were asked for another one.
-        let is_in_core = if self.has_catalog() { self.core_can_send(&call) } else { self.core_holds(call.name) };
-        if !is_write && !is_in_core {
-            limit += self.api_config.short_patience + self.api_config.last_patience();
+        let full_wait = self.api_config.short_patience + self.api_config.last_patience();
+        let in_core_after = if self.has_catalog() {
+            self.core_can_send_after(&call)
+        } else {
+            self.core_holds(call.name).then_some(Duration::ZERO)
+        };
+        if !is_write {
+            limit += match in_core_after {
+                Some(Duration::ZERO) => Duration::ZERO,
+                Some(repaired_after) => full_wait.min(repaired_after + NOTICES_REPAIR),
+                None => full_wait,
+            };
         }
         // Some bodies cannot be retried with another server: an upload that is not buffered, and a download from the
         // only copy that has already begun.
@@ -50,7 +62,8 @@ impl World<'_> {
             self.plan.cluster.held_body_bytes > 0 && self.core_has_quorum() && self.has_room()
         } else {
             let has_copies = self.has_catalog() && self.usual_copies().most() > 1;
-            let can_continue = call.outcome != Outcome::CutBody || (has_copies && self.core_can_send(&call));
+            let can_continue =
+                call.outcome != Outcome::CutBody || (has_copies && in_core_after == Some(Duration::ZERO));
             can_continue && !self.has_one_known_copy(&call) && !self.most_are_outside()
         };
         if self.plan.demands.prompt && can_go_elsewhere && took > limit {
@@ -66,18 +79,21 @@ impl World<'_> {
         }
     }
 
-    /// Whether the core has an intact copy or enough shards of the current version of an object, and had them when the call
-    /// began. A repair may bring them while the call waits for the only other holder.
-    fn core_can_send(&mut self, call: &Call) -> bool {
+    /// How long after the beginning of the call the core first had an intact copy or enough shards of the current version.
+    /// A repair may bring them while the call waits for the only other holder. `None` if the core lacks them now.
+    fn core_can_send_after(&mut self, call: &Call) -> Option<Duration> {
         let key = format!("o{}", call.name.0);
         let versions = self.kept_blobs().into_iter().filter(|held| held.path.key.as_str() == key);
         let current = versions.max_by_key(|held| held.record.version).map(|held| self.blob_id(held.record.blob));
-        let Some(blob) = current else { return false };
-        let at_first = self.history.holdings.iter().filter(|held| {
-            let is_sound = [held.until, held.rotten].into_iter().flatten().all(|end| end > call.began);
-            held.name.whole() == blob && held.from <= call.began && is_sound && !self.is_outside(held.node)
-        });
-        self.is_readable_in_core(blob) && is_readable(at_first.map(|held| held.name))
+        let blob = current.filter(|blob| self.is_readable_in_core(*blob))?;
+        let in_core =
+            self.history.holdings.iter().filter(|held| held.name.whole() == blob && !self.is_outside(held.node));
+        let is_readable_at = |at: &Instant| {
+            let is_sound = |held: &&Holding| [held.until, held.rotten].into_iter().flatten().all(|end| end > *at);
+            is_readable(in_core.clone().filter(|held| held.from <= *at).filter(is_sound).map(|held| held.name))
+        };
+        let arrivals = in_core.clone().map(|held| held.from.max(call.began));
+        arrivals.filter(is_readable_at).min().map(|at| at - call.began)
     }
 
     fn is_readable_in_core(&self, blob: NameId) -> bool {

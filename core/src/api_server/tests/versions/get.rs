@@ -81,12 +81,15 @@ fn a_body_that_breaks_off_goes_on_from_other_copies() {
 #[test]
 fn a_body_that_nobody_can_end_is_broken_off() {
     let mut cluster = stored();
-    // Each holder stalls, and sends nothing when it is asked again. A relay cuts the long wait for the others short, so they
-    // get it anew: three holders are asked, then two, then one.
-    cluster.relays.extend([10, 10, 10, 0, 0, 0, 0, 0, 0].map(Trouble::BreaksOffAfter));
+    // Each holder stalls, and sends nothing however often it is asked again.
+    const PLENTY: usize = 100;
+    cluster.relays.extend([10; 3].into_iter().chain([0; PLENTY]).map(Trouble::BreaksOffAfter));
     cluster.get("a", None);
     assert!(!is_whole(&cluster));
     assert_eq!((cluster.broken_off, cluster.bench.server.requests_under_way()), (1, 0));
+    // A relay cuts the second chance of the other holders short, and a disk that spins up needs all of it. So they get it
+    // anew. The holder that has relayed nothing does not: three are asked, then two, then one.
+    assert_eq!(PLENTY - cluster.relays.len(), 3 + 2 + 1);
 }
 
 #[test]
