@@ -25,7 +25,7 @@ pub(crate) struct Setting {
 
 /// The number of test cases. Each run takes some milliseconds in a debug build.
 pub(crate) fn cases(cases: u32) -> Config {
-    Config { cases, failure_persistence: None, ..Config::default() }
+    Config::with_cases(cases)
 }
 
 prop_compose! {

@@ -55,7 +55,7 @@ fn any_range_of_any_body_comes_back() {
     let fixture = Fixture::new();
     let pieces = prop_oneof![1_usize..300_000, Just(BLOCK), Just(4 * BLOCK)];
     let ranges = prop::collection::vec((0.0..1.1, 0.0..1.1), 4);
-    let mut runner = TestRunner::new(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(64) });
+    let mut runner = TestRunner::new(ProptestConfig { source_file: Some(file!()), ..ProptestConfig::with_cases(64) });
     let outcome = runner.run(&(sizes(), pieces, ranges), |(size, piece, ranges)| {
         smol::block_on(write_and_read(&fixture.store, size, piece, &ranges))
     });

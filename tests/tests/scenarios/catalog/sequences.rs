@@ -47,7 +47,7 @@ pub(crate) fn agree_with_the_model(cases: u32, new_and_empty: impl Fn() -> Box<d
         .chain([sharing::trap(), shards::trap()])
         .try_for_each(agree)
         .unwrap_or_else(|error| panic!("{error}"));
-    let config = Config { cases, failure_persistence: None, max_shrink_iters: 2000, ..Config::default() };
+    let config = Config { cases, source_file: Some(file!()), max_shrink_iters: 2000, ..Config::default() };
     for sequences in
         [sequence().boxed(), uploads::sequence().boxed(), sharing::sequence().boxed(), tombstones::sequence().boxed()]
     {

@@ -51,7 +51,7 @@ fn run_on(cluster: &mut Cluster, places: &[(&str, &str)]) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 6, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(6))]
 
     #[test]
     fn disks_of_any_size_end_equally_full_and_little_else_moves(sizes in prop::collection::vec(150_u64..280, 5..9)) {

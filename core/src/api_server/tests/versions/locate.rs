@@ -117,8 +117,6 @@ fn without_the_catalog_it_is_503() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
-
     /// In all cases, each reported holder has a copy, and an existing object is never reported as 404.
     #[test]
     fn what_is_told_is_true(

@@ -46,7 +46,7 @@ fn current(cluster: &mut Cluster) -> Option<Checksum> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(1000))]
 
     /// 200 means that the version is current and durable on a quorum. Any other answer except "not known" means that
     /// nothing has changed.
