@@ -202,6 +202,26 @@ impl Broker {
         (channels.len(), channels.iter().sum())
     }
 
+    /// The number of connections from which the broker takes no messages, because of an alarm.
+    ///
+    /// # Panics
+    /// If the broker is not running.
+    #[must_use]
+    pub fn connections_held_back(&self) -> usize {
+        let all = "rabbit_networking:connection_info_all([state])";
+        self.evaluate(&format!("[$x || [{{_, State}}] <- {all}, lists:member(State, [blocking, blocked])].")).len()
+    }
+
+    /// The number of queues that are bound to an exchange in the virtual host of `url`.
+    ///
+    /// # Panics
+    /// If the broker is not running.
+    #[must_use]
+    pub fn bindings(&self, url: &str, exchange: &str) -> usize {
+        let source = format!("rabbit_misc:r(<<\"{}\">>, exchange, <<\"{exchange}\">>)", vhost_of(url));
+        self.evaluate(&format!("[$x || _ <- rabbit_binding:list_for_source({source})].")).len()
+    }
+
     /// Evaluates an Erlang expression in the running broker and returns the resulting text.
     fn evaluate(&self, expression: &str) -> String {
         // Each call uses its own node name: two nodes with the same name cannot be connected at the same time.
@@ -229,7 +249,7 @@ impl Broker {
     }
 
     fn command(&self, program: &str) -> Command {
-        // A start takes ten seconds of one processor, which lasts minutes beside the threads of a load. Linux shares the
+        // A start takes seconds of one processor, which lasts minutes beside the threads of a load. Linux shares the
         // processors among sessions, but within a control group among threads. Without root, `nice` only warns.
         let mut command = Command::new("setsid");
         command.args(["nice", "-n", "-7"]).arg(format!("{PROGRAMS}/{program}"));
@@ -243,7 +263,10 @@ impl Broker {
             .env("ERL_EPMD_PORT", self.claim.epmd_port().to_string())
             .env("RABBITMQ_MNESIA_BASE", folder("mnesia"))
             .env("RABBITMQ_LOG_BASE", folder("log"))
-            .env("RABBITMQ_CONFIG_FILE", folder("rabbitmq.conf"))
+            .env("RABBITMQ_CONFIG_FILE", folder("rabbitmq.config"))
+            .env("RABBITMQ_PLUGINS_DIR", folder("libraries"))
+            // A scheduler that is bound to a processor stands still while another program has it.
+            .env("RABBITMQ_SCHEDULER_BIND_TYPE", "u")
             .env("RABBITMQ_ENABLED_PLUGINS_FILE", folder("plugins"))
             .env("RABBITMQ_CONF_ENV_FILE", "/dev/null")
             .env("RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", "-noinput -kernel inet_dist_use_interface {127,0,0,1}");
@@ -294,16 +317,27 @@ fn write_files(folder: &Scratch, claim: &Claim) {
     let definitions = folder.join("definitions.json");
     write("plugins", "[].\n");
     write("definitions.json", &definitions_text());
-    write(
-        "rabbitmq.conf",
-        &format!(
-            "load_definitions = {}\ndisk_free_limit.absolute = 50MB\nlog.console = true\nlog.file = false\n",
-            definitions.display()
-        ),
-    );
+    // Erlang's own syntax: translating a `rabbitmq.conf` takes a quarter of the start.
+    let log = "{log, [{console, [{enabled, true}]}, {file, [{file, false}]}]}";
+    let settings = format!("{{load_definitions, {definitions:?}}}, {{disk_free_limit, 50000000}}, {log}");
+    write("rabbitmq.config", &format!("[{{rabbit, [{settings}]}}].\n"));
+    link_libraries(&folder.join("libraries"));
     write(".erlang.cookie", &cookie(claim));
     let secret = fs::Permissions::from_mode(0o400);
     fs::set_permissions(folder.join(".erlang.cookie"), secret).expect("a test's own file can be made read-only");
+}
+
+/// Makes a folder of plugins with only what the broker itself needs. A start loads all of them, also those that are off.
+fn link_libraries(folder: &Path) {
+    fs::create_dir(folder).expect("a test's own folder can be written");
+    let server = fs::canonicalize(format!("{PROGRAMS}/rabbitmq-server")).expect("RabbitMQ is installed");
+    let plugins = server.ancestors().nth(2).expect("the script is in `sbin`").join("plugins");
+    for entry in fs::read_dir(&plugins).unwrap_or_else(|error| panic!("{}: {error}", plugins.display())).flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if !name.starts_with("rabbitmq_") || name.starts_with("rabbitmq_prelaunch") {
+            std::os::unix::fs::symlink(entry.path(), folder.join(name)).expect("a test's own folder can be written");
+        }
+    }
 }
 
 fn definitions_text() -> String {

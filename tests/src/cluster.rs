@@ -2,17 +2,12 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use crate::claim::Claim;
 use crate::http::{self, Request};
 use crate::lode::Server;
 use crate::scratch::Scratch;
 use crate::wait;
-
-/// How long a cluster may take until every server has heard from every other one. This covers a heartbeat period, a
-/// reconnect and some slack for a busy machine.
-pub const READY_LIMIT: Duration = Duration::from_secs(20);
 
 /// A running cluster. Dropping it kills its processes and removes its folders.
 #[derive(Debug)]
@@ -85,11 +80,11 @@ impl Cluster {
     /// Waits until every API server is ready and knows every running data server.
     ///
     /// # Panics
-    /// If that takes longer than [`READY_LIMIT`].
+    /// If that takes longer than [`wait::LIMIT`].
     pub fn wait_until_ready(&self) {
         let running: Vec<&Server> = self.datas.iter().filter(|data| data.is_alive()).collect();
         for server in running.iter().copied().chain(&self.apis) {
-            wait::until_true(READY_LIMIT, &format!("{} is ready", server.address), || {
+            wait::until_true(wait::LIMIT, &format!("{} is ready", server.address), || {
                 assert!(server.is_alive(), "{} ended while starting: {}", server.address, server.log());
                 is_ready(server.address)
             });
@@ -97,6 +92,19 @@ impl Cluster {
         let expected: Vec<SocketAddr> = running.iter().map(|data| data.address).collect();
         for api in &self.apis {
             wait_until_known(api.address, &expected);
+        }
+    }
+
+    /// Waits until no API server counts these data servers as live.
+    ///
+    /// # Panics
+    /// If that takes too long.
+    pub fn wait_until_expired(&self, datas: &[usize]) {
+        let gone: Vec<String> = datas.iter().map(|index| self.datas[*index].address.to_string()).collect();
+        for api in &self.apis {
+            wait::until_true(wait::LIMIT, "silent data servers expire", || {
+                !known(api.address).iter().any(|live| gone.contains(live))
+            });
         }
     }
 
@@ -135,11 +143,11 @@ pub fn is_ready(address: SocketAddr) -> bool {
 /// Waits until `GET /cluster` of the API server `api` lists exactly the data servers `expected`.
 ///
 /// # Panics
-/// If that takes longer than [`READY_LIMIT`].
+/// If that takes longer than [`wait::LIMIT`].
 pub fn wait_until_known(api: SocketAddr, expected: &[SocketAddr]) {
     let mut expected: Vec<String> = expected.iter().map(SocketAddr::to_string).collect();
     expected.sort();
-    wait::until_true(READY_LIMIT, "an API server knows every data server, and no other", || {
+    wait::until_true(wait::LIMIT, "an API server knows every data server, and no other", || {
         std::net::TcpStream::connect(api).is_ok() && known(api) == expected
     });
 }

@@ -7,16 +7,8 @@ use sha2::{Digest as _, Sha256};
 /// Returns `size_bytes` bytes that depend only on `seed`. The outputs of two seeds do not share even a short sequence.
 #[must_use]
 pub fn bytes(seed: &str, size_bytes: usize) -> Vec<u8> {
-    let digest = Sha256::digest(seed.as_bytes());
-    let mut state = digest.iter().take(8).fold(0_u64, |state, &byte| (state << 8) | u64::from(byte)) | 1;
-    let mut content = Vec::with_capacity(size_bytes + 8);
-    while content.len() < size_bytes {
-        state ^= state << 13;
-        state ^= state >> 7;
-        state ^= state << 17;
-        content.extend_from_slice(&state.to_le_bytes());
-    }
-    content.truncate(size_bytes);
+    let mut content = vec![0; size_bytes];
+    blake3::Hasher::new().update(seed.as_bytes()).finalize_xof().fill(&mut content);
     content
 }
 
@@ -34,12 +26,12 @@ pub fn sha256_hex(content: &[u8]) -> String {
 /// # Panics
 /// If they differ.
 pub fn assert_same(got: &[u8], expected: &[u8], what: &str) {
-    let parts_at = got.iter().zip(expected).position(|(one, other)| one != other);
     assert!(
         got == expected,
-        "{what}: {} bytes came, {} were expected, the first difference is at {parts_at:?}",
+        "{what}: {} bytes came, {} were expected, the first difference is at {:?}",
         got.len(),
-        expected.len()
+        expected.len(),
+        got.iter().zip(expected).position(|(one, other)| one != other)
     );
 }
 

@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use crate::process::Process;
 use crate::scratch::Scratch;
@@ -35,9 +34,7 @@ impl Disk {
         let process = Process::start("bindfs", &command, content.path());
         let mark = mounted_on.join("mounted");
         fs::write(folder.join("mounted"), b"").expect("the disk can be written");
-        wait::until_true(Duration::from_secs(10), "bindfs has mounted the disk (tests/run installs it)", || {
-            mark.exists()
-        });
+        wait::until_true(wait::LIMIT, "bindfs has mounted the disk (tests/run installs it)", || mark.exists());
         fs::remove_file(folder.join("mounted")).expect("the disk can be written");
         Self { mounted_on: mounted_on.to_owned(), process, _content: content }
     }

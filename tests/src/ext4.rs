@@ -4,7 +4,6 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use crate::folder::SmallDisk;
 use crate::wait;
@@ -44,7 +43,7 @@ impl Ext4 {
     /// Unmounts it and mounts it again, so that files show what is on the disk. No file may be open.
     pub fn remount(&self) {
         // A program that another test is starting can hold our open files for a moment.
-        wait::until_true(Duration::from_secs(30), "the file system is unmounted", || {
+        wait::until_true(wait::LIMIT, "the file system is unmounted", || {
             Command::new("umount").arg(self.mount_point()).status().is_ok_and(|status| status.success())
         });
         self.attach();

@@ -116,6 +116,14 @@ impl Load {
         self.started.elapsed()
     }
 
+    /// Waits until this many more PUTs have succeeded.
+    ///
+    /// # Panics
+    /// If the load gets stuck.
+    pub fn wait_for(&self, puts: usize) {
+        self.stop.wait_for(puts);
+    }
+
     /// Stops the load after the current requests have finished.
     ///
     /// # Panics
@@ -130,12 +138,19 @@ impl Load {
     /// # Panics
     /// If a client has panicked.
     #[must_use]
-    pub fn stop_after(self, puts: usize) -> Records {
+    pub fn stop_after(mut self, puts: usize) -> Records {
         self.stop.request_after(puts);
-        let clients = self.clients.into_iter().flat_map(|client| client.join().expect("a client does not panic"));
+        let clients = self.clients.drain(..).flat_map(|client| client.join().expect("a client does not panic"));
         let mut records: Vec<Record> = clients.collect();
         records.sort_by_key(|record| record.began);
         Records(records)
+    }
+}
+
+/// The load of a test that has failed must not slow down the other tests.
+impl Drop for Load {
+    fn drop(&mut self) {
+        self.stop.request_after(0);
     }
 }
 

@@ -51,7 +51,7 @@ pub fn run(arguments: &[&str]) -> Output {
 /// If that takes too long.
 pub fn start_afresh(catalog: &str) {
     let succeeds = || run(&["catalog", "start-afresh", "--catalog", catalog]).status.success();
-    wait::until_true(Duration::from_secs(30), "the empty catalog is started afresh", succeeds);
+    wait::until_true(wait::LIMIT, "the empty catalog is started afresh", succeeds);
 }
 
 /// A command that runs `lode` without server settings in its environment.
@@ -158,6 +158,18 @@ impl Server {
     #[must_use]
     pub fn log(&self) -> String {
         self.process.as_ref().map(|process| process.stdout() + &process.stderr()).unwrap_or_default()
+    }
+
+    /// The sum of the series in `/metrics` that begin with `prefix`. They must be whole numbers.
+    ///
+    /// # Panics
+    /// If the server does not answer, or a value is no whole number.
+    #[track_caller]
+    #[must_use]
+    pub fn metric(&self, prefix: &str) -> u64 {
+        let metrics = self.get("/metrics").expect(200).text();
+        let value = |line: &str| line.rsplit(' ').next().and_then(|value| value.parse::<u64>().ok()).expect("a count");
+        metrics.lines().filter(|line| line.starts_with(prefix)).map(value).sum()
     }
 
     /// Sends a GET; see [`http::get`].

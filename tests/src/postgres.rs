@@ -44,8 +44,12 @@ impl Postgres {
     /// If PostgreSQL is not installed or does not come up.
     #[must_use]
     pub fn start() -> Self {
+        // `initdb` takes a second, and a copy of its folder a tenth.
+        static NEW: LazyLock<Postgres> = LazyLock::new(Postgres::made);
         let postgres = Self::without_data();
-        postgres.make_cluster();
+        let copied = Command::new("cp").arg("--archive").arg(NEW.data()).arg(postgres.data()).status();
+        assert!(copied.is_ok_and(|status| status.success()), "{} cannot be copied", NEW.data().display());
+        postgres.write_settings();
         postgres.start_again();
         postgres
     }
@@ -202,14 +206,16 @@ impl Postgres {
         }
     }
 
-    fn make_cluster(&self) {
-        let mut initdb = self.as_server("initdb");
-        initdb.arg("-D").arg(self.data()).args(["--username", "lode", "--auth", "trust", "--encoding", "UTF8"]);
+    /// A server with new data that is not started.
+    fn made() -> Self {
+        let postgres = Self::without_data();
+        let mut initdb = postgres.as_server("initdb");
+        initdb.arg("-D").arg(postgres.data()).args(["--username", "lode", "--auth", "trust", "--encoding", "UTF8"]);
         // `--no-sync` affects only `initdb`. The settings below decide whether the server syncs.
-        initdb.args(["--no-locale", "--no-sync"]).current_dir(self.folder.path());
+        initdb.args(["--no-locale", "--no-sync"]).current_dir(postgres.folder.path());
         let output = initdb.output().unwrap_or_else(|error| panic!("cannot run initdb: {error}"));
         assert!(output.status.success(), "initdb: {}", String::from_utf8_lossy(&output.stderr));
-        self.write_settings();
+        postgres
     }
 
     fn write_settings(&self) {

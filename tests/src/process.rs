@@ -194,17 +194,24 @@ impl Process {
     /// The number of established TCP connections from this process to `peer`.
     #[must_use]
     pub fn connections_to(&self, peer: SocketAddr) -> usize {
-        let IpAddr::V4(host) = peer.ip() else { panic!("{peer} is not an IPv4 address") };
-        let wanted = format!("{:08X}:{:04X}", u32::from(host).swap_bytes(), peer.port());
-        let inodes = self.socket_inodes();
+        let (peer, inodes) = (as_in_proc(peer), self.socket_inodes());
+        self.count_sockets(|row| row[2] == peer && row[3] == "01" && inodes.iter().any(|inode| inode == row[9]))
+    }
+
+    /// The number of TCP connections to `own` with bytes that this process has not read. While it is paused, each request
+    /// leaves one, even if its client has hung up.
+    #[must_use]
+    pub fn unread_connections(&self, own: SocketAddr) -> usize {
+        let own = as_in_proc(own);
+        self.count_sockets(|row| row[1] == own && row[3] != "0A" && !row[4].ends_with(":00000000"))
+    }
+
+    /// Counts rows of `/proc/net/tcp`: number, local address, remote address, state, queues, and as the tenth the inode.
+    fn count_sockets(&self, counts: impl Fn(&[&str]) -> bool) -> usize {
         let table = self.proc_text("net/tcp");
-        let established = table.lines().filter(|line| {
-            let fields: Vec<&str> = line.split_whitespace().collect();
-            let field = |index: usize| fields.get(index).copied().unwrap_or_default();
-            field(2) == wanted && field(3) == "01" && inodes.iter().any(|inode| inode == field(9))
-        });
+        let rows = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
         // The kernel returns the table in parts. If sockets open and close meanwhile, it can list some of them twice.
-        established.filter_map(|line| line.split_whitespace().nth(9)).collect::<BTreeSet<_>>().len()
+        rows.filter(|row| row.len() > 9 && counts(row)).map(|row| (row[1], row[2])).collect::<BTreeSet<_>>().len()
     }
 
     fn socket_inodes(&self) -> Vec<String> {
@@ -244,6 +251,11 @@ impl Drop for Process {
         }
         let _ = self.end();
     }
+}
+
+fn as_in_proc(address: SocketAddr) -> String {
+    let IpAddr::V4(host) = address.ip() else { panic!("{address} is not an IPv4 address") };
+    format!("{:08X}:{:04X}", u32::from(host).swap_bytes(), address.port())
 }
 
 fn describe(status: ExitStatus) -> String {
@@ -314,13 +326,12 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", "sleep 1000 & echo $!; wait"]);
         let process = Process::start("sleeper", &command, logs.path());
-        let grandchild = crate::wait::until(Duration::from_secs(5), "the child's pid", || {
-            process.stdout().trim().parse::<u32>().ok()
-        });
+        let grandchild =
+            crate::wait::until(crate::wait::LIMIT, "the child's pid", || process.stdout().trim().parse::<u32>().ok());
         assert!(Path::new(&format!("/proc/{grandchild}")).exists());
         drop(process);
         let gone = || fs::read_to_string(format!("/proc/{grandchild}/stat")).map_or(true, |stat| stat.contains(") Z "));
-        crate::wait::until_true(Duration::from_secs(5), "the grandchild is gone", gone);
+        crate::wait::until_true(crate::wait::LIMIT, "the grandchild is gone", gone);
     }
 
     #[test]
@@ -329,7 +340,7 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", "while :; do :; done"]);
         let process = Process::start("spinner", &command, logs.path());
-        crate::wait::until_true(Duration::from_secs(20), "0.1 s of CPU", || process.cpu_time().as_millis() >= 100);
+        crate::wait::until_true(crate::wait::LIMIT, "0.1 s of CPU", || process.cpu_time().as_millis() >= 100);
         assert!(process.rss_bytes() > 100_000);
         assert!(process.open_files() >= 3);
     }
@@ -342,6 +353,6 @@ mod tests {
         let mut command = Command::new("bash");
         command.args(["-c", &format!("exec 7<>/dev/tcp/127.0.0.1/{}; sleep 1000", peer.port())]);
         let process = Process::start("connector", &command, logs.path());
-        crate::wait::until_true(Duration::from_secs(5), "one connection", || process.connections_to(peer) == 1);
+        crate::wait::until_true(crate::wait::LIMIT, "one connection", || process.connections_to(peer) == 1);
     }
 }

@@ -14,9 +14,6 @@ use crate::process::Process;
 use crate::scratch::{Scratch, target_folder};
 use crate::wait;
 
-const START_LIMIT: Duration = Duration::from_secs(20);
-const MESSAGE_LIMIT: Duration = Duration::from_secs(10);
-
 /// A node of the seed: its API server or its data server.
 #[derive(Debug)]
 pub struct SeedNode {
@@ -67,7 +64,7 @@ impl SeedNode {
             .env("STORAGE_ROOT", folder.path())
             .env("SEED_LOG", folder.join("seen"));
         let process = Process::start(role, &command, folder.path());
-        wait::until_true(START_LIMIT, "a node of the seed accepts HTTP", || {
+        wait::until_true(wait::LIMIT, "a node of the seed accepts HTTP", || {
             assert!(process.is_alive(), "{role} ended while starting:\n{}", process.stderr());
             std::net::TcpStream::connect(address).is_ok()
         });
@@ -151,7 +148,7 @@ impl Probe {
         command.env("RABBITMQ_SERVER", bus);
         let mut process = Process::start_with_stdin("bus_probe", &command, folder.path());
         let orders = process.take_stdin().expect("standard input is a pipe");
-        wait::until_true(START_LIMIT, "the probe listens", || {
+        wait::until_true(wait::LIMIT, "the probe listens", || {
             assert!(process.is_alive(), "the probe ended while starting:\n{}", process.stderr());
             process.stdout().contains("\"ready\"")
         });
@@ -173,7 +170,19 @@ impl Probe {
         });
         writeln!(self.orders, "{order}").expect("the probe reads its orders");
         let is_sent = || self.all().iter().filter(|seen| seen.what == "sent").count() > sent;
-        wait::until_true(MESSAGE_LIMIT, "the probe sends", is_sent);
+        wait::until_true(wait::LIMIT, "the probe sends", is_sent);
+    }
+
+    /// Checks that none of the queries so far is answered, by asking for an object that one server holds.
+    ///
+    /// # Panics
+    /// If there is another answer than this one.
+    pub fn assert_only_answered_for(&mut self, held: &[u8]) {
+        self.send(&Message { exchange: "dataServers", body: held, reply_to: Some("@me"), ..Message::default() });
+        wait::until_true(wait::LIMIT, "the object that is held is answered for", || !self.seen("reply").is_empty());
+        // An answer names no object, so the first one may be a wrong one. Nothing tells that no more will come.
+        std::thread::sleep(Duration::from_secs(1));
+        assert_eq!(self.seen("reply").len(), 1, "{:?}", self.seen("reply"));
     }
 
     /// The messages of this kind, in order: `apiServers`, `dataServers` or `reply`.

@@ -3,8 +3,10 @@
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::wait;
+
 /// How long a load may go on to reach its count.
-const PATIENCE: Duration = Duration::from_secs(60);
+const PATIENCE: Duration = Duration::from_secs(300);
 
 /// Shared by a load and its clients.
 #[derive(Debug, Default)]
@@ -17,6 +19,12 @@ impl Stop {
     /// Counts one piece of work.
     pub(crate) fn count(&self) {
         self.count.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Waits until `more` pieces of work are counted from now on.
+    pub(crate) fn wait_for(&self, more: usize) {
+        let least = self.count.load(Ordering::Relaxed) + more;
+        wait::until_true(PATIENCE, "the load makes progress", || self.count.load(Ordering::Relaxed) >= least);
     }
 
     /// Waits until `least` pieces of work are counted, at most for [`PATIENCE`], and tells the clients to end.

@@ -2,7 +2,15 @@
 
 use std::time::{Duration, Instant};
 
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// The time limit for what takes a moment, or a few heartbeats. It only ends a test that hangs, so a busy machine does not
+/// reach it. A limit that is about speed belongs to the benchmarks in `alone`.
+pub const LIMIT: Duration = Duration::from_secs(90);
+
+/// The time limit for a clean-up that must happen at once. After 30 s, a timeout of the server would do it, too.
+pub const BEFORE_TIMEOUTS: Duration = Duration::from_secs(25);
+
+/// The shortest and the longest pause between two looks. A look may start a program, so a long wait makes fewer.
+const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(250));
 
 /// Calls `look` until it returns a value, and returns that value.
 ///
@@ -15,7 +23,7 @@ pub fn until<T>(limit: Duration, what: &str, mut look: impl FnMut() -> Option<T>
             return found;
         }
         assert!(started.elapsed() < limit, "waited {limit:?} in vain: {what}");
-        std::thread::sleep(LOOK_EVERY);
+        std::thread::sleep((started.elapsed() / 20).clamp(PAUSE.0, PAUSE.1));
     }
 }
 

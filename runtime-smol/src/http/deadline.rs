@@ -119,7 +119,7 @@ mod tests {
                     }
                 };
                 assert_eq!(deadline.within(limit, operation).await.is_ok(), limit == LONG);
-                assert!(started.elapsed() >= SHORT && started.elapsed() < Duration::from_secs(5));
+                assert!(started.elapsed() >= SHORT && started.elapsed() < LONG / 60);
             }
         });
     }

@@ -3,7 +3,6 @@
 use std::fs;
 use std::process::{Command, Output};
 use std::thread;
-use std::time::Duration;
 
 use lode_tests::broker::Broker;
 use lode_tests::claim::Claim;
@@ -30,7 +29,7 @@ fn cluster() -> Cluster {
 
 /// Runs `lode bench` with these arguments. Returns its output, also parsed as JSON.
 fn bench(arguments: &str, target: &[&str]) -> (Output, Value) {
-    let arguments: Vec<&str> = arguments.split(' ').chain(["--json", "--timeout", "5s"]).collect();
+    let arguments: Vec<&str> = arguments.split(' ').chain(["--json", "--timeout", "60s"]).collect();
     let output = lode::run(&[&["bench"], &arguments[..], target].concat());
     let told = serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|error| panic!("{arguments:?} told {output:?}, which is no JSON: {error}"));
@@ -55,10 +54,10 @@ fn every_workload_runs_on_a_cluster_and_leaves_nothing_behind() {
     let address = cluster.apis[0].address.to_string();
     let server = ["--server", &address];
     for workload in [
-        "put --duration 500ms --size 4KiB,300000 --keys 50",
-        "get --duration 500ms --size 1MiB,0 --keys 7 --clients 3 --threads 2",
-        "mixed --duration 500ms --reads 50 --choose hot --keys 50",
-        "list --duration 500ms --keys 1100",
+        "put --count 200 --size 4KiB,300000 --keys 50",
+        "get --count 200 --size 1MiB,0 --keys 7 --clients 3 --threads 2",
+        "mixed --count 400 --reads 50 --choose hot --keys 50",
+        "list --count 40 --keys 1100",
         "delete --keys 100",
     ] {
         assert_sound(&bench(workload, &server));
@@ -95,7 +94,7 @@ fn an_s3_store_is_measured_also_with_uploads_in_parts() {
     let store = Store::start();
     let url = format!("{}/photos", store.endpoint(0));
     for workload in [
-        "mixed --duration 500ms --keys 20 --reads 50",
+        "mixed --count 400 --keys 20 --reads 50",
         "list --count 20 --keys 1100",
         "delete --keys 50",
         "put --count 3 --keys 3 --choose in-turn --size 11MiB --part-size 5MiB --clients 2",
@@ -110,16 +109,24 @@ fn an_s3_store_is_measured_also_with_uploads_in_parts() {
 fn a_store_that_dies_is_counted_and_not_waited_for() {
     let mut cluster = cluster();
     let address = cluster.apis[0].address.to_string();
-    let running = thread::spawn({
+    let reads = "lode_api_requests_total{interface=\"plain\",operation=\"objects\",method=\"GET\"";
+    // On a busy machine, a run may be over before the kill.
+    let (output, told) = wait::until(wait::LIMIT, "the kill falls into a run", || {
         let address = address.clone();
-        move || bench("get --duration 6s --keys 10 --clients 4 --keep", &["--server", &address])
+        let running =
+            thread::spawn(move || bench("get --duration 3s --keys 10 --clients 4 --keep", &["--server", &address]));
+        wait::until_true(wait::LIMIT, "objects are read", || {
+            running.is_finished() || cluster.apis[0].metric(reads) > 100
+        });
+        cluster.apis[0].kill();
+        let (output, told) = running.join().expect("the run ends");
+        if !output.status.success() {
+            return Some((output, told));
+        }
+        cluster.apis[0].start_again();
+        cluster.wait_until_ready();
+        None
     });
-    wait::until_true(Duration::from_secs(20), "the objects to read are stored", || {
-        cluster.apis[0].get("/objects/").expect(200).json()["objects"].as_array().is_some_and(|all| all.len() == 10)
-    });
-    thread::sleep(Duration::from_secs(2));
-    cluster.apis[0].kill();
-    let (output, told) = running.join().expect("the run ends");
     assert_eq!(output.status.code(), Some(FAILED), "{told}");
     let errors = told["operations"][0]["errors"].to_string();
     assert!(errors.contains("no connection") && told["operations"][0]["requests"].as_u64() > Some(0), "{told}");
@@ -146,13 +153,13 @@ fn any_store_that_speaks_plain_http_can_be_measured() {
         command.args(["-g", "user root;"]);
     }
     let nginx = Process::start("nginx", &command, folder.path());
-    wait::until_true(Duration::from_secs(20), "nginx serves", || {
+    wait::until_true(wait::LIMIT, "nginx serves", || {
         assert!(nginx.is_alive(), "nginx has ended; apt-get install nginx, or tests/run: {}", nginx.stderr());
         http::request(address, &http::Request { method: "GET", target: "/", ..http::Request::default() }).is_ok()
     });
     let url = format!("http://{address}/");
     let target = ["--url", &url, "--plot", plot.to_str().expect("the path is text")];
-    for workload in ["mixed --duration 500ms --keys 20 --size 100000", "list --count 10 --keys 5", "delete --keys 10"] {
+    for workload in ["mixed --count 400 --keys 20 --size 100000", "list --count 10 --keys 5", "delete --keys 10"] {
         assert_sound(&bench(workload, &target));
         assert!(fs::read_to_string(&plot).expect("there is a plot").ends_with("</svg>\n"));
     }

@@ -5,7 +5,7 @@ mod ledger;
 mod locking;
 mod migration;
 mod opening;
-mod outages;
+pub(crate) mod outages;
 mod plans;
 mod pooler;
 mod standbys;

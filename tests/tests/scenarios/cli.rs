@@ -164,7 +164,7 @@ fn a_killed_get_is_resumed_by_the_next() {
     let mut process = Process::start("get", &command, setting.folder.path());
     let part = setting.folder.join("copy.lode-part");
     let half = || std::fs::metadata(&part).is_ok_and(|metadata| metadata.len() > 5_000_000);
-    wait::until_true(Duration::from_secs(20), "a part of it is there", half);
+    wait::until_true(wait::LIMIT, "a part of it is there", half);
     process.kill();
     assert!(!setting.folder.join("copy").exists(), "a part is not the whole");
     let _ = expect(&setting.lode(&["get", "large", &copy]), 0);
@@ -189,7 +189,7 @@ fn the_copies_of_the_current_version_are_located() {
     let _ = expect(&setting.lode(&["put", "holiday/photo.jpg", &file]), 0);
     let addresses: Vec<String> = setting.cluster.datas.iter().map(|data| data.address.to_string()).collect();
     let all = ["locate", "holiday/photo.jpg", "--all", "--json"];
-    wait::until_true(Duration::from_secs(20), "three copies", || {
+    wait::until_true(wait::LIMIT, "three copies", || {
         expect_json(&setting.lode(&all), 0)["holders"].as_array().is_some_and(|holders| holders.len() == 3)
     });
     let one = expect(&setting.lode(&["locate", "holiday/photo.jpg"]), 0);
@@ -401,14 +401,14 @@ fn servers_start_from_the_environment_and_end_on_sigterm() {
         Process::start(role, &command, folder.path())
     };
     let (mut api_process, mut data_process) = (start("api", api), start("data", data));
-    wait::until_true(Duration::from_secs(20), "they have found each other", || {
+    wait::until_true(wait::LIMIT, "they have found each other", || {
         assert!(api_process.is_alive() && data_process.is_alive(), "{}{}", api_process.stderr(), data_process.stderr());
         lode_tests::cluster::is_ready(api)
     });
     let _ = lode_tests::http::put(api, "/objects/o", b"x").expect(200);
     assert_eq!(lode_tests::http::get(api, "/objects/o").expect(200).text(), "x");
     for process in [&mut api_process, &mut data_process] {
-        assert_eq!(process.terminate(Duration::from_secs(15)).code(), Some(0));
+        assert_eq!(process.terminate(wait::BEFORE_TIMEOUTS).code(), Some(0));
     }
     // The objects survive the process, and another server with the same folder finds them.
     cluster.add_data_in(&folder.join("root"), &[]);

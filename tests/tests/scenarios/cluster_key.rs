@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use lode_tests::broker::Broker;
-use lode_tests::cluster::{Cluster, READY_LIMIT};
+use lode_tests::cluster::Cluster;
 use lode_tests::curl::Curl;
 use lode_tests::http;
 use lode_tests::load::{Kind, Load, Outcome, Plan, body_of};
@@ -67,7 +67,7 @@ fn strangers_are_sent_nothing_and_get_nothing() {
     let strangers = [start(5, &option(&other)), start(6, &[])];
     cluster.wait_until_ready();
     let api = &cluster.apis[0];
-    wait::until_true(READY_LIMIT, "both strangers are noticed", || {
+    wait::until_true(wait::LIMIT, "both strangers are noticed", || {
         let told = api.get("/cluster").expect(200).json();
         told["strangers"]["servers"].as_array().is_some_and(|servers| servers.len() == 2)
     });
@@ -84,7 +84,7 @@ fn strangers_are_sent_nothing_and_get_nothing() {
     for stranger in &strangers {
         assert!(status.contains(&format!("stranger     {}", stranger.address)), "{status}");
     }
-    wait::until_true(READY_LIMIT, "the log tells of strangers", || api.log().contains("do not know the cluster key"));
+    wait::until_true(wait::LIMIT, "the log tells of strangers", || api.log().contains("do not know the cluster key"));
 
     let data = cluster.datas[0].address.to_string();
     let refused = Curl::run(&[&format!("http://{data}/objects/0")]);

@@ -1,6 +1,5 @@
 //! Versions and copies with real processes: two API servers that share a catalog, six data servers, three copies.
 
-use std::thread;
 use std::time::{Duration, Instant};
 
 use lode_tests::broker::Broker;
@@ -12,8 +11,6 @@ use rustix::process::Signal;
 
 /// How long a data server that makes no progress may delay others: the default of `lode-core`.
 const STANDSTILL: Duration = Duration::from_secs(2);
-/// Extra time for 64 MiB on a busy machine.
-const SLACK: Duration = Duration::from_secs(10);
 
 fn cluster() -> Cluster {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
@@ -28,12 +25,13 @@ fn cluster() -> Cluster {
 fn two_of_six_servers_are_killed_one_after_the_other_and_no_request_fails() {
     let mut cluster = cluster();
     let load = Load::start(&Plan::mixed(&cluster));
-    thread::sleep(Duration::from_secs(4));
+    load.wait_for(100);
     cluster.datas[1].kill();
-    thread::sleep(Duration::from_secs(5));
+    load.wait_for(100);
     cluster.datas[4].kill();
-    thread::sleep(Duration::from_secs(12));
-    let records = load.stop_after(100);
+    cluster.wait_until_expired(&[1, 4]);
+    load.wait_for(100);
+    let records = load.stop();
     records.of(Kind::Put).assert_no_failure(100);
     records.of(Kind::Get).assert_no_failure(100);
     let api = cluster.apis[1].address;
@@ -45,10 +43,14 @@ fn two_of_six_servers_are_killed_one_after_the_other_and_no_request_fails() {
     }
 }
 
-/// One data server accepts connections but reads nothing, as if its disk hung. Two of three copies are enough for the
-/// PUT.
 #[test]
-fn a_data_server_that_stands_still_holds_up_a_large_put_for_seconds_only() {
+fn a_large_put_goes_on_without_a_data_server_that_stands_still() {
+    put_beside_a_server_that_stands_still();
+}
+
+/// One data server accepts connections but reads nothing, as if its disk hung. Two of three copies are enough for the
+/// PUT. Returns how long it took.
+pub(crate) fn put_beside_a_server_that_stands_still() -> Duration {
     let mut cluster = cluster();
     let (api, other) = (cluster.apis[0].address, cluster.apis[1].address);
     let body = content::bytes("large", 64 << 20);
@@ -66,8 +68,8 @@ fn a_data_server_that_stands_still_holds_up_a_large_put_for_seconds_only() {
         })
         .find(|(_, took)| *took > STANDSTILL)
         .expect("a copy of one of them is to lie on the one that is stopped");
-    assert!(took < STANDSTILL + SLACK, "{took:?}");
     content::assert_same(&http::get(other, &target).expect(200).body, &body, &target);
+    took
 }
 
 #[test]
@@ -75,14 +77,14 @@ fn a_large_get_goes_on_elsewhere_when_its_data_server_stands_still() {
     let mut cluster = cluster();
     let (api, body) = (cluster.apis[0].address, content::bytes("large", 64 << 20));
     let _ = http::put(api, "/objects/large", &body).expect(200);
-    let holders = wait::until(SLACK, "all copies are there", || {
+    let holders = wait::until(wait::LIMIT, "all copies are there", || {
         let located = http::get(api, "/locate/large?all=1").expect(200).text();
         let is_holder = |number: &usize| located.contains(&format!("\"{}\"", cluster.datas[*number].address));
         Some((0..6).filter(is_holder).collect::<Vec<_>>()).filter(|holders| holders.len() == 3)
     });
     // It is not predictable which copy is read, so each holder is stopped in turn.
     let mut times = holders.iter().cycle().take(30).map(|&stopped| {
-        let mut connection = Connection::open(api, STANDSTILL + SLACK).expect("the API server listens");
+        let mut connection = Connection::open(api, wait::BEFORE_TIMEOUTS).expect("the API server listens");
         connection.send(b"GET /objects/large HTTP/1.1\r\nHost: lode\r\n\r\n").expect("it takes the request");
         let head = connection.read_head().expect("it answers");
         cluster.datas[stopped].process().signal(Signal::STOP);

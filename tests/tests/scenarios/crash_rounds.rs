@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::panic::{catch_unwind, resume_unwind};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
-use std::time::Duration;
 
 use lode_tests::broker::Broker;
 use lode_tests::cluster::Cluster;
@@ -14,6 +14,7 @@ use lode_tests::content;
 use lode_tests::extent::rounds;
 use lode_tests::folder;
 use lode_tests::http::{Connection, DEFAULT_LIMIT, Request};
+use lode_tests::wait;
 
 const UPLOADERS: usize = 4;
 const SIZES_BYTES: [usize; 6] = [1, 4096, 70_000, 1_000_000, 1_500_000, 6_000_000];
@@ -32,7 +33,11 @@ fn no_crash_loses_an_acknowledged_object_or_shows_part_of_another() {
     let mut sums = BTreeMap::<&str, usize>::new();
     let mut acknowledged = Vec::new();
     let mut held = [0, 0];
-    for round in 0..rounds {
+    // If no kill has fallen into an upload, more rounds follow.
+    for round in 0..rounds + 30 {
+        if round >= rounds && sums.len() > 1 {
+            break;
+        }
         let uploads = upload_and_kill(&mut cluster, round);
         // A second crash soon after the first must not lose acknowledged objects either.
         if round % 5 == 4 {
@@ -52,26 +57,29 @@ fn no_crash_loses_an_acknowledged_object_or_shows_part_of_another() {
     acknowledged.iter().for_each(|upload| assert_eq!(check(&cluster, upload, rounds), "acknowledged"));
     println!("{rounds} rounds: {sums:?}");
     assert!(sums.get("acknowledged").copied().unwrap_or_default() > 0, "nothing was ever acknowledged: {sums:?}");
-    assert!(sums.len() > 1 || rounds < 5, "no kill ever fell into an upload: {sums:?}");
+    assert!(sums.len() > 1, "no kill ever fell into an upload: {sums:?}");
 }
 
 /// Starts uploads from several clients, kills one or both data servers while they run, and restarts what it killed.
 fn upload_and_kill(cluster: &mut Cluster, round: usize) -> Vec<Upload> {
-    let (stop, api) = (AtomicBool::new(false), cluster.apis[0].address);
+    let (stop, acknowledged, api) = (AtomicBool::new(false), AtomicUsize::new(0), cluster.apis[0].address);
     let uploads = thread::scope(|scope| {
         let uploader = |number| {
-            let stop = &stop;
-            scope.spawn(move || upload_until(stop, api, round, number))
+            let (stop, acknowledged) = (&stop, &acknowledged);
+            scope.spawn(move || upload_until(stop, acknowledged, api, round, number))
         };
         let uploaders: Vec<_> = (0..UPLOADERS).map(uploader).collect();
-        // Each round kills at a different moment of an upload. The moments are the same in every run.
-        thread::sleep(Duration::from_millis(u64::try_from(40 + round * 37 % 200).unwrap_or_default()));
+        // Each round kills after another number of uploads, and so among other sizes.
+        let has_enough = || acknowledged.load(Ordering::Relaxed) > round * 5 % 12;
+        let waited = catch_unwind(|| wait::until_true(wait::LIMIT, "uploads are acknowledged", has_enough));
         for (index, data) in cluster.datas.iter_mut().enumerate() {
             if round % 3 == 2 || round % 3 == index {
                 data.kill();
             }
         }
         stop.store(true, Ordering::Relaxed);
+        // The scope waits for the uploaders, so they must be stopped before a panic leaves it.
+        waited.unwrap_or_else(|panic| resume_unwind(panic));
         uploaders.into_iter().flat_map(|uploader| uploader.join().expect("no panic")).collect()
     });
     for data in cluster.datas.iter_mut().filter(|data| !data.is_alive()) {
@@ -80,7 +88,13 @@ fn upload_and_kill(cluster: &mut Cluster, round: usize) -> Vec<Upload> {
     uploads
 }
 
-fn upload_until(stop: &AtomicBool, api: SocketAddr, round: usize, number: usize) -> Vec<Upload> {
+fn upload_until(
+    stop: &AtomicBool,
+    acknowledged: &AtomicUsize,
+    api: SocketAddr,
+    round: usize,
+    number: usize,
+) -> Vec<Upload> {
     let mut uploads = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         let turn = uploads.len();
@@ -89,7 +103,9 @@ fn upload_until(stop: &AtomicBool, api: SocketAddr, round: usize, number: usize)
         let (target, body) = (format!("/objects/{name}"), content::bytes(&name, size_bytes));
         let request = Request { method: "PUT", target: &target, body: &body, ..Request::default() };
         let reply = Connection::open(api, DEFAULT_LIMIT).and_then(|mut connection| connection.exchange(&request));
-        uploads.push(Upload { name, size_bytes, status: reply.ok().map(|reply| reply.status()) });
+        let status = reply.ok().map(|reply| reply.status());
+        acknowledged.fetch_add(usize::from(status == Some(200)), Ordering::Relaxed);
+        uploads.push(Upload { name, size_bytes, status });
     }
     uploads
 }

@@ -49,7 +49,7 @@ impl Dev {
         command.args(["dev", "--port-base", &base.to_string(), "--root"]).arg(root).args(more);
         let started = Instant::now();
         let process = Process::start("dev", &command, logs);
-        wait::until_true(Duration::from_secs(20), "`lode dev` is up", || {
+        wait::until_true(wait::LIMIT, "`lode dev` is up", || {
             assert!(process.is_alive(), "it ended while starting: {}{}", process.stdout(), process.stderr());
             is_up(&process)
         });
@@ -88,7 +88,7 @@ fn it_ends_on_sigterm_and_finds_its_objects_again() {
         for number in 0..20 {
             let _ = http::put(dev.apis[0], &format!("/objects/kept{number}"), &body).expect(200);
         }
-        assert_eq!(dev.process.terminate(Duration::from_secs(10)).code(), Some(0));
+        assert_eq!(dev.process.terminate(wait::BEFORE_TIMEOUTS).code(), Some(0));
         drop(dev);
         let dev = Dev::start_with(&claim, &root, folder.path(), more);
         for number in 0..20 {
@@ -115,7 +115,7 @@ fn all_api_servers_write_to_one_audit_log() {
     let mut dev = Dev::start_with(&claim, &folder.join("root"), folder.path(), &["--audit-log", &log]);
     let _ = http::put(dev.apis[0], "/objects/first", b"one").expect(200);
     let _ = http::get(dev.apis[1], "/objects/second").expect(404);
-    assert_eq!(dev.process.terminate(Duration::from_secs(10)).code(), Some(0));
+    assert_eq!(dev.process.terminate(wait::BEFORE_TIMEOUTS).code(), Some(0));
     let text = std::fs::read_to_string(&log).expect("the log is there");
     assert!(text.contains(r#""key":"first""#) && text.contains(r#""key":"second""#), "{text}");
 }
@@ -142,7 +142,7 @@ fn versions_and_names_are_there_again_after_a_restart() {
         assert_eq!(names, ["b", "notes/a"]);
     };
     see(&dev);
-    assert_eq!(dev.process.terminate(Duration::from_secs(10)).code(), Some(0));
+    assert_eq!(dev.process.terminate(wait::BEFORE_TIMEOUTS).code(), Some(0));
     drop(dev);
     let dev = Dev::start_with(&claim, &root, folder.path(), &["--copies", "2"]);
     see(&dev);
@@ -168,7 +168,7 @@ fn on_a_full_disk_objects_can_be_deleted_and_then_there_is_room_again() {
     let mut next = 0;
     for is_restarted in [false, true] {
         if is_restarted {
-            assert_eq!(dev.process.terminate(Duration::from_secs(10)).code(), Some(0));
+            assert_eq!(dev.process.terminate(wait::BEFORE_TIMEOUTS).code(), Some(0));
             drop(dev);
             dev = Dev::start(&claim, &root, logs.path());
         }
@@ -190,7 +190,7 @@ fn on_a_full_disk_objects_can_be_deleted_and_then_there_is_room_again() {
         assert!(removed.status.success(), "{}", text(&removed.stderr));
         let _ = delete(&dev, &format!("{}?version=1", target(first + 1))).expect(204);
         (first + 2..first + DELETED).for_each(|number| drop(delete(&dev, &target(number)).expect(204)));
-        wait::until_true(Duration::from_secs(60), "there is room again", || put(&dev, next).status() == 200);
+        wait::until_true(wait::LIMIT, "there is room again", || put(&dev, next).status() == 200);
         next += 1;
         let _ = http::get(dev.apis[0], &target(first)).expect(404);
         let _ = http::get(dev.apis[1], &target(0)).expect(200);

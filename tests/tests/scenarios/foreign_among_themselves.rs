@@ -27,7 +27,7 @@ impl Seed {
         let api = SeedNode::api(claim.api_address(0), &bus);
         let datas = (0..2).map(|index| SeedNode::data(claim.data_address(index), &bus)).collect();
         let seed = Self { api, datas, probe };
-        wait::until_true(Duration::from_secs(10), "both are heard of", || {
+        wait::until_true(wait::LIMIT, "both are heard of", || {
             let heard = seed.api.seen("heartbeat");
             seed.datas.iter().all(|data| heard.iter().any(|seen| seen.text() == format!("\"{}\"", data.address)))
         });
@@ -63,7 +63,7 @@ fn messages_are_those_of_the_seed_to_the_byte() {
     let _ = http::put(seed.api.address, "/objects/a%2Fb", b"x").expect(200);
     let _ = get_in_time(seed.api.address, "/objects/a%2Fb").expect(200);
     let seen = || Some(seed.probe.seen("dataServers")).filter(|queries| !queries.is_empty());
-    let queries = wait::until(Duration::from_secs(10), "the probe has seen the query", seen);
+    let queries = wait::until(wait::LIMIT, "the probe has seen the query", seen);
     // A GET that was repeated has sent its query again.
     assert!(queries.iter().all(|seen| seen.text() == "\"a%2Fb\""), "each query has the name as it was written");
     let heartbeats = seed.probe.seen("apiServers");
@@ -74,7 +74,7 @@ fn messages_are_those_of_the_seed_to_the_byte() {
     let unread = Message { exchange: "dataServers", body: b"\"a%2Fb\"", reply_to: Some("@me"), ..Message::default() };
     seed.probe.send(&unread);
     let answers = || seed.probe.seen("reply");
-    let answer = wait::until(Duration::from_secs(5), "an answer", || answers().first().cloned());
+    let answer = wait::until(wait::LIMIT, "an answer", || answers().first().cloned());
     assert!(answer.properties.get("correlation_id").is_none());
     assert!(seed.datas.iter().any(|data| answer.text() == format!("\"{}\"", data.address)));
 }
@@ -89,7 +89,7 @@ fn one_malformed_message_stops_every_data_server() {
         ..Message::default()
     });
     for data in &mut seed.datas {
-        assert_eq!(data.process.wait(Duration::from_secs(5)).code(), Some(2), "a Go panic ends with 2");
+        assert_eq!(data.process.wait(wait::LIMIT).code(), Some(2), "a Go panic ends with 2");
     }
 }
 
@@ -106,13 +106,13 @@ fn the_load_notices_the_seeds_fifth_failure() {
         pause: Duration::from_millis(20),
         limit: http::DEFAULT_LIMIT,
     });
-    wait::until_true(Duration::from_secs(60), "objects are stored", || {
+    wait::until_true(wait::LIMIT, "objects are stored", || {
         lode_tests::folder::files(&seed.datas[0].objects()).len() >= 20
     });
     let killed_at = load.elapsed();
     seed.datas[0].process.kill();
     std::thread::sleep(Duration::from_secs(2));
-    wait::until_true(Duration::from_secs(60), "a PUT fails", || !seed.api.seen("failed_put").is_empty());
+    wait::until_true(wait::LIMIT, "a PUT fails", || !seed.api.seen("failed_put").is_empty());
     let records = load.stop();
     let failed = records.failed();
     assert!(!failed.is_empty() && failed.len() < records.0.len(), "{} of {}", failed.len(), records.0.len());

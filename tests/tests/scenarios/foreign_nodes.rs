@@ -36,7 +36,7 @@ pub(crate) fn quoted(address: SocketAddr) -> String {
 /// Sends a request for an object that exists. The seed's protocol gives its holder a second to answer, and a busy machine can
 /// miss that. So a request that has waited for this deadline in vain is repeated. A quick refusal is returned.
 fn in_time(api: SocketAddr, request: &Request<'_>) -> Reply {
-    wait::until(Duration::from_secs(60), &format!("the holder of {} answers in time", request.target), || {
+    wait::until(wait::LIMIT, &format!("the holder of {} answers in time", request.target), || {
         let asked = Instant::now();
         let reply = http::request(api, request).unwrap();
         let is_late = matches!(reply.status(), 404 | 503) && asked.elapsed() >= Duration::from_millis(900);
@@ -102,7 +102,7 @@ fn a_slow_broker_does_not_make_an_object_at_the_seed_missing() {
     let _ = cluster.apis[0].put("/objects/there", b"x").expect(200);
     for stands_still_ms in [700, 1300] {
         // If the machine is busy as well, the whole query runs out of time. Then the answer is 503, and never 404.
-        let reply = wait::until(Duration::from_secs(60), "the query ends in time", || {
+        let reply = wait::until(wait::LIMIT, "the query ends in time", || {
             broker.pause();
             std::thread::scope(|scope| {
                 let asked = scope.spawn(|| cluster.apis[0].get("/objects/there"));
@@ -121,7 +121,7 @@ fn the_seeds_api_server_works_with_our_data_servers() {
     let mut seed = SeedNode::api(cluster.claim.api_address(0), &cluster.bus);
     (0..2).for_each(|_| cluster.add_data());
     let ours: Vec<String> = cluster.datas.iter().map(|data| quoted(data.address)).collect();
-    wait::until_true(Duration::from_secs(15), "the seed has heard of both", || {
+    wait::until_true(wait::LIMIT, "the seed has heard of both", || {
         let heard = texts(&seed.seen("heartbeat"));
         ours.iter().all(|data| heard.contains(data))
     });
@@ -182,7 +182,7 @@ fn odd_names_mean_the_same_object_to_both() {
     for (_, escaped) in ODD_NAMES {
         let plain = format!("\"{escaped}\"");
         let as_the_seed_writes = plain.replace('&', "\\u0026");
-        wait::until_true(Duration::from_secs(10), &format!("the probe has seen a query for {escaped}"), || {
+        wait::until_true(wait::LIMIT, &format!("the probe has seen a query for {escaped}"), || {
             texts(&probe.seen("dataServers")).iter().any(|body| *body == plain || *body == as_the_seed_writes)
         });
     }
@@ -205,7 +205,7 @@ impl Mixed {
         let seed_api = SeedNode::api(cluster.claim.api_address(10), &cluster.bus);
         let datas = [cluster.datas[0].address, seed_data.address];
         cluster::wait_until_known(cluster.apis[0].address, &datas);
-        wait::until_true(Duration::from_secs(15), "the seed has heard of both", || {
+        wait::until_true(wait::LIMIT, "the seed has heard of both", || {
             let heard = texts(&seed_api.seen("heartbeat"));
             datas.iter().all(|&data| heard.contains(&quoted(data)))
         });
@@ -223,7 +223,7 @@ impl Mixed {
 /// How long the answer 404 for a missing object takes. If the broker passes the question on late, silence proves nothing.
 /// The answer is then 503, and the request is repeated.
 fn time_to_miss(api: SocketAddr) -> Duration {
-    wait::until(Duration::from_secs(60), "the question reaches the seed in time", || {
+    wait::until(wait::LIMIT, "the question reaches the seed in time", || {
         let asked = Instant::now();
         let reply = http::get(api, "/objects/missing");
         (reply.status() != 503).then(|| {

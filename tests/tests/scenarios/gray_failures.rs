@@ -1,5 +1,7 @@
 //! Data servers that send heartbeats but do no work: their disks hang, or their processes are paused. The cluster has
 //! two API servers, six data servers and three copies; there are 16 clients.
+//!
+//! Here the scenarios count work. `alone::gray_failures` runs them with limits on speed.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -16,42 +18,34 @@ use lode_tests::load::{Kind, Load, Outcome, Plan, Record, Records};
 use lode_tests::lode::Server;
 use lode_tests::wait;
 
-/// For how long clients may notice the fault.
-const NOTICED: Duration = Duration::from_secs(2);
-/// After this time, a paused process has expired. Until then, requests that depend on it wait.
-const EXPIRED: Duration = Duration::from_secs(12);
-/// How long the load runs before the fault.
-const BEFORE: Duration = Duration::from_secs(6);
+/// How many PUTs succeed before a fault, and after all API servers have noticed it.
+const PUTS: usize = 300;
 
-/// Requirements for the time after [`NOTICED`] has passed.
-pub(super) struct Demands {
-    /// How long the fault lasts.
-    pub(super) lasts: Duration,
-    /// How long a request may take. A refusal may always take [`NOTICED`].
-    pub(super) request: Duration,
-    /// The minimum throughput, in percent of the throughput before the fault.
-    pub(super) throughput: usize,
+/// A load that has met a fault.
+pub(super) struct Met {
+    pub(super) records: Records,
+    /// When the fault began, by the clock of the load.
+    pub(super) hung_at: Duration,
 }
 
-/// While other tests are running, speed cannot be judged. We can only check that no request waits for a server that
-/// does not respond, which would take 5 s.
-const BESIDE_OTHERS: Demands =
-    Demands { lasts: Duration::from_secs(12), request: Duration::from_secs(4), throughput: 25 };
-
 #[test]
-fn a_disk_that_hangs_is_noticed_by_clients_for_seconds_only() {
-    disk_hangs(&BESIDE_OTHERS);
+fn a_disk_that_hangs_fails_no_request_and_gets_no_work() {
+    disk_hangs(Duration::ZERO, Duration::ZERO);
 }
 
 #[test]
 fn half_of_the_data_servers_stand_still_and_what_has_a_copy_elsewhere_is_read() {
-    three_stand_still(&BESIDE_OTHERS);
+    three_stand_still(Duration::ZERO, Duration::ZERO);
+}
+
+#[test]
+fn without_a_catalog_long_bodies_avoid_a_disk_that_hangs() {
+    put_long_bodies();
 }
 
 /// Without a catalog, each object goes to one data server. A body that is too long to be held in memory can only go to
-/// another one as long as none of it was sent.
-#[test]
-fn without_a_catalog_long_bodies_avoid_a_disk_that_hangs() {
+/// another one as long as none of it was sent. Returns how long the PUTs took.
+pub(super) fn put_long_bodies() -> Vec<Duration> {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let disk = Disk::mount(&cluster.root(0));
     (0..3).for_each(|_| cluster.add_data());
@@ -69,11 +63,10 @@ fn without_a_catalog_long_bodies_avoid_a_disk_that_hangs() {
             })
         })
         .collect();
-    let took: Vec<Duration> = puts.into_iter().map(|put| put.join().expect("a PUT that succeeds")).collect();
-    let longest = took.iter().max().copied().unwrap_or_default();
-    assert!(longest < Duration::from_secs(20), "the PUTs took {took:.1?}");
+    let took = puts.into_iter().map(|put| put.join().expect("a PUT that succeeds")).collect();
     disk.go_on();
     drop(disk);
+    took
 }
 
 /// Without a catalog, each GET makes all data servers look on their disks. One that fell silent over it would be
@@ -101,9 +94,7 @@ fn without_a_catalog_objects_on_a_disk_that_hangs_are_not_missing() {
     assert!(says_stuck(api, &sick), "{:?}", trouble(api, &sick));
     assert!(cluster.datas[0].log().contains("the disk does not respond"));
     disk.go_on();
-    wait::until_true(Duration::from_secs(30), "it can be read again", || {
-        http::get(api, "/objects/kept").status() == 200
-    });
+    wait::until_true(wait::LIMIT, "it can be read again", || http::get(api, "/objects/kept").status() == 200);
     drop(disk);
 }
 
@@ -120,11 +111,11 @@ fn without_the_broker_a_disk_is_seen_to_hang_and_to_recover() {
     cluster.datas[0].stop();
     cluster.datas[0].start_again();
     let (api, sick) = (cluster.apis[0].address, cluster.datas[0].address.to_string());
-    wait::until_true(Duration::from_secs(30), "it has started", || is_ready(cluster.datas[0].address));
+    wait::until_true(wait::LIMIT, "it has started", || is_ready(cluster.datas[0].address));
     disk.hang();
-    wait::until_true(Duration::from_secs(40), "the server says that its disk is stuck", || says_stuck(api, &sick));
+    wait::until_true(wait::LIMIT, "the server says that its disk is stuck", || says_stuck(api, &sick));
     disk.go_on();
-    wait::until_true(Duration::from_secs(40), "it is well again", || trouble(api, &sick).is_none());
+    wait::until_true(wait::LIMIT, "it is well again", || trouble(api, &sick).is_none());
     http::put(api, "/objects/new", b"new").expect(200);
     drop(disk);
 }
@@ -140,9 +131,9 @@ fn a_frozen_file_system_is_reported() {
     cluster.wait_until_ready();
     let (api, sick) = (cluster.apis[0].address, cluster.datas[0].address.to_string());
     disk.freeze();
-    wait::until_true(Duration::from_secs(30), "the server says that its disk is stuck", || says_stuck(api, &sick));
+    wait::until_true(wait::LIMIT, "the server says that its disk is stuck", || says_stuck(api, &sick));
     disk.thaw();
-    wait::until_true(Duration::from_secs(30), "it is well again", || trouble(api, &sick).is_none());
+    wait::until_true(wait::LIMIT, "it is well again", || trouble(api, &sick).is_none());
     http::put(api, "/objects/new", b"new").expect(200);
     drop(disk);
 }
@@ -157,7 +148,8 @@ fn plan(cluster: &Cluster) -> Plan {
     Plan { clients: 16, sizes_bytes: vec![4096, 100_000], pause: Duration::from_millis(5), ..Plan::mixed(cluster) }
 }
 
-pub(super) fn disk_hangs(demands: &Demands) {
+/// The load runs at least this long before the fault, and during it.
+pub(super) fn disk_hangs(before: Duration, during: Duration) -> Met {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     let root = cluster.root(0);
     // Declared after the cluster, so that it is dropped first: see [`Disk`].
@@ -165,44 +157,54 @@ pub(super) fn disk_hangs(demands: &Demands) {
     (0..6).for_each(|_| cluster.add_data());
     apis_of(&mut cluster);
     let load = Load::start(&plan(&cluster));
-    thread::sleep(BEFORE);
+    thread::sleep(before);
+    load.wait_for(PUTS);
     disk.hang();
     let hung_at = load.elapsed();
     let (api, sick) = (cluster.apis[0].address, cluster.datas[0].address.to_string());
-    wait::until_true(Duration::from_secs(10), "the server says that its disk is stuck", || says_stuck(api, &sick));
+    wait::until_true(wait::LIMIT, "the server says that its disk is stuck", || {
+        cluster.apis.iter().all(|api| says_stuck(api.address, &sick))
+    });
     let metrics = String::from_utf8_lossy(&http::get(api, "/metrics").expect(200).body).into_owned();
     let series = format!("lode_data_server_trouble{{server=\"{sick}\",health=\"sick\",cause=\"disk_hangs\"}} 1");
     assert!(metrics.contains(&series), "{metrics}");
-    thread::sleep(demands.lasts.saturating_sub(load.elapsed() - hung_at));
-    let records = load.stop_after(100);
-    let ended = records.0.last().map_or(hung_at, |last| last.began);
-    hold(&records, hung_at, hung_at + NOTICED, ended, demands);
-    records.assert_no_failure(100);
+    // A request that the disk holds up is not yet counted as answered.
+    let reached = || {
+        let server = &cluster.datas[0];
+        server.metric("lode_requests_under_way") + server.metric("lode_http_requests_total{method=\"PUT\"")
+    };
+    let at_first = reached();
+    load.wait_for(PUTS);
+    let work = reached().saturating_sub(at_first);
+    assert!(work < 30, "it got {work} requests; its share of the PUTs is {}", PUTS / 2);
+    thread::sleep(during.saturating_sub(load.elapsed() - hung_at));
+    let records = load.stop();
+    records.assert_no_failure(2 * PUTS);
     disk.go_on();
     // While it gets the copies that it has missed, it may still count as slow.
-    wait::until_true(Duration::from_secs(60), "it is no longer stuck", || !says_stuck(api, &sick));
-    wait::until_true(Duration::from_secs(60), "the log says both", || {
+    wait::until_true(wait::LIMIT, "it is no longer stuck", || !says_stuck(api, &sick));
+    wait::until_true(wait::LIMIT, "the log says both", || {
         let log = cluster.apis[0].log();
         log.contains("a data server is sick") && log.contains("a data server has recovered")
     });
     drop(disk);
+    Met { records, hung_at }
 }
 
-pub(super) fn three_stand_still(demands: &Demands) {
+/// The load runs at least this long before the fault, and after the servers have expired.
+pub(super) fn three_stand_still(before: Duration, after: Duration) -> Met {
     let mut cluster = Cluster::empty(&Broker::shared().vhost());
     (0..6).for_each(|_| cluster.add_data());
     apis_of(&mut cluster);
     let load = Load::start(&plan(&cluster));
-    thread::sleep(BEFORE);
+    thread::sleep(before);
+    load.wait_for(PUTS);
     (0..3).for_each(|index| cluster.datas[index].process().pause());
     let hung_at = load.elapsed();
-    thread::sleep(EXPIRED + demands.lasts);
+    cluster.wait_until_expired(&[0, 1, 2]);
+    thread::sleep(after);
+    load.wait_for(PUTS);
     let records = load.stop();
-    let ended = records.0.last().map_or(hung_at, |last| last.began);
-    hold(&records, hung_at, hung_at + EXPIRED, ended, demands);
-    let served = records.0.iter().filter(|record| record.outcome == Outcome::Good && record.began > hung_at + NOTICED);
-    let slow: Vec<_> = served.filter(|record| record.took > demands.request).take(5).collect();
-    assert!(slow.is_empty(), "these waited although others could serve them: {slow:?}");
     let failed = records.failed();
     println!("{} of {} requests were refused", failed.len(), records.0.len());
     let readable: BTreeSet<String> = cluster.datas[3..].iter().flat_map(names_on).collect();
@@ -215,6 +217,7 @@ pub(super) fn three_stand_still(demands: &Demands) {
     }
     (0..3).for_each(|index| cluster.datas[index].process().resume());
     cluster.wait_until_ready();
+    Met { records, hung_at }
 }
 
 /// The names of the objects that have a copy on this data server.
@@ -239,23 +242,4 @@ fn trouble(api: SocketAddr, server: &str) -> Option<String> {
     let servers = cluster["data_servers"].as_array().expect("a list");
     let server = servers.iter().find(|row| row["address"] == server)?;
     server["trouble"].as_str().map(str::to_owned)
-}
-
-fn hold(records: &Records, hung_at: Duration, noticed_at: Duration, ended: Duration, demands: &Demands) {
-    let during = |from: Duration, to: Duration| {
-        let of_then = records.0.iter().filter(|record| (from..to).contains(&record.began)).cloned().collect();
-        let records = Records(of_then);
-        let per_second = records.0.len() as u128 * 1000 / (to - from).as_millis().max(1);
-        let (median, longest) = records.median_and_longest();
-        println!("{from:.1?} to {to:.1?}: {per_second} requests a second, median {median:.1?}, longest {longest:.1?}");
-        (per_second, longest, records)
-    };
-    let (before, ..) = during(NOTICED, hung_at);
-    during(hung_at, noticed_at);
-    let (after, longest, records) = during(noticed_at, ended);
-    let limit =
-        |record: &Record| if record.outcome == Outcome::Good { demands.request } else { demands.request.max(NOTICED) };
-    let slow: Vec<_> = records.0.iter().filter(|record| record.took > limit(record)).take(5).collect();
-    assert!(slow.is_empty(), "requests took up to {longest:?}: {slow:?}");
-    assert!(after * 100 >= before * demands.throughput as u128, "{before} requests a second before, {after} after");
 }

@@ -2,7 +2,6 @@
 
 use std::process::Command;
 use std::sync::Arc;
-use std::time::Duration;
 use std::{env, fs, thread};
 
 use lode_smol::api::ApiServer;
@@ -84,7 +83,7 @@ fn health_checks_and_web_pages_are_answered_as_by_minio() {
     assert!(for_caches.header("Vary").is_some_and(|names| names.contains("Origin")));
     assert!(signed("GET", &url("photos?cors="), &[]).expect(404).text().contains("NoSuchCORSConfiguration"));
 
-    let log = wait::until(Duration::from_secs(20), "the last request is in the audit log", || {
+    let log = wait::until(wait::LIMIT, "the last request is in the audit log", || {
         fs::read_to_string(&log).ok().filter(|log| log.contains("GetBucketCors"))
     });
     assert_eq!(log.matches("\"key\":\"health/").count(), 3, "only the signed requests are in {log}");

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::Output;
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use lode_tests::broker::Broker;
 use lode_tests::cluster::Cluster;
@@ -182,16 +182,21 @@ fn a_disk_that_takes_eight_seconds_to_spin_up_fails_no_request() {
     let (api, body) = (cluster.apis[0].address, content::bytes("asleep", 200_000));
     let _ = http::put(api, "/objects/old", &body).expect(200);
     disk.hang();
+    let asleep = Instant::now();
     thread::scope(|scope| {
         let requests = || {
             scope.spawn(|| content::assert_same(&http::get(api, "/objects/old").expect(200).body, &body, "old"));
             scope.spawn(|| http::put(api, "/objects/new", &body).expect(200));
         };
         requests();
-        // By then the data server reports that its disk hangs.
-        thread::sleep(Duration::from_secs(6));
+        wait::until_true(LIMIT, "the data server reports that its disk hangs", || {
+            view(&cluster, 0)["data_servers"][0]["trouble"]
+                .as_str()
+                .is_some_and(|told| told.contains("does not respond"))
+        });
         requests();
-        thread::sleep(Duration::from_secs(2));
+        wait::until_true(LIMIT, "all four requests wait", || cluster.apis[0].metric("lode_requests_under_way") >= 4);
+        thread::sleep(Duration::from_secs(8).saturating_sub(asleep.elapsed()));
         disk.go_on();
     });
     drop(disk);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use lode_tests::broker::Broker;
 use lode_tests::claim::Claim;
-use lode_tests::cluster::{Cluster, READY_LIMIT, is_ready};
+use lode_tests::cluster::{Cluster, is_ready};
 use lode_tests::content;
 use lode_tests::curl::Curl;
 use lode_tests::http;
@@ -231,7 +231,7 @@ fn a_refusal_comes_before_the_body_and_does_not_tell_which_keys_exist() {
     let _ = doors.curl("/objects/o", &signed).expect(404);
     let _ = put(&signed).expect(200);
     // A request is counted just after its answer.
-    wait::until_true(Duration::from_secs(60), "two failed logins are counted", || {
+    wait::until_true(wait::LIMIT, "two failed logins are counted", || {
         let metrics = doors.curl("/metrics", &["--user", &user]).expect(200).text();
         metrics.lines().any(|line| line == "lode_failed_logins_total 2")
     });
@@ -283,7 +283,7 @@ fn without_a_catalog_a_signed_body_is_checked_too() {
     ]);
     command.env("LODE_ROOT_KEY", "tester").env("LODE_ROOT_SECRET", "tester-secret");
     let _server = Process::start("api", &command, folder.path());
-    wait::until_true(READY_LIMIT, "the server is ready", || is_ready(address));
+    wait::until_true(wait::LIMIT, "the server is ready", || is_ready(address));
     let (other_body, url) =
         (format!("x-amz-content-sha256: {}", "0".repeat(64)), format!("http://{address}/objects/a"));
     let put = ["--user", "tester:tester-secret", "--request", "PUT", "--data-binary", "bytes", &url];

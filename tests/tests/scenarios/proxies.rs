@@ -3,7 +3,6 @@
 use std::fs;
 use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
-use std::time::Duration;
 
 use lode_tests::claim::Claim;
 use lode_tests::process::Process;
@@ -51,7 +50,7 @@ fn nginx(folder: &Scratch, http: &str, addresses: &[SocketAddr]) -> Process {
     let mut command = Command::new("nginx");
     command.args(["-c", &format!("{root}/nginx.conf"), "-e", "stderr"]);
     let nginx = Process::start("nginx", &command, folder.path());
-    wait::until_true(Duration::from_secs(60), "nginx serves", || {
+    wait::until_true(wait::LIMIT, "nginx serves", || {
         assert!(nginx.is_alive(), "nginx has ended; apt-get install nginx, or tests/run: {}", nginx.stderr());
         addresses.iter().all(|address| TcpStream::connect(address).is_ok())
     });
@@ -117,7 +116,7 @@ fn boto3_works_through_nginx_and_is_told_what_a_proxy_has_broken() {
     let said = store.run(&mut command);
     assert!(said.contains("\nOK"), "{said}");
     let is_logged = |line: &str| line.contains("failed_login") && line.contains("127.0.0.1:0");
-    wait::until_true(Duration::from_secs(20), "the log names the client of a failed login", || {
+    wait::until_true(wait::LIMIT, "the log names the client of a failed login", || {
         store.dev.process.stderr().lines().any(is_logged)
     });
 }

@@ -188,9 +188,7 @@ fn the_lines_that_lode_dev_prints_can_be_pasted() {
     let mut command = lode::command();
     command.args(["dev", "--port-base", &claim.dev_port_base().to_string()]).env("LODE_BUCKETS", "photos,films");
     let dev = Process::start("dev", &command, folder.path());
-    wait::until_true(Duration::from_secs(20), "`lode dev` is ready", || {
-        dev.stdout().lines().any(|line| line == "ready")
-    });
+    wait::until_true(wait::LIMIT, "`lode dev` is ready", || dev.stdout().lines().any(|line| line == "ready"));
     let printed = dev.stdout();
     let lines =
         printed.split_once("With S3 clients:\n").and_then(|(_, rest)| rest.split_once("\n\n")).expect("lines").0;

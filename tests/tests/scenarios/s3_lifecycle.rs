@@ -1,7 +1,5 @@
 //! Lifecycle rules of S3 buckets, in a cluster where a day takes two seconds.
 
-use std::time::Duration;
-
 use lode_tests::http;
 use lode_tests::python::python;
 use lode_tests::wait;
@@ -23,10 +21,10 @@ fn boto3_sets_rules_and_sees_what_they_remove() {
         })
     };
     // The other upload has ended with its bucket, and not by a rule.
-    wait::until_true(Duration::from_secs(60), "the removals are counted", || removed().iter().sum::<u64>() >= 11);
+    wait::until_true(wait::LIMIT, "the removals are counted", || removed().iter().sum::<u64>() >= 11);
     assert_eq!(removed(), [6, 4, 1]);
     // A pass is logged some time after it has ended.
-    wait::until_true(Duration::from_secs(60), "the log tells of a pass", || {
+    wait::until_true(wait::LIMIT, "the log tells of a pass", || {
         store.dev.process.stderr().contains("lifecycle rules have removed what was due")
     });
     assert!(store.dev.process.is_alive(), "{}", store.dev.process.stderr());

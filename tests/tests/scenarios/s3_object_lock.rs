@@ -1,7 +1,5 @@
 //! S3 Object Lock: no request removes a locked version, and locks survive the loss of the catalog.
 
-use std::time::Duration;
-
 use lode_tests::http::{self, Request};
 use lode_tests::python::python;
 use lode_tests::{lode, wait};
@@ -52,7 +50,7 @@ fn a_rebuilt_catalog_has_the_locks() {
     run(&store, "BeforeTheLoss");
     let mut attempts = 0;
     // Data servers learn the number of a version a moment after it was written.
-    wait::until_true(Duration::from_secs(60), "the data servers know all versions", || {
+    wait::until_true(wait::LIMIT, "the data servers know all versions", || {
         attempts += 1;
         let new = store.folder.join(&format!("new-{attempts}.db"));
         !store.run(&mut rebuild(&store, &new)).contains("guesses")

@@ -59,7 +59,7 @@ fn versions_their_ids_and_versioning_are_the_same() {
     assert!(buckets.len() > 2 && listed.len() > 5, "{buckets:?} {listed:?}");
     let mut attempts = 0;
     // Data servers learn the number of a version a moment after it was written, and lose a replaced one a moment later.
-    wait::until_true(Duration::from_secs(60), "the data servers know all versions", || {
+    wait::until_true(wait::LIMIT, "the data servers know all versions", || {
         attempts += 1;
         let new = store.folder.join(&format!("new-{attempts}.db"));
         // Clients have deleted buckets and created them again.
@@ -192,7 +192,7 @@ fn changed_tags_survive_a_rebuild_and_a_restored_backup() {
     let _ = store.run(lode::command().args(["catalog", "backup", "--catalog", &catalog]).arg(&backup));
     run(&store, "Change");
     // Data servers learn the number of a version a moment after it was written.
-    wait::until_true(Duration::from_secs(60), "the data servers know all versions", || {
+    wait::until_true(wait::LIMIT, "the data servers know all versions", || {
         let _may_be_missing = std::fs::remove_file(&new);
         !store.run(&mut rebuild(&store, &new)).contains("guesses")
     });

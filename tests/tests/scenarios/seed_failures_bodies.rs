@@ -1,8 +1,6 @@
 //! The failures of the seed that come from how it transfers bodies (core/docs/seed.md §4: 3, 4, 6, 7, 8), each repeated with
 //! Lode.
 
-use std::time::Duration;
-
 use lode_tests::broker::Broker;
 use lode_tests::cluster::Cluster;
 use lode_tests::content;
@@ -28,7 +26,7 @@ fn begin_put(cluster: &Cluster, name: &str, size_bytes: usize, sent: &[u8]) -> C
 fn assert_nothing_kept(cluster: &Cluster) {
     let left = || (0..cluster.datas.len()).flat_map(|index| folder::files(&cluster.root(index))).collect::<Vec<_>>();
     let small = || left().iter().map(|(_, size_bytes)| size_bytes).sum::<u64>() < 4096;
-    wait::until_true(Duration::from_secs(10), &format!("nothing is left of the upload: {:?}", left()), small);
+    wait::until_true(wait::BEFORE_TIMEOUTS, &format!("nothing is left of the upload: {:?}", left()), small);
 }
 
 #[test]
@@ -69,7 +67,7 @@ fn failure_04_a_put_whose_target_dies_is_refused_and_leaves_nothing() {
     let body = content::bytes("doomed", 64 * MIB);
     let (first, rest) = body.split_at(16 * MIB);
     let mut connection = begin_put(&cluster, "doomed", body.len(), first);
-    let target = wait::until(Duration::from_secs(20), "a data server writes", || {
+    let target = wait::until(wait::LIMIT, "a data server writes", || {
         (0..3).find(|&index| folder::size_bytes(&cluster.root(index)) > 1_000_000)
     });
     cluster.datas[target].kill();
@@ -121,12 +119,13 @@ fn failure_07_an_overwrite_takes_effect_at_its_end_or_not_at_all() {
     let cluster = Cluster::start(&Broker::shared().vhost(), 1, 2);
     let (old, new) = (content::bytes("old", 100_000), content::bytes("new", 4 * MIB));
     let _ = cluster.apis[0].put("/objects/o", &old).expect(200);
+    let uploads = || cluster.datas.iter().map(|data| data.metric("lode_requests_under_way")).sum::<u64>();
     for sent_bytes in [3, 2 * MIB] {
         let connection = begin_put(&cluster, "o", new.len(), new.get(..sent_bytes).unwrap());
-        std::thread::sleep(Duration::from_millis(300));
+        wait::until_true(wait::LIMIT, "the upload reaches a data server", || uploads() > 0);
         content::assert_same(&cluster.apis[0].get("/objects/o").expect(200).body, &old, "while it is overwritten");
         drop(connection);
-        std::thread::sleep(Duration::from_millis(300));
+        wait::until_true(wait::BEFORE_TIMEOUTS, "the data server gives the upload up", || uploads() == 0);
         content::assert_same(&cluster.apis[0].get("/objects/o").expect(200).body, &old, "after that was given up");
     }
     let _ = cluster.apis[0].put("/objects/o", &new).expect(200);
@@ -149,7 +148,7 @@ fn failure_08_a_full_disk_is_said_and_another_is_used() {
     assert_eq!(refused.json()["error"]["code"], "no_space");
     assert_eq!(put_in_chunks(&cluster, "big", &body), 507, "of a body whose length was not said");
     let _ = cluster.apis[0].get("/objects/big").expect(404);
-    wait::until_true(Duration::from_secs(10), "nothing of it is kept", || folder::size_bytes(disk.path()) < 200_000);
+    wait::until_true(wait::BEFORE_TIMEOUTS, "nothing of it is kept", || folder::size_bytes(disk.path()) < 200_000);
     content::assert_same(&cluster.apis[0].get("/objects/small").expect(200).body, &small, "what was there before");
     // If an overwrite does not fit, the old object is kept.
     let _ = cluster.apis[0].put("/objects/small", &body).expect(507);

@@ -2,8 +2,6 @@
 //! Failure 15 is in `alone::concurrent_gets`.
 
 use std::net::TcpListener;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use lode_tests::broker::Broker;
 use lode_tests::cluster::{self, Cluster};
@@ -11,9 +9,6 @@ use lode_tests::content;
 use lode_tests::lode::Server;
 use lode_tests::python::{Message, Probe};
 use lode_tests::wait;
-
-/// Longer than the expiry, so that any server whose heartbeats no longer arrive has been forgotten.
-const PAST_EXPIRY: Duration = Duration::from_secs(12);
 
 /// A heartbeat that makes the seed panic because of the space at its end. It is still valid JSON, so Lode reads it.
 const SPACED: &[u8] = b"\"127.0.0.1:80\" ";
@@ -44,7 +39,12 @@ fn failure_01_broker_restart_leaves_everybody_in_the_cluster() {
     let body = content::bytes("before", 10_000);
     let _ = cluster.apis[0].put("/objects/before", &body).expect(200);
     broker.restart();
-    thread::sleep(PAST_EXPIRY);
+    // Four more heartbeats take longer than the expiry. If they did not arrive, their servers would be forgotten by then.
+    let heartbeats = || cluster.datas.iter().map(|data| data.metric("lode_heartbeats_total"));
+    let sent: Vec<u64> = heartbeats().collect();
+    wait::until_true(wait::LIMIT, "each data server sends heartbeats", || {
+        heartbeats().zip(&sent).all(|(now, before)| now > before + 3)
+    });
     cluster.assert_all_alive();
     cluster.wait_until_ready();
     content::assert_same(&cluster.apis[1].get("/objects/before").expect(200).body, &body, "before");
@@ -62,21 +62,15 @@ fn failure_02_no_broker_and_no_exchange_at_the_start_is_waited_for() {
     let mut cluster = Cluster::empty(&broker.url());
     cluster.add_api();
     cluster.add_data();
-    wait::until_true(cluster::READY_LIMIT, "it listens", || {
-        cluster.apis[0].log().contains("the API server is listening")
-    });
-    thread::sleep(Duration::from_secs(3));
+    wait::until_true(wait::LIMIT, "it listens", || cluster.apis[0].log().contains("the API server is listening"));
+    let (api, port) = (&cluster.apis[0], broker.address().port().to_string());
+    for server in [api, &cluster.datas[0]] {
+        wait::until_true(wait::LIMIT, "the log says which broker is missed", || server.log().contains(&port));
+    }
     cluster.assert_all_alive();
-    let api = &cluster.apis[0];
     let _ = api.get("/healthz").expect(200);
     let _ = api.get("/readyz").expect(503);
     let _ = api.put("/objects/early", b"x").expect(503);
-    let port = broker.address().port().to_string();
-    for server in [api, &cluster.datas[0]] {
-        wait::until_true(Duration::from_secs(10), "the log says which broker is missed", || {
-            server.log().contains(&port)
-        });
-    }
     // This broker has never run before, so neither exchange exists.
     broker.start_again();
     cluster.wait_until_ready();
@@ -95,20 +89,21 @@ fn failure_10_malformed_and_false_messages_harm_nobody() {
             probe.send(&Message { exchange, body, ..Message::default() });
         }
     }
-    // The first probe has become slow with the huge messages: one fake could expire before the next is sent.
+    // The first probe has become slow with the huge messages.
     let mut probe = Probe::start(&cluster.bus);
     // Fake heartbeats for one address where nothing listens and one that accepts connections but never responds.
     // [`SPACED`] adds another address where nothing listens.
     let mute = TcpListener::bind(cluster.claim.data_address(100)).unwrap();
     let fakes = [cluster.claim.data_address(99), mute.local_addr().unwrap()];
     let heartbeats = fakes.map(|fake| format!("\"{fake}\""));
-    for body in heartbeats.iter().map(String::as_bytes).chain([SPACED]) {
-        probe.send(&Message { exchange: "apiServers", body, reply_to: Some("@me"), ..Message::default() });
-    }
     let mut believed: Vec<String> = cluster.datas.iter().map(|data| data.address.to_string()).collect();
     believed.extend(fakes.iter().map(ToString::to_string).chain(["127.0.0.1:80".to_owned()]));
     believed.sort();
-    wait::until_true(Duration::from_secs(5), "the fakes are believed, and nothing malformed is", || {
+    wait::until_true(wait::LIMIT, "the fakes are believed, and nothing malformed is", || {
+        // They are repeated, because one may expire before the next is heard.
+        for body in heartbeats.iter().map(String::as_bytes).chain([SPACED]) {
+            probe.send(&Message { exchange: "apiServers", body, reply_to: Some("@me"), ..Message::default() });
+        }
         cluster::known(cluster.apis[0].address) == believed
     });
     for number in 0..20 {
@@ -141,12 +136,7 @@ fn failure_11_a_query_asks_about_objects_and_no_other_file() {
             Message { exchange: "dataServers", body: body.as_bytes(), reply_to: Some("@me"), ..Message::default() };
         probe.send(&query);
     }
-    let known = Message { exchange: "dataServers", body: b"\"known\"", reply_to: Some("@me"), ..Message::default() };
-    probe.send(&known);
-    let answered = || !probe.seen("reply").is_empty();
-    wait::until_true(Duration::from_secs(5), "the object that is there is answered for", answered);
-    thread::sleep(Duration::from_secs(1));
-    assert_eq!(probe.seen("reply").len(), 1, "{:?}", probe.seen("reply"));
+    probe.assert_only_answered_for(b"\"known\"");
     for target in
         ["/locate/..%2Fsecret", "/objects/..%2Fsecret", "/objects/../secret", "/objects/..%2f..%2fetc%2fpasswd"]
     {
@@ -171,10 +161,10 @@ fn failure_13_starts_leave_no_queue_behind() {
     }
     // The broker takes some time to notice a broken connection.
     let count = || broker.queues(&cluster.bus).len();
-    wait::until_true(Duration::from_secs(30), "as many queues as before", || count() == before);
+    wait::until_true(wait::LIMIT, "as many queues as before", || count() == before);
     cluster.apis[0].stop();
     cluster.datas[0].stop();
-    wait::until_true(Duration::from_secs(10), "no queue", || count() == 0);
+    wait::until_true(wait::BEFORE_TIMEOUTS, "no queue", || count() == 0);
 }
 
 #[test]
@@ -186,18 +176,13 @@ fn failure_14_paused_data_servers_are_not_waited_for_without_end_and_come_back()
         let _ = api.put(name, name.as_bytes()).expect(200);
     }
     let mut cluster = cluster;
-    let paused_at = Instant::now();
     pause_all(&mut cluster.datas);
-    let api = &cluster.apis[0];
-    let asked = Instant::now();
-    let _ = api.get("/objects/o1").expect(503);
-    // Until their heartbeats are missed, their disks may be spinning up.
-    assert!(asked.elapsed() < Duration::from_secs(20), "a GET took {:?}", asked.elapsed());
-    let asked = Instant::now();
-    let _ = api.put("/objects/new", b"x").expect(503);
-    assert!(asked.elapsed() < Duration::from_secs(25), "a PUT took {:?}", asked.elapsed());
-    // Wait until the broker has given up on the data servers: two AMQP heartbeats of 10 s, plus some slack.
-    thread::sleep(Duration::from_secs(32).saturating_sub(paused_at.elapsed()));
+    // They stay paused until these have their answers. Until their heartbeats are missed, their disks may be spinning up.
+    let _ = cluster.apis[0].get("/objects/o1").expect(503);
+    let _ = cluster.apis[0].put("/objects/new", b"x").expect(503);
+    wait::until_true(wait::LIMIT, "the broker gives up on the data servers", || {
+        Broker::shared().connections_and_channels(&cluster.bus).0 == 1
+    });
     for data in &mut cluster.datas {
         data.process().resume();
     }
@@ -215,9 +200,7 @@ fn failure_14_paused_data_servers_are_not_waited_for_without_end_and_come_back()
             ..Message::default()
         });
     }
-    wait::until_true(Duration::from_secs(10), "each query is answered over the bus", || {
-        probe.seen("reply").len() == 12
-    });
+    wait::until_true(wait::LIMIT, "each query is answered over the bus", || probe.seen("reply").len() == 12);
 }
 
 fn pause_all(datas: &mut [Server]) {

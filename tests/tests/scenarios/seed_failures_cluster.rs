@@ -1,7 +1,6 @@
 //! The failures of the seed that occur because its servers do not agree (core/docs/seed.md §4: 5, 9, 12, 16), each repeated
 //! with Lode.
 
-use std::thread;
 use std::time::Duration;
 
 use lode_tests::broker::Broker;
@@ -23,11 +22,12 @@ fn failure_05_no_put_fails_after_a_data_server_died() {
         pause: Duration::from_millis(5),
         limit: DEFAULT_LIMIT,
     });
-    thread::sleep(Duration::from_secs(2));
+    load.wait_for(100);
     cluster.datas[0].kill();
-    // After the death of a data server, the seed's PUTs fail for 12-14 s.
-    thread::sleep(Duration::from_secs(15));
-    load.stop_after(100).assert_no_failure(100);
+    // The seed's PUTs fail until it has forgotten the data server.
+    cluster.wait_until_expired(&[0]);
+    load.wait_for(100);
+    load.stop().assert_no_failure(200);
 }
 
 /// A limit of the mode without versions (`--catalog none`): after the membership has changed, an overwrite can go to
@@ -77,10 +77,10 @@ fn failure_12_clients_that_hang_up_leave_no_connection_behind() {
     }
     let data = cluster.datas[holder].address;
     let api = cluster.apis[0].process();
-    wait::until_true(Duration::from_secs(20), "the connections between the servers are gone", || {
+    wait::until_true(wait::BEFORE_TIMEOUTS, "the connections between the servers are gone", || {
         api.connections_to(data) <= 4
     });
-    wait::until_true(Duration::from_secs(20), &format!("the open files are about {before:?} again"), || {
+    wait::until_true(wait::BEFORE_TIMEOUTS, &format!("the open files are about {before:?} again"), || {
         api.open_files() <= before[0] + 8 && cluster.datas[holder].process().open_files() <= before[1] + 8
     });
     content::assert_same(&cluster.apis[0].get("/objects/large").expect(200).body, &body, "large");
@@ -105,7 +105,7 @@ fn failure_16_a_long_name_is_stored_or_refused_and_never_claimed_without_being_h
         let _ = cluster.datas[0].put(&format!("/objects/{name}"), b"x").expect(414);
     }
     let mut probe = Probe::start(&cluster.bus);
-    for name in ["u".repeat(256), "u".repeat(1024), "t".repeat(1025), "t".repeat(4000), "n".repeat(256)] {
+    for name in ["u".repeat(256), "u".repeat(1024), "t".repeat(1025), "t".repeat(4000)] {
         let body = format!("\"{name}\"");
         probe.send(&Message {
             exchange: "dataServers",
@@ -114,9 +114,5 @@ fn failure_16_a_long_name_is_stored_or_refused_and_never_claimed_without_being_h
             ..Message::default()
         });
     }
-    wait::until_true(Duration::from_secs(5), "the one that is held is answered for", || {
-        !probe.seen("reply").is_empty()
-    });
-    thread::sleep(Duration::from_secs(1));
-    assert_eq!(probe.seen("reply").len(), 1);
+    probe.assert_only_answered_for(format!("\"{}\"", "n".repeat(256)).as_bytes());
 }

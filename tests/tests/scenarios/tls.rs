@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use lode_tests::broker::Broker;
-use lode_tests::cluster::{Cluster, READY_LIMIT, is_ready, wait_until_known};
+use lode_tests::cluster::{Cluster, is_ready, wait_until_known};
 use lode_tests::curl::Curl;
 use lode_tests::load::{Load, Plan};
 use lode_tests::lode::{self, Server};
@@ -19,9 +19,6 @@ const MANUAL: &str = include_str!("../../../runtime-smol/docs/tls.md");
 
 /// The addresses in the commands of the manual.
 const IN_MANUAL: &str = "10.0.0.1 10.0.0.11 10.0.0.12 10.0.0.13";
-
-/// Servers look at their files every five seconds.
-const REREAD_LIMIT: Duration = Duration::from_secs(15);
 
 /// A folder with a CA, and a certificate for each address.
 pub(crate) struct Certificates(Scratch);
@@ -72,7 +69,7 @@ fn run(arguments: &[&str]) -> String {
 }
 
 fn wait_until_live(certificates: &Certificates, api: &Server, data_servers: usize) {
-    wait::until_true(READY_LIMIT, "the API server is ready and knows the data servers", || {
+    wait::until_true(wait::LIMIT, "the API server is ready and knows the data servers", || {
         assert!(api.is_alive(), "{}", api.log());
         let cluster = certificates.get(api.address, "/cluster");
         cluster.status == 200
@@ -135,7 +132,7 @@ fn a_cluster_with_tls_everywhere_works_and_gets_new_certificates() {
         }
     }
     for server in datas.into_iter().chain([api]) {
-        wait::until_true(REREAD_LIMIT, "the server has its new certificate", || {
+        wait::until_true(wait::LIMIT, "the server has its new certificate", || {
             renewed.get(server, "/healthz").status == 200
         });
     }
@@ -163,7 +160,7 @@ fn a_data_server_with_a_foreign_certificate_gets_nothing() {
     let more = ["--catalog", &cluster.catalog(), "--copies", "1", "--tls-ca", &ours.ca()].map(str::to_owned);
     cluster.add_api_with(&more);
     let api = &cluster.apis[0];
-    wait::until_true(READY_LIMIT, "the API server is ready and has heard of all data servers", || {
+    wait::until_true(wait::LIMIT, "the API server is ready and has heard of all data servers", || {
         let servers = || api.get("/cluster").expect(200).json()["data_servers"].as_array().map(Vec::len);
         is_ready(api.address) && servers() == Some(3)
     });
@@ -204,7 +201,7 @@ fn a_running_cluster_changes_over_to_tls_without_losing_anything() {
         for data in &mut cluster.datas {
             let options = certificates.options(data.address.ip());
             restart(data, &[("--tls-cert", &options[1]), ("--tls-key", &options[3]), ("--tls-mode", mode)]);
-            wait::until_true(READY_LIMIT, "the data server is ready", || {
+            wait::until_true(wait::LIMIT, "the data server is ready", || {
                 certificates.get(data.address, "/readyz").status == 200
             });
             cluster.apis.iter().for_each(|api| wait_until_known(api.address, &datas));
@@ -213,7 +210,7 @@ fn a_running_cluster_changes_over_to_tls_without_losing_anything() {
             for number in 0..2 {
                 restart(&mut cluster.apis[number], &[("--tls-ca", &certificates.ca())]);
                 let api = cluster.apis[number].address;
-                wait::until_true(READY_LIMIT, "the API server is ready", || is_ready(api));
+                wait::until_true(wait::LIMIT, "the API server is ready", || is_ready(api));
                 wait_until_known(api, &datas);
             }
         }

@@ -19,7 +19,7 @@ use lode_tests::http;
 use lode_tests::scratch::Scratch;
 use lode_tests::wait;
 
-const LIMIT: Duration = Duration::from_secs(20);
+const LIMIT: Duration = wait::LIMIT;
 
 /// A server and the thread on which it runs.
 struct Running {

@@ -77,7 +77,7 @@ fn assert_memory_below(cluster: &mut Cluster, most_bytes: u64, when: &str) {
 fn a_server_is_small_and_serves_at_once() {
     let mut cluster = cluster();
     // Most of it is the program. How much of that is mapped depends on the page cache: the same file gives 20 to 22 MiB.
-    assert_memory_below(&mut cluster, bound(24 * MIB + super::surplus_program_bytes()), "idle");
+    assert_memory_below(&mut cluster, bound(24 * MIB), "idle");
     for server in cluster.apis.iter_mut().chain(&mut cluster.datas) {
         let own_bytes = server.process().anonymous_bytes();
         println!("{} has {own_bytes} bytes of its own", server.address);

@@ -19,7 +19,7 @@ fn one_machine_is_ready_within_a_second_and_small() {
         let (mut times, mut sizes): (Vec<_>, Vec<_>) = (0..5).map(measure).unzip();
         times.sort();
         sizes.sort_unstable();
-        let most_bytes = (most_mib << 20) + super::surplus_program_bytes();
+        let most_bytes = most_mib << 20;
         println!("{folders} folders: ready after {:?}, {} KiB", times[2], sizes[2] >> 10);
         assert!(
             (times[2] < Duration::from_secs(1) && sizes[2] <= most_bytes) || !lode::is_release(),

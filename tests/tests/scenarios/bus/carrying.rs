@@ -174,7 +174,13 @@ fn strange_messages_of_others_do_not_get_in_the_way() {
 }
 
 #[test]
-fn properties_that_are_no_text_cost_a_moment_and_no_more() {
+fn properties_that_are_no_text_cost_one_connection_and_no_more() {
+    send_properties_that_are_no_text();
+}
+
+/// Returns the longest time for which the link was down.
+pub(crate) fn send_properties_that_are_no_text() -> Duration {
+    let mut longest = Duration::ZERO;
     let url = Broker::shared().vhost();
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));
     let table = b"\0\0\0\x09\x02\xff\xfeS\0\0\0\x01x";
@@ -184,10 +190,10 @@ fn properties_that_are_no_text_cost_a_moment_and_no_more() {
         raw::publish(&url, "dataServers", property, bytes, b"\"name\"");
         // The AMQP library `lapin` cannot parse such a message and gives up the connection.
         data.expect(&BusEvent::Down, SOON);
-        let took = data.expect(&BusEvent::Up, SOON);
-        assert!(took < Duration::from_secs(2), "down for {took:?}");
+        longest = longest.max(data.expect(&BusEvent::Up, SOON));
         assert_they_talk(&api, &data);
     }
     raw::publish(&url, "dataServers", raw::REPLY_TO, b"\x04back", b"\"name\"");
     assert_eq!(data.next_query().reply_to, ReplyTo::new("back".into()));
+    longest
 }

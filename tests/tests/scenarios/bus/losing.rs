@@ -13,12 +13,6 @@ use lode_tests::wait;
 
 use super::server::{SOON, Server, assert_they_talk, operation, saying};
 
-/// A broker needs some time to start.
-const AFTER_START: Duration = Duration::from_secs(30);
-
-/// The expiry of data servers. The link must notice a hanging broker before this time is over.
-const EXPIRY: Duration = Duration::from_secs(10);
-
 #[test]
 #[ignore = "takes long: tests/run --all"]
 fn a_stopped_and_a_killed_broker_are_survived_again_and_again() {
@@ -32,13 +26,13 @@ fn a_stopped_and_a_killed_broker_are_survived_again_and_again() {
         assert_eq!(data.next_query().body, b"left open");
         lose(&broker);
         for server in [&api, &data] {
-            server.expect(&BusEvent::Down, Duration::from_secs(3));
+            server.expect(&BusEvent::Down, SOON);
             server.link.send(BusCommand::Heartbeat(saying("lost")));
             assert!(server.hears_nothing());
         }
         broker.start_again();
-        api.expect(&BusEvent::Up, AFTER_START);
-        data.expect(&BusEvent::Up, AFTER_START);
+        api.expect(&BusEvent::Up, wait::LIMIT);
+        data.expect(&BusEvent::Up, wait::LIMIT);
         assert_they_talk(&api, &data);
         assert_eq!(broker.queues(&url).len(), 4);
         assert_eq!(broker.connections_and_channels(&url).0, 2);
@@ -51,8 +45,8 @@ fn a_broker_that_is_absent_at_start_is_waited_for() {
     let (api, data) = (Server::on(&broker.url(), Role::Api), Server::on(&broker.url(), Role::Data));
     assert!(api.next(Duration::from_secs(2)).is_none());
     broker.start_again();
-    api.expect(&BusEvent::Up, AFTER_START);
-    data.expect(&BusEvent::Up, AFTER_START);
+    api.expect(&BusEvent::Up, wait::LIMIT);
+    data.expect(&BusEvent::Up, wait::LIMIT);
     assert_they_talk(&api, &data);
     // A link that cannot reach its broker must not delay the end of its process either.
     broker.stop();
@@ -60,42 +54,44 @@ fn a_broker_that_is_absent_at_start_is_waited_for() {
     data.shut_down();
 }
 
-#[test]
-#[ignore = "a variation of its neighbour: tests/run --all"]
-fn a_broker_that_hangs_is_noticed_before_anybody_is_expired() {
+/// Returns how long it took until both had noticed it. `alone::deadlines` runs this.
+pub(crate) fn broker_hangs() -> Duration {
     let broker = Broker::start();
     let (api, data) = (Server::up_on(&broker.url(), Role::Api), Server::up_on(&broker.url(), Role::Data));
     assert_they_talk(&api, &data);
     broker.pause();
-    let took = api.expect(&BusEvent::Down, EXPIRY) + data.expect(&BusEvent::Down, EXPIRY);
-    assert!(took < Duration::from_secs(8), "noticed only after {took:?}");
+    let took = api.expect(&BusEvent::Down, SOON) + data.expect(&BusEvent::Down, SOON);
     // While the broker hangs, the kernel still accepts connections for it. Wait long enough to see several such
     // attempts fail.
     assert!(api.next(Duration::from_secs(12)).is_none());
     broker.resume();
-    api.expect(&BusEvent::Up, AFTER_START);
-    data.expect(&BusEvent::Up, AFTER_START);
+    api.expect(&BusEvent::Up, wait::LIMIT);
+    data.expect(&BusEvent::Up, wait::LIMIT);
     assert_they_talk(&api, &data);
     wait::until_true(SOON, "what hung is cleared away", || {
         broker.queues(&broker.url()).len() == 4 && broker.connections_and_channels(&broker.url()).0 == 2
     });
+    took
+}
+
+#[test]
+fn a_broker_that_takes_no_messages_is_noticed_by_all_and_left_in_peace() {
+    broker_takes_no_messages();
 }
 
 /// RabbitMQ notifies only clients that publish. The API server here does not publish, and would mistake the silence for
-/// the death of all other servers.
-#[test]
-fn a_broker_that_takes_no_messages_is_noticed_by_all_and_left_in_peace() {
+/// the death of all other servers. Returns how long it took until it had noticed it.
+pub(crate) fn broker_takes_no_messages() -> Duration {
     let broker = Broker::start();
     let url = broker.url();
     let (api, data) = (Server::up_on(&url, Role::Api), Server::up_on(&url, Role::Data));
     assert_they_talk(&api, &data);
     broker.lacks_memory();
     // The broker tells its connections a moment later. Until then it takes messages.
-    std::thread::sleep(Duration::from_secs(2));
+    wait::until_true(wait::LIMIT, "both connections know of the alarm", || broker.connections_held_back() == 2);
     data.link.send(BusCommand::Heartbeat(saying("lost")));
-    let took = api.expect(&BusEvent::Down, EXPIRY);
-    assert!(took < Duration::from_secs(5), "noticed only after {took:?}");
-    data.expect(&BusEvent::Down, EXPIRY);
+    let took = api.expect(&BusEvent::Down, SOON);
+    data.expect(&BusEvent::Down, SOON);
     for server in [&api, &data] {
         assert_eq!(server.next(Duration::from_secs(6)), None, "it waits, and does not connect again and again");
     }
@@ -104,6 +100,7 @@ fn a_broker_that_takes_no_messages_is_noticed_by_all_and_left_in_peace() {
     api.expect(&BusEvent::Up, SOON);
     data.expect(&BusEvent::Up, SOON);
     assert_they_talk(&api, &data);
+    took
 }
 
 /// The broker does not read from a blocked connection, so it would keep each one that a server gives up.
@@ -113,14 +110,14 @@ fn a_long_alarm_needs_one_connection_and_ends_if_the_broker_hangs() {
     let broker = Broker::start();
     let api = Server::up_on(&broker.url(), Role::Api);
     broker.lacks_memory();
-    api.expect(&BusEvent::Down, AFTER_START);
+    api.expect(&BusEvent::Down, wait::LIMIT);
     assert_eq!(api.next(Duration::from_secs(75)), None);
     assert_eq!(broker.connections_and_channels(&broker.url()).0, 1);
     broker.pause();
     std::thread::sleep(Duration::from_secs(35));
     broker.resume();
     // The alarm is still on, so only a new connection can come up.
-    api.expect(&BusEvent::Up, AFTER_START);
+    api.expect(&BusEvent::Up, wait::LIMIT);
 }
 
 #[test]
@@ -138,7 +135,8 @@ fn a_deleted_exchange_is_made_again_and_everybody_bound_to_it() {
         }
     });
     // Servers bind their queues again with each sign of life, every 3 s.
-    std::thread::sleep(Duration::from_secs(8));
+    let are_bound = || ["apiServers", "dataServers"].iter().all(|name| Broker::shared().bindings(&url, name) > 0);
+    wait::until_true(SOON, "both servers have bound their queues again", are_bound);
     assert_they_talk(&api, &data);
 
     smol::block_on(async {

@@ -8,7 +8,7 @@ use lode_smol::bus::{Bus as _, BusLink, EventSink, RabbitBus, Role};
 use smol::channel::Receiver;
 
 /// Time limit for everything that has no limit of its own.
-pub(crate) const SOON: Duration = Duration::from_secs(10);
+pub(crate) const SOON: Duration = lode_tests::wait::BEFORE_TIMEOUTS;
 
 /// A link, with all events that it has delivered, in order.
 pub(crate) struct Server {

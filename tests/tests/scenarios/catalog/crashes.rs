@@ -55,7 +55,7 @@ pub(crate) fn what_was_told_is_there(rounds: u64, child: &str, place: &str, open
         let mut process = Process::start(&format!("child-{round}"), &command, logs.path());
         // Wait for about one version of each writer, however slow the machine is.
         let writes = || process.stdout().matches("written").count() as u64 > WRITERS;
-        wait::until_true(Duration::from_secs(20), "the child writes", writes);
+        wait::until_true(wait::LIMIT, "the child writes", writes);
         std::thread::sleep(Duration::from_millis(7 * round % 100));
         assert!(process.is_alive(), "the child has ended by itself");
         process.kill();

@@ -1,7 +1,6 @@
 //! Runs the suites with PostgreSQL.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, LockChange, LockRequest, Version};
 use lode_smol::catalog::{Catalog, PostgresCatalog};
@@ -140,7 +139,7 @@ fn what_was_told_outlives_kills() {
         let here = "SELECT count(*) FROM pg_stat_activity
                     WHERE application_name = 'lode' AND datname = current_database()";
         let nobody_writes = || Postgres::shared().sql(&place, here) == "0";
-        wait::until_true(Duration::from_secs(10), "the server is done with the child", nobody_writes);
+        wait::until_true(wait::LIMIT, "the server is done with the child", nobody_writes);
         Box::new(open(&place))
     });
 }

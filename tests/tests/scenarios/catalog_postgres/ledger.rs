@@ -60,7 +60,7 @@ impl Load {
     /// Waits until `more` further commits are answered.
     pub(crate) fn wait_for(&self, more: u64) {
         let goal = self.written.load(Ordering::Relaxed) + more;
-        lode_tests::wait::until_true(Duration::from_secs(30), "commits are answered", || {
+        lode_tests::wait::until_true(lode_tests::wait::LIMIT, "commits are answered", || {
             self.written.load(Ordering::Relaxed) >= goal
         });
     }

@@ -181,7 +181,7 @@ fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
         scope.spawn(|| postgres.sql(&database, &request));
         let has_its_table =
             || postgres.sql(&database, &format!("SELECT EXISTS ({locks} AND mode = 'RowShareLock')")) == "t";
-        wait::until_true(Duration::from_secs(60), "the request has its first table", has_its_table);
+        wait::until_true(wait::LIMIT, "the request has its first table", has_its_table);
         drop(connect(&database));
     });
     assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "9");

@@ -101,13 +101,16 @@ fn a_server_that_hangs_hangs_nobody() {
     assert!(failed.iter().all(|entry| entry.began < resumed && paused < entry.ended), "{failed:?}");
     assert!(!failed.is_empty() && entries.iter().all(|entry| entry.ended - entry.began < BOUND));
     let here = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'lode'";
-    wait::until_true(Duration::from_secs(10), "no connection is left behind", || postgres.sql(&database, here) == "0");
+    wait::until_true(wait::BEFORE_TIMEOUTS, "no connection is left behind", || postgres.sql(&database, here) == "0");
 }
 
-/// Idle connections are checked before they are used. If the server hangs, that must not cost a timeout for each of
-/// them.
 #[test]
-fn a_server_that_hangs_while_nothing_is_asked_is_found_out_soon() {
+fn a_server_that_hangs_while_nothing_is_asked_is_found_out() {
+    ask_a_server_that_hangs();
+}
+
+/// Idle connections are checked before they are used. Returns how long it took until the request was refused.
+pub(crate) fn ask_a_server_that_hangs() -> Duration {
     let postgres = Postgres::start();
     let catalog = Arc::new(connect(&postgres.database()));
     let read = |number: u64| {
@@ -115,7 +118,7 @@ fn a_server_that_hangs_while_nothing_is_asked_is_found_out_soon() {
         smol::spawn(async move { catalog.ask(CatalogRequest::Read { path, version: None }).await })
     };
     // On a busy machine, a new server may take too long to open so many connections at once.
-    wait::until_true(Duration::from_secs(60), "the pool has its connections", || {
+    wait::until_true(wait::LIMIT, "the pool has its connections", || {
         smol::block_on(join_all((0..100).map(read))).iter().all(Result::is_ok)
     });
     std::thread::sleep(Duration::from_secs(2));
@@ -123,13 +126,20 @@ fn a_server_that_hangs_while_nothing_is_asked_is_found_out_soon() {
     let began = Instant::now();
     let outcome = smol::block_on(read(0));
     assert!(matches!(outcome, Err(CatalogFailure::Unavailable { .. })), "{outcome:?}");
-    assert!(began.elapsed() < Duration::from_secs(4), "{:?}", began.elapsed());
+    let took = began.elapsed();
+    assert!(took < BOUND, "{took:?}");
     postgres.resume();
     assert!(smol::block_on(read(0)).is_ok());
+    took
 }
 
 #[test]
-fn without_a_server_each_request_ends_soon_and_those_after_it_is_back_do_not_fail() {
+fn without_a_server_each_request_ends_and_those_after_it_is_back_do_not_fail() {
+    ask_a_server_that_is_away();
+}
+
+/// Returns how long it took until a hundred requests were refused.
+pub(crate) fn ask_a_server_that_is_away() -> Duration {
     let postgres = Postgres::start();
     let catalog = Arc::new(connect(&postgres.database()));
     postgres.stop();
@@ -143,9 +153,11 @@ fn without_a_server_each_request_ends_soon_and_those_after_it_is_back_do_not_fai
     for outcome in smol::block_on(join_all((0..100).map(ask))) {
         assert!(matches!(outcome, Err(CatalogFailure::Unavailable { .. })), "{outcome:?}");
     }
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+    let took = began.elapsed();
+    assert!(took < BOUND, "{took:?}");
     postgres.start_again();
     assert_eq!(smol::block_on(catalog.ask(read())), Ok(CatalogAnswer::Found(None)));
+    took
 }
 
 /// A dropped future leaves its connection in the middle of an exchange. No other request may get that connection.

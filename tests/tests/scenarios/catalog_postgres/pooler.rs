@@ -17,7 +17,7 @@ use lode_tests::wait;
 
 use super::{blob, commit, connect, path};
 
-const LIMIT: Duration = Duration::from_secs(20);
+const LIMIT: Duration = wait::LIMIT;
 /// The user `nobody`. PgBouncer refuses to run as root, so it runs as this user if the tests run as root.
 const NOBODY: u32 = 65534;
 

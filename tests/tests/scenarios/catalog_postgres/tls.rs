@@ -1,7 +1,6 @@
 //! Which certificates of PostgreSQL are accepted with which URL.
 
 use std::process::Command;
-use std::time::Duration;
 
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
@@ -133,7 +132,5 @@ fn verified_connections_carry_large_messages_and_are_closed() {
     let all = "SELECT bool_and(ssl) FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE application_name = 'lode'";
     assert_eq!(stage.postgres.sql("postgres", all), "t");
     drop(catalog);
-    wait::until_true(Duration::from_secs(20), "no connection is left", || {
-        stage.postgres.sql("postgres", all).is_empty()
-    });
+    wait::until_true(wait::BEFORE_TIMEOUTS, "no connection is left", || stage.postgres.sql("postgres", all).is_empty());
 }

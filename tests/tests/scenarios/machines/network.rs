@@ -81,7 +81,7 @@ impl Plug {
         command.args(["--net", "sleep", "infinity"]);
         let keeper = Process::start("namespace", &command, logs.path());
         let (pid, cable) = (keeper.pid(), format!("cable{number}"));
-        wait::until_true(Duration::from_secs(30), "the namespace exists", || {
+        wait::until_true(wait::LIMIT, "the namespace exists", || {
             fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name.trim() == "sleep")
         });
         ip(Command::new("ip"), &format!("link add name {cable} type veth peer name eth0 netns {pid}"));

@@ -1,7 +1,7 @@
 //! Catalogs that are lost, and what the rebuilt ones contain.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use lode_tests::http::{self, Request};
 use lode_tests::{content, lode, wait};
@@ -34,18 +34,16 @@ fn what_was_acknowledged_right_before_is_not_lost_with_postgresql() {
 }
 
 /// API servers tell data servers about versions in batches, and wait for more versions to fill a batch. An API server
-/// that is shutting down must not wait.
+/// that is shutting down tells them first. The core's test `there_are_loose_ends_until_the_holders_know_what_they_hold`
+/// shows that it does so at once.
 #[test]
 fn who_is_stopped_has_told_the_holders_before() {
     let mut stage = Stage::on_sqlite();
     for number in 0..40 {
         let _ = stage.send(number, "PUT", &format!("/objects/told-{number}"), &[], b"told").expect(200);
     }
-    let begun = Instant::now();
     stage.stop_apis();
     assert_eq!(stage.without_note(), 0);
-    // Waiting for more versions would take each of the two API servers five seconds.
-    assert!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
 }
 
 /// After a wrong mount or a mistyped path, API servers start with an empty catalog.
@@ -58,7 +56,7 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_serves_nothing_until_it_is_starte
     stage.launch_apis(&[]);
     // From the first moment, and long before the log says so.
     for api in &stage.cluster.apis {
-        wait::until_true(Duration::from_secs(30), "the API server finds its catalog lost", || {
+        wait::until_true(wait::LIMIT, "the API server finds its catalog lost", || {
             let get = Request { method: "GET", target: "/objects/before", ..Request::default() };
             http::request(api.address, &get)
                 .is_ok_and(|reply| reply.expect(503).json()["error"]["code"] == "lost_catalog")
@@ -85,18 +83,18 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_serves_nothing_until_it_is_starte
     let status = String::from_utf8_lossy(&lode::run(&["status", "--server", &server]).stdout).into_owned();
     assert!(status.contains("`lode catalog start-afresh`"), "{status}");
     let is_logged = || stage.cluster.apis[0].log().contains("`lode catalog start-afresh`");
-    wait::until_true(Duration::from_secs(10), "the log says so", is_logged);
+    wait::until_true(wait::LIMIT, "the log says so", is_logged);
 
     lode::start_afresh(&stage.catalog);
     stage.cluster.wait_until_ready();
     let warning =
         |stage: &Stage| stage.cluster.apis[0].get("/cluster").expect(200).json()["catalog"]["warning"].clone();
     let is_noticed = || warning(&stage).as_str().is_some_and(|told| told.contains("`lode catalog recover`"));
-    wait::until_true(Duration::from_secs(60), "data of another catalog is noticed", is_noticed);
+    wait::until_true(wait::LIMIT, "data of another catalog is noticed", is_noticed);
     let status = String::from_utf8_lossy(&lode::run(&["status", "--server", &server]).stdout).into_owned();
     assert!(status.contains("warning      the data servers hold data of another catalog (at least "), "{status}");
     let is_logged = || stage.cluster.apis[0].log().contains("data of another catalog");
-    wait::until_true(Duration::from_secs(10), "the log says so", is_logged);
+    wait::until_true(wait::LIMIT, "the log says so", is_logged);
 
     // The empty catalog works, and what is written with it is not lost either.
     assert_eq!(stage.send(0, "GET", "/objects/before", &[], b"").status(), 404);
@@ -160,25 +158,24 @@ fn lost_and_rebuilt(mut stage: Stage) {
 /// The API servers are killed before they have told the data servers what became of the latest blobs.
 fn acknowledged_right_before(mut stage: Stage) {
     let mut written = BTreeMap::new();
-    for number in 0..120 {
-        let key = format!("last-{}", number % 80);
-        let body = content::bytes(&format!("{key} {number}"), 100 + number);
-        let reply = stage.send(
-            number,
-            "PUT",
-            &format!("/objects/{key}"),
-            &[("X-Lode-Meta-Number", &number.to_string())],
-            &body,
-        );
-        let etag = reply.expect(200).header("etag").map(str::to_owned);
-        written.insert(key, (body, etag, number));
-    }
-    stage.kill_apis();
-    let without_note = stage.without_note();
-    assert!(
-        without_note > 0,
-        "data servers have been told of all: the API servers were killed too late to show anything"
-    );
+    let mut numbers = 0..;
+    // On a busy machine, they may have told everything by the time of the kill.
+    let without_note = wait::until(wait::LIMIT, "the API servers are killed with something untold", || {
+        for number in numbers.by_ref().take(120) {
+            let key = format!("last-{}", number % 80);
+            let body = content::bytes(&format!("{key} {number}"), 100 + number);
+            let (target, text) = (format!("/objects/{key}"), number.to_string());
+            let reply = stage.send(number, "PUT", &target, &[("X-Lode-Meta-Number", &text)], &body);
+            let etag = reply.expect(200).header("etag").map(str::to_owned);
+            written.insert(key, (body, etag, number));
+        }
+        stage.kill_apis();
+        let without_note = stage.without_note();
+        if without_note == 0 {
+            stage.start_apis();
+        }
+        (without_note > 0).then_some(without_note)
+    });
     println!("{without_note} blobs without a note");
     stage.destroy_catalog();
     let told = stage.rebuilt(&[]);

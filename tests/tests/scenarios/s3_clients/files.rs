@@ -5,7 +5,6 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::Duration;
 
 use lode_tests::content;
 use lode_tests::process::Process;
@@ -153,7 +152,7 @@ fn rclone_mounts_a_bucket() {
         .arg(&mounted)
         .envs(store.variables.iter().map(|(name, value)| (name, value)));
     let mut process = Process::start("rclone", &command, store.folder.path());
-    wait::until_true(Duration::from_secs(20), "rclone has mounted the bucket", || {
+    wait::until_true(wait::LIMIT, "rclone has mounted the bucket", || {
         assert!(process.is_alive(), "{}", process.stderr());
         fs::read_to_string("/proc/mounts").expect("it can be read").contains(&mounted.display().to_string())
     });
@@ -166,7 +165,7 @@ fn rclone_mounts_a_bucket() {
     fs::remove_file(files.join("#1")).expect("a file can be removed");
     assert_same_files(&files, &mounted);
     drop(mount);
-    assert!(process.wait(Duration::from_secs(20)).success(), "{}", process.stderr());
+    assert!(process.wait(wait::LIMIT).success(), "{}", process.stderr());
     let back = store.folder.join("back");
     store.run(installed("rclone").args(["copy", &remote(1)]).arg(&back));
     assert_same_files(&files, &back);

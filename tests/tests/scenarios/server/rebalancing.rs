@@ -1,6 +1,6 @@
 //! Four full disks get a fifth.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use lode_tests::folder::SmallDisk;
 use lode_tests::server::{LIMIT, OneMachine};
@@ -44,7 +44,7 @@ fn a_new_disk_makes_room_on_full_ones() {
     printed(&store.lode(&["rebalance", "resume"]));
     assert_ne!(upkeep()["rebalancing"]["state"], "paused");
     let resumed = Instant::now();
-    wait::until_true(Duration::from_secs(60), "writes work again", || put(&store, refused) == 200);
+    wait::until_true(wait::LIMIT, "writes work again", || put(&store, refused) == 200);
     println!("writes work again after {:?}", resumed.elapsed());
     let even = wait::until(3 * LIMIT, "the disks are even", || {
         Some(upkeep()["rebalancing"].clone()).filter(|told| told["state"] == "even")

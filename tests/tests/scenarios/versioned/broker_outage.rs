@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use lode_tests::broker::Broker;
-use lode_tests::cluster::{Cluster, READY_LIMIT};
+use lode_tests::cluster::Cluster;
 use lode_tests::extent::rounds;
 use lode_tests::history::History;
 use lode_tests::http::{self, Request};
@@ -96,7 +96,7 @@ fn an_api_server_that_starts_without_a_broker_serves() {
     cluster.apis[0].stop();
     cluster.apis[0].start_again();
     let api = &cluster.apis[0];
-    wait::until_true(READY_LIMIT, "it takes objects without the broker", || {
+    wait::until_true(wait::LIMIT, "it takes objects without the broker", || {
         let request = Request { method: "GET", target: "/readyz", headers: &[], body: &[] };
         http::request(api.address, &request).is_ok_and(|reply| reply.status() == 200)
     });

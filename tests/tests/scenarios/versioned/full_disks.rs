@@ -13,7 +13,7 @@ use lode_tests::wait;
 
 const DISK_BYTES: u64 = 16 << 20;
 const OBJECT_BYTES: usize = 700_000;
-const LIMIT: Duration = Duration::from_secs(20);
+const LIMIT: Duration = wait::LIMIT;
 
 #[test]
 fn a_disk_that_is_full_is_done_without_as_long_as_there_are_others() {

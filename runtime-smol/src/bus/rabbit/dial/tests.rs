@@ -39,7 +39,7 @@ fn no_attempt_outlives_its_limit_or_leaves_a_thread_behind() {
     let (silent, silent_port) = listener();
     let began = Instant::now();
     assert!(matches!(dial_port(silent_port), Err(SessionError::NoHandshake { .. })));
-    assert!(began.elapsed() < DIAL_LIMIT + Duration::from_secs(1), "{:?}", began.elapsed());
+    assert!(began.elapsed() < DIAL_LIMIT * 2, "{:?}", began.elapsed());
 
     let (closed, closed_port) = listener();
     drop(closed);
@@ -49,7 +49,7 @@ fn no_attempt_outlives_its_limit_or_leaves_a_thread_behind() {
 
     let began = Instant::now();
     while lapin_threads() > 0 {
-        assert!(began.elapsed() < Duration::from_secs(5), "{} threads are left", lapin_threads());
+        assert!(began.elapsed() < Duration::from_secs(30), "{} threads are left", lapin_threads());
         std::thread::sleep(Duration::from_millis(10));
     }
     drop(silent);

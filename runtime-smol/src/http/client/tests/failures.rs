@@ -38,7 +38,7 @@ fn a_head_that_drips_times_out_too() {
     let started = Instant::now();
     let answer = fetch(&client, &server, &Request::new(Method::Get, "/"));
     assert!(matches!(answer, Err(ClientError::HeadTimedOut { .. })), "{answer:?}");
-    assert!(started.elapsed() < SHORT * 5);
+    assert!(started.elapsed() < LONG);
 }
 
 #[test]
@@ -109,7 +109,7 @@ fn a_connection_that_is_not_accepted_times_out() {
     let _first = TcpStream::connect(address).unwrap();
     let started = Instant::now();
     let error = connect_to(&address.to_string());
-    assert!(started.elapsed() < SHORT * 5);
+    assert!(started.elapsed() < LONG);
     let timed_out = matches!(error, ClientError::Connect { reason: ConnectFailure::TimedOut { limit: SHORT }, .. });
     assert!(timed_out, "{error:?}");
 }

@@ -69,12 +69,15 @@ fn small_requests_do_not_wait_for_acknowledgements() {
         writer.finish().await.unwrap();
     });
     let mut client = server.client();
-    let started = Instant::now();
-    for _ in 0..50 {
+    let exchange = |_| {
+        let started = Instant::now();
         client.send(GET);
         assert_eq!(client.answer().body, "ab");
-    }
-    assert!(started.elapsed() < Duration::from_secs(1), "{:?}", started.elapsed());
+        started.elapsed()
+    };
+    // A new connection acknowledges at once. Later the delay would hit each request, and a busy machine only some.
+    let times: Vec<Duration> = (0..50).map(exchange).collect();
+    assert!(times[25..].iter().any(|took| *took < Duration::from_millis(30)), "{times:?}");
 }
 
 #[test]
