@@ -50,7 +50,8 @@ _given_ports = set()
 
 def free_port():
     """Below the ports of outgoing connections, so that it is still free when a server starts again."""
-    for port in range(24000 + os.getpid() % 40 * 100, 32000):
+    first = 24100 + os.getppid() % 3 * 1200 + int(os.environ.get("LODE_CONSOLE_FILE_NUMBER", "0")) * 100
+    for port in range(first, first + 100):
         with socket.socket() as probe:
             if port not in _given_ports and probe.connect_ex(("127.0.0.1", port)):
                 _given_ports.add(port)

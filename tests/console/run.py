@@ -1,8 +1,27 @@
-"""Runs all tests of the console, or those whose names contain LODE_CONSOLE_TESTS."""
+"""Runs all tests of the console, or those whose names contain LODE_CONSOLE_TESTS.
+
+A browser and its test mostly wait for each other, so each file has a process, a browser and ports of its own.
+"""
 
 import os
-import unittest
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-chosen = os.environ.get("LODE_CONSOLE_TESTS", "test")
-unittest.main(module=None, argv=["console", "discover", "--verbose", "-s", str(Path(__file__).parent), "-k", chosen])
+FOLDER = Path(__file__).parent
+NONE_CHOSEN = 5
+
+
+def passes(number, file):
+    chosen = os.environ.get("LODE_CONSOLE_TESTS", "test")
+    command = [sys.executable, "-B", "-m", "unittest", "discover", "--verbose", "-s", FOLDER, "-p", file.name, "-k", chosen]
+    variables = {**os.environ, "LODE_CONSOLE_FILE_NUMBER": str(number)}
+    done = subprocess.run(command, env=variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    print(done.stdout, flush=True)
+    return done.returncode in (0, NONE_CHOSEN)
+
+
+files = sorted(FOLDER.glob("test_*.py"))
+with ThreadPoolExecutor(2 * os.cpu_count()) as pool:
+    sys.exit(not all(list(pool.map(passes, range(len(files)), files))))
