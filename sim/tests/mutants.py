@@ -131,7 +131,8 @@ def main():
     out.mkdir(parents=True, exist_ok=True)
     patience.write_text(PATIENCE)
     until_one_fails = ["--max-fail", "1:immediate", "--config-file", str(patience)]
-    tests = Judge(out, "tests", ["nextest", "run", "--package", "lode-core", "--lib", *until_one_fails], 600, opt_level="0")
+    unoptimized = ["--config", "profile.dev.package.lode-core.opt-level=0"]
+    tests = Judge(out, "tests", ["nextest", "run", "--package", "lode-core", "--lib", *unoptimized, *until_one_fails], 600, opt_level="0")
     simulator = Judge(out, "simulator", ["test", "--quiet", "--package", "lode-sim", "--test", "judge"], 600, opt_level="1",
                       LODE_JUDGE_SEEDS=wish.judge_seeds)
     for judge in (tests, simulator):

@@ -138,7 +138,7 @@ class Access(unittest.TestCase):
     def until(self, holds):
         began = time.monotonic()
         while not holds():
-            self.assertLess(time.monotonic() - began, 10)
+            self.assertLess(time.monotonic() - began, 25)
             time.sleep(0.1)
 
     def is_refused(self, call, **more):

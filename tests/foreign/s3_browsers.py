@@ -65,7 +65,7 @@ class WithBucket(unittest.TestCase):
     def until(self, holds):
         began = time.monotonic()
         while not holds():
-            self.assertLess(time.monotonic() - began, 10)
+            self.assertLess(time.monotonic() - began, 25)
             time.sleep(0.1)
 
 

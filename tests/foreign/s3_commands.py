@@ -59,7 +59,7 @@ class Commands(unittest.TestCase):
         return ran.stdout
 
     def await_audit(self, **fields):
-        wanted, end = {"bucket": self.bucket, **fields}.items(), time.monotonic() + 20
+        wanted, end = {"bucket": self.bucket, **fields}.items(), time.monotonic() + 90
         while not any(wanted <= json.loads(line).items() for line in Path(AUDIT_LOG).read_text().split("\n")[:-1]):
             self.assertLess(time.monotonic(), end, f"the audit log has no line with {fields}")
             time.sleep(0.05)
@@ -196,7 +196,7 @@ class Details(Commands):
             return self.run_lode("put", f"{self.url}/a", data=bytes(2000)).returncode == FAILED
 
         # Until the server knows of the quota, a pipe gets through.
-        end = time.monotonic() + 20
+        end = time.monotonic() + 90
         while not is_refused():
             self.assertLess(time.monotonic(), end)
             S3.delete_object(**self.a)

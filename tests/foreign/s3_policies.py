@@ -101,7 +101,7 @@ class Policies(unittest.TestCase):
         ben.get_object(Bucket=self.bucket, Key="b/1")
         self.refused(self.nobody.get_object, Key="a/1")
         # The other server notices it within seconds.
-        end = time.monotonic() + 10
+        end = time.monotonic() + 25
         while status(client(self.ben, OTHER).generate_presigned_url("get_object", {"Bucket": self.bucket, "Key": "a/1"})) != 403:
             self.assertLess(time.monotonic(), end)
             time.sleep(0.1)

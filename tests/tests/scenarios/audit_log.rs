@@ -12,7 +12,7 @@ use lode_tests::wait;
 use crate::plain_keys::SIGNED;
 
 /// How long it may take until a line is in the file.
-const WRITTEN: Duration = Duration::from_secs(10);
+const WRITTEN: Duration = wait::BEFORE_TIMEOUTS;
 
 #[test]
 fn each_request_is_in_the_audit_log() {

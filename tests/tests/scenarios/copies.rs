@@ -55,18 +55,19 @@ pub(crate) fn put_beside_a_server_that_stands_still() -> Duration {
     let (api, other) = (cluster.apis[0].address, cluster.apis[1].address);
     let body = content::bytes("large", 64 << 20);
     // The placement of copies is not predictable, so several objects are tried.
-    let (target, took) = (0..12)
+    let (target, took, _) = (0..30)
         .map(|round| {
             let (target, stopped) = (format!("/objects/large-{round}"), round % 6);
             cluster.datas[stopped].process().signal(Signal::STOP);
             let began = Instant::now();
             let _ = http::put(api, &target, &body).expect(200);
-            let took = began.elapsed();
+            let (took, address) = (began.elapsed(), cluster.datas[stopped].address);
+            let was_asked = cluster.datas[stopped].process().unread_connections(address) > 0;
             cluster.datas[stopped].process().signal(Signal::CONT);
             println!("64 MiB with a data server stopped: {took:?}");
-            (target, took)
+            (target, took, was_asked)
         })
-        .find(|(_, took)| *took > STANDSTILL)
+        .find(|(_, took, was_asked)| *was_asked && *took > STANDSTILL)
         .expect("a copy of one of them is to lie on the one that is stopped");
     content::assert_same(&http::get(other, &target).expect(200).body, &body, &target);
     took

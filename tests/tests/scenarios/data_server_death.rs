@@ -6,6 +6,7 @@ use std::time::Duration;
 use lode_tests::broker::Broker;
 use lode_tests::cluster::{Cluster, known};
 use lode_tests::load::{Kind, Load, Outcome, Plan, Record};
+use lode_tests::lode::Server;
 use lode_tests::wait;
 
 const VICTIM: usize = 2;
@@ -25,6 +26,9 @@ fn after_a_kill_no_put_fails_and_only_gets_of_what_it_alone_held() {
         believed_at = if is_believed { now } else { believed_at };
         !is_believed
     });
+    let gone = |api: &Server| api.get("/cluster").expect(200).json()["gone"][0]["last_heard_ms"].as_u64();
+    let silent_ms: Vec<u64> = cluster.apis.iter().filter_map(gone).collect();
+    assert!(silent_ms.iter().min() >= Some(&10_000), "it is forgotten after a silence of {silent_ms:?} ms");
     cluster.wait_until_expired(&[VICTIM]);
     load.wait_for(100);
     let records = load.stop();

@@ -31,7 +31,7 @@ use self::table::{DATA, PLAIN, S3};
 const HOST: &str = "lode.test";
 
 /// How long it may take until an API server knows of a change.
-const KNOWN: Duration = Duration::from_secs(10);
+const KNOWN: Duration = wait::BEFORE_TIMEOUTS;
 
 const FORM: &[u8] = b"--x\r\nContent-Disposition: form-data; name=\"key\"\r\n\r\na\r\n--x\r\n\
                       Content-Disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\na\r\n--x--\r\n";

@@ -168,11 +168,9 @@ pub(super) fn disk_hangs(before: Duration, during: Duration) -> Met {
     let metrics = String::from_utf8_lossy(&http::get(api, "/metrics").expect(200).body).into_owned();
     let series = format!("lode_data_server_trouble{{server=\"{sick}\",health=\"sick\",cause=\"disk_hangs\"}} 1");
     assert!(metrics.contains(&series), "{metrics}");
-    // A request that the disk holds up is not yet counted as answered.
-    let reached = || {
-        let server = &cluster.datas[0];
-        server.metric("lode_requests_under_way") + server.metric("lode_http_requests_total{method=\"PUT\"")
-    };
+    // The server stands still with its disk, or refuses at once. Only a request that it does not read costs time.
+    let address = cluster.datas[0].address;
+    let mut reached = || cluster.datas[0].process().unread_connections(address);
     let at_first = reached();
     load.wait_for(PUTS);
     let work = reached().saturating_sub(at_first);

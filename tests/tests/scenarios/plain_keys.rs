@@ -18,7 +18,7 @@ use crate::dev::Dev;
 use crate::s3_clients::installed;
 
 /// How long it may take until all API servers know of a change.
-const KNOWN: Duration = Duration::from_secs(10);
+const KNOWN: Duration = wait::BEFORE_TIMEOUTS;
 
 /// Makes curl sign its requests. Older versions do not add this header themselves.
 pub(crate) const SIGNED: [&str; 4] =

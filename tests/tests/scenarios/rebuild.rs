@@ -2,7 +2,7 @@
 //! as before.
 
 mod described;
-mod lost;
+pub(crate) mod lost;
 mod refused;
 mod repaired;
 mod stage;

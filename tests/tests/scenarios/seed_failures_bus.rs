@@ -2,6 +2,7 @@
 //! Failure 15 is in `alone::concurrent_gets`.
 
 use std::net::TcpListener;
+use std::time::Duration;
 
 use lode_tests::broker::Broker;
 use lode_tests::cluster::{self, Cluster};
@@ -39,12 +40,8 @@ fn failure_01_broker_restart_leaves_everybody_in_the_cluster() {
     let body = content::bytes("before", 10_000);
     let _ = cluster.apis[0].put("/objects/before", &body).expect(200);
     broker.restart();
-    // Four more heartbeats take longer than the expiry. If they did not arrive, their servers would be forgotten by then.
-    let heartbeats = || cluster.datas.iter().map(|data| data.metric("lode_heartbeats_total"));
-    let sent: Vec<u64> = heartbeats().collect();
-    wait::until_true(wait::LIMIT, "each data server sends heartbeats", || {
-        heartbeats().zip(&sent).all(|(now, before)| now > before + 3)
-    });
+    // After the expiry, any server whose heartbeats no longer arrive has been forgotten.
+    std::thread::sleep(Duration::from_secs(12));
     cluster.assert_all_alive();
     cluster.wait_until_ready();
     content::assert_same(&cluster.apis[1].get("/objects/before").expect(200).body, &body, "before");

@@ -164,10 +164,15 @@ async fn echo(mut exchange: Exchange) {
     let _client_gone = exchange.respond(ResponseHead::new(StatusCode::Ok), &body).await;
 }
 
-/// Short limits, for tests that exceed them.
+/// Repeats an attempt that needs its pauses to stay below a short limit, because a busy machine may stretch one.
+#[track_caller]
+fn assert_once_in_ten(mut holds: impl FnMut() -> bool) {
+    assert!((0..10).any(|_| holds()));
+}
+
+/// Short limits for a request that has begun, for tests that exceed them.
 fn impatient() -> Limits {
     Limits {
-        idle: SHORT,
         head_time: SHORT,
         body_stall: SHORT,
         body_pace_min: 0,

@@ -5,6 +5,7 @@ use std::time::Duration;
 use crate::bus::{carrying, losing};
 use crate::catalog_postgres::outages;
 use crate::copies;
+use crate::rebuild::lost;
 
 #[track_caller]
 fn assert_within(seconds: u64, took: Duration) {
@@ -40,4 +41,10 @@ fn without_a_database_each_request_ends_soon() {
 #[test]
 fn a_data_server_that_stands_still_holds_up_a_large_put_for_seconds_only() {
     assert_within(6, copies::put_beside_a_server_that_stands_still());
+}
+
+/// Waiting for a full batch would take each of them five seconds.
+#[test]
+fn api_servers_that_stop_do_not_wait_for_more_versions() {
+    assert_within(4, lost::stop_after_writes());
 }

@@ -146,6 +146,7 @@ fn a_deleted_exchange_is_made_again_and_everybody_bound_to_it() {
     });
     data.expect(&BusEvent::Down, SOON);
     data.expect(&BusEvent::Up, SOON);
+    wait::until_true(SOON, "both servers have bound their queues again", are_bound);
     while api.next(Duration::from_secs(4)).is_some() {}
     assert_they_talk(&api, &data);
 }

@@ -2,7 +2,6 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
-use std::time::Duration;
 
 const METHOD: u8 = 1;
 const HEADER: u8 = 2;
@@ -20,7 +19,7 @@ pub(crate) const REPLY_TO: u16 = 0x0200;
 pub(crate) fn publish(url: &str, exchange: &str, property: u16, bytes: &[u8], body: &[u8]) {
     let (address, vhost) = url.rsplit_once('@').unwrap().1.split_once('/').unwrap();
     let mut raw = Raw(TcpStream::connect(address).unwrap());
-    raw.0.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+    raw.0.set_read_timeout(Some(super::server::SOON)).unwrap();
     raw.0.write_all(b"AMQP\x00\x00\x09\x01").unwrap();
     raw.expect([0, 10, 0, 10]);
     raw.send(METHOD, 0, &[b"\0\x0a\0\x0b\0\0\0\0\x05PLAIN\0\0\0\x0c\0guest\0guest", &short("en_US")[..]].concat());

@@ -38,8 +38,9 @@ fn outages(end: impl Fn(&Postgres)) {
         end(&postgres);
         std::thread::sleep(Duration::from_millis(pause));
         postgres.start_again();
-        down.push((began, Instant::now()));
+        // On a busy machine, the first connections may take longer than a request waits.
         load.wait_for(100);
+        down.push((began, Instant::now()));
     }
     load.wait_for(500);
     let entries = load.finish();
@@ -129,7 +130,7 @@ pub(crate) fn ask_a_server_that_hangs() -> Duration {
     let took = began.elapsed();
     assert!(took < BOUND, "{took:?}");
     postgres.resume();
-    assert!(smol::block_on(read(0)).is_ok());
+    wait::until_true(BOUND, "requests succeed again", || smol::block_on(read(0)).is_ok());
     took
 }
 

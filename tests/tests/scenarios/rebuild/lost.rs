@@ -1,7 +1,7 @@
 //! Catalogs that are lost, and what the rebuilt ones contain.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use lode_tests::http::{self, Request};
 use lode_tests::{content, lode, wait};
@@ -33,17 +33,23 @@ fn what_was_acknowledged_right_before_is_not_lost_with_postgresql() {
     acknowledged_right_before(Stage::on_postgres());
 }
 
-/// API servers tell data servers about versions in batches, and wait for more versions to fill a batch. An API server
-/// that is shutting down tells them first. The core's test `there_are_loose_ends_until_the_holders_know_what_they_hold`
-/// shows that it does so at once.
 #[test]
 fn who_is_stopped_has_told_the_holders_before() {
+    stop_after_writes();
+}
+
+/// API servers tell data servers about versions in batches, and wait for more versions to fill a batch. An API server
+/// that is shutting down tells them first. Returns how long two of them took to stop.
+pub(crate) fn stop_after_writes() -> Duration {
     let mut stage = Stage::on_sqlite();
     for number in 0..40 {
         let _ = stage.send(number, "PUT", &format!("/objects/told-{number}"), &[], b"told").expect(200);
     }
+    let begun = Instant::now();
     stage.stop_apis();
+    let took = begun.elapsed();
     assert_eq!(stage.without_note(), 0);
+    took
 }
 
 /// After a wrong mount or a mistyped path, API servers start with an empty catalog.

@@ -29,7 +29,7 @@ const ALL_ROUNDS: u64 = 10;
 const DATAS: u8 = 4;
 /// After this many rounds, the load stops and everything is checked.
 const ROUNDS_A_LOOK: u64 = 10;
-const QUIET_LIMIT: Duration = Duration::from_secs(30);
+const QUIET_LIMIT: Duration = wait::LIMIT;
 
 /// What is killed in a round.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

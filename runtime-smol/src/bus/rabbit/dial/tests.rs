@@ -59,13 +59,17 @@ fn no_attempt_outlives_its_limit_or_leaves_a_thread_behind() {
 fn an_attempt_given_up_half_way_hangs_up_at_once() {
     let (silent, port) = listener();
     let url = format!("amqp://u:p@127.0.0.1:{port}").parse().unwrap();
-    let given_up = smol::block_on(within(Duration::from_millis(200), dial(&url, 0)));
-    assert!(given_up.is_none());
-    let (mut stream, _) = silent.accept().unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
-    let mut said = Vec::new();
-    io::Read::read_to_end(&mut stream, &mut said).expect("the other side closes");
-    assert_eq!(said, b"AMQP\x00\x00\x09\x01");
+    let greeted = smol::unblock(move || {
+        let (mut stream, mut said) = (silent.accept().unwrap().0, [0; 8]);
+        io::Read::read_exact(&mut stream, &mut said).unwrap();
+        assert_eq!(&said, b"AMQP\x00\x00\x09\x01");
+        stream
+    });
+    let dialing = async { panic!("the attempt has ended: {:?}", dial(&url, 0).await.map(drop)) };
+    let mut stream = smol::block_on(smol::future::or(greeted, dialing));
+    // This is before the limit of the attempt.
+    stream.set_read_timeout(Some(DIAL_LIMIT * 4 / 5)).unwrap();
+    assert_eq!(io::Read::read(&mut stream, &mut [0]).expect("the other side closes"), 0);
 }
 
 #[test]

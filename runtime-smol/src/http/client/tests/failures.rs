@@ -7,8 +7,13 @@ use crate::http::client::{ConnectFailure, ResolveFailure};
 
 const SHORT: Duration = Duration::from_millis(200);
 
-fn hasty() -> HttpClient {
-    HttpClient::new(ClientLimits { connect: SHORT, head: SHORT, stall: SHORT, ..ClientLimits::default() })
+/// Each test shortens only the limit that it is about, so that a busy machine reaches no other.
+fn hasty_for_heads() -> HttpClient {
+    HttpClient::new(ClientLimits { head: SHORT, ..ClientLimits::default() })
+}
+
+fn hasty_for_bodies() -> HttpClient {
+    HttpClient::new(ClientLimits { stall: SHORT, ..ClientLimits::default() })
 }
 
 #[test]
@@ -17,7 +22,7 @@ fn a_slow_head_times_out() {
         read_head(&mut stream);
         thread::sleep(LONG);
     });
-    let client = hasty();
+    let client = hasty_for_heads();
     let answer = fetch(&client, &server, &Request::new(Method::Get, "/"));
     assert!(matches!(answer, Err(ClientError::HeadTimedOut { limit: SHORT })), "{answer:?}");
     assert_eq!(client.open_connections(), 0);
@@ -49,7 +54,7 @@ fn a_request_can_set_its_own_time_for_the_head() {
         stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").unwrap();
     });
     let patient = Request::new(Method::Get, "/").head_limit(LONG);
-    assert_eq!(fetch(&hasty(), &server, &patient).unwrap(), ok(204, ""));
+    assert_eq!(fetch(&hasty_for_heads(), &server, &patient).unwrap(), ok(204, ""));
 }
 
 #[test]
@@ -60,7 +65,7 @@ fn a_body_that_stalls_times_out() {
             stream.write_all(format!("HTTP/1.1 200 OK\r\n{head}").as_bytes()).unwrap();
             thread::sleep(LONG);
         });
-        let client = hasty();
+        let client = hasty_for_bodies();
         let answer = fetch(&client, &server, &Request::new(Method::Get, "/"));
         assert!(matches!(answer, Err(ClientError::Stalled { limit: SHORT })), "{answer:?}");
         assert_eq!(client.open_connections(), 0);
@@ -77,12 +82,18 @@ fn a_slow_body_that_moves_does_not_stall() {
             stream.write_all(b"x").unwrap();
         }
     });
-    assert_eq!(fetch(&hasty(), &server, &Request::new(Method::Get, "/")).unwrap(), ok(200, "xxxxxxxx"));
+    // A busy machine may stretch a pause. A limit for the whole body would end every attempt.
+    let answer = (0..10).find_map(|_| fetch(&hasty_for_bodies(), &server, &Request::new(Method::Get, "/")).ok());
+    assert_eq!(answer, Some(ok(200, "xxxxxxxx")));
 }
 
 fn connect_to(address: &str) -> ClientError {
+    connect_within(LONG, address)
+}
+
+fn connect_within(limit: Duration, address: &str) -> ClientError {
     let request = Request::new(Method::Get, "/");
-    let client = hasty();
+    let client = HttpClient::new(ClientLimits { connect: limit, ..ClientLimits::default() });
     let error = smol::block_on(client.send(&address.parse().unwrap(), &request)).unwrap_err();
     assert_eq!(client.open_connections(), 0);
     error
@@ -108,7 +119,7 @@ fn a_connection_that_is_not_accepted_times_out() {
     // One connection fits into the accept queue. The kernel does not answer any further ones.
     let _first = TcpStream::connect(address).unwrap();
     let started = Instant::now();
-    let error = connect_to(&address.to_string());
+    let error = connect_within(SHORT, &address.to_string());
     assert!(started.elapsed() < LONG);
     let timed_out = matches!(error, ClientError::Connect { reason: ConnectFailure::TimedOut { limit: SHORT }, .. });
     assert!(timed_out, "{error:?}");

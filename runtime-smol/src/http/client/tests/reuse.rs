@@ -106,12 +106,18 @@ fn an_answer_that_had_begun_is_not_retried() {
 
 #[test]
 fn a_connection_that_died_while_idle_is_noticed_beforehand() {
-    let server = FakeServer::answering_once(OK);
+    let (sender, closed) = mpsc::channel();
+    let server = FakeServer::start(move |_, mut stream| {
+        read_head(&mut stream).unwrap();
+        stream.write_all(OK.as_bytes()).unwrap();
+        stream.shutdown(std::net::Shutdown::Both).unwrap();
+        sender.send(()).unwrap();
+    });
     let client = client();
     for round in 1..=3 {
         fetch(&client, &server, &Request::new(Method::Post, "/")).unwrap();
         assert_eq!(server.accepted(), round);
-        thread::sleep(Duration::from_millis(50));
+        closed.recv_timeout(LONG).unwrap();
     }
 }
 
@@ -129,18 +135,19 @@ fn a_dirty_connection_is_not_used_again() {
 
 #[test]
 fn bytes_that_come_while_a_connection_lies_idle_end_its_use() {
-    let server = FakeServer::start(|_, mut stream| {
+    let (sender, streams) = mpsc::channel();
+    let server = FakeServer::start(move |_, mut stream| {
         while read_head(&mut stream).is_some() {
             stream.write_all(OK.as_bytes()).unwrap();
-            thread::sleep(Duration::from_millis(30));
-            let _ = stream.write_all(b"HTTP/1.1 408 Request Timeout\r\ncontent-length: 0\r\n\r\n");
+            sender.send(stream.try_clone().unwrap()).unwrap();
         }
     });
     let client = client();
     for round in 1..=2 {
         assert_eq!(fetch(&client, &server, &Request::new(Method::Get, "/")).unwrap(), ok(200, "ok"));
         assert_eq!(server.accepted(), round);
-        thread::sleep(Duration::from_millis(100));
+        let mut idle = streams.recv_timeout(LONG).unwrap();
+        idle.write_all(b"HTTP/1.1 408 Request Timeout\r\ncontent-length: 0\r\n\r\n").unwrap();
     }
 }
 
@@ -183,17 +190,17 @@ fn a_response_dropped_within_its_body_closes_the_connection() {
 
 #[test]
 fn a_request_that_is_given_up_closes_its_connection() {
-    let (sender, closed) = mpsc::channel();
+    let ((sender, closed), (has_head, arrived)) = (mpsc::channel(), smol::channel::unbounded());
     let server = FakeServer::start(move |_, mut stream| {
         read_head(&mut stream);
+        has_head.send_blocking(()).unwrap();
         sender.send(read_to_end(&mut stream)).unwrap();
     });
     let client = client();
     smol::block_on(async {
-        let given_up = smol::Timer::after(Duration::from_millis(50));
         let request = Request::new(Method::Get, "/");
         let answer = smol::future::or(async { Some(client.send(&server.address, &request).await) }, async {
-            given_up.await;
+            arrived.recv().await.unwrap();
             None
         });
         assert!(answer.await.is_none());
@@ -205,13 +212,15 @@ fn a_request_that_is_given_up_closes_its_connection() {
 #[test]
 fn idle_connections_are_closed_when_their_time_is_over() {
     let server = FakeServer::answering(OK);
+    let patient = client();
+    fetch(&patient, &server, &Request::new(Method::Get, "/")).unwrap();
+    patient.close_idle();
+    assert_eq!(patient.open_connections(), 1);
     let client = HttpClient::new(ClientLimits { idle: Duration::from_millis(50), ..ClientLimits::default() });
     fetch(&client, &server, &Request::new(Method::Get, "/")).unwrap();
-    client.close_idle();
-    assert_eq!(client.open_connections(), 1);
     thread::sleep(Duration::from_millis(80));
     fetch(&client, &server, &Request::new(Method::Get, "/")).unwrap();
-    assert_eq!((server.accepted(), client.open_connections()), (2, 1));
+    assert_eq!((server.accepted(), client.open_connections()), (3, 1));
     thread::sleep(Duration::from_millis(80));
     client.close_idle();
     assert_eq!((client.open_connections(), client.idle_connections()), (0, 0));

@@ -157,10 +157,13 @@ fn an_early_403_that_comes_while_the_caller_is_busy_is_the_answer() {
 fn early_403_between_pieces(what: &str, server: &FakeServer) {
     smol::block_on(async {
         let client = client();
-        let mut upload = put(&client, server, Some(100)).await;
-        assert_eq!(upload.write(&[7; 50]).await.unwrap(), UploadState::Open);
-        thread::sleep(Duration::from_millis(100));
-        assert_eq!(upload.write(&[7; 25]).await.unwrap(), UploadState::Answered, "{what}");
+        let mut upload = put(&client, server, Some(1 << 20)).await;
+        // These pieces never fill a buffer, so no write waits for the server.
+        let began = Instant::now();
+        while upload.write(&[7]).await.unwrap() == UploadState::Open {
+            assert!(began.elapsed() < LONG / 2, "{what}");
+            thread::sleep(Duration::from_millis(100));
+        }
         let mut response = upload.finish().await.unwrap();
         assert_eq!((response.status(), read_all(&mut response).await.unwrap()), ok(403, "no way"));
     });

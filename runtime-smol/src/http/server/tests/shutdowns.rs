@@ -31,10 +31,10 @@ fn a_request_under_way_is_answered_and_then_the_connection_closes() {
     let mut client = server.client();
     client.send(b"PUT /o HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\nExpect: 100-continue\r\n\r\n");
     client.until(b"\r\n\r\n");
-    // Another client is in the middle of sending its head.
+    // Another client is in the middle of sending its head. The server has read that with the request before it.
     let mut heading = server.client();
-    heading.send(b"GET / HTTP/1.1\r\nHo");
-    std::thread::sleep(SHORT);
+    heading.send(&[GET, b"GET / HTTP/1.1\r\nHo"].concat());
+    assert_eq!(heading.answer().status, 200);
     server.trigger.request();
     std::thread::sleep(SHORT);
     client.send(b"body");
@@ -52,16 +52,18 @@ fn a_request_under_way_is_answered_and_then_the_connection_closes() {
 #[test]
 fn it_waits_for_a_handler_that_works() {
     let (go, gone) = smol::channel::bounded::<()>(1);
+    let (enter, entered) = smol::channel::bounded::<()>(1);
     let mut server = Server::start(Limits::default(), move |exchange: Exchange| {
-        let gone = gone.clone();
+        let (enter, gone) = (enter.clone(), gone.clone());
         async move {
+            enter.send(()).await.unwrap();
             gone.recv().await.unwrap();
             exchange.respond(ResponseHead::new(StatusCode::Ok), b"done").await.unwrap();
         }
     });
     let mut client = server.client();
     client.send(GET);
-    std::thread::sleep(SHORT);
+    entered.recv_blocking().unwrap();
     server.trigger.request();
     let serving = server.serving.take().unwrap();
     std::thread::sleep(SHORT);
