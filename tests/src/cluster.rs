@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crate::claim::Claim;
 use crate::http::{self, Request};
@@ -95,15 +96,14 @@ impl Cluster {
         }
     }
 
-    /// Waits until no API server counts these data servers as live.
+    /// Waits until these data servers have expired at every API server.
     ///
     /// # Panics
     /// If that takes too long.
     pub fn wait_until_expired(&self, datas: &[usize]) {
-        let gone: Vec<String> = datas.iter().map(|index| self.datas[*index].address.to_string()).collect();
         for api in &self.apis {
             wait::until_true(wait::LIMIT, "silent data servers expire", || {
-                !known(api.address).iter().any(|live| gone.contains(live))
+                datas.iter().all(|index| expired(api.address, self.datas[*index].address).is_some())
             });
         }
     }
@@ -164,6 +164,17 @@ pub fn known(api: SocketAddr) -> Vec<String> {
     let mut addresses: Vec<String> = live.filter_map(|server| server["address"].as_str().map(str::to_owned)).collect();
     addresses.sort();
     addresses
+}
+
+/// For how long the API server `api` has not heard the data server `data`, if that has expired.
+///
+/// # Panics
+/// If the response does not have the documented format.
+#[must_use]
+pub fn expired(api: SocketAddr, data: SocketAddr) -> Option<Duration> {
+    let cluster = http::get(api, "/cluster").expect(200).json();
+    let gone = cluster["gone"].as_array()?.iter().find(|gone| gone["address"] == data.to_string())?;
+    Some(Duration::from_millis(gone["last_heard_ms"].as_u64().expect("a number")))
 }
 
 fn index(count: usize) -> u8 {

@@ -4,9 +4,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use lode_tests::broker::Broker;
-use lode_tests::cluster::{Cluster, known};
+use lode_tests::cluster::{Cluster, expired};
 use lode_tests::load::{Kind, Load, Outcome, Plan, Record};
-use lode_tests::lode::Server;
 use lode_tests::wait;
 
 const VICTIM: usize = 2;
@@ -20,15 +19,13 @@ fn after_a_kill_no_put_fails_and_only_gets_of_what_it_alone_held() {
     let killed_at = load.elapsed();
     cluster.datas[VICTIM].kill();
     let (dead_at, mut believed_at) = (load.elapsed(), killed_at);
-    wait::until_true(wait::LIMIT, "an API server forgets it", || {
+    let silence = wait::until(wait::LIMIT, "an API server forgets it", || {
         let now = load.elapsed();
-        let is_believed = cluster.apis.iter().all(|api| known(api.address).contains(&dead.to_string()));
-        believed_at = if is_believed { now } else { believed_at };
-        !is_believed
+        let silence = cluster.apis.iter().find_map(|api| expired(api.address, dead));
+        believed_at = if silence.is_none() { now } else { believed_at };
+        silence
     });
-    let gone = |api: &Server| api.get("/cluster").expect(200).json()["gone"][0]["last_heard_ms"].as_u64();
-    let silent_ms: Vec<u64> = cluster.apis.iter().filter_map(gone).collect();
-    assert!(silent_ms.iter().min() >= Some(&10_000), "it is forgotten after a silence of {silent_ms:?} ms");
+    assert!(silence >= Duration::from_secs(10), "it is forgotten after a silence of {silence:?}");
     cluster.wait_until_expired(&[VICTIM]);
     load.wait_for(100);
     let records = load.stop();

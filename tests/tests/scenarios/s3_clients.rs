@@ -129,7 +129,14 @@ impl Store {
 
 /// A client that was installed with `pip`.
 pub(crate) fn installed(program: &str) -> Command {
-    Command::new(target_folder().join("python/bin").join(program))
+    let folder = target_folder().join("python/bin");
+    if !["aws", "s3cmd"].contains(&program) {
+        return Command::new(folder.join(program));
+    }
+    // The first line of these scripts cannot name an interpreter whose path has a space.
+    let mut python = Command::new(folder.join("python3"));
+    python.arg(folder.join(program));
+    python
 }
 
 /// A client that was installed from conda-forge.
