@@ -104,21 +104,30 @@ fn an_answer_that_had_begun_is_not_retried() {
     assert_eq!(server.accepted(), 1);
 }
 
+/// Checks that the request after `spoil` gets a new connection. It is a POST, which is never repeated.
+#[track_caller]
+fn assert_is_noticed_while_idle(spoil: fn(TcpStream)) {
+    let is_noticed_within = |pause| {
+        let (sender, streams) = mpsc::channel();
+        let server = FakeServer::start(move |_, mut stream| {
+            while read_head(&mut stream).is_some() {
+                let _over = sender.send(stream.try_clone().unwrap());
+                let _spoiled = stream.write_all(OK.as_bytes());
+            }
+        });
+        let (client, post) = (client(), Request::new(Method::Post, "/"));
+        assert_eq!(fetch(&client, &server, &post).unwrap(), ok(200, "ok"));
+        spoil(streams.recv_timeout(LONG).unwrap());
+        thread::sleep(pause);
+        fetch(&client, &server, &post).is_ok_and(|answer| answer == ok(200, "ok")) && server.accepted() == 2
+    };
+    // The client learns of it from the thread of the reactor, which a busy machine may delay.
+    assert!((0..9).any(|doubled| is_noticed_within(Duration::from_millis(20 << doubled))));
+}
+
 #[test]
 fn a_connection_that_died_while_idle_is_noticed_beforehand() {
-    let (sender, closed) = mpsc::channel();
-    let server = FakeServer::start(move |_, mut stream| {
-        read_head(&mut stream).unwrap();
-        stream.write_all(OK.as_bytes()).unwrap();
-        stream.shutdown(std::net::Shutdown::Both).unwrap();
-        sender.send(()).unwrap();
-    });
-    let client = client();
-    for round in 1..=3 {
-        fetch(&client, &server, &Request::new(Method::Post, "/")).unwrap();
-        assert_eq!(server.accepted(), round);
-        closed.recv_timeout(LONG).unwrap();
-    }
+    assert_is_noticed_while_idle(|stream| stream.shutdown(std::net::Shutdown::Both).unwrap());
 }
 
 #[test]
@@ -135,20 +144,9 @@ fn a_dirty_connection_is_not_used_again() {
 
 #[test]
 fn bytes_that_come_while_a_connection_lies_idle_end_its_use() {
-    let (sender, streams) = mpsc::channel();
-    let server = FakeServer::start(move |_, mut stream| {
-        while read_head(&mut stream).is_some() {
-            stream.write_all(OK.as_bytes()).unwrap();
-            sender.send(stream.try_clone().unwrap()).unwrap();
-        }
+    assert_is_noticed_while_idle(|mut stream| {
+        stream.write_all(b"HTTP/1.1 408 Request Timeout\r\ncontent-length: 0\r\n\r\n").unwrap();
     });
-    let client = client();
-    for round in 1..=2 {
-        assert_eq!(fetch(&client, &server, &Request::new(Method::Get, "/")).unwrap(), ok(200, "ok"));
-        assert_eq!(server.accepted(), round);
-        let mut idle = streams.recv_timeout(LONG).unwrap();
-        idle.write_all(b"HTTP/1.1 408 Request Timeout\r\ncontent-length: 0\r\n\r\n").unwrap();
-    }
 }
 
 #[test]

@@ -127,7 +127,7 @@ fn a_reader_that_trickles_is_not() {
     let limit = SECOND * 2;
     let (server, outcomes) = sending(16 << 20, Limits { write_stall: limit, ..impatient() });
     let mut client = server.client();
-    client.send(b"GET / HTTP/1.1\r\nHost: h\r\n\r\n");
+    client.send(b"GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n");
     let (started, mut taken) = (Instant::now(), 0);
     // Within one time limit, the client reads far less than the kernel needs to report the socket as writable, a third
     // of the send buffer.
