@@ -2,16 +2,25 @@
 //!
 //! The writer does this after it has sent its answers. A reader that still uses the older state blocks the checkpoint.
 //! Reads are short, so waiting for them is worthwhile only when the journal has grown large.
+//!
+//! On a nearly full disk, the journal is kept short, and gives back what it has taken. Otherwise one slow read would cost the room
+//! that deletions make.
+//!
+//! After a checkpoint whose sync has failed, there is no other one. Linux reports lost pages once, and SQLite does not copy again
+//! what an earlier checkpoint has left unsynced. So the journal keeps everything, and the next start copies all of it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use rusqlite::Connection;
+use rusqlite::config::DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE as KEEPS_JOURNAL;
+use rusqlite::ffi::SQLITE_IOERR_FSYNC;
 
 use super::failure::reason;
-use super::journal::{Progress, progress};
+use super::journal::{Progress, progress, write_next_to_nothing};
 use super::open::PATIENCE;
-use super::room::part_of_disk;
+use super::place::with_suffix;
+use super::room::{free_bytes, part_of_disk};
 
 /// Approximate size of a frame in the journal.
 const FRAME_BYTES: u64 = 4096;
@@ -33,6 +42,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Decides when to run a checkpoint.
 #[derive(Debug)]
 pub(super) struct Checkpoints {
+    path: PathBuf,
     frames_together: u64,
     not_before: Option<Instant>,
 }
@@ -42,20 +52,26 @@ fn frames_together(path: &Path) -> u64 {
     (part_of_disk(path) / FRAME_BYTES).clamp(FEWEST_FRAMES_TOGETHER, FRAMES_TOGETHER)
 }
 
-/// The size to which the journal's file is truncated when the journal restarts.
+/// The same on a nearly full disk.
+fn few_frames_together(frames_together: u64) -> u64 {
+    (frames_together / MOST_TIMES).max(FEWEST_FRAMES_TOGETHER)
+}
+
+/// The size to which the journal's file is truncated when the journal restarts, if the disk has room.
 pub(super) fn journal_kept_bytes(path: &Path) -> u64 {
     MOST_TIMES * frames_together(path) * FRAME_BYTES
 }
 
 impl Checkpoints {
     pub(super) fn new(path: &Path) -> Self {
-        Self { frames_together: frames_together(path), not_before: None }
+        Self { path: path.to_owned(), frames_together: frames_together(path), not_before: None }
     }
 
     /// Copies the whole journal into the file, if there is space, so that the next writes reuse the journal from its
     /// beginning.
     pub(super) fn begin_anew(connection: &Connection) {
-        if let Err(error) = restart(connection) {
+        let path = Path::new(connection.path().unwrap_or_default());
+        if let Err(error) = restart_short(connection, path) {
             tracing::debug!(reason = reason(&error), "the journal of the catalog could not be restarted");
         }
     }
@@ -74,23 +90,65 @@ impl Checkpoints {
     }
 
     fn checkpoint(&self, connection: &Connection, progress: Progress) -> Result<(), rusqlite::Error> {
+        if progress.frames < few_frames_together(self.frames_together) {
+            return Ok(());
+        }
+        let kept_bytes = MOST_TIMES * self.frames_together * FRAME_BYTES;
+        if free_bytes(&self.path).is_some_and(|free| free < 2 * kept_bytes) {
+            return restart_short(connection, &self.path);
+        }
         if progress.frames >= MOST_TIMES * self.frames_together {
-            return restart(connection);
+            return restart(connection, kept_bytes).map(drop);
         }
         if progress.frames - progress.copied.min(progress.frames) >= self.frames_together {
-            return run(connection, "PRAGMA wal_checkpoint(PASSIVE)");
+            keep_at_most(connection, kept_bytes)?;
+            return run(connection, "PRAGMA wal_checkpoint(PASSIVE)").map(drop);
         }
         Ok(())
     }
 }
 
-fn restart(connection: &Connection) -> Result<(), rusqlite::Error> {
+/// Restarts the journal on a nearly full disk, and shortens its file at once.
+fn restart_short(connection: &Connection, path: &Path) -> Result<(), rusqlite::Error> {
+    // The transaction that makes a checkpoint due must fit, too.
+    let kept_bytes = few_frames_together(frames_together(path)) * FRAME_BYTES / 2 * 3;
+    let is_long = with_suffix(path, "-wal").metadata().is_ok_and(|file| file.len() > kept_bytes);
+    // SQLite shortens the file at the next commit, and a full disk may get none.
+    if restart(connection, kept_bytes)? && is_long {
+        write_next_to_nothing(connection)?;
+    }
+    Ok(())
+}
+
+/// Returns false if a reader is still in the way.
+fn restart(connection: &Connection, kept_bytes: u64) -> Result<bool, rusqlite::Error> {
+    keep_at_most(connection, kept_bytes)?;
     connection.busy_timeout(WAIT_FOR_READERS)?;
     let done = run(connection, "PRAGMA wal_checkpoint(RESTART)");
     connection.busy_timeout(PATIENCE)?;
     done
 }
 
-fn run(connection: &Connection, pragma: &str) -> Result<(), rusqlite::Error> {
-    connection.query_row(pragma, (), |_| Ok(()))
+fn keep_at_most(connection: &Connection, bytes: u64) -> Result<(), rusqlite::Error> {
+    connection.pragma_update(None, "journal_size_limit", i64::try_from(bytes).unwrap_or(i64::MAX))
+}
+
+/// Returns whether the checkpoint was carried out.
+fn run(connection: &Connection, pragma: &str) -> Result<bool, rusqlite::Error> {
+    if connection.db_config(KEEPS_JOURNAL)? {
+        return Ok(false);
+    }
+    let is_busy = connection.query_row(pragma, (), |row| row.get::<_, bool>(0));
+    is_busy.map(|is_busy| !is_busy).or_else(|error| note_failure(connection, &error).and(Err(error)))
+}
+
+/// Ends all checkpoints of this connection, also the one at its close, if a sync has failed.
+pub(super) fn note_failure(connection: &Connection, error: &rusqlite::Error) -> Result<(), rusqlite::Error> {
+    if error.sqlite_error().is_some_and(|error| error.extended_code == SQLITE_IOERR_FSYNC) {
+        connection.set_db_config(KEEPS_JOURNAL, true)?;
+        tracing::error!(
+            "a sync of the catalog failed, so its journal keeps growing: check the disk, then restart this server"
+        );
+    }
+    Ok(())
 }

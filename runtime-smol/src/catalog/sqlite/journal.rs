@@ -37,8 +37,12 @@ pub(super) fn has_surely_forgotten(connection: &Connection, path: &Path) -> bool
 
 /// Whether another transaction could be written over the failed one in the journal.
 fn is_overwritten(connection: &Connection) -> bool {
-    let counted = connection.prepare_cached("UPDATE certainty SET times = times + 1");
-    counted.and_then(|mut update| update.execute(())).is_ok()
+    write_next_to_nothing(connection).is_ok()
+}
+
+/// Commits a transaction of one frame that means nothing.
+pub(super) fn write_next_to_nothing(connection: &Connection) -> Result<(), rusqlite::Error> {
+    connection.prepare_cached("UPDATE certainty SET times = times + 1")?.execute(()).map(drop)
 }
 
 /// Whether the journal's file is too short for even one frame after the committed ones.

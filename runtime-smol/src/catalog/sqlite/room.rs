@@ -11,7 +11,7 @@
 //! | yes                        | in use         | refuse without trying                                          |
 //!
 //! While the reserve is in use, no object is stored, since that would take the space needed for deletions. The reserve
-//! is filled again as soon as the disk has twice its size free.
+//! is filled again as soon as the disk has a quarter more than its size free.
 //!
 //! While it is in use, the journal is copied into the file after each transaction. Otherwise the journal would soon take
 //! all of the space, and leave none for the pages that the file needs. A deletion takes some ten pages of the journal,
@@ -74,7 +74,8 @@ impl Reserve {
     }
 
     fn keep(&self) -> bool {
-        let has_room = free_bytes(&self.path).is_some_and(|free| free >= 2 * self.size_bytes);
+        // It must not wait for much more than it has freed, or deletions would seem to make no room.
+        let has_room = free_bytes(&self.path).is_some_and(|free| free >= self.size_bytes / 4 * 5);
         has_room && self.fill().is_ok()
     }
 
@@ -105,7 +106,7 @@ pub(super) fn part_of_disk(path: &Path) -> u64 {
     disk(path).map_or(u64::MAX, |disk| disk.f_blocks.saturating_mul(disk.f_frsize) / PART_OF_DISK)
 }
 
-fn free_bytes(path: &Path) -> Option<u64> {
+pub(super) fn free_bytes(path: &Path) -> Option<u64> {
     disk(path).map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 

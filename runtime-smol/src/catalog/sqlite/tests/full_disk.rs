@@ -130,6 +130,45 @@ fn two_servers_delete_hundreds_of_objects_on_a_full_disk() {
     }
 }
 
+/// While somebody reads, the journal cannot restart. With less room, it also takes the space of the reserve.
+#[test]
+fn the_room_that_the_journal_takes_during_a_read_comes_back() {
+    let Some(root) = small_disk() else {
+        return run_again_on_a_small_disk(
+            "catalog::sqlite::tests::full_disk::the_room_that_the_journal_takes_during_a_read_comes_back",
+        );
+    };
+    let (file, filler) = (root.join("catalog"), root.join("filler"));
+    let catalog = open(&file);
+    let free_bytes = || rustix::fs::statvfs(&root).map(|disk| disk.f_bavail * disk.f_frsize).unwrap();
+    let mut numbers = 0..100;
+    assert!(numbers.clone().all(|number| is_written(&ask(&catalog, commit(&number.to_string(), number, 1)))));
+    let mut delete = || {
+        let number = numbers.next().unwrap();
+        let (path, blob) = (path(&number.to_string()), blob(100 + number));
+        let (holders, conditions) = (vec!["10.0.0.1:1".parse().unwrap()], Conditions::default());
+        let delete = Commit { path, blob, state: State::Tombstone, holders, conditions };
+        let deleted = ask(&catalog, CatalogRequest::Commit(delete));
+        assert!(is_written(&deleted), "{deleted:?}");
+    };
+    let reader = rusqlite::Connection::open(&file).unwrap();
+    for (room_bytes, taken_bytes) in [(1000 << 10, 700 << 10), (800 << 10, 900 << 10)] {
+        fs::write(&filler, []).unwrap();
+        fs::write(&filler, vec![0; usize::try_from(free_bytes() - room_bytes).unwrap()]).unwrap();
+        let journal_bytes = || fs::metadata(root.join("catalog-wal")).unwrap().len();
+        let before = journal_bytes();
+        reader.execute_batch("BEGIN; SELECT count(*) FROM versions").unwrap();
+        while journal_bytes() < before + taken_bytes {
+            delete();
+        }
+        reader.execute_batch("COMMIT").unwrap();
+        delete();
+        let stored = ask(&catalog, commit("new", 9_000_000 + room_bytes, 1));
+        assert!(is_written(&stored), "{stored:?}");
+        assert!(free_bytes() > room_bytes - (200 << 10), "{} of {room_bytes} bytes are left", free_bytes());
+    }
+}
+
 /// On a file system that never overwrites in place, a full disk accepts no writes at all, not even into space that the
 /// journal has already allocated. This test imitates that with a sparse journal, whose hole has no space on the disk.
 #[test]

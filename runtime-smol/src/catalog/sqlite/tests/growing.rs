@@ -39,3 +39,20 @@ fn a_reader_that_was_in_its_way_is_forgotten() {
     write(&catalog, 25_000..26_000);
     assert!(journal_bytes(&file) <= 64 << 20, "{}", journal_bytes(&file));
 }
+
+#[test]
+fn after_a_failed_sync_the_journal_is_kept_until_the_next_start() {
+    use crate::catalog::sqlite::checkpoint::{Checkpoints, note_failure};
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog.db");
+    open(&file).close();
+    let connection = crate::catalog::sqlite::open::for_writing(&file).unwrap();
+    for (code, is_copied) in [(rusqlite::ffi::SQLITE_FULL, true), (rusqlite::ffi::SQLITE_IOERR_FSYNC, false)] {
+        journal::write_next_to_nothing(&connection).unwrap();
+        note_failure(&connection, &rusqlite::Error::SqliteFailure(rusqlite::ffi::Error::new(code), None)).unwrap();
+        Checkpoints::begin_anew(&connection);
+        assert_eq!(journal::progress(&connection).unwrap().copied > 0, is_copied);
+    }
+    drop(connection);
+    assert!(journal_bytes(&file) > 0);
+}
