@@ -19,6 +19,7 @@ mod delete;
 mod disks;
 mod gate;
 mod get;
+mod halves;
 mod health_checks;
 mod held;
 mod known_settings;
@@ -47,6 +48,7 @@ use self::disks::KnownDisks;
 use self::gate::Gate;
 pub use self::gate::Strangers;
 use self::get::Get;
+use self::halves::OwnDisks;
 pub use self::health_checks::Unhealthy;
 use self::held::{Generation, Held};
 use self::locate::LocateRequest;
@@ -78,6 +80,7 @@ pub struct ApiServer {
     gate: Gate,
     membership: Membership,
     disks: KnownDisks,
+    own_disks: Option<OwnDisks>,
     locate_queries: LocateQueries,
     requests: BTreeMap<RequestId, Box<ActiveRequest>>,
     /// How many requests are taken beyond the limit of the settings.
@@ -107,6 +110,7 @@ impl ApiServer {
             gate: Gate::new(config.max_direct_asks),
             membership: Membership::new(config.timing.expiry(), config.max_members),
             disks: KnownDisks::new(),
+            own_disks: None,
             locate_queries: LocateQueries::new(&config),
             requests: BTreeMap::new(),
             headroom: 0,
@@ -164,7 +168,7 @@ impl ApiServer {
             Some(Refusal::StaleCatalog | Refusal::LostCatalog) => of_catalog,
             // Before data servers are known, the catalog cannot be compared with them either. So a lack of data servers
             // is reported first.
-            of_catalog => of_servers().or(of_catalog),
+            of_catalog => of_servers().or_else(|| self.own_disks.as_ref()?.refusal(&self.membership)).or(of_catalog),
         }
     }
 
@@ -475,6 +479,7 @@ impl ApiServer {
             config: &self.config,
             ids: &mut self.ids,
             membership: &mut self.membership,
+            own_disks: self.own_disks.as_ref(),
             locate_queries: &mut self.locate_queries,
             pending: &mut self.pending,
             second_tries: &mut self.second_tries,

@@ -14,17 +14,23 @@
 //! | empty, or does not exist          |                                                  | a new disk                      |
 //! | failing                           | another disk works                               | left alone                      |
 //!
-//! [`CatalogStep`] says what happens to the catalog after that.
+//! [`DiskSet::admits_new_disks`] limits the new disks. [`CatalogStep`] says what happens to the catalog after that.
 
+mod halves;
 mod recovery;
 mod redundancy;
+mod watch;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use self::recovery::{CatalogFile, CatalogStep};
+pub use self::halves::Attendance;
+pub(crate) use self::halves::may_write;
+pub use self::recovery::{CatalogFile, CatalogLoss, CatalogStart, CatalogStep};
 pub use self::redundancy::Devices;
+#[doc(hidden)]
+pub use self::watch::{CatalogWatch, Sign, WatchStep};
 use crate::address::DiskId;
 use crate::catalog::stale::CatalogId;
 use crate::copies::Copies;

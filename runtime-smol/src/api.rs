@@ -48,6 +48,7 @@ use lode_core::address::{DiskId, ServerAddress};
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::config::ApiConfig;
+use lode_core::disk_set::DiskSet;
 use lode_core::membership::BusState;
 use lode_core::proxy::TrustedProxies;
 use lode_core::s3::encryption::OperatorKeys;
@@ -64,6 +65,7 @@ use self::auth::Auth;
 use self::bucket_figures::BucketFigures;
 use self::console::{Console, Traffic};
 use self::held::HeldMemory;
+use self::maintenance::CatalogScrub;
 use self::node::Node;
 use self::places::Places;
 use self::s3_handler::S3Handler;
@@ -168,6 +170,8 @@ pub struct ApiServerBuilder {
     directory: Directory,
     local: LocalDisks,
     expected_disks: Vec<(DiskId, FolderName)>,
+    disk_set: Option<DiskSet>,
+    catalog_scrub: Option<CatalogScrub>,
 }
 
 impl ApiServerBuilder {
@@ -342,6 +346,23 @@ impl ApiServerBuilder {
         self
     }
 
+    /// Takes writes only with [enough of these disks](Machine::on_disks).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn disk_set(mut self, set: DiskSet) -> Self {
+        self.disk_set = Some(set);
+        self
+    }
+
+    /// Lets each scrub cover the catalog. `scrub` is told whether one begins. It returns whether its check is still to end, or
+    /// what damage that has found.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn catalog_scrub(mut self, scrub: impl Fn(bool) -> Result<bool, String> + Send + Sync + 'static) -> Self {
+        self.catalog_scrub = Some(Box::new(scrub));
+        self
+    }
+
     /// Starts listening on the address, without serving requests yet.
     ///
     /// # Errors
@@ -355,6 +376,9 @@ impl ApiServerBuilder {
             .with_headroom(places::headroom(max_requests, max_connections));
         for (disk, folder) in self.expected_disks {
             machine = machine.expecting(disk, folder);
+        }
+        if let Some(set) = &self.disk_set {
+            machine = machine.on_disks(set);
         }
         let mut reserved = self.reserved;
         let mut listen = |address| ReservedPort::take_or_listen(&mut reserved, address);
@@ -389,6 +413,7 @@ impl ApiServerBuilder {
             client,
             local: self.local,
             catalog: self.catalog,
+            catalog_scrub: self.catalog_scrub,
             catalog_reads: 0.into(),
             held: HeldMemory::new(self.held_memory_bytes),
             decoding: HeldMemory::new(held::decoding_bytes(self.held_memory_bytes)),
@@ -453,6 +478,8 @@ impl ApiServer {
             directory: Directory::default(),
             local: LocalDisks::default(),
             expected_disks: Vec::new(),
+            disk_set: None,
+            catalog_scrub: None,
         }
     }
 
@@ -610,6 +637,20 @@ impl Readiness {
     #[must_use]
     pub fn bus_is_up(&self) -> bool {
         self.engine.driver.look(|machine, _| matches!(machine.membership().bus(), BusState::Up { .. }))
+    }
+
+    /// See [`Machine::is_filled`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_filled(&self, disk: DiskId) -> bool {
+        self.engine.driver.look(|machine, _| machine.is_filled(disk))
+    }
+
+    /// Whether this disk was drained, or an operator has given it up.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_forgotten(&self, disk: DiskId) -> bool {
+        self.engine.driver.look(|machine, _| machine.membership().is_forgotten(&disk.into()))
     }
 
     /// The number of known data servers.

@@ -182,6 +182,12 @@ impl OneMachine {
         found[0]
     }
 
+    /// Waits until the new disks are filled, so that further ones may be replaced.
+    pub fn await_filled(&self) {
+        let is_filled = |folder: &PathBuf| !folder.join("lode.sys/unfilled").exists();
+        wait::until_true(LIMIT, "the new disks are filled", || self.folders.iter().all(is_filled));
+    }
+
     /// Makes the folder at this position an empty one.
     ///
     /// # Panics

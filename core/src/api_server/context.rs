@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::counters::ApiCounters;
+use super::halves::OwnDisks;
 use super::held::Held;
 use super::locate_queries::{LocateQueries, Wanted};
 use super::messages::{ApiEffect, ApiResponse};
@@ -25,6 +26,7 @@ pub(super) struct Context<'a> {
     pub(super) config: &'a ApiConfig,
     pub(super) ids: &'a mut OperationIds,
     pub(super) membership: &'a mut Membership,
+    pub(super) own_disks: Option<&'a OwnDisks>,
     pub(super) locate_queries: &'a mut LocateQueries,
     pub(super) pending: &'a mut Pending,
     pub(super) second_tries: &'a mut SecondTries,

@@ -31,7 +31,8 @@ use crate::refusal::Refusal;
 pub(super) fn begin(request: RequestId, operation: VersionOperation, context: &mut Context<'_>) -> ActiveRequest {
     // On a stale catalog, new versions would reuse the numbers of versions that the catalog has lost.
     let applies = |refusal: &Refusal| *refusal == Refusal::LostCatalog || is_write(&operation);
-    if let Some(refusal) = context.catalog_refusal().filter(applies) {
+    let of_disks = || context.own_disks.filter(|_| is_write(&operation))?.refusal(context.membership);
+    if let Some(refusal) = context.catalog_refusal().filter(applies).or_else(of_disks) {
         return ActiveRequest::AskCatalog(AskCatalog::refused(request, refusal, context));
     }
     match operation {

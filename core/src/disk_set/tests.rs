@@ -14,6 +14,8 @@ const ABSENT: Content = Content::Empty { exists: false, is_writable: true };
 struct Machine {
     slots: Vec<Slot>,
     drawn: u64,
+    /// Whether the operator lets each start do without the absent disks.
+    is_forced: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -33,7 +35,7 @@ impl Slot {
 impl Machine {
     /// A store that has run once.
     fn of(disks: usize) -> Self {
-        let mut machine = Self { slots: (0..disks).map(Slot::empty).collect(), drawn: 0 };
+        let mut machine = Self { slots: (0..disks).map(Slot::empty).collect(), ..Self::default() };
         assert_eq!(machine.run(&vec![true; disks]), Some(CatalogStep::Rebuild));
         machine
     }
@@ -64,12 +66,12 @@ impl Machine {
             Role::Unusable | Role::NotMounted(_) => None,
         });
         let used: BTreeMap<DiskId, usize> = used.collect();
-        let working = used.keys().copied().collect();
+        let working: BTreeSet<DiskId> = used.keys().copied().collect();
         let held: BTreeSet<u64> = used.values().flat_map(|at| self.slots[*at].objects.clone()).collect();
         let found = set.catalog.own().and_then(|own| self.slots[*used.get(&own.disk)?].catalog.clone());
         let standing = |(id, _): &(CatalogId, _)| CatalogFile::Found(CatalogStanding { id: *id, is_stale: false });
-        let step =
-            set.catalog_step(found.as_ref().map_or(CatalogFile::Lost, standing), set.copies(), &working, &unread);
+        let attendance = Attendance { unread, is_enough: self.is_forced, ..Attendance::of(working.clone()) };
+        let step = set.next_step(found.as_ref().map_or(CatalogFile::Lost, standing), set.copies(), &attendance);
         self.drawn += 1;
         let (mut id, mut known) = found.unwrap_or((CatalogId::new(0), BTreeSet::new()));
         match step {
@@ -142,7 +144,7 @@ fn only_a_folder_that_can_take_the_place_of_a_disk_replaces_it() {
 
 #[test]
 fn folders_that_are_not_one_store_are_refused() {
-    let (mut one, mut other) = (Machine::of(2), Machine { slots: vec![Slot::empty(7)], drawn: 100 });
+    let (mut one, mut other) = (Machine::of(2), Machine { slots: vec![Slot::empty(7)], drawn: 100, is_forced: false });
     other.run(&[true]);
     let folders = one.folders();
     assert_eq!(one.plan(&[folders.clone(), other.folders()].concat()), Err(Objection::TwoStores(0, 2)));
@@ -164,17 +166,85 @@ fn a_lost_catalog_waits_while_the_absent_disks_could_hide_an_object() {
     assert_eq!(machine.run(&[true; 6]), Some(CatalogStep::Reconcile));
     assert_eq!(machine.run(&[true; 6]), Some(CatalogStep::Use));
     assert_eq!(Machine::of(3).run(&[true, false, false]), Some(CatalogStep::Wait));
-    assert_eq!(Machine::of(2).run(&[true, false]), Some(CatalogStep::Rebuild));
+    assert_eq!(Machine::of(2).run(&[true, false]), Some(CatalogStep::Wait));
+    assert_eq!(Machine::of(4).run(&[true, true, false, false]), Some(CatalogStep::Wait));
+}
+
+#[test]
+fn empty_folders_replace_only_what_the_setting_survives_and_count_once_they_are_filled() {
+    // A disk is filled (f), unfilled (u), empty (e) or missing (m). The last one has the catalog.
+    for (disks, copies, admits, recovers) in [
+        ("eeffff", 3, true, true),
+        ("eeefff", 3, false, false),
+        ("eeufff", 3, false, false),
+        ("umffff", 3, true, true),
+        ("ummfff", 3, true, false),
+        ("efff", 1, false, false),
+        ("ef", 2, true, false),
+        ("fe", 2, false, false),
+        ("emf", 3, false, false),
+        ("ufm", 3, false, false),
+        ("uuf", 3, true, true),
+    ] {
+        let mut machine = Machine::of(disks.len());
+        let mut folders = machine.folders();
+        for (folder, kind) in folders.iter_mut().zip(disks.chars()).filter(|(_, kind)| "em".contains(*kind)) {
+            folder.content = if kind == 'e' { EMPTY } else { Content::Failing };
+        }
+        let (Plan { roles, set, .. }, mut attendance) = (machine.plan(&folders).unwrap(), Attendance::of([].into()));
+        for (role, kind) in roles.into_iter().zip(disks.chars()) {
+            let (Role::Known(disk) | Role::New(disk)) = role else { continue };
+            attendance.working.insert(disk);
+            attendance.unfilled.extend((kind != 'f').then_some(disk));
+        }
+        let copies = Copies::Exactly(copies);
+        let decide = |attendance: &Attendance| {
+            let step = set.next_step(CatalogFile::Lost, copies, attendance);
+            (set.admits_new_disks(copies, attendance), step == CatalogStep::Rebuild)
+        };
+        assert_eq!(decide(&attendance), (admits, recovers), "{disks}");
+        assert_eq!(decide(&Attendance { is_enough: true, ..attendance }), (true, true), "{disks}");
+    }
 }
 
 proptest! {
+    #[test]
+    fn two_parts_of_a_store_never_both_go_on_unasked(
+        parts in prop::collection::vec((0..3, prop::bool::weighted(0.2)), 1..9),
+        copies in 1_usize..9,
+    ) {
+        let machine = Machine::of(parts.len());
+        let Content::Disk(_, set) = &machine.slots[0].folder.content else { panic!("a disk") };
+        let disks = |is_in: &dyn Fn((i32, bool)) -> bool| -> BTreeSet<DiskId> {
+            (0..parts.len()).filter(|at| is_in(parts[*at])).map(|at| machine.disk(at)).collect()
+        };
+        let (one, other) = (disks(&|(part, _)| part == 0), disks(&|(part, _)| part == 1));
+        let other = Attendance { unfilled: disks(&|(_, is_unfilled)| is_unfilled), ..Attendance::of(other) };
+        if set.takes_writes(&one) {
+            let copies = Copies::UpTo(copies);
+            prop_assert!(!set.takes_writes(&other.working) && !set.admits_new_disks(copies, &other));
+            prop_assert_eq!(set.next_step(CatalogFile::Lost, copies, &other), CatalogStep::Wait);
+        }
+    }
+
+    #[test]
+    fn a_start_begins_again_at_the_first_damage_and_only_then(found in prop::collection::vec(any::<bool>(), 1..6)) {
+        let (mut start, first) = (CatalogStart::default(), found.iter().position(|is_damaged| *is_damaged));
+        prop_assert!(start.checks_before(CatalogStep::Reconcile) && !start.checks_before(CatalogStep::Use));
+        for (at, is_damaged) in found.into_iter().enumerate() {
+            prop_assert_eq!(start.checked(is_damaged.then(|| format!("{at}"))), Some(at) == first);
+        }
+        prop_assert_eq!(start.loss().cloned(), first.map(|at| CatalogLoss::Damaged(format!("{at}"))));
+    }
+
     /// `Machine::run` has the assertion. Halves of the store run apart here, too.
     #[test]
     fn a_catalog_that_is_used_knows_all_that_the_disks_hold(
         disks in 1_usize..6,
+        is_forced: bool,
         starts in prop::collection::vec((prop::collection::vec(prop::bool::weighted(0.65), 5), 0_usize..20), 1..12),
     ) {
-        let mut machine = Machine::of(disks);
+        let mut machine = Machine { is_forced, ..Machine::of(disks) };
         for (works, wiped) in starts {
             if wiped < disks {
                 machine.slots[wiped] = Slot::empty(wiped);

@@ -25,6 +25,9 @@ const PATIENCE: Duration = Duration::from_secs(55);
 /// The largest accepted answer of a data server, in bytes.
 const ANSWER_BYTES: usize = 64 * 1024;
 
+/// See [`catalog_scrub`](super::ApiServerBuilder::catalog_scrub).
+pub(super) type CatalogScrub = Box<dyn Fn(bool) -> Result<bool, String> + Send + Sync>;
+
 /// Answers the request.
 ///
 /// # Errors
@@ -43,8 +46,18 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
             format!("{server} is not a live data server of this cluster: `lode status` shows their addresses");
         return Ok(Reply::error(StatusCode::NotFound, "no_such_server", &message));
     }
+    let of_catalog = engine.own.catalog_scrub.as_ref().filter(|_| resource.work == Maintenance::Scrub);
+    let is_checking = match of_catalog.map_or(Ok(false), |scrub| scrub(method == Method::Post)) {
+        Ok(is_checking) => is_checking,
+        Err(damage) => return Ok(Reply::error(StatusCode::InternalServerError, "catalog_damaged", &damage)),
+    };
     Ok(match pass_on(&engine.own.client, method, &resource).await {
-        Ok(report) => Reply::json(StatusCode::Ok, &report),
+        Ok(mut report) => {
+            if let Some(running) = report.get_mut("running").filter(|_| is_checking) {
+                *running = true.into();
+            }
+            Reply::json(StatusCode::Ok, &report)
+        }
         Err(reason) => {
             let message = format!("the request to the data server {server} failed: {reason}");
             Reply::error(StatusCode::BadGateway, "data_server_failed", &message)

@@ -13,6 +13,7 @@ use lode_core::s3::service::State;
 use super::bucket_figures::BucketFigures;
 use super::console::Traffic;
 use super::held::HeldMemory;
+use super::maintenance::CatalogScrub;
 use super::places::Places;
 use crate::audit::AuditLog;
 use crate::catalog::Catalog;
@@ -29,6 +30,7 @@ pub(crate) struct Node {
     /// The data servers for which the client is not needed.
     pub(super) local: LocalDisks,
     pub(super) catalog: Option<Arc<dyn Catalog>>,
+    pub(super) catalog_scrub: Option<CatalogScrub>,
     /// How many requests to the catalog have looked up versions.
     pub(super) catalog_reads: AtomicU64,
     /// The memory budget for buffered bodies.

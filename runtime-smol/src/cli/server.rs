@@ -10,6 +10,7 @@ mod disks;
 mod folder;
 mod kept_key;
 mod minio;
+mod new_disks;
 mod pattern;
 mod peers;
 mod ports;
@@ -27,12 +28,11 @@ use std::time::Duration;
 
 use async_io::Timer;
 use futures::FutureExt as _;
-use futures::future::join3;
+use futures::future::join4;
 use lode_core::config::ApiConfig;
 use lode_core::erasure::Redundancy;
 use lode_smol::api::{ApiServer, Readiness};
 use lode_smol::audit::AuditLog;
-use lode_smol::catalog::Catalog;
 use lode_smol::data::Disks;
 use lode_smol::s3::{RootKey, S3Endpoint};
 use smol::future::or;
@@ -41,7 +41,7 @@ use self::announcement::Announcement;
 use self::disks::RunningDisks;
 use self::kept_key::Root;
 use self::ports::Ports;
-use self::settings::Settings;
+use self::settings::{Settings, data_config};
 use self::store::Store;
 use self::watchdog::Watchdog;
 use super::api::{audit_log, console_endpoint};
@@ -64,6 +64,8 @@ struct Started {
     store: Store,
     disks: RunningDisks,
     catalog: Opened,
+    /// `None` with a shared catalog.
+    watchdog: Option<Arc<Watchdog>>,
     /// The setting of the whole store.
     redundancy: Option<Redundancy>,
     root: Root,
@@ -106,7 +108,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
         let dirs = store.dirs();
         let peers =
             async { if shared.is_some() { peers::remember(&dirs, disks.directory()).await } else { pending().await } };
-        join3(buckets.clone(), announce, peers).await;
+        join4(buckets.clone(), announce, peers, new_disks::await_filling(&store, &readiness)).await;
     };
     let stopping = async {
         or(process.shutdown.requested(), beside).await;
@@ -119,13 +121,16 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     disks.stop();
     closing.iter().for_each(|catalog| catalog.close());
     audit.iter().for_each(|audit| audit.flush());
-    ended.and_then(|()| recovery::leave_drained_disk(&mut store))
+    ended?;
+    recovery::leave_drained_disk(&mut store)?;
+    store.finish_run(|disk| readiness.is_forgotten(disk))
 }
 
 /// `None` if a signal has interrupted it.
 fn start(args: &ServerArgs, settings: &Settings, disks: Disks, process: &Process) -> Result<Option<Started>, Failure> {
     let mut store = Store::plan(survey::all(&settings.folders)?, settings.cluster.is_some())?;
     settings.redundancy.check(&store)?;
+    new_disks::admit(&store, terms(args, settings, &store))?;
     let shared = settings.cluster.as_ref().map(|cluster| open_catalog::open_or_await(&cluster.catalog)).transpose()?;
     if let Some((id, catalog)) = store.moved_catalog.zip(shared.as_ref().and_then(|shared| shared.catalog.as_deref())) {
         smol::block_on(recovery::assert_moved_to(catalog, id))?;
@@ -135,19 +140,19 @@ fn start(args: &ServerArgs, settings: &Settings, disks: Disks, process: &Process
     settings.log(args);
     let disks = RunningDisks::start(disks, &mut store, args, settings)?;
     smol::block_on(store.drop_forgotten(disks.client()));
-    let catalog = match shared {
-        Some(shared) => shared,
+    let (catalog, watchdog) = match shared {
+        Some(shared) => (shared, None),
         None => {
             let stopped = process.shutdown.requested().map(|()| None);
             let own = smol::block_on(or(stopped, own_catalog(args, settings, &mut store, &disks, process).map(Some)));
             let Some(own) = own else { return Ok(None) };
-            Opened::of(own?)
+            own?
         }
     };
     let root = kept_key::settle(&mut store, settings.root.clone())?;
     let redundancy =
         catalog.catalog.as_deref().and_then(|catalog| smol::block_on(settings.redundancy.compare(&store, catalog)));
-    Ok(Some(Started { store, disks, catalog, redundancy, root, audit }))
+    Ok(Some(Started { store, disks, catalog, watchdog, redundancy, root, audit }))
 }
 
 /// Opens the catalog on the store's own disks, gives it the wanted buckets, and has it watched.
@@ -157,32 +162,30 @@ async fn own_catalog(
     store: &mut Store,
     disks: &RunningDisks,
     process: &Process,
-) -> Result<Arc<dyn Catalog>, Failure> {
-    let terms = recovery::Terms {
-        copies: settings.copies(store),
-        wish: settings.redundancy,
-        may_lack_objects: args.disks.recover_without_missing_disks,
-    };
-    let catalog = recovery::recover(store, disks.client(), terms).await?;
+) -> Result<(Opened, Option<Arc<Watchdog>>), Failure> {
     let wanted: Vec<_> = settings.buckets.iter().cloned().chain(store.buckets.drain(..).map(Into::into)).collect();
-    if let Err(error) = buckets::create(&*catalog, &wanted).await {
-        // A store that is full must start, so that objects can be deleted.
-        tracing::error!(%error, "not all buckets were created");
-    }
-    if let Some(home) = store.home() {
-        let disk = disks.watch(home.id).filter(|_| store.disks.len() > 1);
-        let (watchdog, shutdown) =
-            (Watchdog { catalog: Arc::clone(&catalog), dir: home.dir.clone(), disk }, process.shutdown.clone());
-        std::thread::spawn(move || watchdog.run(&shutdown));
-    }
-    Ok(catalog)
+    let catalog = recovery::recover(store, disks.client(), terms(args, settings, store), &wanted).await?;
+    let watchdog = store.home().map(|home| {
+        let (place, scrub_every) =
+            ((home.dir.clone(), disks.watch(home.id)), data_config(args, home.dir.space()).scrub_every);
+        let watchdog = Arc::new(Watchdog::new(Arc::clone(&catalog), place, scrub_every, store.disks.len() > 1));
+        let (running, shutdown) = (Arc::clone(&watchdog), process.shutdown.clone());
+        std::thread::spawn(move || running.run(&shutdown));
+        watchdog
+    });
+    Ok((Opened::of(catalog), watchdog))
+}
+
+fn terms(args: &ServerArgs, settings: &Settings, store: &Store) -> recovery::Terms {
+    let may_lack_objects = args.disks.recover_without_missing_disks;
+    recovery::Terms { copies: settings.copies(store), wish: settings.redundancy, may_lack_objects }
 }
 
 fn api_server(
     args: &ServerArgs,
     settings: &Settings,
     ports: Ports,
-    Started { store, disks, catalog, root, audit, .. }: &Started,
+    Started { store, disks, catalog, watchdog, root, audit, .. }: &Started,
     process: &Process,
 ) -> Result<ApiServer, Failure> {
     let console_address = ports.console.address();
@@ -195,6 +198,7 @@ fn api_server(
         .cluster_key(settings.credentials.clone())
         .directory(disks.directory().clone())
         .local_disks(disks.local().clone())
+        .disk_set(store.set.clone())
         .require_key()
         .let_clients_wait(CLIENTS_WAIT)
         .s3(s3_endpoint(settings, &ports, &root.key))
@@ -211,6 +215,9 @@ fn api_server(
     }
     if let Some(catalog) = &catalog.catalog {
         server = server.catalog(Arc::clone(catalog));
+    }
+    if let Some(watchdog) = watchdog.clone() {
+        server = server.catalog_scrub(move |begins| watchdog.scrub(begins));
     }
     if let Some(tls) = &settings.console_tls {
         server = server.tls(tls.clone());

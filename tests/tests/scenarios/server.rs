@@ -3,6 +3,7 @@
 mod disks;
 mod first_start;
 mod forgetting;
+mod halves;
 mod in_process;
 mod moving;
 mod packed;
@@ -10,6 +11,7 @@ mod rebalancing;
 mod recovery;
 mod redundancy;
 mod refusals;
+mod watchdog;
 
 use std::process::Output;
 

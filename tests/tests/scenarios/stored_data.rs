@@ -84,6 +84,7 @@ fn the_folders_of_a_server_with_format_1_open_with_and_without_their_catalog() {
         assert!(unpacked.expect("tar runs").success(), "{} cannot be unpacked", fixture.display());
         if is_catalog_lost {
             store.wipe(store.catalog_folder());
+            store.options.push("--recover-without-missing-disks".into());
         }
         store.start();
         assert_eq!(store.log().contains("the catalog was rebuilt"), is_catalog_lost, "{}", store.log());

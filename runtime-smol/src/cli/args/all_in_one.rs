@@ -219,7 +219,7 @@ pub(in crate::cli) struct DiskArgs {
     #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "20MiB")]
     pub(in crate::cli) scrub_rate: ByteSize,
 
-    /// Rebuild a lost catalog although objects may be only on absent disks
+    /// Rebuild a lost catalog, or replace disks by empty folders, although objects may be only on absent disks
     ///
     /// Such objects do not exist for clients until one of these disks is back.
     #[arg(long)]

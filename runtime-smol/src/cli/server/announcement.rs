@@ -173,7 +173,10 @@ fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
             folders.join(", ")
         ));
     }
-    if store.disks.len() <= copies / 2 && settings.cluster.is_none() {
+    if !store.set.takes_writes(&store.working()) {
+        let told = "nothing can be written, because more than half of the disks are missing: bring them back, or run `lode forget` for those that are lost";
+        warnings.push(told.to_owned());
+    } else if store.disks.len() <= copies / 2 && settings.cluster.is_none() {
         warnings.push(format!(
             "nothing can be written, because {copies} copies need at least {} disks that work",
             copies / 2 + 1

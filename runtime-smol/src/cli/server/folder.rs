@@ -6,7 +6,9 @@
 //! DIR/lode.sys/data/                     the folder of this disk's data server
 //! DIR/lode.sys/catalog/catalog.db        the catalog, on one of the disks
 //! DIR/lode.sys/catalog-unfinished        exists while that catalog is being made
+//! DIR/lode.sys/catalog-unchecked         exists from a start until the catalog was checked, or the server stops cleanly
 //! DIR/lode.sys/catalog-set-aside-TIME/   an older or damaged catalog; nothing reads it
+//! DIR/lode.sys/unfilled                  exists on a new disk of a store until all copies were made
 //! DIR/lode.sys/root.key                  the root key, if the server has made it
 //! DIR/lode.sys/peers.json                with several machines: the last known address of each disk
 //! ```
@@ -20,12 +22,15 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use lode_core::space::Space;
+use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::data::disk_of;
 
 pub(super) const SYSTEM: &str = "lode.sys";
 pub(super) const DISK_FILE: &str = "disk.json";
 pub(super) const ROOT_KEY: &str = "root.key";
 pub(super) const PEERS: &str = "peers.json";
+pub(super) const UNFILLED: &str = "unfilled";
+pub(super) const UNCHECKED: &str = "catalog-unchecked";
 const CATALOG: &str = "catalog";
 const UNFINISHED: &str = "catalog-unfinished";
 
@@ -178,6 +183,27 @@ impl Dir {
     pub(super) fn lacks_catalog(&self) -> bool {
         let is_gone = fs::symlink_metadata(self.catalog()).is_err_and(|error| error.kind() == ErrorKind::NotFound);
         is_gone || self.file(UNFINISHED).exists()
+    }
+
+    /// Reads the whole catalog, and tells how it is damaged. Blocks.
+    pub(super) fn catalog_damage(&self) -> Option<String> {
+        let damage = SqliteCatalog::damage(&self.catalog());
+        if damage.is_none() {
+            self.spare_next_check();
+        }
+        damage
+    }
+
+    /// Lets the next start use the catalog before it is checked.
+    pub(super) fn spare_next_check(&self) {
+        let _then_it_checks = self.remove(UNCHECKED);
+    }
+
+    pub(super) fn set_damaged_catalog_aside(&self) {
+        if let Err(error) = self.set_catalog_aside() {
+            tracing::warn!(%error, "the damaged catalog cannot be set aside");
+            let _nothing_else_can_be_done = self.write(UNCHECKED, "");
+        }
     }
 
     /// Takes a catalog on this disk out of use, and says so in the log.

@@ -7,12 +7,13 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use async_io::Timer;
 use lode_core::address::{DiskId, ServerAddress};
 use lode_core::catalog::Bucket;
 use lode_core::catalog::settings_copy::FoundSettings;
 use lode_core::catalog::stale::{CatalogId, CatalogStanding};
 use lode_core::copies::Copies;
-use lode_core::disk_set::{CatalogFile, CatalogStep, OwnCatalog};
+use lode_core::disk_set::{CatalogFile, CatalogLoss, CatalogStart, CatalogStep, OwnCatalog};
 use lode_core::recovery::{Choices, Event, Options, Recovery, SettingsSource};
 use lode_smol::catalog::Catalog;
 use lode_smol::catalog::sqlite::{OpenError, SqliteCatalog};
@@ -20,7 +21,8 @@ use lode_smol::http::client::HttpClient;
 use lode_smol::rebuild::{self, AskError};
 use lode_smol::recovery::{Recoverer, new_id};
 
-use super::folder::Dir;
+use super::buckets::{self, Wanted};
+use super::folder::{Dir, UNCHECKED};
 use super::redundancy::{self, Wish};
 use super::store::{Disk, Store};
 use super::survey::cannot_write;
@@ -40,7 +42,7 @@ pub(super) struct Terms {
     pub(super) may_lack_objects: bool,
 }
 
-/// Returns a catalog that knows all that the working disks hold, and says in the log what that took.
+/// Returns a catalog that knows all that the working disks hold, with the wanted buckets. Says in the log what that took.
 ///
 /// # Errors
 /// If that is not possible, or if too many disks are absent and `may_lack_objects` is not set.
@@ -48,25 +50,79 @@ pub(super) async fn recover(
     store: &mut Store,
     client: &HttpClient,
     terms: Terms,
+    wanted: &[Wanted],
 ) -> Result<Arc<SqliteCatalog>, Failure> {
-    let Some(own) = store.set.catalog.own() else { return create(store, terms.wish).await.map(Arc::new) };
+    let mut start = CatalogStart::default();
+    if store.home().is_some_and(|home| home.dir.file(UNCHECKED).exists()) {
+        check(store, &mut start).await;
+    }
     loop {
-        let opened = open(store, own, client).await?;
+        expect_check(store);
+        let catalog = match fit(store, client, terms, &mut start).await {
+            Ok(catalog) => catalog,
+            Err(_) if check(store, &mut start).await => continue,
+            Err(failure) => return Err(failure),
+        };
+        if let Err(error) = buckets::create(&catalog, wanted).await {
+            if check(store, &mut start).await {
+                continue;
+            }
+            // A store that is full must start, so that objects can be deleted.
+            tracing::error!(%error, "not all buckets were created");
+        }
+        expect_check(store);
+        return Ok(Arc::new(catalog));
+    }
+}
+
+/// Has the next start check the catalog first, if this run fails before it has done so.
+fn expect_check(store: &Store) {
+    let _a_full_disk_must_start = store.home().map(|home| home.dir.write(UNCHECKED, ""));
+}
+
+/// Checks the whole catalog, and sets it aside if it is damaged. Returns whether the start begins again.
+async fn check(store: &Store, start: &mut CatalogStart) -> bool {
+    let Some(dir) = store.home().map(|home| home.dir.clone()).filter(|dir| !dir.lacks_catalog()) else { return false };
+    let damage = smol::unblock(move || dir.catalog_damage().inspect(|_| dir.set_damaged_catalog_aside()));
+    let telling = async {
+        let mut progress = Progress::new();
+        loop {
+            Timer::after(REPORT_EVERY).await;
+            progress.report(|| "checking the catalog".to_owned());
+        }
+    };
+    start.checked(smol::future::or(damage, telling).await)
+}
+
+async fn fit(
+    store: &mut Store,
+    client: &HttpClient,
+    terms: Terms,
+    start: &mut CatalogStart,
+) -> Result<SqliteCatalog, Failure> {
+    let Some(own) = store.set.catalog.own() else { return create(store, terms.wish).await };
+    loop {
+        let opened = match start.loss() {
+            Some(loss) => Err(loss.clone()),
+            None => open(store, own, client).await?,
+        };
         let file = opened.as_ref().map_or(CatalogFile::Lost, |(_, standing)| CatalogFile::Found(*standing));
-        let (working, disks) = (store.working(), store.disks.len());
-        let opened = match (store.set.catalog_step(file, terms.copies, &working, &store.unread), opened) {
-            (CatalogStep::Use, Ok((catalog, _))) => return Ok(Arc::new(catalog)),
-            (CatalogStep::Wait, Err(lost)) if !terms.may_lack_objects => return Err(too_many_absent(store, &lost)),
+        let step = store.set.next_step(file, terms.copies, &store.attendance(terms.may_lack_objects));
+        if start.checks_before(step) && check(store, start).await {
+            continue;
+        }
+        let (opened, disks) = (opened.map(|(catalog, _)| catalog), store.disks.len());
+        let opened = match (step, opened) {
+            (CatalogStep::Use, Ok(catalog)) => return Ok(catalog),
+            (CatalogStep::Wait, Err(loss)) => return Err(too_many_absent(store, &loss)),
             (_, opened) => opened,
         };
         match &opened {
             Ok(_) => tracing::warn!("the catalog may lack what the disks hold: comparing it with {disks} disks"),
-            Err(Lost(reason)) => {
-                tracing::warn!("the catalog is lost, because {reason}: rebuilding it from {disks} disks")
-            }
+            Err(loss) => tracing::warn!("the catalog is lost, because {loss}: rebuilding it from {disks} disks"),
         }
-        if let Some(catalog) = mend(store, client, opened.map(|(catalog, _)| catalog), terms).await? {
-            return Ok(Arc::new(catalog));
+        if let Some(catalog) = mend(store, client, opened, terms).await? {
+            return Ok(catalog);
         }
     }
 }
@@ -102,15 +158,11 @@ pub(super) async fn assert_moved_to(catalog: &dyn Catalog, id: CatalogId) -> Res
     )))
 }
 
-/// Why there is no catalog.
-struct Lost(String);
-
-fn too_many_absent(store: &Store, Lost(reason): &Lost) -> Failure {
-    let working = store.working();
-    let absent = store.names(store.set.disks.keys().copied().filter(|disk| !working.contains(disk)));
+fn too_many_absent(store: &Store, loss: &CatalogLoss) -> Failure {
     Failure::Start(format!(
-        "the catalog is lost, because {reason}, and objects may have all their copies on the absent disks {absent}: bring \
-         one of them back, or add --recover-without-missing-disks"
+        "the catalog is lost, because {loss}, and objects may have all their copies on the absent disks {}: bring them \
+         back, or add --recover-without-missing-disks",
+        store.absent()
     ))
 }
 
@@ -119,33 +171,20 @@ async fn open(
     store: &Store,
     own: OwnCatalog,
     client: &HttpClient,
-) -> Result<Result<(SqliteCatalog, CatalogStanding), Lost>, Failure> {
-    let Some(home) = store.home() else { return Ok(Err(Lost(format!("its disk {} is gone", store.name(own.disk))))) };
-    let path = home.dir.catalog();
-    let lost = |how: &str| Ok(Err(Lost(format!("{} {how}", path.display()))));
-    if home.dir.lacks_catalog() {
-        return lost("is gone");
-    }
-    // Anything but damage may pass, and the catalog is then better than a rebuilt one.
-    let lost_if_damaged = |failure| match SqliteCatalog::damage(&path) {
-        Some(damage) => lost(&format!("is damaged: {damage}")),
-        None => Err(failure),
+) -> Result<Result<(SqliteCatalog, CatalogStanding), CatalogLoss>, Failure> {
+    let catalog = match store.home() {
+        None => return Ok(Err(CatalogLoss::DiskGone)),
+        Some(home) if home.dir.lacks_catalog() => return Ok(Err(CatalogLoss::FileGone)),
+        Some(home) => match SqliteCatalog::open(&home.dir.catalog()) {
+            Err(OpenError::NotACatalog { .. }) => return Ok(Err(CatalogLoss::Damaged("it is no catalog".to_owned()))),
+            opened => opened.map_err(not_opened)?,
+        },
     };
-    let catalog = match SqliteCatalog::open(&path) {
-        Ok(catalog) => catalog,
-        Err(OpenError::NotACatalog { .. }) => return lost("is damaged"),
-        Err(error) => return lost_if_damaged(not_opened(error)),
-    };
-    let compare = async {
-        let id = rebuild::standing(&catalog, None, &[]).await?.id;
-        let (memory, _) = rebuild::memory_of_some(client, &store.servers(), id).await;
-        rebuild::standing(&catalog, Some(id), &memory.commits).await
-    };
-    match compare.await {
-        Ok(standing) if standing.id != own.id && rebuild::assert_new(&catalog).await.is_ok() => lost("is empty"),
-        Ok(standing) => Ok(Ok((catalog, standing))),
-        Err(error) => lost_if_damaged(error.into()),
-    }
+    let id = rebuild::standing(&catalog, None, &[]).await?.id;
+    let (memory, _) = rebuild::memory_of_some(client, &store.servers(), id).await;
+    let standing = rebuild::standing(&catalog, Some(id), &memory.commits).await?;
+    let loss = own.loss(standing, rebuild::assert_new(&catalog).await.is_ok());
+    Ok(loss.map_or(Ok((catalog, standing)), Err))
 }
 
 /// Makes the first catalog of a store.
@@ -160,7 +199,7 @@ async fn create(store: &mut Store, wish: Wish) -> Result<SqliteCatalog, Failure>
 async fn mend(
     store: &mut Store,
     client: &HttpClient,
-    opened: Result<SqliteCatalog, Lost>,
+    opened: Result<SqliteCatalog, CatalogLoss>,
     terms: Terms,
 ) -> Result<Option<SqliteCatalog>, Failure> {
     let (catalog, new) = match opened {
@@ -200,8 +239,8 @@ async fn mend(
     if let Some((disk, dir, lost)) = new {
         // Only now is it known whether a setting gave objects fewer copies.
         let copies = redundancy::read(&catalog).await?.fewest_copies(terms.copies);
-        let step = store.set.catalog_step(CatalogFile::Lost, copies, &store.working(), &store.unread);
-        if step == CatalogStep::Wait && copies.most() < terms.copies.most() && !terms.may_lack_objects {
+        let step = store.set.next_step(CatalogFile::Lost, copies, &store.attendance(terms.may_lack_objects));
+        if step == CatalogStep::Wait {
             return Err(too_many_absent(store, &lost));
         }
         // The first start may have ended just before its catalog was finished.

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use lode_core::address::{DiskId, ServerAddress};
 use lode_core::catalog::Bucket;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::disk_set::{CatalogHome, Devices, DiskSet, Folder, Objection, Plan, Role, follow_move};
+use lode_core::disk_set::{Attendance, CatalogHome, Devices, DiskSet, Folder, Objection, Plan, Role, follow_move};
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::cluster_key::random_secret;
 use lode_smol::http::client::HttpClient;
@@ -17,7 +17,7 @@ use lode_smol::rebuild::{recollection, tell_former};
 use lode_smol::settings::SettingsKey;
 
 use super::disk_file::DiskFile;
-use super::folder::{DISK_FILE, Dir, ROOT_KEY};
+use super::folder::{DISK_FILE, Dir, ROOT_KEY, UNFILLED};
 use super::survey::{Surveyed, cannot_write};
 use crate::cli::cluster_key::no_random_bytes;
 use crate::cli::failure::Failure;
@@ -28,7 +28,7 @@ pub(super) struct Store {
     /// The disks that work, in the order in which they were given.
     pub(super) disks: Vec<Disk>,
     /// See [`Plan::unread`].
-    pub(super) unread: BTreeSet<DiskId>,
+    unread: BTreeSet<DiskId>,
     /// The buckets that a new store gets from the empty folders in its disks.
     pub(super) buckets: Vec<Bucket>,
     /// At the first start after its catalog was moved: the id that the shared database must have.
@@ -43,6 +43,8 @@ pub(super) struct Disk {
     /// Whether it has taken part in the last change of the store.
     is_current: bool,
     pub(super) is_new: bool,
+    /// See [`Attendance::unfilled`].
+    pub(super) is_unfilled: bool,
     lock: Option<File>,
 }
 
@@ -75,7 +77,9 @@ impl Store {
                 Role::Known(id) | Role::New(id) => {
                     let is_current =
                         file.as_ref().zip(leading.as_ref()).is_some_and(|(own, leading)| own.set == leading.set);
-                    store.disks.push(Disk { id, dir, is_current, is_new: file.is_none(), lock });
+                    let is_unfilled =
+                        store.set.catalog.own().is_some() && (file.is_none() || dir.file(UNFILLED).exists());
+                    store.disks.push(Disk { id, dir, is_current, is_new: file.is_none(), is_unfilled, lock });
                     store.buckets.extend(buckets.into_iter().filter(|_| is_new));
                 }
                 Role::NotMounted(disk) => {
@@ -114,7 +118,10 @@ impl Store {
                 if disk.lock.is_none() {
                     disk.lock = Some(disk.dir.lock()?);
                 }
-                written.extend([disk.dir.file(DISK_FILE), disk.dir.file(ROOT_KEY)]);
+                written.extend([DISK_FILE, ROOT_KEY, UNFILLED].map(|name| disk.dir.file(name)));
+                if disk.is_unfilled {
+                    disk.dir.write(UNFILLED, "")?;
+                }
                 align(&disk.dir)?;
                 disk.dir.write(DISK_FILE, &file)
             };
@@ -181,6 +188,20 @@ impl Store {
         self.save()
     }
 
+    /// Takes the disks out of the set that were drained or given up during this run, so that the next start may put new ones in
+    /// their places.
+    ///
+    /// # Errors
+    /// As for [`save`](Self::save).
+    pub(super) fn finish_run(&mut self, is_forgotten: impl Fn(DiskId) -> bool) -> Result<(), Failure> {
+        let Some(own) = self.set.catalog.own() else { return Ok(()) };
+        self.home().inspect(|home| home.dir.spare_next_check());
+        let gone: BTreeSet<_> =
+            self.set.disks.keys().copied().filter(|disk| *disk != own.disk && is_forgotten(*disk)).collect();
+        self.set.remove(&gone);
+        if gone.is_empty() { Ok(()) } else { self.save() }
+    }
+
     /// The file with the root key, if the server has made one. A disk that was away may have an older one.
     pub(super) fn kept_key(&self) -> Option<PathBuf> {
         let current = self.disks.iter().filter(|disk| disk.is_current);
@@ -195,6 +216,20 @@ impl Store {
 
     pub(super) fn working(&self) -> BTreeSet<DiskId> {
         self.disks.iter().map(|disk| disk.id).collect()
+    }
+
+    /// `is_enough` is the operator's word.
+    pub(super) fn attendance(&self, is_enough: bool) -> Attendance {
+        let mut attendance = Attendance::of(self.working());
+        attendance.unfilled = self.disks.iter().filter(|disk| disk.is_unfilled).map(|disk| disk.id).collect();
+        (attendance.unread, attendance.is_enough) = (self.unread.clone(), is_enough);
+        attendance
+    }
+
+    /// The names of the disks that do not work, with the replaced ones.
+    pub(super) fn absent(&self) -> String {
+        let working = self.working();
+        self.names(self.set.disks.keys().copied().filter(|disk| !working.contains(disk)))
     }
 
     pub(super) fn devices(&self) -> Devices {

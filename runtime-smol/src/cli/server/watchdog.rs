@@ -1,10 +1,12 @@
-//! Ends the process when its catalog is lost. Only a start recovers it, and a supervisor makes one.
+//! Looks at the catalog for the core's [`CatalogWatch`], and carries out its steps.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use async_io::Timer;
-use lode_core::wire::DiskTrouble;
+use futures::future::join;
+use lode_core::disk_set::{CatalogLoss, CatalogWatch, Sign, WatchStep};
+use lode_core::time;
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::data::DiskWatch;
@@ -17,75 +19,85 @@ use crate::cli::output::complain;
 
 const PERIOD: Duration = Duration::from_millis(500);
 
-/// A disk that hangs for this long is dead. One that sleeps wakes up in half of it.
-const DEAD_AFTER: Duration = Duration::from_secs(60);
-
-/// The shortest time between two checks of the whole file.
-const CHECK_EVERY: Duration = Duration::from_secs(60);
-
 pub(super) struct Watchdog {
-    pub(super) catalog: Arc<SqliteCatalog>,
-    pub(super) dir: Dir,
-    /// `None` if it is the only disk. A restart would then gain nothing, and what can still be read is served.
-    pub(super) disk: Option<DiskWatch>,
+    catalog: Arc<SqliteCatalog>,
+    dir: Dir,
+    disk: Option<DiskWatch>,
+    began: Instant,
+    watch: Mutex<CatalogWatch>,
 }
 
 impl Watchdog {
-    /// Watches until the shutdown. Give it a thread of its own: the others may be stuck on that disk.
-    pub(super) fn run(self, shutdown: &Shutdown) {
-        let lost = async { Some(or(self.lost_file(), self.dead_disk()).await) };
-        let stopped = async {
-            shutdown.requested().await;
-            None
-        };
-        if let Some(reason) = smol::block_on(or(stopped, lost)) {
-            complain(&format!(
-                "the catalog in {} is lost, because {reason}. The server ends now: start it again, and it recovers the \
-                 catalog from its disks",
-                self.dir
-            ));
-            // A clean stop would wait for that disk. Everything that was acknowledged is durable.
-            std::process::exit(Exit::Failed.status().into());
-        }
+    pub(super) fn new(
+        catalog: Arc<SqliteCatalog>,
+        (dir, disk): (Dir, Option<DiskWatch>),
+        scrub_every: Option<Duration>,
+        has_other_disks: bool,
+    ) -> Self {
+        let watch = Mutex::new(CatalogWatch::new(time::Instant::START, scrub_every, has_other_disks));
+        Self { catalog, dir, disk, began: Instant::now(), watch }
     }
 
-    async fn lost_file(&self) -> String {
-        let mut checked_at: Option<Instant> = None;
+    /// Watches until the shutdown. Give it a thread of its own: the others may be stuck on that disk.
+    pub(super) fn run(self: &Arc<Self>, shutdown: &Shutdown) {
+        let watching = async { _ = join(self.look_at_file(), self.take_steps()).await };
+        smol::block_on(or(shutdown.requested(), watching));
+    }
+
+    pub(super) fn note(&self, sign: Sign) {
+        self.with(|watch, now| watch.note(now, sign));
+    }
+
+    /// See [`CatalogWatch::scrub`].
+    pub(super) fn scrub(&self, begins: bool) -> Result<bool, String> {
+        self.with(|watch, now| watch.scrub(now, begins)).map_err(|loss| self.last_words(&loss))
+    }
+
+    fn with<T>(&self, work: impl FnOnce(&mut CatalogWatch, time::Instant) -> T) -> T {
+        let mut watch = self.watch.lock().unwrap_or_else(PoisonError::into_inner);
+        work(&mut watch, time::Instant::since_start(self.began.elapsed()))
+    }
+
+    /// This hangs with the disk.
+    async fn look_at_file(&self) {
         loop {
             Timer::after(PERIOD).await;
             let catalog = Arc::clone(&self.catalog);
             if smol::unblock(move || smol::block_on(catalog.write_obstacle())).await.is_some() {
-                return "its file was removed or replaced, or cannot be reached".to_owned();
-            }
-            if checked_at.is_none_or(|at| at.elapsed() >= CHECK_EVERY) && self.catalog.take_failure() {
-                let dir = self.dir.clone();
-                if let Some(damage) = smol::unblock(move || set_aside_if_damaged(&dir)).await {
-                    return format!("its file is damaged ({damage})");
-                }
-                checked_at = Some(Instant::now());
+                self.note(Sign::FileGone);
             }
         }
     }
 
-    async fn dead_disk(&self) -> String {
-        let Some(disk) = &self.disk else { return std::future::pending().await };
-        let mut worked_at = Instant::now();
+    async fn take_steps(self: &Arc<Self>) {
         loop {
             Timer::after(PERIOD).await;
-            match disk.trouble() {
-                None => worked_at = Instant::now(),
-                Some(DiskTrouble::Stuck) if worked_at.elapsed() < DEAD_AFTER => {}
-                Some(trouble) => return trouble.to_string(),
+            self.note(Sign::Disk(self.disk.as_ref().and_then(DiskWatch::trouble)));
+            if self.catalog.take_failure() {
+                self.note(Sign::RequestFailed);
             }
+            let work: fn(&Dir) -> Sign = match self.with(CatalogWatch::step) {
+                None => continue,
+                Some(WatchStep::Check) => |dir| Sign::Checked(dir.catalog_damage()),
+                Some(WatchStep::SetAside) => |dir| {
+                    dir.set_damaged_catalog_aside();
+                    Sign::SetAside
+                },
+                Some(WatchStep::End(loss)) => {
+                    complain(&self.last_words(&loss));
+                    std::process::exit(Exit::Failed.status().into());
+                }
+            };
+            let watchdog = Arc::clone(self);
+            smol::unblock(move || watchdog.note(work(&watchdog.dir))).detach();
         }
     }
-}
 
-/// A damaged file may open without an error, so the next start must not find it.
-fn set_aside_if_damaged(dir: &Dir) -> Option<String> {
-    let damage = SqliteCatalog::damage(&dir.catalog())?;
-    if let Err(error) = dir.set_catalog_aside() {
-        tracing::warn!(%error, "the damaged catalog cannot be set aside");
+    fn last_words(&self, loss: &CatalogLoss) -> String {
+        format!(
+            "the catalog in {} is lost, because {loss}. The server ends now: start it again, and it recovers the catalog \
+             from its disks",
+            self.dir
+        )
     }
-    Some(damage)
 }

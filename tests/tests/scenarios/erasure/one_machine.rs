@@ -64,6 +64,7 @@ fn any_two_disks_may_be_lost_and_a_third_gives_503() {
     store.start();
     client(&store, "check");
     await_form(&roots, "4+2");
+    store.await_filled();
     store.stop();
     store.wipe(2);
     store.wipe(3);

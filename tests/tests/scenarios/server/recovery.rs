@@ -15,7 +15,7 @@ use super::{assert_holds, assert_says, await_copies, fill, filled, printed};
 
 const CATALOG: &str = "lode.sys/catalog/catalog.db";
 
-fn set_aside(folder: &Path) -> usize {
+pub(super) fn set_aside(folder: &Path) -> usize {
     let names = fs::read_dir(folder.join("lode.sys")).expect("it is a disk").flatten();
     names.filter(|entry| entry.file_name().to_string_lossy().starts_with("catalog-set-aside-")).count()
 }
@@ -68,6 +68,7 @@ fn await_all_copies(store: &OneMachine) {
         let counted = &store.page("/cluster").expect(200).json()["upkeep"]["counted"];
         counted["outdated"] == false && counted["short"] == 0 && counted["awaited"] == 0
     });
+    store.await_filled();
 }
 
 #[test]
@@ -103,7 +104,7 @@ fn keys_and_settings_come_back_also_after_the_root_password_was_changed() {
     fill(&store, 0..1);
     store.stop();
     store.wipe(store.catalog_folder());
-    store.options.clear();
+    store.options = vec!["--recover-without-missing-disks".into()];
     store.variables[1].1 = "another-secret".into();
     store.key.1 = "another-secret".into();
     store.start();
@@ -144,7 +145,8 @@ fn a_disk_that_returns_has_its_older_catalog_set_aside_and_its_objects_added() {
     let mut store = filled(2);
     store.stop();
     let both = store.folders.clone();
-    // Each half runs without the other, and takes objects.
+    // With this option, each half runs without the other, and takes objects.
+    store.options.push("--recover-without-missing-disks".into());
     for (half, numbers) in [(1, 10..15), (0, 15..20)] {
         store.folders = vec![both[half].clone()];
         store.start();
@@ -244,15 +246,21 @@ fn a_file_system_that_fails_under_the_catalog_ends_the_server_and_is_left_out() 
 
 #[test]
 fn a_root_key_outlives_a_start_that_ends_after_it_has_made_a_new_disk() {
-    let mut store = OneMachine::with_folders(2).and(&["--copies", "1"]);
+    let mut store = OneMachine::with_folders(4).and(&["--buckets", "photos"]);
     store.variables.clear();
     store.start();
+    let file = store.folders[0].join("lode.sys/root.key");
+    let key = fs::read_to_string(&file).expect("it is kept");
+    let mut values = key.lines().filter_map(|line| Some(line.split_once('=')?.1.to_owned()));
+    store.key = values.next().zip(values.next()).expect("it has an id and a secret");
+    // The start learns of this setting only when it recovers the catalog.
+    printed(&store.lode(&["redundancy", "set", "1", "--bucket", "photos", "--yes"]));
     store.stop();
-    let file = store.folders[1].join("lode.sys/root.key");
-    let key = fs::read(&file).expect("it is kept");
-    store.wipe(0);
+    let at = store.catalog_folder();
+    store.wipe(at);
     assert_eq!(store.refusal().0, Some(1));
+    assert!(store.folders[at].join("lode.sys/disk.json").exists(), "{}", store.log());
     store.options.push("--recover-without-missing-disks".into());
     store.start();
-    assert_eq!(fs::read(&file).expect("it is kept"), key);
+    assert_eq!(fs::read_to_string(&file).expect("it is kept"), key);
 }

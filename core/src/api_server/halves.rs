@@ -1,0 +1,56 @@
+//! Refuses writes while a store with a catalog of its own has [too few of its disks](crate::disk_set::Attendance).
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+
+use super::ApiServer;
+use crate::address::{DiskId, ServerAddress};
+use crate::disk_set::{DiskSet, may_write};
+use crate::membership::Membership;
+use crate::refusal::Refusal;
+
+/// The disks of a store whose catalog is on one of them.
+#[derive(Debug, Clone)]
+pub(super) struct OwnDisks {
+    all: BTreeSet<ServerAddress>,
+    home: ServerAddress,
+}
+
+impl ApiServer {
+    /// Takes writes only while more than half of these disks work, or half that include the catalog's. Otherwise the others
+    /// could recover a catalog without these writes. Forgotten disks do not count. With a shared catalog, this does nothing.
+    #[must_use]
+    pub fn on_disks(mut self, set: &DiskSet) -> Self {
+        let all = set.disks.keys().filter(|disk| !set.replaced.contains(disk)).map(|disk| (*disk).into()).collect();
+        self.own_disks = set.catalog.own().map(|own| OwnDisks { all, home: own.disk.into() });
+        self
+    }
+
+    /// Whether this new disk holds all that it should: it works, and a current count has found all copies.
+    #[must_use]
+    pub fn is_filled(&self, disk: DiskId) -> bool {
+        let audited = self.upkeep().and_then(|upkeep| upkeep.audited).filter(|audited| !audited.is_outdated);
+        let is_complete = audited.is_some_and(|audited| audited.tally.short == 0 && audited.tally.awaited == 0);
+        is_complete && self.relies_on_catalog() && works(&self.membership, &disk.into())
+    }
+}
+
+impl OwnDisks {
+    /// Why nothing may be written, if too few of them work.
+    pub(super) fn refusal(&self, membership: &Membership) -> Option<Refusal> {
+        let counted = || self.all.iter().filter(|disk| !membership.is_forgotten(disk));
+        let (all, present) = (counted().count(), counted().filter(|disk| works(membership, disk)).count());
+        // A single disk has no other half, and it may still be able to delete.
+        (all > 1 && !may_write(present, all - present, works(membership, &self.home))).then(|| {
+            let reason = format!(
+                "it takes no writes with only {present} of its {all} disks: bring the others back, or run `lode forget` \
+                 for those that are lost"
+            );
+            Refusal::CatalogUnavailable { reason }
+        })
+    }
+}
+
+fn works(membership: &Membership, disk: &ServerAddress) -> bool {
+    membership.member(disk).is_some_and(|member| member.health().sick_by_own_word().is_none())
+}
