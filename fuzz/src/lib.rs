@@ -10,7 +10,7 @@
 //!
 //! This works with the stable toolchain. Without `-s none`, cargo-fuzz also looks for memory errors. That needs a
 //! nightly toolchain that can build all dependencies. (The nightlies of 2026 cannot build rustix 0.37, which
-//! async-h1 needs.) There is little to gain, because our code contains no `unsafe`.
+//! async-h1 needs.) There is little to gain, because the code under test contains no `unsafe`.
 //!
 //! Failures are saved in `fuzz/artifacts`. Interesting new inputs are added to the corpus. Git ignores them until you
 //! rename them to something shorter than a hash. `cargo test -p lode-fuzz` needs nothing installed: it replays

@@ -10,9 +10,11 @@ from s3_client import S3Client
 PREFIX = "listed-"
 
 
-def in_lode(bucket_url: str, catalog: Path, count: int) -> None:
+def in_lode(bucket_url: str, program: Path, catalog: Path, count: int) -> None:
     first = _store_first(bucket_url)
     connection = sqlite3.connect(catalog, timeout=60)
+    # Removes the checksums of the pages, which only Lode can write. The command below adds them again.
+    connection.execute("VACUUM")
     with connection:
         connection.execute(
             """WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n + 1 < ?1)
@@ -22,6 +24,8 @@ def in_lode(bucket_url: str, catalog: Path, count: int) -> None:
             (count, PREFIX, first),
         )
     connection.close()
+    command = [program, "catalog", "export-settings", catalog.with_name("settings"), "--catalog", f"sqlite:{catalog}"]
+    subprocess.run(command, check=True, capture_output=True)
 
 
 def in_seaweedfs(bucket_url: str, shell: list, folder: Path, count: int) -> None:

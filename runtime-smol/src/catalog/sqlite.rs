@@ -6,6 +6,8 @@
 //!   everything that was answered before. While nothing is written, repeated reads are answered from memory.
 //! - *Several processes* on one machine may share the file. A write waits up to five seconds for another process's
 //!   write. A network file system does not work.
+//! - *Each page has a checksum* (`sqlite/seal.rs`), and a request that meets a wrong one fails. Other programs may read the
+//!   file. Before one writes, it must remove the checksums with `VACUUM`; the next start adds them again.
 //!
 //! Next to the catalog is a file with the suffix `-reserve`, which only reserves disk space (`sqlite/room.rs`).
 //!
@@ -42,6 +44,7 @@ mod request;
 mod restore;
 mod room;
 mod row;
+mod seal;
 mod settings;
 mod share;
 mod sizes;
@@ -50,6 +53,7 @@ mod unfinished;
 mod upkeep;
 mod uploads;
 mod versioning;
+mod vfs;
 mod writer;
 
 use std::path::{Path, PathBuf};
@@ -87,15 +91,19 @@ pub struct SqliteCatalog {
 }
 
 impl SqliteCatalog {
+    /// What to tell the operator about [damage](Self::damage).
+    #[doc(hidden)]
+    pub const ADVICE_ON_DAMAGE: &str = damage::ADVICE;
+
     /// Opens the catalog at `path`, or creates one if there is no file. Blocks for some milliseconds, or up to five seconds if
     /// another process has the catalog locked. A symbolic link is followed, and must lead to a file.
     ///
-    /// A catalog with an older schema is first copied to a file beside it, with a suffix such as `-schema-5`, and then
-    /// migrated. That takes some seconds for a million objects.
+    /// A catalog with an older schema is first checked and copied to a file beside it, with a suffix such as `-schema-5`. Then it
+    /// is migrated, and gets checksums if its disk has room for two more copies. That takes some seconds for a million objects.
     ///
     /// # Errors
     /// If the folder does not exist, if the file is not a catalog or was written by a later version of Lode, if it is
-    /// not writable, or if the file system is unsuitable. An existing file is then left unchanged.
+    /// not writable, if opening meets [damage](Self::damage), or if the file system is unsuitable. An existing file is then left unchanged.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
         let real = place::behind_links(path);
         if let Some(reason) = place::unsafe_links(path, &real) {
@@ -123,7 +131,8 @@ impl SqliteCatalog {
     }
 
     /// Reads the whole file at `path`, and tells how it is damaged. `None` also if it cannot be checked now, for example
-    /// because it is locked. Blocks.
+    /// because it is locked. Blocks, but holds up no request if the catalog has checksums and is whole. The file stays open until
+    /// it is removed or the process ends.
     #[must_use]
     pub fn damage(path: &Path) -> Option<String> {
         damage::of(path)

@@ -1,7 +1,10 @@
 //! Opens the catalog that was chosen on the command line.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
+use async_io::Timer;
 use lode_core::copies::Copies;
 use lode_smol::catalog::postgres::PostgresError;
 use lode_smol::catalog::sqlite::SqliteCatalog;
@@ -10,19 +13,27 @@ use smol::future::{or, pending};
 
 use super::failure::Failure;
 
+/// How often the file of a catalog is checked for damage: at least, and at most when requests fail.
+const CHECK_EVERY: Duration = Duration::from_secs(24 * 3600);
+const CHECK_FAILING_EVERY: Duration = Duration::from_secs(60);
+
+/// The first check comes early, because a server may be restarted daily.
+const FIRST_CHECK_AFTER: Duration = Duration::from_secs(600);
+
 /// An open catalog, or one in a PostgreSQL server that cannot be reached yet.
 pub(super) struct Opened {
     /// `None` for `--catalog none`.
     pub(super) catalog: Option<Arc<dyn Catalog>>,
     awaited: Option<Arc<PostgresCatalog>>,
+    watched: Option<(Arc<SqliteCatalog>, PathBuf)>,
 }
 
 impl Opened {
     pub(super) fn of(catalog: Arc<dyn Catalog>) -> Self {
-        Self { catalog: Some(catalog), awaited: None }
+        Self { catalog: Some(catalog), awaited: None, watched: None }
     }
 
-    /// Runs `serving`, and meanwhile opens a catalog that could not be reached before.
+    /// Runs `serving`, and meanwhile opens a catalog that could not be reached before, or looks for damage in its file.
     ///
     /// # Errors
     /// If the database is reached and can never be used, for instance because of a wrong password. `serving` is stopped
@@ -32,6 +43,9 @@ impl Opened {
             serving.await;
             Ok(())
         };
+        if let Some((catalog, path)) = &self.watched {
+            return or(serving, log_damage(catalog, path)).await;
+        }
         let Some(catalog) = self.awaited else { return serving.await };
         let opening = async {
             match catalog.open_when_reached().await {
@@ -43,13 +57,33 @@ impl Opened {
     }
 }
 
+/// Never ends. Other servers may share the file, so only the operator can replace it.
+async fn log_damage<T>(catalog: &SqliteCatalog, path: &Path) -> T {
+    let (mut due, mut earliest) = (Instant::now() + FIRST_CHECK_AFTER, Instant::now());
+    loop {
+        let now = Timer::after(Duration::from_secs(1)).await;
+        if now >= due || (now >= earliest && catalog.take_failure()) {
+            let file = path.to_owned();
+            if let Some(damage) = smol::unblock(move || SqliteCatalog::damage(&file)).await {
+                tracing::error!(catalog = %path.display(), damage, "{}", SqliteCatalog::ADVICE_ON_DAMAGE);
+            }
+            (due, earliest) = (Instant::now() + CHECK_EVERY, Instant::now() + CHECK_FAILING_EVERY);
+        }
+    }
+}
+
 /// Opens the catalog of a server. A PostgreSQL server that cannot be reached yet is no error.
 ///
 /// # Errors
 /// If the catalog can never be opened.
 pub(super) fn open_or_await(catalog: &CatalogUrl) -> Result<Opened, Failure> {
-    let CatalogUrl::Postgres(url) = catalog else {
-        return Ok(Opened { catalog: open(catalog)?, awaited: None });
+    let url = match catalog {
+        CatalogUrl::None => return Ok(Opened { catalog: None, awaited: None, watched: None }),
+        CatalogUrl::Sqlite(path) => {
+            let catalog = Arc::new(SqliteCatalog::open(path).map_err(|error| Failure::Start(error.to_string()))?);
+            return Ok(Opened { watched: Some((Arc::clone(&catalog), path.clone())), ..Opened::of(catalog) });
+        }
+        CatalogUrl::Postgres(url) => url,
     };
     let catalog = Arc::new(PostgresCatalog::closed(url));
     let awaited = match smol::block_on(catalog.open()) {
@@ -59,7 +93,7 @@ pub(super) fn open_or_await(catalog: &CatalogUrl) -> Result<Opened, Failure> {
             return Err(Failure::Start(error.to_string()));
         }
     };
-    Ok(Opened { catalog: Some(catalog), awaited })
+    Ok(Opened { catalog: Some(catalog), awaited, watched: None })
 }
 
 /// Opens the catalog of a command; `None` for `--catalog none`.

@@ -9,7 +9,8 @@ use rusqlite::{Connection, OpenFlags};
 
 use super::failure::reason;
 use super::open::PATIENCE;
-use super::{OpenError, SqliteCatalog, place};
+use super::vfs::{self, Seals};
+use super::{OpenError, SqliteCatalog, damage, place};
 
 impl SqliteCatalog {
     /// Copies the catalog at `path` to `copy`, as of one moment. This works while the catalog is in use. The copy is
@@ -17,33 +18,44 @@ impl SqliteCatalog {
     /// Symbolic links are followed. Blocks. Returns the size of the copy in bytes.
     ///
     /// # Errors
-    /// If the catalog cannot be read, if the copy cannot be written, or if the copy would overwrite the catalog or its
-    /// journal.
+    /// If the catalog is damaged or cannot be read, if the copy cannot be written, or if the copy would overwrite the
+    /// catalog or its journal. An existing file at `copy` is then left unchanged.
     pub fn backup(path: &Path, copy: &Path) -> Result<u64, OpenError> {
-        let copy = &*place::behind_links(copy);
-        let new = &*place::with_suffix(copy, ".new");
-        let failed = |error: std::io::Error| OpenError::Other { path: copy.to_owned(), reason: error.to_string() };
-        if [copy, new].into_iter().any(|file| place::is_part_of(path, file)) {
-            let reason = "the backup would overwrite the catalog or its journal: choose another name".to_owned();
-            return Err(OpenError::Other { path: copy.to_owned(), reason });
+        let damage = connect(path, Seals::IfSealed).and_then(|connection| damage::find(&connection, path));
+        match damage.map_err(|error| OpenError::Other { path: path.to_owned(), reason: reason(&error) })? {
+            Some(damage) => Err(OpenError::damaged(path, &damage)),
+            None => self::copy(path, copy),
         }
-        let _left_by_another_attempt = fs::remove_file(new);
-        let unreadable = |error| OpenError::Other { path: path.to_owned(), reason: reason(&error) };
-        let connection = connect(path).map_err(unreadable)?;
-        // The copy holds the secrets of access keys, like the catalog.
-        File::options().write(true).create_new(true).mode(0o600).open(new).map_err(failed)?;
-        // Half a copy would keep a full disk full.
-        let copied = connection.execute("VACUUM INTO ?1", [new.to_string_lossy()]);
-        copied.inspect_err(|_| _ = fs::remove_file(new)).map_err(unreadable)?;
-        let size_bytes = File::open(new).and_then(|file| {
-            file.sync_all()?;
-            fs::rename(new, copy)?;
-            let folder = copy.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-            File::open(folder)?.sync_all()?;
-            Ok(file.metadata()?.len())
-        });
-        size_bytes.map_err(failed)
     }
+}
+
+/// Makes the backup of a catalog that has been checked. It is sealed if the catalog is.
+pub(super) fn copy(path: &Path, copy: &Path) -> Result<u64, OpenError> {
+    let copy = &*place::behind_links(copy);
+    let new = &*place::with_suffix(copy, ".new");
+    let failed = |error: std::io::Error| OpenError::Other { path: copy.to_owned(), reason: error.to_string() };
+    if [copy, new].into_iter().any(|file| place::is_part_of(path, file)) {
+        let reason = "the backup would overwrite the catalog or its journal: choose another name".to_owned();
+        return Err(OpenError::Other { path: copy.to_owned(), reason });
+    }
+    let _left_by_another_attempt = fs::remove_file(new);
+    let unreadable = |error| OpenError::Other { path: path.to_owned(), reason: reason(&error) };
+    let is_sealed = connect(path, Seals::IfSealed).and_then(|connection| vfs::is_sealed(&connection));
+    let seals = if is_sealed.map_err(unreadable)? { Seals::All } else { Seals::IfSealed };
+    let connection = connect(path, seals).map_err(unreadable)?;
+    // The copy holds the secrets of access keys, like the catalog.
+    File::options().write(true).create_new(true).mode(0o600).open(new).map_err(failed)?;
+    // Half a copy would keep a full disk full.
+    let copied = connection.execute("VACUUM INTO ?1", [new.to_string_lossy()]);
+    copied.inspect_err(|_| _ = fs::remove_file(new)).map_err(unreadable)?;
+    let size_bytes = File::open(new).and_then(|file| {
+        file.sync_all()?;
+        fs::rename(new, copy)?;
+        let folder = copy.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        File::open(folder)?.sync_all()?;
+        Ok(file.metadata()?.len())
+    });
+    size_bytes.map_err(failed)
 }
 
 /// Checkpoints the journal into the file, so that the file is complete by itself. If other processes use the catalog,
@@ -51,7 +63,7 @@ impl SqliteCatalog {
 pub(super) fn write_journal_back(path: &Path) {
     // SQLite does not wait for another checkpoint, and that of our own thread may be half done.
     let end = Instant::now() + Duration::from_secs(2);
-    let done = connect(path).and_then(|connection| {
+    let done = connect(path, Seals::IfSealed).and_then(|connection| {
         loop {
             let busy = connection.query_row("PRAGMA wal_checkpoint(TRUNCATE)", (), |row| row.get::<_, i64>(0))?;
             if busy == 0 || Instant::now() >= end {
@@ -72,9 +84,8 @@ pub(super) fn write_journal_back(path: &Path) {
     }
 }
 
-fn connect(path: &Path) -> Result<Connection, rusqlite::Error> {
-    let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    let connection = Connection::open_with_flags(path, flags)?;
+fn connect(path: &Path, seals: Seals) -> Result<Connection, rusqlite::Error> {
+    let connection = vfs::connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE, seals)?;
     connection.busy_timeout(PATIENCE)?;
     Ok(connection)
 }

@@ -1,28 +1,137 @@
 //! Checks whether the file of a catalog is damaged.
+//!
+//! SQLite's own check is one long read, during which the journal cannot be checkpointed. So the seals are checked first, directly
+//! in the files. SQLite is asked only if there are none, or if there is a doubt: it knows which pages are in use.
 
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io;
+use std::num::NonZero;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
-use rusqlite::{Connection, ErrorCode, OpenFlags};
+use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
+use rustix::fs::Advice;
 
+use super::journal::{FRAME_HEAD_BYTES, HEAD_BYTES};
 use super::open::PATIENCE;
+use super::place::{FileId, behind_links, with_suffix};
+use super::seal::{self, PAGE_BYTES};
+use super::vfs::{self, Seals};
 
-/// What SQLite finds wrong with the file.
+/// How each message about damage ends.
+pub(super) const ADVICE: &str = "the file of the catalog is damaged. `lode server` recovers it by itself. Otherwise stop all \
+                                 API servers, move the file and its `-wal` file aside, and run `lode catalog recover` with the \
+                                 same --catalog";
+
+const WRONG_SEAL: &str =
+    "a page has a wrong checksum, from a fault of the disk or because another program has written to it";
+
+/// This much of the file at a time is dropped from the kernel's cache, so that it is read from the disk.
+const UNCACHED_BYTES: u64 = 64 << 20;
+
+/// SQLite never writes the page at this offset.
+const LOCK_PAGE_AT: u64 = 1 << 30;
+
+/// A page that is being written looks damaged. It is read again after this time.
+const WRITE_TAKES: Duration = Duration::from_millis(5);
+
+/// Whether SQLite has met damage in this process. Seals do not show all of it: a write that the disk has lost leaves an old page.
+static HAS_MET_DAMAGE: AtomicBool = AtomicBool::new(false);
+
+/// What is wrong with the file. `None` also if it cannot be checked now.
 pub(super) fn of(path: &Path) -> Option<String> {
     let check = || {
-        let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+        let connection = vfs::connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY, Seals::IfSealed)?;
         connection.busy_timeout(PATIENCE)?;
-        connection.query_row("PRAGMA quick_check(1)", (), |row| row.get::<_, String>(0))
+        find(&connection, path)
     };
-    match check() {
-        Ok(verdict) => (verdict != "ok").then(|| verdict.replace('\n', " ")),
-        Err(error) => {
-            // Most I/O errors are about the files beside it, and a full disk causes them, too.
-            let is_unreadable = error.sqlite_error().is_some_and(|error| {
-                [rusqlite::ffi::SQLITE_IOERR_READ, rusqlite::ffi::SQLITE_IOERR_CORRUPTFS].contains(&error.extended_code)
-            });
-            let is_damaged =
-                matches!(error.sqlite_error_code(), Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase));
-            (is_unreadable || is_damaged).then(|| error.to_string())
+    check().unwrap_or_else(|error| {
+        // Most I/O errors are about the files beside it, and a full disk causes them, too.
+        let unreadable = [ffi::SQLITE_IOERR_READ, ffi::SQLITE_IOERR_CORRUPTFS];
+        let is_unreadable = error.sqlite_error().is_some_and(|error| unreadable.contains(&error.extended_code));
+        noted(&error).or_else(|| is_unreadable.then(|| error.to_string()))
+    })
+}
+
+/// What is wrong with the catalog at `path`, which `connection` has open. An error may mean damage, too.
+pub(super) fn find(connection: &Connection, path: &Path) -> Result<Option<String>, rusqlite::Error> {
+    let pages = connection.pragma_query_value(None, "page_count", |row| row.get(0))?;
+    let are_whole = vfs::is_sealed(connection)?.then(|| are_seals_whole(path, pages).ok()).flatten();
+    if are_whole == Some(true) && !HAS_MET_DAMAGE.load(Ordering::Relaxed) {
+        return Ok(None);
+    }
+    // `quick_check` would not compare the indexes with their tables.
+    let verdict =
+        connection.query_row("PRAGMA integrity_check(1)", (), |row| row.get::<_, String>(0))?.replace('\n', " ");
+    Ok((verdict != "ok").then(|| if are_whole == Some(false) { format!("{WRONG_SEAL}; {verdict}") } else { verdict }))
+}
+
+/// Describes the error if it means damage. Later checks are then thorough.
+pub(super) fn noted(error: &rusqlite::Error) -> Option<String> {
+    let told = match error.sqlite_error()? {
+        ffi::Error { extended_code: ffi::SQLITE_IOERR_DATA, .. } => WRONG_SEAL.to_owned(),
+        ffi::Error { code: ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase, .. } => error.to_string(),
+        _ => return None,
+    };
+    HAS_MET_DAMAGE.store(true, Ordering::Relaxed);
+    Some(told)
+}
+
+/// Whether all pages in the journal and in the file have the right seal, in use or not, and none of the first `pages` is
+/// missing. This holds up no writer.
+pub(super) fn are_seals_whole(path: &Path, pages: u32) -> io::Result<bool> {
+    let mut in_journal = BTreeSet::new();
+    // The journal comes first, because checkpoints move pages from there to the file. SQLite holds no lock on it.
+    if let Ok(journal) = File::open(with_suffix(&behind_links(path), "-wal")) {
+        let frame_bytes = FRAME_HEAD_BYTES + PAGE_BYTES as u64;
+        for frame in 0..journal.metadata()?.len() / frame_bytes {
+            let (offset, mut number) = (HEAD_BYTES + frame * frame_bytes, [0; 4]);
+            journal.read_at(&mut number, offset)?;
+            in_journal.insert(u32::from_be_bytes(number));
+            if !is_whole(&journal, offset + FRAME_HEAD_BYTES, None)? {
+                return Ok(false);
+            }
         }
     }
+    let file = kept_open(path)?;
+    let size_bytes = file.metadata()?.len();
+    for offset in (0..size_bytes).step_by(PAGE_BYTES) {
+        if offset % UNCACHED_BYTES == 0 {
+            let _only_advice = rustix::fs::fadvise(&file, offset, NonZero::new(UNCACHED_BYTES), Advice::DontNeed);
+        }
+        if offset != LOCK_PAGE_AT && !is_whole(&file, offset, Some(seal::number_at(offset)))? {
+            return Ok(false);
+        }
+    }
+    Ok((seal::number_at(size_bytes)..=pages).all(|number| in_journal.contains(&number)))
+}
+
+fn is_whole(file: &File, offset: u64, number: Option<u32>) -> io::Result<bool> {
+    let mut page = [0; PAGE_BYTES];
+    for pause in [Duration::ZERO, WRITE_TAKES] {
+        std::thread::sleep(pause);
+        // The file may have been truncated meanwhile.
+        if file.read_at(&mut page, offset)? == 0 || seal::is_whole(&page, number) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The file at `path`, which stays open until it is removed. Closing it would release the locks that SQLite holds on it for all
+/// connections of this process (<https://sqlite.org/howtocorrupt.html>, 2.2).
+fn kept_open(path: &Path) -> io::Result<Arc<File>> {
+    static FILES: Mutex<Vec<(Option<FileId>, Arc<File>)>> = Mutex::new(Vec::new());
+    let (mut files, id) = (FILES.lock().unwrap_or_else(PoisonError::into_inner), FileId::at(path));
+    files.retain(|(_, file)| !file.metadata().is_ok_and(|found| found.nlink() == 0));
+    if let Some((_, file)) = files.iter().find(|(known, _)| *known == id) {
+        return Ok(Arc::clone(file));
+    }
+    let file = Arc::new(File::open(path)?);
+    files.push((id, Arc::clone(&file)));
+    Ok(file)
 }

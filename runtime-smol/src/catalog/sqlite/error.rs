@@ -1,6 +1,8 @@
 //! Errors when opening a catalog.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+use super::damage::ADVICE;
 
 /// Why a file cannot be opened as a catalog. The file was not changed.
 #[derive(Debug, thiserror::Error)]
@@ -85,16 +87,25 @@ pub enum OpenError {
         /// The given path.
         path: PathBuf,
     },
-    /// Any other error from SQLite or the operating system.
-    #[error(
-        "the catalog {} cannot be opened ({reason}): check its permissions, the free space on its disk, and whether \
-         another process has locked it",
-        .path.display()
-    )]
+    /// The file is [damaged](super::SqliteCatalog::damage), or any other error from SQLite or the operating system.
+    #[error("the catalog {} cannot be opened{}", .path.display(), with_advice(.reason))]
     Other {
         /// The given path.
         path: PathBuf,
         /// The message of that error.
         reason: String,
     },
+}
+
+impl OpenError {
+    pub(super) fn damaged(path: &Path, damage: &str) -> Self {
+        Self::Other { path: path.to_owned(), reason: format!("{damage}: {ADVICE}") }
+    }
+}
+
+fn with_advice(reason: &str) -> String {
+    if reason.ends_with(ADVICE) {
+        return format!(": {reason}");
+    }
+    format!(" ({reason}): check its permissions, the free space on its disk, and whether another process has locked it")
 }

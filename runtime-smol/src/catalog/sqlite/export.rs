@@ -7,6 +7,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags};
 
 use super::change_log::carry_out;
 use super::failure::{reason, unavailable};
+use super::vfs::{self, Seals};
 use super::{OpenError, open, place};
 use crate::clock::time_of_day;
 
@@ -148,7 +149,7 @@ impl Export {
             _ => OpenError::Other { path: path.to_owned(), reason: reason(&error) },
         };
         // Opening may migrate the catalog. That must not stop an older server, only for the move to be refused.
-        let trial = Connection::open_with_flags(&real, OpenFlags::SQLITE_OPEN_READ_WRITE);
+        let trial = vfs::connect(&real, OpenFlags::SQLITE_OPEN_READ_WRITE, Seals::IfSealed);
         trial.and_then(|trial| lock(&trial)).map_err(not_locked)?;
         let connection = open::for_writing(&real)?;
         lock(&connection).map_err(not_locked)?;

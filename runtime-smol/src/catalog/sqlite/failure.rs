@@ -16,6 +16,9 @@ pub(super) fn is_full(error: &rusqlite::Error) -> bool {
 
 /// Describes the error and what to do about it.
 pub(super) fn reason(error: &rusqlite::Error) -> String {
+    if let Some(damage) = super::damage::noted(error) {
+        return format!("{damage}: {}", super::damage::ADVICE);
+    }
     let advice = match error.sqlite_error_code() {
         Some(ErrorCode::DiskFull) => "free some space on the disk that holds the catalog",
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
@@ -26,9 +29,6 @@ pub(super) fn reason(error: &rusqlite::Error) -> String {
             "check that the file of the catalog exists, and its permissions"
         }
         Some(ErrorCode::SystemIoFailure) => "check the system log for a broken disk",
-        Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => {
-            "the file of the catalog is damaged: stop all API servers, and restore or rebuild it"
-        }
         _ => return error.to_string(),
     };
     format!("{error}: {advice}")

@@ -5,8 +5,8 @@ use std::path::Path;
 use rusqlite::Connection;
 
 /// Sizes of the journal's header and of the header of each frame, in bytes.
-const HEAD_BYTES: u64 = 32;
-const FRAME_HEAD_BYTES: u64 = 24;
+pub(super) const HEAD_BYTES: u64 = 32;
+pub(super) const FRAME_HEAD_BYTES: u64 = 24;
 
 /// How much the journal contains.
 #[derive(Debug, Clone, Copy)]

@@ -2,6 +2,7 @@
 //! version.
 
 mod file_system;
+mod sealing;
 
 use std::fs::File;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -15,16 +16,17 @@ use rustix::fs::Access;
 use super::OpenError;
 use super::checkpoint::journal_kept_bytes;
 use super::failure::reason;
-use super::{SqliteCatalog, place};
+use super::vfs::{self, Seals};
+use super::{backup, damage, place};
 
 /// How long to wait for another process that is writing before reporting that the catalog is unavailable.
 pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 
 /// `LODE`: the application ID that marks an SQLite file as a Lode catalog.
-const APPLICATION: u32 = u32::from_be_bytes(*b"LODE");
+pub(super) const APPLICATION: u32 = u32::from_be_bytes(*b"LODE");
 
 /// Each script migrates the previous schema to the next. The first one creates schema 1.
-const MIGRATIONS: [&str; 9] = [
+const MIGRATIONS: [&str; 10] = [
     include_str!("schema_1.sql"),
     include_str!("schema_2.sql"),
     include_str!("schema_3.sql"),
@@ -34,6 +36,7 @@ const MIGRATIONS: [&str; 9] = [
     include_str!("schema_7.sql"),
     include_str!("schema_8.sql"),
     include_str!("schema_9.sql"),
+    include_str!("schema_10.sql"),
 ];
 
 /// Text columns that releases with schema 5 added when they opened a catalog, each with its table.
@@ -79,7 +82,7 @@ pub(super) fn for_writing(path: &Path) -> Result<Connection, OpenError> {
 /// Opens a connection for reading. The catalog must have been opened for writing before.
 pub(super) fn for_reading(path: &Path) -> Result<Connection, OpenError> {
     let open = || {
-        let connection = Connection::open_with_flags(path, flags(OpenFlags::SQLITE_OPEN_READ_ONLY))?;
+        let connection = vfs::connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY, Seals::IfSealed)?;
         // Requests that have to wait for another process set a timeout of their own: see readers.rs.
         connection.busy_timeout(Duration::ZERO)?;
         connection.pragma_update(None, "query_only", true)?;
@@ -122,19 +125,24 @@ fn create_for_its_owner(path: &Path) {
 fn try_for_writing(path: &Path) -> Result<Connection, Trouble> {
     create_for_its_owner(path);
     let access = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE;
-    let mut connection = Connection::open_with_flags(path, flags(access))?;
+    let mut connection = vfs::connect(path, access, Seals::IfSealed)?;
     connection.busy_timeout(PATIENCE)?;
     // Check this first: a file that belongs to another program must not be changed.
     schema_of(&connection)?;
     set_up(&connection, path)?;
-    migrate(&mut connection, path)?;
+    let is_checked = migrate(&mut connection, path)?;
     let moved_to: Option<String> = connection.query_row("SELECT moved_to FROM catalog_state", (), |row| row.get(0))?;
-    moved_to.map_or(Ok(connection), |to| Err(Trouble::Moved { to }))
+    if let Some(to) = moved_to {
+        return Err(Trouble::Moved { to });
+    }
+    if !vfs::is_sealed(&connection)? {
+        sealing::seal(&connection, path, is_checked)?;
+    }
+    Ok(connection)
 }
 
-fn flags(access: OpenFlags) -> OpenFlags {
-    // SQLite needs no mutex, since only one thread at a time uses a connection.
-    access | OpenFlags::SQLITE_OPEN_NO_MUTEX
+fn assert_whole(connection: &Connection, path: &Path) -> Result<(), Trouble> {
+    damage::find(connection, path)?.map_or(Ok(()), |damage| Err(Trouble::Damaged { damage }))
 }
 
 fn set_up(connection: &Connection, path: &Path) -> Result<(), Trouble> {
@@ -187,24 +195,27 @@ pub(super) fn check_schema(connection: &Connection) -> Result<(), String> {
     }
 }
 
-/// Migrates to the latest schema, in one transaction. Several processes may try this at the same time.
-fn migrate(connection: &mut Connection, path: &Path) -> Result<(), Trouble> {
-    if (1..known_schema()).contains(&schema_of(connection)?) {
+/// Migrates to the latest schema, in one transaction. Several processes may try this at the same time. Returns whether this
+/// one did it, and so has checked the catalog.
+fn migrate(connection: &mut Connection, path: &Path) -> Result<bool, Trouble> {
+    let schema = schema_of(connection)?;
+    if schema > 0 && (schema < known_schema() || !vfs::is_sealed(connection)?) {
         connection.busy_timeout(MIGRATION_TIMEOUT)?;
     }
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
     transaction.busy_timeout(PATIENCE)?;
     let found = schema_of(&transaction)?;
     if found == known_schema() {
-        return Ok(transaction.commit()?);
+        return Ok(transaction.commit().map(|()| false)?);
     }
     if found > 0 {
+        assert_whole(&transaction, path)?;
         // The transaction keeps other writers out, so the backup has everything that an older server has acknowledged.
         let backup = place::with_suffix(path, &format!("-schema-{found}"));
         // The disk may have no room for a second copy beside that of an attempt that has failed.
         let _removed = std::fs::remove_file(&backup);
         tracing::info!(backup = %backup.display(), "backing up the catalog before it is migrated");
-        SqliteCatalog::backup(path, &backup).map_err(|error| Trouble::NoBackup { backup, error })?;
+        backup::copy(path, &backup).map_err(|error| Trouble::NoBackup { backup, error })?;
         tracing::info!(from = found, to = known_schema(), "migrating the catalog; older API servers stop working");
     }
     for (schema, script) in (1..).zip(MIGRATIONS).filter(|(schema, _)| *schema > found) {
@@ -215,7 +226,7 @@ fn migrate(connection: &mut Connection, path: &Path) -> Result<(), Trouble> {
     }
     transaction.pragma_update(None, "application_id", APPLICATION)?;
     transaction.pragma_update(None, "user_version", known_schema())?;
-    Ok(transaction.commit()?)
+    Ok(transaction.commit().map(|()| true)?)
 }
 
 fn add_late_columns(connection: &Connection) -> Result<(), rusqlite::Error> {
@@ -269,6 +280,8 @@ enum Trouble {
     Newer { schema: u32 },
     #[error("the file is not a catalog")]
     NotACatalog,
+    #[error("the catalog is damaged: {damage}")]
+    Damaged { damage: String },
     #[error("the catalog cannot be backed up: {error}")]
     NoBackup { backup: PathBuf, error: OpenError },
     #[error("the catalog was moved to {to}")]
@@ -284,6 +297,7 @@ impl Trouble {
             Self::NoWal => OpenError::FileSystem { path },
             Self::Newer { schema } => OpenError::Newer { path, found: schema, known: known_schema() },
             Self::NotACatalog => OpenError::NotACatalog { path },
+            Self::Damaged { damage } => OpenError::damaged(&path, &damage),
             Self::Moved { to } => OpenError::Moved { path, to },
             Self::NoBackup { backup, error } => {
                 let cause = if let OpenError::Other { reason, .. } = error { reason } else { error.to_string() };

@@ -8,6 +8,7 @@ mod links;
 mod migration;
 mod opening;
 mod remembered;
+mod seals;
 
 use super::*;
 use lode_core::address::ServerAddress;

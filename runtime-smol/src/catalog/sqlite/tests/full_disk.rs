@@ -82,6 +82,8 @@ fn what_removes_something_has_room_on_a_full_disk() {
     let (objects, mut refused) = (500, 0);
     assert!((0..objects).all(|number| is_written(&ask(&catalog, commit(&number.to_string(), number, 1)))));
     let _no_room = fs::write(&filler, vec![0; 9 << 20]).unwrap_err();
+    // Takes the room that is left in the journal.
+    assert!((0..objects).any(|more| !is_written(&ask(&catalog, commit(&format!("more-{more}"), 1_000_000 + more, 1)))));
     for number in 0..objects {
         if number == objects / 2 {
             // Restart while the reserve is in use.

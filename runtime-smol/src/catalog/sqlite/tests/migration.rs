@@ -205,12 +205,12 @@ fn a_catalog_is_migrated_only_after_its_backup() {
     std::fs::remove_dir(&backup).unwrap();
 
     std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
-    assert_eq!((schema_of(&file), schema_of(&backup)), (9, 5));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (10, 5));
     assert!(is_there(&open(&backup), "a"));
 }
 
 #[test]
-fn schemas_9_and_8_are_undone_and_done_again_and_nothing_is_lost() {
+fn schemas_10_to_8_are_undone_and_done_again_and_nothing_is_lost() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
     let catalog = open(&file);
@@ -228,6 +228,7 @@ fn schemas_9_and_8_are_undone_and_done_again_and_nothing_is_lost() {
     let before = state(catalog);
 
     let connection = rusqlite::Connection::open(&file).unwrap();
+    connection.execute_batch(include_str!("../schema_10_undo.sql")).unwrap();
     connection.execute_batch(include_str!("../schema_9_undo.sql")).unwrap();
     connection.execute_batch(include_str!("../schema_8_undo.sql")).unwrap();
     let subjects = connection.query_row("SELECT group_concat(subject) FROM changes", (), |row| row.get(0));
@@ -241,7 +242,12 @@ fn there_is_no_way_back_while_a_version_or_garbage_has_a_shard() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
     let (catalog, server) = (open(&file), Holder::parse_entry("10.0.0.1:1/4+2.5").unwrap());
-    let undo = || rusqlite::Connection::open(&file).unwrap().execute_batch(include_str!("../schema_9_undo.sql"));
+    let run = |script| rusqlite::Connection::open(&file).unwrap().execute_batch(script);
+    let undo = || {
+        run(include_str!("../schema_10_undo.sql")).unwrap();
+        // The catalog goes on after a refusal.
+        run(include_str!("../schema_9_undo.sql")).inspect_err(|_| drop(open(&file)))
+    };
     ask(&catalog, commit("a", 1, 5)).unwrap();
     let note = CatalogRequest::NoteHolders { blob: blob(1), held: vec![server.clone()], gone: vec![] };
     for request in [note, commit("a", 2, 5)] {

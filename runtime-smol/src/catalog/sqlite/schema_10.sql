@@ -1,0 +1,2 @@
+-- Schema 10 has the tables of schema 9, and keeps earlier releases from writing. They would leave pages with wrong checksums (see
+-- seal.rs), and cannot read the subject `void` of the change log. schema_10_undo.sql is the way back.

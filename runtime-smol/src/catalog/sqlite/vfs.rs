@@ -1,0 +1,232 @@
+//! A layer between SQLite and its files (<https://sqlite.org/vfs.html>) that [seals](super::seal) the pages that are written,
+//! and checks those that are read. A wrong seal fails the read with `SQLITE_IOERR_DATA`.
+//!
+//! SQLite's own layer opens each file. We put a [`Layer`] behind its data, and replace four of its methods.
+//!
+//! After another connection has written, SQLite reads the first page before any other. So each connection knows in time:
+//!
+//! | the first page that was last read | pages that are read | pages that are written                  |
+//! |-----------------------------------|---------------------|-----------------------------------------|
+//! | has no seal                       | pass                | pass, or are sealed with [`Seals::All`] |
+//! | has a seal                        | are checked         | are sealed                              |
+//! | either, during a checkpoint       | pass                | pass, so that damage gets no new seal   |
+#![allow(unsafe_code, reason = "SQLite offers this only as an interface for C")]
+
+use std::cell::Cell;
+use std::ffi::{CStr, c_int, c_void};
+use std::path::Path;
+use std::ptr;
+use std::sync::LazyLock;
+
+use rusqlite::ffi::{self, sqlite3_file, sqlite3_io_methods, sqlite3_vfs};
+use rusqlite::{Connection, OpenFlags};
+
+use super::journal::FRAME_HEAD_BYTES;
+use super::seal::{self, Page, SEAL_BYTES};
+
+/// Our own operation for `sqlite3_file_control`. SQLite leaves the numbers above 100 to others.
+const ASK_IF_SEALED: c_int = 0x4c4f_4445;
+
+/// Which pages a connection seals.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Seals {
+    /// Those of a sealed catalog.
+    IfSealed,
+    /// All, in any database. This is only for `VACUUM`, which writes the first page last.
+    All,
+}
+
+impl Seals {
+    const fn name(self) -> &'static CStr {
+        match self {
+            Self::IfSealed => c"lode",
+            Self::All => c"lode-sealing",
+        }
+    }
+}
+
+/// Opens a connection whose files go through this layer. Only one thread at a time uses it, so it has no mutex.
+pub(super) fn connect(path: &Path, access: OpenFlags, seals: Seals) -> Result<Connection, rusqlite::Error> {
+    static REGISTERED: LazyLock<()> = LazyLock::new(|| [Seals::IfSealed, Seals::All].into_iter().for_each(register));
+    LazyLock::force(&REGISTERED);
+    Connection::open_with_flags_and_vfs(path, access | OpenFlags::SQLITE_OPEN_NO_MUTEX, seals.name())
+}
+
+/// Whether the catalog is sealed.
+pub(super) fn is_sealed(connection: &Connection) -> Result<bool, rusqlite::Error> {
+    // This reads the first page.
+    connection.query_row("PRAGMA schema_version", (), |_| Ok(()))?;
+    Ok(control(connection, ASK_IF_SEALED, 0) != 0)
+}
+
+/// Has the next `VACUUM` leave room for a seal on each page.
+pub(super) fn reserve_room(connection: &Connection) {
+    control(connection, ffi::SQLITE_FCNTL_RESERVE_BYTES, SEAL_BYTES.into());
+}
+
+fn control(connection: &Connection, operation: c_int, mut value: c_int) -> c_int {
+    // SAFETY: The connection is open, and both of our operations take a pointer to an `int`, which they do not keep.
+    unsafe { ffi::sqlite3_file_control(connection.handle(), c"main".as_ptr(), operation, (&raw mut value).cast()) };
+    value
+}
+
+/// What SQLite gets as a `sqlite3_vfs`.
+#[repr(C)]
+struct Vfs {
+    vfs: sqlite3_vfs,
+    inner: *mut sqlite3_vfs,
+    /// Where the [`Layer`] begins in the memory of a file.
+    layer_at: usize,
+    seals: Seals,
+}
+
+/// Our part of an open database or journal. `pMethods` of the file points here.
+#[repr(C)]
+struct Layer {
+    methods: sqlite3_io_methods,
+    inner: sqlite3_io_methods,
+    /// For a journal, the layer of its database. The next three fields count only there.
+    database: Option<*const Layer>,
+    seals: Seals,
+    is_sealed: Cell<bool>,
+    is_in_checkpoint: Cell<bool>,
+    /// The offset and the number of the page whose frame was just begun.
+    frame: Cell<Option<(i64, u32)>>,
+}
+
+/// If this fails, connections fail with "no such vfs".
+fn register(seals: Seals) {
+    // SAFETY: A null name asks for the default, which lives as long as the process.
+    let inner = unsafe { ffi::sqlite3_vfs_find(ptr::null()) };
+    // SAFETY: It is null or valid. SQLite changes it only to register another, and `connect` does that on one thread.
+    let Some(vfs) = (unsafe { inner.as_ref() }).copied() else { return };
+    let layer_at = (vfs.szOsFile.unsigned_abs() as usize).next_multiple_of(align_of::<Layer>());
+    let Ok(file_bytes) = c_int::try_from(layer_at + size_of::<Layer>()) else { return };
+    let vfs = sqlite3_vfs { zName: seals.name().as_ptr(), szOsFile: file_bytes, xOpen: Some(open), ..vfs };
+    // SAFETY: The box is never freed. The methods that we have copied find their own `pAppData` in it.
+    unsafe { ffi::sqlite3_vfs_register(Box::into_raw(Box::new(Vfs { vfs, inner, layer_at, seals })).cast(), 0) };
+}
+
+/// The layer of `file`, and that of its database.
+///
+/// # Safety
+/// [`open`] has given `file` a layer, and the file stays open while the result is used.
+unsafe fn layers<'a>(file: *mut sqlite3_file) -> (&'a Layer, &'a Layer) {
+    // SAFETY: `methods` is the first field of the layer. SQLite closes a journal before its database, and only one thread at a
+    // time uses the files of a connection.
+    unsafe {
+        let layer = &*(*file).pMethods.cast::<Layer>();
+        (layer, layer.database.map_or(layer, |database| &*database))
+    }
+}
+
+unsafe extern "C" fn open(
+    vfs: *mut sqlite3_vfs,
+    name: ffi::sqlite3_filename,
+    file: *mut sqlite3_file,
+    flags: c_int,
+    granted: *mut c_int,
+) -> c_int {
+    // SAFETY: SQLite passes the pointer that `register` gave it, and `szOsFile` bytes at `file` that are aligned to 8 and do
+    // not move. The inner layer uses only those before `layer_at`, and sets `pMethods` if it succeeds. A journal's name leads
+    // to its database, which was opened here.
+    unsafe {
+        let Vfs { inner, layer_at, seals, .. } = *vfs.cast::<Vfs>();
+        let code = (*inner).xOpen.map_or(ffi::SQLITE_MISUSE, |open| open(inner, name, file, flags, granted));
+        if code != ffi::SQLITE_OK || flags & (ffi::SQLITE_OPEN_MAIN_DB | ffi::SQLITE_OPEN_WAL) == 0 {
+            return code;
+        }
+        let is_journal = flags & ffi::SQLITE_OPEN_WAL != 0;
+        let database = is_journal.then(|| (*ffi::sqlite3_database_file_object(name)).pMethods.cast());
+        let inner = *(*file).pMethods;
+        let methods = sqlite3_io_methods {
+            // Version 3 can map pages into memory, where we would not see them.
+            iVersion: inner.iVersion.min(2),
+            xRead: Some(read),
+            xWrite: Some(write),
+            xFileControl: Some(file_control),
+            xDeviceCharacteristics: Some(characteristics),
+            ..inner
+        };
+        let (is_sealed, is_in_checkpoint, frame) = Default::default();
+        let layer = file.byte_add(layer_at).cast::<Layer>();
+        layer.write(Layer { methods, inner, database, seals, is_sealed, is_in_checkpoint, frame });
+        (*file).pMethods = layer.cast();
+        code
+    }
+}
+
+unsafe extern "C" fn read(file: *mut sqlite3_file, buffer: *mut c_void, bytes: c_int, offset: i64) -> c_int {
+    // SAFETY: Only files with a layer have this method.
+    let (layer, database) = unsafe { layers(file) };
+    // SAFETY: These are SQLite's own arguments.
+    let code = layer.inner.xRead.map_or(ffi::SQLITE_MISUSE, |read| unsafe { read(file, buffer, bytes, offset) });
+    if ![ffi::SQLITE_OK, ffi::SQLITE_IOERR_SHORT_READ].contains(&code) || database.is_in_checkpoint.get() {
+        return code;
+    }
+    // SAFETY: The read has filled the buffer, with zeros beyond the end of the file.
+    let found = unsafe { std::slice::from_raw_parts(buffer.cast::<u8>(), bytes.unsigned_abs() as usize) };
+    let Ok(page) = <&Page>::try_from(found) else { return code };
+    let number = match layer.database {
+        None => Some(seal::number_at(offset.unsigned_abs())),
+        Some(_) => seal::is_first(page).then_some(1),
+    };
+    if number == Some(1) {
+        database.is_sealed.set(seal::is_sealed(page));
+    }
+    if database.is_sealed.get() && !seal::is_whole(page, number) { ffi::SQLITE_IOERR_DATA } else { code }
+}
+
+unsafe extern "C" fn write(file: *mut sqlite3_file, buffer: *const c_void, bytes: c_int, offset: i64) -> c_int {
+    // SAFETY: Only files with a layer have this method, and SQLite passes a buffer of that length.
+    let ((layer, database), given) =
+        unsafe { (layers(file), std::slice::from_raw_parts(buffer.cast::<u8>(), bytes.unsigned_abs() as usize)) };
+    let pass_on = |data: &[u8]| {
+        // SAFETY: These are SQLite's own arguments, and `data` is as long as its buffer.
+        layer
+            .inner
+            .xWrite
+            .map_or(ffi::SQLITE_MISUSE, |write| unsafe { write(file, data.as_ptr().cast(), bytes, offset) })
+    };
+    let head_bytes = FRAME_HEAD_BYTES.cast_signed();
+    let begun = given.first_chunk().filter(|_| i64::from(bytes) == head_bytes);
+    let frame = layer.frame.replace(begun.map(|number| (offset + head_bytes, u32::from_be_bytes(*number))));
+    let seals = !database.is_in_checkpoint.get() && (database.is_sealed.get() || database.seals == Seals::All);
+    let Some(page) = <&Page>::try_from(given).ok().filter(|_| seals) else { return pass_on(given) };
+    let number = match (layer.database, frame) {
+        (None, _) => seal::number_at(offset.unsigned_abs()),
+        (Some(_), Some((at, number))) if at == offset => number,
+        // A large transaction overwrites the page of one of its earlier frames.
+        (Some(_), _) => {
+            let mut number = [0; 4];
+            // SAFETY: The file is open, and the buffer has four bytes.
+            match unsafe { read(file, number.as_mut_ptr().cast(), 4, offset - head_bytes) } {
+                ffi::SQLITE_OK => u32::from_be_bytes(number),
+                code => return code,
+            }
+        }
+    };
+    seal::sealed(page, number).map_or(ffi::SQLITE_IOERR_DATA, |sealed| pass_on(&sealed))
+}
+
+unsafe extern "C" fn file_control(file: *mut sqlite3_file, operation: c_int, argument: *mut c_void) -> c_int {
+    // SAFETY: Only files with a layer have this method.
+    let (layer, database) = unsafe { layers(file) };
+    match operation {
+        ffi::SQLITE_FCNTL_CKPT_START => database.is_in_checkpoint.set(true),
+        ffi::SQLITE_FCNTL_CKPT_DONE => database.is_in_checkpoint.set(false),
+        // SAFETY: Only `control` asks this, with a pointer to an `int`.
+        ASK_IF_SEALED => unsafe { argument.cast::<c_int>().write(database.is_sealed.get().into()) },
+        _ => {}
+    }
+    // SAFETY: These are SQLite's own arguments. The inner layer ignores operations that it does not know.
+    layer.inner.xFileControl.map_or(ffi::SQLITE_NOTFOUND, |control| unsafe { control(file, operation, argument) })
+}
+
+/// Keeps SQLite to whole pages. With `SUBPAGE_READ` it would read parts of long values directly. Without
+/// `POWERSAFE_OVERWRITE`, which is its default anyway, it would write a frame in two pieces around a sync.
+unsafe extern "C" fn characteristics(file: *mut sqlite3_file) -> c_int {
+    // SAFETY: Only files with a layer have this method.
+    let inner = unsafe { layers(file).0.inner.xDeviceCharacteristics.map_or(0, |ask| ask(file)) };
+    (inner & !ffi::SQLITE_IOCAP_SUBPAGE_READ) | ffi::SQLITE_IOCAP_POWERSAFE_OVERWRITE
+}
