@@ -41,8 +41,9 @@ const LASTING_SEEDS: [u64; 19] = [
 /// - A read that found no holder left the timer of the audit due.
 /// - Sound pieces were retired for a weaker form, because those on sick servers did not count.
 /// - A checker demanded a prompt read of shards that a repair made only later.
-const CODED_SEEDS: [u64; 10] =
-    [9_628, 2_223, 998, 8_429, 138, 7_186, 7_384, 15_715, 1_000_000_002_142, 1_000_000_003_413];
+/// - A shard that one of two processes at an address had denied was removed, although only a weaker form was complete.
+const CODED_SEEDS: [u64; 11] =
+    [9_628, 2_223, 998, 8_429, 138, 7_186, 7_384, 15_715, 7_701_261, 1_000_000_002_142, 1_000_000_003_413];
 
 #[test]
 fn seeds_that_once_failed_hold() {

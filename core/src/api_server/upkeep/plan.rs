@@ -264,7 +264,8 @@ impl Situation<'_> {
     /// found, so it is read first.
     fn tidy(&self, goal: Form, keep: &[Holder]) -> Option<Plan> {
         let surplus = goal.among(&self.held).filter(|holder| !keep.contains(holder) && !self.drain_waits(goal, keep));
-        let holder = self.retired.iter().chain(&self.spoilt).chain(surplus).next()?.clone();
+        let spoilt = self.spoilt.iter().filter(|holder| !self.may_be_missed(goal, keep, holder));
+        let holder = self.retired.iter().chain(spoilt).chain(surplus).next()?.clone();
         let twins: Vec<_> = keep.iter().filter(|kept| kept.shard == holder.shard || keep.len() == 1).cloned().collect();
         let is_at_stake = keep.len() == 1 || !self.spoilt.contains(&holder);
         let is_needed = |twin| is_at_stake && !self.evidence.is_copy_of(twin, &holder);
@@ -278,6 +279,13 @@ impl Situation<'_> {
         } else {
             Plan::Retire { holder, keep: keep.to_vec() }
         })
+    }
+
+    /// Whether a spoilt piece is of a form that would be better than the goal, which does not make up for it. The piece may be
+    /// sound after all: the process that gets its removal need not be the one that has denied it.
+    fn may_be_missed(&self, goal: Form, keep: &[Holder], spoilt: &Holder) -> bool {
+        let worth = || Form::of(spoilt).worth(&[&self.held[..], &self.awaited, &self.spoilt].concat());
+        !goal.has(spoilt) && !self.makes_up_for(goal, keep, spoilt) && worth() > goal.worth(keep)
     }
 
     /// The next check, unless all these pieces are proven. Parity comes first.

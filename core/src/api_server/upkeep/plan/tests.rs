@@ -274,6 +274,18 @@ fn a_zone_with_one_machine_gets_no_more_shards_than_may_be_lost() {
     assert_eq!((world.run().0, world.machines_to_lose(Form(Code::for_disks(6)))), (Rest::Done, 2));
 }
 
+/// Two processes may share an address, so that one denies a shard and the other gets its removal.
+#[test]
+fn a_shard_that_seems_to_be_missing_is_not_removed_for_a_weaker_form() {
+    let mut world = World { full: [5].into(), ..on("aaaaaa", "4+2") };
+    let mut shards = world.pieces("4+2", 0..6);
+    world.spoilt.extend(shards.pop());
+    world.listed.extend([shards, world.pieces("2+1", 0..3)].concat());
+    assert_eq!(world.run(), (Rest::Room, Vec::new()));
+    world.full.clear();
+    assert_eq!((world.run().0, world.listed.len(), world.spoilt.len()), (Rest::Done, 6, 0));
+}
+
 #[test]
 fn nothing_is_blamed_if_nothing_matches() {
     let mut world = on("aaa", "2+1");
