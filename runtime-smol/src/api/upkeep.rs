@@ -29,7 +29,11 @@ pub(super) fn carry_out(engine: &Engine<Node>, effect: UpkeepEffect) {
         let mut bytes = 0;
         let done = match effect {
             UpkeepEffect::AskHeld { ask, server, blobs, patience } => {
-                UpkeepInput::Held { ask, outcome: ask_held(client, &server, &blobs, patience).await }
+                let outcome = match engine.own.local.find(&server) {
+                    Some(disk) => disk.held(blobs, patience).await,
+                    None => ask_held(client, &server, &blobs, patience).await,
+                };
+                UpkeepInput::Held { ask, outcome }
             }
             UpkeepEffect::ListBlobs { ask, server, after, limit, patience } => {
                 UpkeepInput::Listed { ask, outcome: list_blobs(client, &server, after, limit, patience).await }

@@ -18,10 +18,11 @@ use futures::FutureExt as _;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use lode_core::address::{DiskId, ServerAddress};
-use lode_core::catalog::Properties;
+use lode_core::catalog::{BlobId, Properties};
 use lode_core::checksum::Checksum;
 use lode_core::data_server::messages::{DataOperation, DataResponse, ReceiveFailure, SendFailure};
 use lode_core::data_server::receiving::refusal_of;
+use lode_core::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use lode_core::name::ObjectName;
 use lode_core::refusal::Refusal;
 use lode_core::select::{ObjectHead, Selection};
@@ -145,6 +146,24 @@ impl LocalDisk {
             Ok(Answer::Response(DataResponse::Refused(Refusal::NotFound | Refusal::Corrupt { .. }))) => Ok(None),
             answer => unless_refused(answer).map(|_| unreachable!("a blob is sent or refused")),
         }
+    }
+
+    /// Returns which of these blobs the server holds, and has it store their labels.
+    ///
+    /// # Errors
+    /// If the server refuses, or does not answer in time.
+    pub(crate) async fn held(
+        self,
+        blobs: Vec<CommittedBlob>,
+        timeout: Duration,
+    ) -> Result<Vec<BlobId>, TransferFailure> {
+        if blobs.len() > MAX_BLOBS_AT_A_TIME {
+            return Err(TransferFailure::Refused { status: 400 });
+        }
+        let DataResponse::Held(held) = self.ask(DataOperation::Held { blobs }, timeout).await? else {
+            unreachable!("the response fits the request")
+        };
+        Ok(held)
     }
 
     /// Makes a request that moves no blob.
