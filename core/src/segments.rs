@@ -19,7 +19,7 @@
 //! - **Bytes whose sync may have failed are never overwritten or believed.** On ext4 (seen on Linux 6.12 and 6.18), their
 //!   blocks stay marked as unwritten, but the cached pages have forgotten that. Another write to these pages and its sync
 //!   succeed, and the file still reads as zeros from the disk. So they are cut off. A start reads past the cache, and
-//!   never appends to a segment that it finds.
+//!   never appends to a segment that it finds. A label is written only after the cache has forgotten such bytes.
 //! - **A record that ends the life of another names that one's segment.** This *tombstone* is kept as long as that
 //!   segment exists, so a deleted blob stays deleted.
 //! - **A segment with gaps is never shortened or removed.** A *gap* is a part that could not be read. The error may pass,
@@ -32,6 +32,7 @@ mod checkpoint;
 mod compaction;
 mod files;
 mod index;
+mod labels;
 mod log;
 mod record;
 mod replay;

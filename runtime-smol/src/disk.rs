@@ -128,6 +128,8 @@ struct Shared {
     files: FileIds,
     /// Held for writing while blobs move between files and segments, and for reading by tasks that must not miss that.
     changing_form: RwLock<()>,
+    /// Held while the label of a file is looked at and synced, by the last byte of its blob. So nobody sees one that is not durable.
+    labeling: [smol::lock::Mutex<()>; 256],
     kept_open: KeptOpen,
     verified: Arc<VerifiedParts>,
     health: Arc<Health>,
@@ -331,6 +333,7 @@ impl BlobStore {
             packed: Packed::new(),
             files: FileIds::default(),
             changing_form: RwLock::new(()),
+            labeling: std::array::from_fn(|_| smol::lock::Mutex::new(())),
             kept_open: KeptOpen::new(),
             verified: Arc::default(),
             health,

@@ -12,11 +12,11 @@
 //! A checkpoint is written in steps, between batches. So it may contain changes that came after its beginning. That does
 //! no harm, because the replay makes them again.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::files::FileName::{Checkpoint, NewCheckpoint};
-use super::files::{FileError, Files, Outcome, SegmentId, if_readable, size};
+use super::files::{FileError, Files, Outcome, SegmentId, size};
 use super::index::SharedIndex;
 use super::log::Log;
 use super::record::{crc, take};
@@ -36,8 +36,6 @@ const BACKLOG_FACTOR: u64 = 8;
 pub(super) struct Checkpoints {
     /// How much a start would have to replay.
     pub(super) backlog_bytes: u64,
-    /// The segments with labels that may not be durable.
-    pub(super) unsynced: BTreeSet<SegmentId>,
     /// Whether the last attempt failed. The next waits for a review.
     pub(super) is_put_off: bool,
     writing: Option<Writing>,
@@ -47,15 +45,8 @@ struct Writing {
     length: u64,
     /// The part of the backlog that this checkpoint covers.
     covered_bytes: u64,
-    stage: Stage,
-}
-
-enum Stage {
-    Entries {
-        after: Option<u128>,
-    },
-    /// The entries say that blobs have labels. These segments must be synced to make that true.
-    Labels(Vec<SegmentId>),
+    /// The last entry that is written.
+    after: Option<u128>,
 }
 
 /// The content of a checkpoint.
@@ -120,35 +111,20 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         self.files.remove(NewCheckpoint)?;
         self.files.allocate(NewCheckpoint, 0)?;
         let length = self.write_frame(0, &content)?;
-        Ok(Writing { length, covered_bytes: self.checkpoints.backlog_bytes, stage: Stage::Entries { after: None } })
+        Ok(Writing { length, covered_bytes: self.checkpoints.backlog_bytes, after: None })
     }
 
-    fn continue_checkpoint(&mut self, mut writing: Writing) -> Outcome<Option<Writing>, F> {
-        match &mut writing.stage {
-            Stage::Entries { after } => {
-                let page = self.page(*after);
-                writing.length = self.write_frame(writing.length, &table::encode(0, &page))?;
-                writing.stage = match page.last() {
-                    Some(last) => Stage::Entries { after: Some(last.id) },
-                    None => Stage::Labels(self.checkpoints.unsynced.iter().copied().collect()),
-                };
-            }
-            Stage::Labels(segments) => {
-                let Some(segment) = segments.pop() else {
-                    self.files.sync(NewCheckpoint)?;
-                    self.files.rename(NewCheckpoint, Checkpoint)?;
-                    self.files.sync_folder()?;
-                    self.checkpoints.backlog_bytes -= writing.covered_bytes;
-                    return Ok(None);
-                };
-                // After a failure, the next checkpoint tries again. A file that is gone would fail them all.
-                if if_readable(self.files.length(segment.file()))?.is_some_and(|length| length > 0) {
-                    self.files.sync(segment.file())?;
-                }
-                self.checkpoints.unsynced.remove(&segment);
-            }
+    fn continue_checkpoint(&mut self, writing: Writing) -> Outcome<Option<Writing>, F> {
+        let page = self.page(writing.after);
+        let length = self.write_frame(writing.length, &table::encode(0, &page))?;
+        if let Some(last) = page.last() {
+            return Ok(Some(Writing { length, after: Some(last.id), ..writing }));
         }
-        Ok(Some(writing))
+        self.files.sync(NewCheckpoint)?;
+        self.files.rename(NewCheckpoint, Checkpoint)?;
+        self.files.sync_folder()?;
+        self.checkpoints.backlog_bytes -= writing.covered_bytes;
+        Ok(None)
     }
 
     /// Returns where the frame ends.

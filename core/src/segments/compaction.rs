@@ -136,6 +136,8 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
 
     /// Compacts until so many bytes are free or reserved. It gives up after two segments, because clients wait.
     pub(super) fn make_room(&mut self, bytes: u64) -> Outcome<(), F> {
+        // Their segments may be cut or removed.
+        let _each_label_has_its_outcome = self.sync_labels();
         self.choose_victims(u64::MAX, 1);
         for _ in 0..2 * self.limits.segment_bytes.div_ceil(self.limits.step_bytes - self.limits.record_bytes) {
             let has_room = self.room()? >= bytes;
@@ -237,7 +239,6 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
         } else {
             self.files.remove(victim.file())?;
         }
-        self.checkpoints.unsynced.remove(&victim);
         // Its tombstones in other segments are needed until it cannot come back.
         self.files.sync_folder()?;
         if self.segment(victim.number).live_bytes > 0 {

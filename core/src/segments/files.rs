@@ -57,6 +57,10 @@ pub trait Files {
     fn read(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>, Self>;
     /// Like `read`, but syncs first, and returns what is on the disk, whatever a cache says.
     fn read_durable(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>, Self>;
+    /// Makes the cache forget what it takes for written, so that a failed sync leaves no trace. By default there is no cache.
+    fn forget_cache(&mut self, _file: FileName) -> Outcome<(), Self> {
+        Ok(())
+    }
     /// Creates a file unless it exists, and takes the space for this length.
     fn allocate(&mut self, file: FileName, length: u64) -> Outcome<(), Self>;
     /// Writes all of `bytes` to a file that exists.

@@ -42,7 +42,7 @@ pub struct Place {
     pub length: usize,
     /// When the blob was stored.
     pub written: WallTime,
-    /// Whether the record is known to have a version label.
+    /// Whether the record is known to have a durable version label.
     pub is_labeled: bool,
 }
 
@@ -102,9 +102,13 @@ impl Index {
         })
     }
 
-    pub(super) fn note_label(&mut self, blob: BlobId) {
-        let labeled = |entry: Entry| Entry { length_and_label: entry.length_and_label | 1, ..entry };
-        self.table.update(id_of(blob), |old| old.map(labeled));
+    /// Does nothing if the blob has got another record since it was found.
+    pub(super) fn note_label(&mut self, place: &Place) {
+        let labeled = |entry: Entry| {
+            let is_there = (entry.segment(), entry.offset()) == (place.segment.number, place.offset);
+            Entry { length_and_label: entry.length_and_label | u64::from(is_there), ..entry }
+        };
+        self.table.update(id_of(place.blob), |old| old.map(labeled));
     }
 
     fn place(&self, entry: Entry) -> Place {

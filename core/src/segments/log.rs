@@ -1,4 +1,4 @@
-//! Appends batches of changes, writes labels, and keeps account of each segment.
+//! Appends batches of changes, and keeps account of each segment.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -9,7 +9,7 @@ use super::checkpoint::Checkpoints;
 use super::compaction::Compaction;
 use super::files::{FileError, FileName, Files, Outcome, SegmentId, size};
 use super::index::SharedIndex;
-use super::record::{HEAD_BYTES, Head, MAX_PAYLOAD_BYTES, PAYLOAD_AT, Record, Stored, encode_label, label_of};
+use super::record::{HEAD_BYTES, MAX_PAYLOAD_BYTES, PAYLOAD_AT, Record, Stored};
 use super::table::{Entry, id_of};
 use crate::catalog::{BlobId, VersionLabel};
 use crate::time::{Instant, WallTime};
@@ -65,7 +65,7 @@ pub struct Change {
 /// What came of writing a label.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Labeled {
-    /// The blob has this label, or keeps an earlier one.
+    /// The blob has this label, or keeps an earlier one. That is durable.
     Done,
     /// There is no such blob.
     Missing,
@@ -84,6 +84,8 @@ pub struct Log<F, I> {
     pub(super) last_number: u32,
     pub(super) compaction: Compaction,
     pub(super) checkpoints: Checkpoints,
+    /// The segments that have got labels in the current call, and whether their first syncs since then have succeeded.
+    pub(super) label_syncs: BTreeMap<SegmentId, Option<bool>>,
     /// The length of [`FileName::Reserve`].
     pub(super) reserved_bytes: u64,
     secret: u64,
@@ -99,6 +101,8 @@ pub(super) struct Segment {
     pub(super) tombstones: BTreeMap<u32, u32>,
     /// Whether a part could not be read. Compaction then lowers `length`, but leaves the file as it is.
     pub(super) has_gaps: bool,
+    /// Whether the cache may show bytes whose sync has failed.
+    pub(super) is_doubted: bool,
 }
 
 /// The segment that gets the next batch.
@@ -109,12 +113,12 @@ pub(super) struct Open {
     pub(super) end: u64,
     /// The length of the file, which has zeros behind the records.
     padded_end: u64,
-    is_suspect: bool,
+    pub(super) is_suspect: bool,
 }
 
 impl Segment {
     pub(super) const fn new(id: SegmentId, length: u64) -> Self {
-        Self { id, length, live_bytes: 0, tombstones: BTreeMap::new(), has_gaps: false }
+        Self { id, length, live_bytes: 0, tombstones: BTreeMap::new(), has_gaps: false, is_doubted: false }
     }
 
     /// What compaction would have to write.
@@ -143,6 +147,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             last_number: 0,
             compaction: Compaction::new(),
             checkpoints: Checkpoints::default(),
+            label_syncs: BTreeMap::new(),
             reserved_bytes: 0,
             secret,
             buffer: Vec::new(),
@@ -167,28 +172,6 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             }
         }
         outcomes
-    }
-
-    /// Gives a blob its version label, unless it has one. That is not synced: after a crash, the index tells whether it
-    /// must be written again.
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub fn label(&mut self, blob: BlobId, label: VersionLabel) -> Outcome<Labeled, F> {
-        let Some(place) = self.index.with(|index| index.find(blob)) else { return Ok(Labeled::Missing) };
-        let bytes = match self.files.read(place.segment.file(), place.offset, PAYLOAD_AT) {
-            Err(FileError::BadSector) => return Ok(Labeled::Damaged),
-            read => read?,
-        };
-        if Head::decode(place.segment, place.offset, &bytes).is_none_or(|head| head.blob != blob) {
-            return Ok(Labeled::Damaged);
-        }
-        if label_of(&bytes).is_none() {
-            self.files.write(place.segment.file(), place.offset + HEAD_BYTES as u64, &encode_label(label))?;
-        }
-        self.checkpoints.unsynced.insert(place.segment);
-        self.index.with(|index| index.note_label(blob));
-        Ok(Labeled::Done)
     }
 
     /// Does one short step of a checkpoint and of compaction, if they are due. Returns when to call this again, which is
@@ -295,7 +278,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             self.buffer.resize(size(length + padding), 0);
         }
         let file = open.id.file();
-        if let Err(error) = self.files.write(file, open.end, &self.buffer).and_then(|()| self.files.sync(file)) {
+        if let Err(error) = self.files.write(file, open.end, &self.buffer).and_then(|()| self.sync_segment(open.id)) {
             self.open = Some(Open { is_suspect: true, ..open });
             let _tried_again_before_the_next_write = self.cut_suspect();
             return Err(error);
@@ -358,7 +341,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
     pub(super) fn cut_suspect(&mut self) -> Outcome<(), F> {
         if let Some(open) = self.open.filter(|open| open.is_suspect) {
             self.files.truncate(open.id.file(), open.end)?;
-            self.files.sync(open.id.file())?;
+            self.sync_segment(open.id)?;
             self.open = Some(Open { padded_end: open.end, is_suspect: false, ..open });
         }
         Ok(())

@@ -15,6 +15,7 @@ impl<F: Files, I: SharedIndex> Log<F, I> {
             let length = if_readable(self.files.length(id.file()))?;
             self.add_segment(id, length.unwrap_or(0));
             self.segment(id.number).has_gaps = length.is_none();
+            self.segment(id.number).is_doubted = true;
         }
         self.reserved_bytes = if_readable(self.files.length(FileName::Reserve))?.unwrap_or(0);
         let found: Vec<SegmentId> = self.segments.values().map(|segment| segment.id).collect();

@@ -2,7 +2,7 @@
 
 mod disk;
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cell::RefCell;
@@ -12,7 +12,7 @@ use proptest::prelude::*;
 
 use self::disk::{Disk, Fault, SECTOR};
 use super::files::size;
-use super::record::{PAYLOAD_AT, scan};
+use super::record::{PAYLOAD_AT, label_of, scan};
 use super::*;
 use crate::catalog::{BlobId, VersionLabel};
 use crate::time::{Instant, WallTime};
@@ -26,6 +26,8 @@ enum Step {
     /// Blobs with their new lengths, or `None` to delete them.
     Commit(Vec<(u16, Option<usize>)>),
     Label(u16),
+    /// Labels that come together with changes.
+    Both(Vec<u16>, Vec<(u16, Option<usize>)>),
     Maintain(usize),
     Restart(Fault),
 }
@@ -33,7 +35,9 @@ enum Step {
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     let change = (0..BLOBS, prop::option::weighted(0.65, 2..=size(LIMITS.record_bytes) - PAYLOAD_AT));
     let step = prop_oneof![
-        10 => prop::collection::vec(change, 1..6).prop_map(Step::Commit),
+        7 => prop::collection::vec(change.clone(), 1..6).prop_map(Step::Commit),
+        3 => (prop::collection::vec(0..BLOBS, 1..6), prop::collection::vec(change, 1..6))
+            .prop_map(|(labels, changes)| Step::Both(labels, changes)),
         3 => (0..BLOBS).prop_map(Step::Label),
         6 => (1_usize..5).prop_map(Step::Maintain),
         1 => Just(Step::Restart(Fault::Kill)),
@@ -73,6 +77,8 @@ struct Run<'a> {
     serial: u16,
     /// For each blob what was acknowledged last, and what was refused since.
     allowed: BTreeMap<BlobId, Vec<Option<Vec<u8>>>>,
+    /// The blobs whose labels were acknowledged.
+    labeled: BTreeSet<BlobId>,
 }
 
 impl World {
@@ -101,7 +107,8 @@ impl World {
     }
 
     fn run(&self, steps: &[Step]) -> Run<'_> {
-        let mut run = Run { world: self, log: self.open(), now: Instant::START, serial: 0, allowed: BTreeMap::new() };
+        let (allowed, labeled) = Default::default();
+        let mut run = Run { world: self, log: self.open(), now: Instant::START, serial: 0, allowed, labeled };
         steps.iter().for_each(|step| run.step(step));
         run
     }
@@ -112,8 +119,13 @@ impl World {
         let mut disk = self.disk.borrow_mut();
         let bytes = disk.read(place.segment.file(), place.offset, place.length, false).map_err(drop)?;
         let stored = place.verify(&bytes).ok_or(())?;
-        assert!(stored.label.is_some() || !place.is_labeled || disk.has_failed_sync, "the label is lost for good");
+        assert!(stored.label.is_some() || !place.is_labeled, "the label is lost for good");
         Ok(Some(stored.payload.to_vec()))
+    }
+
+    fn durable_label(&self, blob: BlobId) -> Option<VersionLabel> {
+        let place = self.index.borrow().find(blob)?;
+        label_of(&self.disk.borrow_mut().read(place.segment.file(), place.offset, place.length, true).ok()?)
     }
 }
 
@@ -121,7 +133,11 @@ impl Run<'_> {
     fn step(&mut self, step: &Step) {
         match step {
             Step::Commit(changes) => drop(self.commit(changes)),
-            Step::Label(number) => assert_ne!(self.log.label(blob(*number), label()), Ok(Labeled::Damaged)),
+            Step::Label(number) => {
+                let outcome = self.log.label(blob(*number), label());
+                self.note_label(blob(*number), &outcome);
+            }
+            Step::Both(labels, changes) => drop(self.label_and_commit(labels, changes)),
             Step::Maintain(times) => {
                 self.now = self.now + Duration::from_secs(5);
                 (0..*times).for_each(|_| drop(self.log.maintain(self.now, 0)));
@@ -133,16 +149,28 @@ impl Run<'_> {
         }
     }
 
+    fn note_label(&mut self, blob: BlobId, outcome: &Result<Labeled, FileError<()>>) {
+        assert_ne!(*outcome, Ok(Labeled::Damaged));
+        self.labeled.extend((*outcome == Ok(Labeled::Done)).then_some(blob));
+    }
+
     /// Returns whether all changes were acknowledged.
     fn commit(&mut self, changes: &[(u16, Option<usize>)]) -> bool {
+        self.label_and_commit(&[], changes)
+    }
+
+    fn label_and_commit(&mut self, labels: &[u16], changes: &[(u16, Option<usize>)]) -> bool {
         let mut payload = |length: usize| {
             self.serial += 1;
             self.serial.to_le_bytes().repeat(length)[..length].to_vec()
         };
         let changes: Vec<_> =
             changes.iter().map(|(number, length)| change(*number, length.map(&mut payload))).collect();
-        let outcomes = self.log.commit(&changes);
+        let labels: Vec<_> = labels.iter().map(|number| (blob(*number), label())).collect();
+        let (labeled, outcomes) = self.log.label_and_commit(&labels, &changes);
+        labels.iter().zip(&labeled).for_each(|((blob, _), outcome)| self.note_label(*blob, outcome));
         for (Change { blob, new }, outcome) in changes.into_iter().zip(&outcomes) {
+            self.labeled.remove(&blob);
             let allowed = self.allowed.entry(blob).or_insert(vec![None]);
             if let Ok(was_there) = outcome {
                 assert_eq!(*was_there, allowed[0].is_some());
@@ -162,6 +190,7 @@ impl Run<'_> {
         for (blob, allowed) in &mut self.allowed {
             let found = self.world.read(*blob).expect("no blob is torn");
             assert!(allowed.contains(&found), "{blob} is {found:?}, and not one of {allowed:?}");
+            assert!(!self.labeled.contains(blob) || self.world.durable_label(*blob).is_some(), "{blob} lost its label");
             *allowed = vec![found];
         }
     }
@@ -400,9 +429,26 @@ fn filled(world: &World) -> Run<'_> {
 }
 
 #[test]
-fn a_checkpoint_syncs_the_labels_that_a_failed_one_has_not() {
-    let steps = [all(0..5, Some(100)), Step::Label(1), Step::Maintain(9), Step::Maintain(9)];
+fn no_label_is_claimed_whose_sync_has_failed() {
+    let (label, checkpoint) = (|| Step::Label(4), || Step::Maintain(9));
+    let steps = [all(0..5, Some(100)), label(), checkpoint(), all(5..6, Some(9)), label(), checkpoint()];
     (0..40).for_each(|random| fail_at_every_call(&steps, random << 8));
+}
+
+#[test]
+fn labels_share_the_sync_of_a_batch_and_its_fate() {
+    let both = || Step::Both(vec![0, 1, 2], vec![(9, Some(9))]);
+    let (world, steps) = (World::default(), [all(0..3, Some(9)), both(), both()]);
+    let mut run = world.run(&steps[..2]);
+    run.step(&Step::Label(1));
+    assert_eq!((world.disk.borrow().syncs, run.labeled.len()), (2, 3));
+    (0..40).for_each(|random| fail_at_every_call(&steps, random << 8));
+}
+
+#[test]
+fn a_label_does_not_complete_a_record_that_a_start_has_found_torn() {
+    let steps = [all(0..1, Some(2)), all(0..1, None), Step::Label(0)];
+    (0..100).for_each(|random| fail_at_every_call(&steps, random << 8));
 }
 
 #[test]

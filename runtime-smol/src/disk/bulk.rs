@@ -18,7 +18,7 @@ use super::reader::{self, LookedAt};
 use super::{BlobStore, Shared};
 use crate::clock::time_of_day;
 
-/// How many blobs we look at concurrently, so that the disk can reorder its reads.
+/// How many blobs we look at concurrently, so that the disk can reorder its reads, and merge the syncs of labels.
 const LOOKED_AT: usize = 16;
 
 /// A blob that is older than this may have left the page cache.
@@ -26,12 +26,12 @@ const CACHED_FOR: Duration = Duration::from_secs(60);
 
 impl BlobStore {
     /// Finds out which of these blobs exist and are intact, as far as the index and the ends of their files show, and
-    /// which are damaged. Also writes the version label of each blob that has none. If that fails, the blob counts all the
-    /// same.
+    /// which are damaged. Also writes and syncs the version label of each blob that has none. If there is no room for that, or
+    /// the disk takes no more writes, the blob counts all the same.
     ///
     /// # Errors
     /// If we cannot answer, because too many files are open, or because no file on the disk can be read. If we said
-    /// that the blobs do not exist, the cluster would copy all of them.
+    /// that the blobs do not exist, the cluster would copy all of them. Also if a sync fails meanwhile.
     pub async fn check(&self, blobs: Vec<CommittedBlob>) -> Result<Checked, StoreError> {
         self.check_and_label(blobs).await.map(|(checked, _)| checked)
     }
@@ -42,6 +42,7 @@ impl BlobStore {
         blobs: Vec<CommittedBlob>,
     ) -> Result<(Checked, Vec<CommittedBlob>), StoreError> {
         let _same_form = self.shared.changing_form.read().await;
+        let was_failing = self.shared.syncer.is_failing();
         let (mut packed, mut others) = (Vec::new(), Vec::new());
         for committed in blobs {
             match self.shared.packed.find(committed.blob) {
@@ -66,6 +67,9 @@ impl BlobStore {
                 }
                 Err(error) => checked.damaged.extend(damaged(committed.blob, error)?),
             }
+        }
+        if self.shared.syncer.is_failing() && !was_failing {
+            return Err(StoreError::Failing);
         }
         Ok((checked, unlabeled))
     }

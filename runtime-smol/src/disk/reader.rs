@@ -5,7 +5,7 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use lode_core::catalog::BlobId;
+use lode_core::catalog::{BlobId, VersionLabel};
 use lode_core::inventory::{CommittedBlob, FullEntry, Notes};
 use lode_core::name::ObjectName;
 use lode_core::time::WallTime;
@@ -147,15 +147,19 @@ pub(super) enum LookedAt {
     Unlabeled,
 }
 
-/// Reads the end of the blob's file, and writes the version label if the file has none and can be written to.
-pub(super) async fn look_up_and_note(shared: &Shared, committed: &CommittedBlob) -> Result<LookedAt, StoreError> {
+/// Reads the end of the blob's file, and writes and syncs the version label if the file has none and can be written to.
+pub(super) async fn look_up_and_note(shared: &Arc<Shared>, committed: &CommittedBlob) -> Result<LookedAt, StoreError> {
+    let [.., last_byte] = committed.blob.to_bytes();
+    #[expect(clippy::indexing_slicing, reason = "there is a lock for each byte")]
+    let _alone = shared.labeling[usize::from(last_byte)].lock().await;
     // After a failed sync, the store no longer writes anything.
     let access = if shared.syncer.is_failing() { Access::Read } else { Access::Note };
     let name = committed.blob.name();
     let Some(source) = Source::open(shared, &name, access).await? else { return Ok(LookedAt::Missing) };
     let Opened { source, tail, .. } = Opened::read(source, TAIL_BYTES).await?;
     if let (Access::Note, None, Some(slot_at)) = (source.access, tail.label, tail.slot_at) {
-        let noted = write_at(&source.file, encode_label(committed.label()).as_ref(), slot_at);
+        let (file, path, label) = (Arc::clone(&source.file), source.path.clone(), committed.label());
+        let noted = shared.on_pool(move |shared| write_label(shared, &file, &path, label, slot_at)).await;
         shared.kept_open.forget(source.path.file());
         if let Err(error) = noted {
             tracing::warn!(%error, blob = %committed.blob, "the version of a blob could not be saved; trying again soon");
@@ -163,6 +167,21 @@ pub(super) async fn look_up_and_note(shared: &Shared, committed: &CommittedBlob)
         }
     }
     Ok(LookedAt::Intact)
+}
+
+/// Blocks until the label is durable. After a failure the slot is empty again, so that nobody takes the label for written.
+fn write_label(
+    shared: &Shared,
+    file: &OwnedFd,
+    path: &BlobPath,
+    label: VersionLabel,
+    at: u64,
+) -> Result<(), StoreError> {
+    let slot = encode_label(label);
+    write_at(file, slot.as_ref(), at)
+        .map_err(|error| StoreError::from_errno(Doing::Writing, &shared.layout.display_path(path), error))
+        .and_then(|()| shared.syncer.sync_blob(&shared.layout, path, file.as_fd()))
+        .inspect_err(|_| _ = write_at(file, &vec![0; slot.as_ref().len()], at))
 }
 
 /// Reads what a blob says of itself. Returns `None` if there is no such blob, or if it has no description.

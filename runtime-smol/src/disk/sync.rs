@@ -22,7 +22,7 @@ use rustix::io::{Errno, retry_on_intr};
 
 use super::error::{Doing, StoreError};
 use super::file_system;
-use super::layout::{FolderId, Layout, Tree};
+use super::layout::{BlobPath, FolderId, Layout, Tree};
 
 /// The system calls that make data durable. They are a trait so that tests can slow them down, make them fail, and
 /// count them.
@@ -111,6 +111,11 @@ impl Syncer {
     /// Syncs a file. Blocks.
     pub(super) fn sync_file(&self, layout: &Layout, file: BorrowedFd<'_>) -> Result<(), StoreError> {
         self.guarded(&layout.incoming_path(), || self.calls.sync_file(file))
+    }
+
+    /// Syncs the file of a blob that is visible. Blocks.
+    pub(super) fn sync_blob(&self, layout: &Layout, path: &BlobPath, file: BorrowedFd<'_>) -> Result<(), StoreError> {
+        self.guarded(&layout.display_path(path), || self.calls.sync_file(file))
     }
 
     /// Syncs a file in the folder of the segments. Blocks.

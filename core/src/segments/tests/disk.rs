@@ -27,7 +27,8 @@ pub(super) enum Fault {
 pub(super) struct File {
     pub(super) cached: Vec<u8>,
     pub(super) durable: Vec<u8>,
-    /// The sectors whose sync has failed. As on ext4, no later write to them reaches the disk until they are cut off.
+    /// The sectors whose sync has failed. As on ext4, no later write to them reaches the disk until they are cut off,
+    /// or leave the cache.
     forgotten: BTreeSet<usize>,
     pub(super) bad_sector: Option<usize>,
 }
@@ -41,7 +42,6 @@ pub(super) struct Disk {
     pub(super) calls: usize,
     pub(super) syncs: usize,
     pub(super) replayed_bytes: usize,
-    pub(super) has_failed_sync: bool,
     pub(super) fault: Option<(usize, Fault)>,
     pub(super) random: u64,
     /// Whether what is cut off a segment, or removed with it, keeps its space.
@@ -183,6 +183,19 @@ impl Files for &RefCell<Disk> {
         })
     }
 
+    fn forget_cache(&mut self, file: FileName) -> Outcome<()> {
+        self.borrow_mut().call(|disk, _| {
+            let File { cached, durable, forgotten, .. } = disk.file(file);
+            for (at, (cached, durable)) in cached.iter_mut().zip(durable).enumerate() {
+                if forgotten.contains(&(at / SECTOR)) {
+                    *cached = *durable;
+                }
+            }
+            forgotten.clear();
+            Ok(())
+        })
+    }
+
     fn allocate(&mut self, file: FileName, length: u64) -> Outcome<()> {
         self.borrow_mut().call(|disk, _| {
             disk.names.entry(file).or_insert(disk.files.len());
@@ -215,7 +228,6 @@ impl Files for &RefCell<Disk> {
     fn sync(&mut self, file: FileName) -> Outcome<()> {
         self.borrow_mut().call(|disk, is_whole| {
             disk.syncs += 1;
-            disk.has_failed_sync |= !is_whole;
             disk.write_back(*disk.names.get(&file).ok_or(FileError::Other(()))?, is_whole);
             Ok(())
         })

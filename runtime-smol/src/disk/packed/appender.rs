@@ -1,4 +1,4 @@
-//! The thread that writes the segments. All changes that arrive during one sync share the next (group commit).
+//! The thread that writes the segments. All changes and labels that arrive during one sync share the next (group commit).
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher as _, RandomState};
@@ -24,7 +24,7 @@ const BATCH_BYTES: usize = 2 << 20;
 /// Further blobs are refused while so many bytes wait, so that a disk that hangs does not use up the memory.
 const QUEUE_BYTES: usize = 64 << 20;
 
-/// How many labels are written between two batches.
+/// An order has at most this many labels, and a batch takes no further order once it has as many.
 const LABELS_AT_A_TIME: usize = 256;
 
 /// How often the dead bytes are counted, and the files that are open for writing are closed.
@@ -125,7 +125,7 @@ impl Orders {
         async { outcome.await.unwrap_or(Err(StoreError::Failing)) }
     }
 
-    /// Writes labels, and tells what came of each.
+    /// Writes labels durably, and tells what came of each.
     pub(in crate::disk) async fn label(&self, blobs: &[CommittedBlob]) -> Vec<Outcome<Labeled>> {
         let mut outcomes = Vec::with_capacity(blobs.len());
         for blobs in blobs.chunks(LABELS_AT_A_TIME) {
@@ -167,7 +167,8 @@ impl Writer {
 
     /// Carries out as many of the orders as make one batch.
     fn carry_out(&mut self, orders: impl Iterator<Item = Order>) {
-        let (mut changes, mut waiting, mut labels, mut bytes) = (Vec::new(), Vec::new(), None, 0);
+        let (mut changes, mut waiting, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let (mut labels, mut labeling) = (Vec::new(), Vec::new());
         for order in orders.take(BATCH_CHANGES) {
             match order {
                 Order::Commit(change, done, _no_longer_queued) => {
@@ -175,19 +176,24 @@ impl Writer {
                     changes.push(change);
                     waiting.push(done);
                 }
-                Order::Label(blobs, done) => labels = Some((blobs, done)),
+                Order::Label(blobs, done) => {
+                    labels.extend(blobs.iter().map(|one| (one.blob, one.label())));
+                    labeling.push((blobs.len(), done));
+                }
             }
-            if bytes >= BATCH_BYTES || labels.is_some() {
+            if bytes >= BATCH_BYTES || labels.len() >= LABELS_AT_A_TIME {
                 break;
             }
         }
         let failed = |error| store_error(&self.shared, error);
-        for (done, outcome) in waiting.into_iter().zip(self.log.commit(&changes)) {
+        let (labeled, committed) = self.log.label_and_commit(&labels, &changes);
+        for (done, outcome) in waiting.into_iter().zip(committed) {
             // Sending fails if the caller no longer waits for the answer.
             drop(done.send(outcome.map_err(failed)));
         }
-        if let Some((blobs, done)) = labels.filter(|_| !self.shared.syncer.is_failing()) {
-            drop(done.send(blobs.iter().map(|one| self.log.label(one.blob, one.label()).map_err(failed)).collect()));
+        let mut labeled = labeled.into_iter().map(|outcome| outcome.map_err(failed));
+        for (count, done) in labeling {
+            drop(done.send(labeled.by_ref().take(count).collect()));
         }
     }
 

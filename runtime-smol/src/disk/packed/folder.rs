@@ -6,7 +6,7 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use std::sync::Arc;
 
 use lode_core::segments::{FileError, FileName, Files, Index, SegmentId, SharedIndex};
-use rustix::fs::{AtFlags, Dir, FallocateFlags, OFlags};
+use rustix::fs::{Advice, AtFlags, Dir, FallocateFlags, OFlags};
 use rustix::io::{Errno, retry_on_intr};
 
 use crate::disk::Shared;
@@ -128,9 +128,15 @@ impl Files for Folder {
         }
         match rustix::fs::fcntl_setfl(&opened, OFlags::DIRECT).and_then(|()| read_direct(&opened, offset, length)) {
             // This file system has no direct reads.
-            Err(Errno::INVAL) => self.read(file, offset, length),
+            Err(Errno::INVAL) => self.forget_cache(file).and_then(|()| self.read(file, offset, length)),
             read => read.map_err(|error| self.read_failed(file, error)),
         }
+    }
+
+    fn forget_cache(&mut self, file: FileName) -> Outcome<()> {
+        let opened = self.shared.open_in_segments(file, OFlags::RDONLY).map_err(self.failed(Doing::Opening, file))?;
+        let _only_advice = rustix::fs::fadvise(opened, 0, None, Advice::DontNeed);
+        Ok(())
     }
 
     fn allocate(&mut self, file: FileName, length: u64) -> Outcome<()> {

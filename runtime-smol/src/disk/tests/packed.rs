@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use futures::FutureExt as _;
 use futures::future::join_all;
-use lode_core::segments::{Change, NewBlob};
+use lode_core::segments::{Change, Labeled, NewBlob};
 use rustix::io::Errno;
 use smol::block_on;
 
@@ -66,6 +66,40 @@ fn puts_and_deletions_share_a_sync_and_block_no_thread_while_it_hangs() {
     drop(hanging);
     assert_eq!(block_on(join_all(changes)), [true; 400]);
     assert!(syncs.count.load(Ordering::SeqCst) - before <= 2);
+}
+
+#[test]
+fn labels_that_wait_together_share_the_sync_of_a_batch() {
+    let (Fixture { dir: _dir, store }, syncs) = watched();
+    put_all(&store, 0..20, b"old");
+    let count = || syncs.count.load(Ordering::SeqCst);
+    let (hanging, before) = (syncs.error.lock().unwrap(), count());
+    let put = |number| put_blob(&store, blob(number), b"new").map(|put| put.is_ok()).boxed();
+    let mut first = put(20);
+    assert!((&mut first).now_or_never().is_none());
+    wait_until("its sync hangs", || count() > before);
+    let (orders, blobs) = (&store.appender.orders, (0..20).map(committed).collect::<Vec<_>>());
+    let labels = blobs.chunks(4).map(|blobs| orders.label(blobs).map(|all| all == vec![Ok(Labeled::Done); 4]).boxed());
+    let mut later: Vec<_> = labels.chain([put(21)]).collect();
+    assert!(later.iter_mut().all(|order| order.now_or_never().is_none()));
+    drop(hanging);
+    assert_eq!((block_on(first), block_on(join_all(later)), count() - before), (true, vec![true; 6], 2));
+}
+
+#[test]
+fn a_label_is_synced_once_and_does_not_count_if_that_fails() {
+    for size in [9, 70_000] {
+        let (Fixture { dir: _dir, store }, syncs) = watched();
+        put_all(&store, 0..2, &body(size));
+        let label = |number, error| {
+            *syncs.error.lock().unwrap() = error;
+            let before = syncs.count.load(Ordering::SeqCst);
+            let unlabeled = block_on(store.check_and_label(vec![committed(number)])).map(|(_, left)| left.len());
+            (unlabeled, syncs.count.load(Ordering::SeqCst) - before)
+        };
+        assert_eq!([Some(Errno::NOSPC), None, None].map(|error| label(0, error)), [(Ok(1), 1), (Ok(0), 1), (Ok(0), 0)]);
+        assert_eq!(label(1, Some(Errno::IO)), (Err(StoreError::Failing), 1));
+    }
 }
 
 #[test]
