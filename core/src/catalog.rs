@@ -57,6 +57,8 @@ pub mod rebuild;
 mod record;
 pub mod records;
 mod request;
+#[doc(hidden)]
+pub mod room;
 pub(crate) mod s3_properties;
 mod settings;
 pub mod settings_copy;

@@ -1,7 +1,11 @@
 //! Turns SQLite's errors into messages for users.
 
+use std::path::Path;
+
 use lode_core::catalog::CatalogFailure;
 use rusqlite::ErrorCode;
+
+use super::room::refuses_writes;
 
 /// The failure to report for an error that left nothing changed.
 pub(super) fn unavailable(error: &rusqlite::Error) -> CatalogFailure {
@@ -10,8 +14,17 @@ pub(super) fn unavailable(error: &rusqlite::Error) -> CatalogFailure {
 }
 
 /// Whether the disk was full.
-pub(super) fn is_full(error: &rusqlite::Error) -> bool {
+fn is_full(error: &rusqlite::Error) -> bool {
     error.sqlite_error_code() == Some(ErrorCode::DiskFull)
+}
+
+/// Describes the error if a write to the catalog at `path` has failed for lack of space. SQLite reports a quota like a broken
+/// disk, and its rollback overwrites the error number. So a write of our own tells the two apart.
+pub(super) fn lack_of_room(error: &rusqlite::Error, path: &Path) -> Option<String> {
+    if error.sqlite_error_code() == Some(ErrorCode::SystemIoFailure) && refuses_writes(path) {
+        return Some("the disk or its quota is full: free some space on the disk that holds the catalog".to_owned());
+    }
+    is_full(error).then(|| reason(error))
 }
 
 /// Describes the error and what to do about it.

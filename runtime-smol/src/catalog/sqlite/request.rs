@@ -5,7 +5,7 @@ use std::time::Duration;
 use lode_core::catalog::changes::ChangeRequest;
 use lode_core::catalog::upkeep::UpkeepRequest;
 use lode_core::catalog::version_listing::WhichVersion;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, State, UploadRequest, records};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, UploadRequest, records};
 use lode_core::time::WallTime;
 use rusqlite::Connection;
 
@@ -167,19 +167,6 @@ pub(super) fn rows_of(write: &CatalogRequest) -> usize {
         | CatalogRequest::AccessKeys(_)
         | CatalogRequest::DescribeBuckets { .. } => 1,
     }
-}
-
-/// Whether a write stores or restores objects, and so needs a disk with free space.
-pub(super) const fn stores_an_object(write: &CatalogRequest) -> bool {
-    if let CatalogRequest::Commit(commit) = write {
-        return matches!(commit.state, State::Object(_));
-    }
-    matches!(
-        write,
-        CatalogRequest::Restore { .. }
-            | CatalogRequest::ShareBlob { .. }
-            | CatalogRequest::Upload(UploadRequest::Begin(_))
-    )
 }
 
 const fn page_of(limit: usize) -> Way {

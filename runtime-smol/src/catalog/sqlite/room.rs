@@ -3,24 +3,27 @@
 //! SQLite needs space for every write, even for a deletion, because each write goes to the journal first. So a file of
 //! padding, with the suffix `-reserve`, is kept next to the catalog. When a write runs out of space:
 //!
-//! | the write stores an object | the reserve is | action, in this order until the write succeeds                 |
-//! |----------------------------|----------------|----------------------------------------------------------------|
-//! | yes                        | kept           | checkpoint, so that the journal restarts; retry; refuse        |
-//! | no                         | kept           | checkpoint; retry; free the reserve; checkpoint; retry; refuse |
-//! | no                         | in use         | checkpoint; retry; refuse                                      |
-//! | yes                        | in use         | refuse without trying                                          |
+//! | the write [may use it] | the reserve is | action, in this order until the write succeeds                 |
+//! |------------------------|----------------|----------------------------------------------------------------|
+//! | no                     | kept           | checkpoint, so that the journal restarts; retry; refuse        |
+//! | yes                    | kept           | checkpoint; retry; free the reserve; checkpoint; retry; refuse |
+//! | yes                    | in use         | checkpoint; retry; refuse                                      |
+//! | no                     | in use         | refuse without trying                                          |
 //!
-//! While the reserve is in use, no object is stored, since that would take the space needed for deletions. The reserve
-//! is filled again as soon as the disk has a quarter more than its size free.
+//! The reserve is filled again as soon as a quarter more than its size can be written. Under a quota, the file system may show
+//! free space that cannot be used, so only writing tells.
 //!
 //! While it is in use, the journal is copied into the file after each transaction. Otherwise the journal would soon take
 //! all of the space, and leave none for the pages that the file needs. A deletion takes some ten pages of the journal,
 //! but adds less than one to the file.
+//!
+//! [may use it]: lode_core::catalog::room::may_use_reserve
 
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use super::place::with_suffix;
 
@@ -33,12 +36,16 @@ const TIMES_LITTLE: u64 = 4;
 /// The journal may grow by 1/64 of the disk between checkpoints.
 const PART_OF_DISK: u64 = 64;
 
+/// The pause after a failure to fill the reserve. Each attempt takes all space that a quota has left, for a moment.
+const PAUSE: Duration = Duration::from_secs(1);
+
 /// The reserve of one catalog. All processes that use the catalog share the file.
 #[derive(Debug)]
 pub(super) struct Reserve {
     path: PathBuf,
     size_bytes: u64,
     is_kept: bool,
+    failed_at: Option<Instant>,
 }
 
 impl Reserve {
@@ -51,7 +58,7 @@ impl Reserve {
             let _removed = std::fs::remove_file(&file);
         }
         let size_bytes = part_of_disk(path).saturating_mul(TIMES_LITTLE).clamp(LEAST_BYTES, MOST_BYTES);
-        let mut reserve = Self { path: file.into(), size_bytes, is_kept: false };
+        let mut reserve = Self { path: file.into(), size_bytes, is_kept: false, failed_at: None };
         reserve.is_kept = reserve.is_there() || reserve.keep();
         reserve
     }
@@ -67,38 +74,60 @@ impl Reserve {
         self.path.metadata().map_or(self.is_kept, |file| file.len() >= self.size_bytes)
     }
 
-    /// Frees the reserved space for a write that stores no object. Returns false if the space was freed before.
+    /// Frees the reserved space. Returns false if it was freed before.
     pub(super) fn give_up(&mut self) -> bool {
-        let was_kept = std::mem::replace(&mut self.is_kept, false);
-        was_kept && File::options().write(true).open(&self.path).and_then(|file| file.set_len(0)).is_ok()
+        let was_there = self.is_there();
+        self.is_kept = false;
+        was_there && empty(&self.path)
     }
 
-    fn keep(&self) -> bool {
+    fn keep(&mut self) -> bool {
         // It must not wait for much more than it has freed, or deletions would seem to make no room.
-        let has_room = free_bytes(&self.path).is_some_and(|free| free >= self.size_bytes / 4 * 5);
-        has_room && self.fill().is_ok()
-    }
-
-    /// Fills the file with random data. Some file systems would not allocate space for data that can be compressed or
-    /// stored as a hole.
-    fn fill(&self) -> io::Result<()> {
-        let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&self.path)?;
-        let mut piece = vec![0; 64 << 10];
-        for _ in 0..self.size_bytes / piece.len() as u64 {
-            fastrand::fill(&mut piece);
-            file.write_all(&piece)?;
+        let spare_bytes = self.size_bytes / 4;
+        let has_room = free_bytes(&self.path).is_some_and(|free| free >= self.size_bytes + spare_bytes);
+        if !has_room || self.failed_at.is_some_and(|at| at.elapsed() < PAUSE) {
+            return false;
         }
-        Ok(())
+        let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&self.path);
+        let is_kept = file.and_then(|file| fill(file, self.size_bytes)).is_ok() && !lacks(&self.path, spare_bytes);
+        if !is_kept {
+            // A part of the reserve would take the space that deletions need.
+            empty(&self.path);
+            self.failed_at = Some(Instant::now());
+        }
+        is_kept
     }
+}
+
+/// Writes random data. Some file systems would not allocate space for data that can be compressed or stored as a hole.
+fn fill(mut file: File, bytes: u64) -> io::Result<()> {
+    let mut piece = vec![0; 64 << 10];
+    for _ in 0..bytes / piece.len() as u64 {
+        fastrand::fill(&mut piece);
+        file.write_all(&piece)?;
+    }
+    Ok(())
+}
+
+fn empty(reserve: &Path) -> bool {
+    File::options().write(true).open(reserve).and_then(|file| file.set_len(0)).is_ok()
+}
+
+/// Whether the disk or a quota has no room for so many bytes beside `path`.
+fn lacks(path: &Path, bytes: u64) -> bool {
+    let written = tempfile::tempfile_in(folder_of(path)).and_then(|file| fill(file, bytes));
+    written.is_err_and(|error| matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
+}
+
+/// Whether next to nothing can be written beside the catalog at `path`, for lack of space.
+pub(super) fn refuses_writes(path: &Path) -> bool {
+    lacks(path, LEAST_BYTES)
 }
 
 /// Frees the reserve of the catalog at `path` if its disk has next to no space. Returns whether it did.
 pub(super) fn give_up_on_full_disk(path: &Path) -> bool {
     let reserve = with_suffix(path, "-reserve");
-    let is_full = free_bytes(path).is_some_and(|free| free < LEAST_BYTES);
-    is_full
-        && !reserve.is_symlink()
-        && File::options().write(true).open(reserve).and_then(|file| file.set_len(0)).is_ok()
+    refuses_writes(path) && !reserve.is_symlink() && empty(&reserve)
 }
 
 /// A small fraction of the disk that holds the catalog at `path`, in bytes.
@@ -111,6 +140,9 @@ pub(super) fn free_bytes(path: &Path) -> Option<u64> {
 }
 
 fn disk(path: &Path) -> Option<rustix::fs::StatVfs> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    rustix::fs::statvfs(folder).ok()
+    rustix::fs::statvfs(folder_of(path)).ok()
+}
+
+fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -6,6 +6,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use futures::channel::oneshot;
+use lode_core::catalog::room::may_use_reserve;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Commit};
 use rusqlite::{Connection, TransactionBehavior};
 use smol::channel::{Receiver, Sender};
@@ -13,11 +14,11 @@ use smol::channel::{Receiver, Sender};
 use super::change_log::carry_out;
 use super::checkpoint::Checkpoints;
 use super::commit::Commits;
-use super::failure::{is_full, reason};
+use super::failure::{lack_of_room, reason};
 use super::journal::has_surely_forgotten;
 use super::open::check_schema;
 use super::place::FileId;
-use super::request::{rows_of, stores_an_object};
+use super::request::rows_of;
 use super::room::Reserve;
 use crate::clock::time_of_day;
 
@@ -25,8 +26,7 @@ use crate::clock::time_of_day;
 const MOST_WAITING: usize = 1024;
 
 /// The error message while the remaining space is reserved for deletions.
-const NO_ROOM: &str =
-    "the disk is almost full, so only deletions are accepted: free some space on the disk that holds the catalog";
+const NO_ROOM: &str = "the disk is almost full, or its quota is used up, so no objects are accepted: free some space on the disk that holds the catalog";
 
 /// A transaction accepts no more writes once it has this many rows.
 const ROWS_TOGETHER: usize = 512;
@@ -183,8 +183,8 @@ impl Writer {
 
     /// Runs the transaction, and frees space if the disk is full: see `room.rs`.
     fn in_one_transaction_with_room(&mut self, orders: &[Order]) -> Result<Vec<CatalogAnswer>, Broken> {
-        let stores_an_object = orders.iter().any(|order| stores_an_object(&order.request));
-        if stores_an_object && !self.reserve.is_kept() {
+        let may_use_reserve = orders.iter().all(|order| may_use_reserve(&order.request));
+        if !may_use_reserve && !self.reserve.is_kept() {
             return Err(Broken::NoRoom(NO_ROOM.to_owned()));
         }
         let mut done = self.in_one_transaction(orders);
@@ -192,8 +192,8 @@ impl Writer {
             Checkpoints::begin_anew(&self.connection);
             done = self.in_one_transaction(orders);
         }
-        if matches!(done, Err(Broken::NoRoom(_))) && !stores_an_object && self.reserve.give_up() {
-            tracing::warn!("the disk of the catalog is full: until there is space, only deletions are accepted");
+        if matches!(done, Err(Broken::NoRoom(_))) && may_use_reserve && self.reserve.give_up() {
+            tracing::warn!("the disk of the catalog is full: until there is space, no objects are accepted");
             Checkpoints::begin_anew(&self.connection);
             done = self.in_one_transaction(orders);
         }
@@ -203,15 +203,16 @@ impl Writer {
     fn in_one_transaction(&mut self, orders: &[Order]) -> Result<Vec<CatalogAnswer>, Broken> {
         self.check_file().map_err(Broken::NotBegun)?;
         let begun = self.connection.transaction_with_behavior(TransactionBehavior::Immediate);
-        let transaction = begun.map_err(|error| Broken::undone(&error, Broken::NotBegun))?;
+        let transaction = begun.map_err(|error| Broken::undone(&error, &self.path, Broken::NotBegun))?;
         check_schema(&transaction).map_err(Broken::NotBegun)?;
         // Dropping the transaction without a commit rolls it back.
-        let answers = answer_all(&transaction, orders).map_err(|error| Broken::undone(&error, Broken::Undone))?;
+        let answers =
+            answer_all(&transaction, orders).map_err(|error| Broken::undone(&error, &self.path, Broken::Undone))?;
         match transaction.commit() {
             // The file may have been replaced just before the commit.
             Ok(()) => self.check_file().map_err(Broken::Open).map(|()| answers),
             Err(error) if has_surely_forgotten(&self.connection, &self.path) => {
-                Err(Broken::undone(&error, Broken::Undone))
+                Err(Broken::undone(&error, &self.path, Broken::Undone))
             }
             Err(error) => Err(Broken::Open(reason(&error))),
         }
@@ -220,9 +221,8 @@ impl Writer {
 
 impl Broken {
     /// The error for a transaction that was rolled back: `NoRoom` if the disk is full, else `otherwise`.
-    fn undone(error: &rusqlite::Error, otherwise: impl FnOnce(String) -> Self) -> Self {
-        let reason = reason(error);
-        if is_full(error) { Self::NoRoom(reason) } else { otherwise(reason) }
+    fn undone(error: &rusqlite::Error, path: &Path, otherwise: impl FnOnce(String) -> Self) -> Self {
+        lack_of_room(error, path).map_or_else(|| otherwise(reason(error)), Self::NoRoom)
     }
 }
 

@@ -1,0 +1,26 @@
+//! What a catalog accepts while its disk is full, and it lives on the space that it has reserved.
+//!
+//! | the write                                                        | is       | because                                    |
+//! |------------------------------------------------------------------|----------|--------------------------------------------|
+//! | stores or restores an object, shares a blob, or begins an upload | refused  | it would use up the reserve                |
+//! | stores a batch of the change log, or the copy of the settings    | accepted | a recovery would undo the changes below    |
+//! | deletes an object, a version, an upload or a bucket              | accepted | that is the way out                        |
+//! | changes a key, a bucket, or the tags, ACL or lock of a version   | accepted | it may revoke access, or protect something |
+//! | is of the upkeep, of the check of the catalog, or of a recovery  | accepted | without these, deletions free no space     |
+
+use super::{CatalogRequest, State, UploadRequest, changes, settings_copy};
+
+/// Whether a catalog carries out this request even if it needs its reserve for that.
+#[must_use]
+pub fn may_use_reserve(request: &CatalogRequest) -> bool {
+    if let CatalogRequest::Commit(commit) = request {
+        let is_own = || changes::is_log(&commit.path) || commit.path == settings_copy::path();
+        return commit.state == State::Tombstone || (commit.path.bucket.is_hidden() && is_own());
+    }
+    !matches!(
+        request,
+        CatalogRequest::Restore { .. }
+            | CatalogRequest::ShareBlob { .. }
+            | CatalogRequest::Upload(UploadRequest::Begin(_))
+    )
+}
