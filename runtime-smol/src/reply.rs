@@ -13,6 +13,7 @@ use lode_core::refusal::Refusal;
 use lode_core::resource::data::DataResourceError;
 use lode_core::resource::keys::KeyResourceError;
 use lode_core::resource::versions::VersionResourceError;
+use lode_core::s3::service::UnknownOutcome;
 use lode_core::select::{Content, ObjectHead};
 use serde::Serialize;
 
@@ -123,12 +124,20 @@ impl Reply {
 
     /// The answer to a request that the state machine has refused.
     pub(crate) fn refusal(refusal: &Refusal) -> Self {
-        let status = status(refusal.status());
-        let reply = Self::error(status, refusal.code(), &refusal.to_string());
+        Self::refusal_saying(refusal, &refusal.to_string())
+    }
+
+    fn refusal_saying(refusal: &Refusal, message: &str) -> Self {
+        let reply = Self::error(status(refusal.status()), refusal.code(), message);
         match refusal.retry_after() {
             Some(wait) => reply.header("retry-after", &wait.as_secs().max(1).to_string()),
             None => reply,
         }
+    }
+
+    /// The answer to a request that has changed something, but cannot be acknowledged.
+    pub(crate) fn unknown_outcome(unknown: UnknownOutcome) -> Self {
+        Self::refusal_saying(&Refusal::OutcomeUnknown { reason: String::new() }, &unknown.to_string())
     }
 
     /// The answer to a malformed or unsupported request.

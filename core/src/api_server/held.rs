@@ -7,6 +7,8 @@
 //! | stale, or not checkable | 503      | 503                                     | goes on                     |
 //! | lost                    | 503      | 503                                     | 503                         |
 //!
+//! What opens or widens access waits for the same check: the [service](crate::s3::service) asks for a listing first.
+//!
 //! A write is stopped when it arrives, and once more before its commit: the catalog may be replaced while the body passes.
 
 use alloc::string::ToString as _;

@@ -86,7 +86,7 @@ pub(super) fn is_write(operation: &VersionOperation) -> bool {
 }
 
 /// Like [`is_write`], for a request to the catalog. Keys and most settings are left out: it must always be possible to revoke
-/// access. What is acknowledged only once it is in the change log belongs here, or it would take effect although it is refused.
+/// access.
 fn changes_objects(what: &CatalogRequest) -> bool {
     matches!(
         what,

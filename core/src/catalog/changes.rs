@@ -6,6 +6,7 @@
 //! 1. The transaction of a change marks its [`Subject`] in the catalog, and gives that a higher *revision*.
 //! 2. Before the client gets its answer, the API server reads the marked subjects as they are now. It stores these
 //!    [entries](Entry) as one [`Batch`] on the data servers, and clears the marks. If it dies first, another server does that.
+//!    If it fails, the client hears that the outcome is unknown.
 //! 3. From time to time, a server stores the entries of all subjects again. This *checkpoint* replaces the earlier batches.
 //!
 //! | a subject is | it changes            | its entry is stored     | it is gone, and a checkpoint passes |

@@ -7,12 +7,16 @@
 //! Operators need no key of a kind of its own: a key that may read and write everything can already replace and delete
 //! everything through S3, and a server that does not serve S3 need not have a root key.
 
+pub(crate) mod rule;
+
 use alloc::string::{String, ToString as _};
 use core::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
+#[doc(hidden)]
+pub use self::rule::KeyRule;
 use super::path_and_query;
 use super::routes::{Offer, Routed};
 use crate::catalog::Bucket;

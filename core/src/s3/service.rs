@@ -9,6 +9,7 @@
 //! pieces](Service::send_pieces).
 
 mod acls;
+mod admission;
 mod answer;
 mod auth;
 mod borrowing;
@@ -31,6 +32,7 @@ mod object_parts;
 mod objects;
 mod objects_bucket;
 mod parts;
+mod plain_login;
 mod policy;
 mod post;
 mod received_body;
@@ -73,7 +75,11 @@ use crate::s3::manifest::MAX_OTHER_UPLOADS;
 use crate::s3::request::RequestHead;
 use crate::s3::signature::{Claim, Payload};
 
+#[doc(hidden)]
+pub use self::admission::{Admission, Arrival, Rejection};
 pub use self::auth::{Login, Proof};
+#[doc(hidden)]
+pub use self::change_log::UnknownOutcome;
 pub use self::encryption::{Sealing, Tags, describe_body};
 pub use self::host::{BoxFuture, Event, Exchange, HeadOf, Host, Note, RequestBody, Stored};
 pub use self::messages::{Entrance, Head, Reply, Request, Response};
@@ -91,6 +97,8 @@ pub struct Settings {
     pub root: Option<Arc<AccessKey>>,
     /// Whether the server has a catalog, as by default. S3 needs one; the plain interface does not.
     pub has_catalog: bool,
+    /// Whether the plain interface requires a key whatever the catalog says. By default it does not.
+    pub is_key_required: bool,
     /// The region that is reported to clients, by default `us-east-1`. They may sign requests for any region.
     pub region: String,
     /// The domains whose subdomains name buckets, in lower case.
@@ -129,6 +137,7 @@ impl Default for Settings {
         Self {
             root: None,
             has_catalog: true,
+            is_key_required: false,
             region: "us-east-1".to_owned(),
             domains: Vec::new(),
             cors_origins: CorsOrigins::NONE,
@@ -166,6 +175,8 @@ pub struct Service {
     nobody: Arc<AccessKey>,
     /// In the service [for one write](Self::for_write): the settings of its bucket.
     written: Option<Arc<KnownSettings>>,
+    /// Whether this is the service for [the steps of one change](Self::in_steps), which go into the log together.
+    logs_later: bool,
 }
 
 /// A request that is allowed and has its place.
@@ -226,6 +237,7 @@ impl Service {
             owner: Arc::new(owner),
             nobody: Arc::new(auth::nobody()),
             written: None,
+            logs_later: false,
         }
     }
 

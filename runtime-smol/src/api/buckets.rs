@@ -10,6 +10,7 @@ use lode_core::catalog::{Bucket, BucketSettings, CatalogAnswer, CatalogRequest, 
 use lode_core::refusal::Refusal;
 use lode_core::resource::versions::{VersionResource, VersionResourceError};
 use lode_core::s3::access::{self, settings_for_public};
+use lode_core::s3::service::UnknownOutcome;
 
 use super::node::Node;
 use super::replies::{reply_of, reply_of_buckets};
@@ -97,14 +98,14 @@ async fn set_public(engine: &Engine<Node>, bucket: Bucket, is_public: bool) -> R
         Err(error) => return unfit(error.message()),
     };
     let done = ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Done));
-    for (setting, text) in changes {
+    for (step, (setting, text)) in changes.into_iter().enumerate() {
         let (Ok(name), Ok(value)) = (setting.name().parse(), text.map(|text| text.parse()).transpose()) else {
             return unfit("its policy is too long");
         };
         let what = CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name, value };
         let answered = ask(engine, VersionOperation::AskCatalog(what)).await;
         if answered != done {
-            return reply_of(answered);
+            return if step == 0 { reply_of(answered) } else { Reply::unknown_outcome(UnknownOutcome::InPart) };
         }
     }
     reply_of(done)

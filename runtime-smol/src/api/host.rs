@@ -43,6 +43,10 @@ impl Host for Server {
         Box::pin(self.0.own.ask_catalog(request))
     }
 
+    fn relies_on_catalog(&self) -> bool {
+        self.0.driver.look(|machine, _| machine.relies_on_catalog())
+    }
+
     fn store(
         &self,
         new: NewVersion,

@@ -174,8 +174,12 @@ impl Service {
 
     /// Holds back the reply to a change until that is in the change log.
     async fn logged(&self, exchange: &Exchange, reply: Reply) -> Reply {
-        if matches!(exchange.method(), Method::Put | Method::Delete) {
-            self.auth.service.try_to_log_changes().await;
+        let (method, status) = (exchange.method(), reply.head.status());
+        // What is gone may have been deleted by an earlier attempt of this client.
+        let is_done = (matches!(method, Method::Put | Method::Delete) && status.is_success())
+            || (method == Method::Delete && status == StatusCode::NotFound);
+        if is_done && let Err(unknown) = self.auth.service.log_for_client().await {
+            return Reply::unknown_outcome(unknown);
         }
         reply
     }
@@ -199,7 +203,9 @@ impl Service {
             Routing::Buckets => self.logged(exchange, buckets::answer(engine, exchange).await?).await,
             Routing::Keys => self.logged(exchange, keys::answer(engine, exchange).await?).await,
             Routing::Access => match AccessResource::parse(exchange.target().as_bytes()) {
-                Ok(access) => self.auth.answer(exchange, access.ok_or(Misunderstood::Path)?).await,
+                Ok(access) => {
+                    self.logged(exchange, self.auth.answer(exchange, access.ok_or(Misunderstood::Path)?).await).await
+                }
                 Err(error) => Reply::error(StatusCode::BadRequest, "bad_target", &error.to_string()),
             },
             Routing::File => console::file(exchange),

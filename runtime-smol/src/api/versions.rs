@@ -108,8 +108,13 @@ pub(super) async fn serve(
     let mut waiting = Some(Box::new(exchange));
     let is_removal = matches!(*operation, ApiOperation::Version(VersionOperation::Remove { .. }));
     let response = carry_out(engine, &mut waiting, operation, body.as_deref_mut(), replies::version_head).await;
-    if is_removal {
-        service.try_to_log_changes().await;
+    // A version that is gone may have been removed by an earlier attempt of this client.
+    if is_removal
+        && matches!(response, Some(ApiResponse::Version(_) | ApiResponse::Refused(Refusal::NoSuchVersion)))
+        && let Err(unknown) = Box::pin(service.log_for_client()).await
+        && let Some(exchange) = waiting.take()
+    {
+        return request::respond(*exchange, Reply::unknown_outcome(unknown)).await;
     }
     match waiting.zip(response) {
         // Boxed, so that the future for other objects stays small.

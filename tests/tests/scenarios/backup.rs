@@ -101,8 +101,9 @@ fn assert_done(output: &Output) {
     assert!(output.status.success(), "{output:?}");
 }
 
-/// Checks that the API servers have noticed the stale catalog, refuse writes, and still serve what the catalog knows.
-fn wait_until_stale(cluster: &Cluster) {
+/// Checks that the API servers have noticed the stale catalog, and refuse writes. Only those that have seen the interface open
+/// before still serve what the catalog knows to clients without a key.
+fn wait_until_stale(cluster: &Cluster, were_restarted: bool) {
     wait_until_found_stale(cluster);
     for api in &cluster.apis {
         let refused = api.put("/objects/refused", b"x");
@@ -110,7 +111,9 @@ fn wait_until_stale(cluster: &Cluster) {
         let request = Request { method: "DELETE", target: "/objects/before", ..Request::default() };
         assert_eq!(http::request(api.address, &request).expect("an answer").status(), 503);
     }
-    assert_eq!(get(cluster, "before"), (200, "before".to_owned()));
+    let (status, text) = get(cluster, "before");
+    let expected = if were_restarted { (503, "stale_catalog") } else { (200, "before") };
+    assert!(status == expected.0 && text.contains(expected.1), "{status} {text}");
 }
 
 /// `before` and `overwritten` existed at the time of the backup. Later, `after` was stored and `overwritten` was
@@ -141,7 +144,7 @@ fn what_was_stored_after_the_backup_is_kept_and_comes_back_with_sqlite() {
     cluster.apis.iter_mut().for_each(Server::stop);
     std::fs::copy(&backup, &file).expect("the backup is restored");
     cluster.apis.iter_mut().for_each(Server::start_again);
-    wait_until_stale(&cluster);
+    wait_until_stale(&cluster, true);
     std::thread::sleep(TIME_TO_COLLECT);
     let still_kept = held(&cluster);
     let lost: Vec<_> = kept.keys().filter(|blob| !still_kept.contains_key(*blob)).collect();
@@ -171,7 +174,7 @@ fn a_database_that_was_set_back_below_running_servers_is_noticed() {
         format!("DELETE FROM lode.{table}; INSERT INTO lode.{table} OVERRIDING SYSTEM VALUE TABLE copy.{table};")
     };
     postgres.sql(&url, &format!("BEGIN; {} COMMIT", tables.map(back).concat()));
-    wait_until_stale(&cluster);
+    wait_until_stale(&cluster, false);
     assert_done(&settle("reconcile", &cluster, &url));
     assert_all_is_back(&cluster);
 }
@@ -250,7 +253,7 @@ fn a_stale_catalog_can_be_taken_as_it_is() {
     cluster.apis.iter_mut().for_each(Server::stop);
     std::fs::write(&file, backup).expect("the backup is restored");
     cluster.apis.iter_mut().for_each(Server::start_again);
-    wait_until_stale(&cluster);
+    wait_until_stale(&cluster, true);
     let datas = addresses(&cluster.datas);
     let datas: Vec<&str> = datas.iter().map(String::as_str).collect();
     let shown = catalog(&[&["accept", "--dry-run", "--json", "--data"], &datas[..]].concat(), &url);

@@ -54,6 +54,7 @@ mod seed_failures_bodies;
 mod seed_failures_bus;
 mod seed_failures_cluster;
 mod server;
+mod settings_last;
 mod stored_data;
 mod tls;
 mod upkeep;

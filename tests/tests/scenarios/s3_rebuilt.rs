@@ -299,7 +299,9 @@ fn a_restored_backup_gets_the_later_keys_and_settings() {
     run(&store, &["catalog", "backup", "--catalog", &catalog, &backup.display().to_string()]);
     run(&store, &["bucket", "set", "photos", "--public", "none", "--old-versions", "5"]);
     run(&store, &["key", "delete", revoked]);
-    let state = |store: &Store| (run(store, &["key", "list"]), run(store, &["bucket", "list", "--json"]));
+    let root = key.to_str().expect("a path of text");
+    let state =
+        |store: &Store| (run(store, &["key", "list"]), run(store, &["bucket", "list", "--json", "--key-file", root]));
     // The servers stop at once, so they have to copy the last change while they stop.
     store.restart_stale(|root| replace_catalog(root, Some(&backup)));
     let (keys, buckets) = state(&store);

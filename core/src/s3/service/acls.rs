@@ -66,7 +66,7 @@ impl Service {
             return Ok(answer::with_version(answer::empty(200), id.as_ref()));
         };
         let value = (new != private).then(|| new.to_string());
-        match self.change_for_good(query::change_property(path.clone(), head.version, kept::ACL, value)).await? {
+        match self.query(query::change_property(path.clone(), head.version, kept::ACL, value)).await? {
             Changed::Done => Ok(answer::with_version(answer::empty(200), id.as_ref())),
             Changed::TooLong => {
                 let message = "The ACL and the other metadata of the object are larger than what is kept.";

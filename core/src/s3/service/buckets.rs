@@ -23,12 +23,12 @@ use crate::time::WallTime;
 const REGION_HEADER: &str = "x-amz-bucket-region";
 
 impl Service {
-    /// Sends a request to the catalog. What it changes goes into the change log, if that can be written.
+    /// Sends a request to the catalog. It fails with an unknown outcome if what it changes is not in the change log.
     pub(super) async fn ask_catalog(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
         let is_logged = Watched::of(&what).is_some();
         let answer = self.ask_machine(what).await?;
         if is_logged {
-            self.try_to_log_changes().await;
+            self.log_for_client().await?;
         }
         Ok(answer)
     }
@@ -37,15 +37,6 @@ impl Service {
     pub(super) async fn query<T>(&self, query: Query<T>) -> Result<T, S3Error> {
         let (request, answer) = query.split();
         answer.of(self.ask_catalog(request).await?).map_err(|_| answer::unexpected())
-    }
-
-    /// Like [`query`](Self::query), but it fails if the change is not in the log. A recovery without such a change
-    /// could open or delete what the client wants to protect.
-    pub(super) async fn change_for_good<T>(&self, change: Query<T>) -> Result<T, S3Error> {
-        let (request, answer) = change.split();
-        let answered = self.ask_machine(request).await?;
-        self.log_changes().await?;
-        answer.of(answered).map_err(|_| answer::unexpected())
     }
 
     /// Sends a request to the catalog, and leaves the change log alone.
@@ -130,30 +121,39 @@ impl Service {
                            write the whole bucket.";
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
         }
-        let done = || answer::empty(200).header("location", &format!("/{bucket}"));
-        let is_new = self.query(query::create_bucket(bucket.clone())).await?;
-        if self.is_hidden(&bucket).await? {
+        let steps = self.in_steps();
+        let is_new = steps.query(query::create_bucket(bucket.clone())).await?;
+        self.after_steps(steps.set_up(&bucket, is_new, wanted, has_locks).await).await?;
+        Ok(answer::empty(200).header("location", &format!("/{bucket}")))
+    }
+
+    /// Gives a bucket the settings that the request to create it has.
+    async fn set_up(
+        &self,
+        bucket: &Bucket,
+        is_new: bool,
+        wanted: Vec<(BucketSetting, String)>,
+        has_locks: bool,
+    ) -> Result<(), S3Error> {
+        if self.is_hidden(bucket).await? {
             let (name, value) = unused_bucket::CREATED;
-            self.set_setting_named(&bucket, name, Some(value)).await?;
-        } else if !is_new && has_settings {
-            let there = self.current_settings(&bucket).await?;
+            self.set_setting_named(bucket, name, Some(value)).await?;
+        } else if !is_new && (has_locks || !wanted.is_empty()) {
+            let there = self.current_settings(bucket).await?;
             match Unfinished::of(&there, &wanted).filter(|_| has_locks) {
                 None => return Err(ErrorCode::BucketAlreadyOwnedByYou.into()),
-                Some(Unfinished::Log) => {
-                    self.log_changes().await?;
-                    return Ok(done());
-                }
+                Some(Unfinished::Log) => return Ok(()),
                 Some(Unfinished::Settings) => {}
             }
         }
         for (setting, value) in wanted {
-            self.set_setting(&bucket, setting, Some(&value)).await?;
+            self.set_setting(bucket, setting, Some(&value)).await?;
         }
         if has_locks {
-            self.set_versioning(&bucket, Versioning::Enabled).await?;
-            self.configure_locks(&bucket, BucketLock::default()).await?;
+            self.set_versioning(bucket, Versioning::Enabled).await?;
+            self.configure_locks(bucket, BucketLock::default()).await?;
         }
-        Ok(done())
+        Ok(())
     }
 
     pub(super) async fn delete_bucket(&self, bucket: Bucket) -> Result<Reply, S3Error> {

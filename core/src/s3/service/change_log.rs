@@ -25,7 +25,11 @@ const PAGE: usize = 500;
 /// A batch ends when it has this many bytes. The settings of a bucket can be long.
 const MAX_BATCH_BYTES: usize = 1 << 20;
 
-/// How long a client waits for the log, if its change must also be possible without data servers.
+/// How long a client waits for the log. Most clients give up after 60 s. The first access key of a process takes
+/// seconds to seal on a slow processor.
+const CLIENTS_WAIT: Duration = Duration::from_secs(50);
+
+/// How long a server waits for the log if no client does, and for how long a [`BACKLOG`] is not read again.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 /// If so many entries cannot be stored, not each deletion reads them again. That would slow the deletions that free full disks.
@@ -36,6 +40,28 @@ const FULL_BATCH_BYTES: u64 = 4 << 10;
 
 /// It is also due if a batch has this age, so that expired entries go.
 const MAX_BATCH_AGE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// A request has changed something, but cannot be acknowledged. HTTP: 503.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum UnknownOutcome {
+    /// The change log cannot be written.
+    #[error(
+        "it is unknown whether this request lasts: what it has changed is in effect, but is not on the data servers yet, and \
+         would be lost with the catalog. Lode keeps trying; `lode status` shows whether servers are down or full, or the \
+         catalog is stale"
+    )]
+    NotLogged,
+    /// The catalog has failed between two steps.
+    #[error("it is unknown how much of this request was carried out: the catalog has failed or is full. Send it again")]
+    InPart,
+}
+
+impl From<UnknownOutcome> for S3Error {
+    fn from(unknown: UnknownOutcome) -> Self {
+        Self::new(ErrorCode::ServiceUnavailable).with_message(unknown.to_string())
+    }
+}
 
 /// Who writes the log on one server. Its *rounds* are counted from 1.
 #[derive(Default)]
@@ -94,13 +120,37 @@ impl Service {
         }
     }
 
-    /// Like [`log_changes`](Self::log_changes), but it gives up after a few seconds. Call it before a client hears of a change.
-    /// Deleting must work on full disks, and revoking a key while data servers are down; their entries follow later.
+    /// Like [`log_changes`](Self::log_changes), but it gives up after a few seconds, and does not tell of a failure.
     pub async fn try_to_log_changes(&self) {
+        let _stay_marked = self.log_within(PATIENCE).await;
+    }
+
+    /// Call this between a change and its acknowledgement. The change itself never waits for the log: deleting must work on full
+    /// disks, and revoking a key while data servers are down.
+    ///
+    /// # Errors
+    /// If the log cannot be written now. Its own error would say that nothing was changed.
+    #[doc(hidden)]
+    pub async fn log_for_client(&self) -> Result<(), UnknownOutcome> {
+        if self.logs_later || self.log_within(CLIENTS_WAIT).await { Ok(()) } else { Err(UnknownOutcome::NotLogged) }
+    }
+
+    /// Returns whether all changes are in the log.
+    async fn log_within(&self, limit: Duration) -> bool {
         let stuck = self.host.state(|state| state.writers.stuck);
-        if stuck.is_none_or(|since| since + PATIENCE <= self.host.now()) {
-            let _stay_marked = self.host.within(PATIENCE, self.log_changes()).await;
-        }
+        stuck.is_none_or(|since| since + PATIENCE <= self.host.now())
+            && self.host.within(limit, self.log_changes()).await == Some(Ok(()))
+    }
+
+    /// The service for a change of several steps, which writes no log. End with [`after_steps`](Self::after_steps).
+    pub(super) fn in_steps(&self) -> Self {
+        Self { logs_later: true, ..self.clone() }
+    }
+
+    /// Logs a change whose first step is made. `rest` is the outcome of the others.
+    pub(super) async fn after_steps(&self, rest: Result<(), S3Error>) -> Result<(), S3Error> {
+        rest.map_err(|error| if error.status() >= 500 { UnknownOutcome::InPart.into() } else { error })?;
+        Ok(self.log_for_client().await?)
     }
 
     /// Replaces the batches of the log by a checkpoint, if one is due. A driver calls this about once a minute. Several servers

@@ -170,7 +170,7 @@ impl Service {
         let removed = answer::granted(self.host.ask(operation).await);
         // A version that is gone may have been removed by an earlier attempt of this client.
         if removed.as_ref().err().is_none_or(|error| error.code() == ErrorCode::NoSuchVersion) {
-            self.try_to_log_changes().await;
+            self.log_for_client().await?;
         }
         match removed {
             Err(error) if error.code() == ErrorCode::NoSuchVersion => {

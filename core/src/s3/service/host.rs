@@ -37,6 +37,12 @@ pub trait Host: Send + Sync {
     /// Asks the catalog without the state machine, so that the answer does not wait while the machine checks the catalog.
     fn ask_catalog(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>>;
 
+    /// Whether the machine [relies on the catalog](crate::api_server::ApiServer::relies_on_catalog) at this moment. This only
+    /// saves requests: after `false`, the service asks the machine.
+    fn relies_on_catalog(&self) -> bool {
+        false
+    }
+
     /// Stores the content of these sources, one after the other, as a new version. An MD5 in the first place of
     /// `algorithms` becomes [`BodySums::md5`]. The next algorithm, which may be MD5 as well, gives [`BodySums::checksum`].
     /// The driver [describes](super::describe_body) the body to the state machine before a copy is complete.

@@ -23,12 +23,14 @@ impl Service {
         if record.rules().mode() != Some(Versioning::Enabled) {
             return Err(needs_versions());
         }
-        if record.versioning.is_none() {
-            // An operator has set how many old versions it keeps. From now on, a rebuilt catalog knows that it keeps some.
-            self.set_versioning(bucket, Versioning::Enabled).await?;
+        let (setting, text) = (BucketSetting::ObjectLock, lock.to_xml());
+        if record.versioning.is_some() {
+            return self.set_setting(bucket, setting, Some(&text)).await.map_err(as_state);
         }
-        self.set_setting(bucket, BucketSetting::ObjectLock, Some(&lock.to_xml())).await.map_err(as_state)?;
-        self.log_changes().await
+        // An operator has set how many old versions it keeps. From now on, a rebuilt catalog knows that it keeps some.
+        let steps = self.in_steps();
+        steps.set_versioning(bucket, Versioning::Enabled).await?;
+        self.after_steps(steps.set_setting(bucket, setting, Some(&text)).await.map_err(as_state)).await
     }
 
     /// Checks the lock that a request gives to a new object.
@@ -108,7 +110,7 @@ impl Service {
     ) -> Result<Reply, S3Error> {
         for _ in 0..ATTEMPTS {
             let (head, id) = self.look_at_version(path, version).await?;
-            match self.change_for_good(query::change_lock(path.clone(), head.version, change, bypasses)).await? {
+            match self.query(query::change_lock(path.clone(), head.version, change, bypasses)).await? {
                 Changed::Done => return Ok(answer::with_version(answer::empty(200), id.as_ref())),
                 Changed::TooLong => {
                     let message = "There is no room for the lock beside the tags and the other metadata of the object.";

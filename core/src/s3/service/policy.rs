@@ -251,6 +251,10 @@ impl Service {
         };
         let source_need = Need::of_source(call);
         let (mut object, mut source, mut hidden) = (None, None, HiddenDetails::default());
+        // A catalog that was set back may have a policy, an ACL or a key that was revoked since. It must not let strangers in,
+        // and a recovery would keep the settings that such a key changes.
+        let mut needs_confirmation =
+            call.writes() && matches!(call, S3Call::Bucket { call: BucketCall::Setting { .. }, .. });
         for (need, is_source) in [(Some(&need), false), (source_need.as_ref(), true)] {
             let Some(need) = need else { continue };
             let settings = self.settings(need.bucket()).await?;
@@ -304,6 +308,10 @@ impl Service {
                 return Err(ErrorCode::NoSuchKey.into());
             }
             checked?;
+            needs_confirmation |= !is_within;
+        }
+        if needs_confirmation && !client.0.is_some_and(|login| login.is_root) && !self.host.relies_on_catalog() {
+            Box::pin(self.confirm_catalog()).await.map_err(|refusal| S3Error::from(&refusal))?;
         }
         let of_version = matches!(
             call,

@@ -36,8 +36,7 @@ impl Service {
                 SettingAction::Put | SettingAction::PutAcl(_) => answer::empty(200),
             };
             let value = (!tags.is_empty()).then(|| tags.to_text());
-            match self.change_for_good(query::change_property(path.clone(), head.version, kept::TAGGING, value)).await?
-            {
+            match self.query(query::change_property(path.clone(), head.version, kept::TAGGING, value)).await? {
                 Changed::Done => return Ok(answer::with_version(reply, id.as_ref())),
                 Changed::TooLong => {
                     let message = "The tags and the other metadata of the object are larger than what is kept.";

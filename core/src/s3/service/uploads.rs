@@ -106,7 +106,7 @@ impl Service {
         let record = UploadRecord { id, path: path.clone(), begun, bucket_created, content_type, metadata };
         let begun = self.query(query::begin_upload(record)).await?;
         let begun = begun.ok_or_else(|| no_such_bucket(&path.bucket))?.record;
-        self.try_to_log_changes().await;
+        self.log_for_client().await?;
         let mut reply = self.with_abort_date(answer::xml(documents::upload_created(&path, &begun.id)), &begun).await;
         if let Some(encrypting) = &encrypting {
             reply = with_encryption_headers(reply, &encrypting.headers);
@@ -150,7 +150,7 @@ impl Service {
     pub(super) async fn abort_upload(&self, path: &ObjectPath, upload: &UploadId) -> Result<Reply, S3Error> {
         let id = self.find_upload(upload, path).await?.id;
         let was_open = self.query(query::end_upload(id)).await?;
-        self.try_to_log_changes().await;
+        self.log_for_client().await?;
         if was_open { Ok(answer::empty(204)) } else { Err(ErrorCode::NoSuchUpload.into()) }
     }
 

@@ -19,7 +19,7 @@ use crate::s3::error::{ErrorCode, S3Error};
 
 impl Service {
     pub(super) async fn set_versioning(&self, bucket: &Bucket, versioning: Versioning) -> Result<(), S3Error> {
-        let set = self.change_for_good(query::set_versioning(bucket.clone(), versioning)).await;
+        let set = self.query(query::set_versioning(bucket.clone(), versioning)).await;
         // Also after a failure, since the setting may have changed.
         self.forget_settings(bucket);
         set.map_err(as_state)
