@@ -21,7 +21,8 @@ fn is_full(error: &rusqlite::Error) -> bool {
 /// Describes the error if a write to the catalog at `path` has failed for lack of space. SQLite reports a quota like a broken
 /// disk, and its rollback overwrites the error number. So a write of our own tells the two apart.
 pub(super) fn lack_of_room(error: &rusqlite::Error, path: &Path) -> Option<String> {
-    if error.sqlite_error_code() == Some(ErrorCode::SystemIoFailure) && refuses_writes(path) {
+    let is_of_disk = error.sqlite_error_code() == Some(ErrorCode::SystemIoFailure);
+    if is_of_disk && super::damage::noted(error).is_none() && refuses_writes(path) {
         return Some("the disk or its quota is full: free some space on the disk that holds the catalog".to_owned());
     }
     is_full(error).then(|| reason(error))
