@@ -117,6 +117,8 @@ fn a_new_disk_counts_for_a_recovery_once_it_is_filled() {
     store.folders = all[1..4].to_vec();
     assert_needs_the_word(&mut store);
 
+    // The disk that was away still counts on the replaced one, so repairs wait for that.
+    store.options.extend(["--repair-after", "3s"].map(Into::into));
     store.folders.clone_from(&all);
     store.start();
     store.await_filled();
