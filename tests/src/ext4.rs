@@ -79,10 +79,22 @@ impl Ext4 {
 
     /// From now on it neither reads nor writes. XFS does this after an error of its disk.
     pub fn shut_down(&self) {
-        // `EXT4_IOC_SHUTDOWN` with `EXT4_GOING_FLAGS_LOGFLUSH`. Rust would need `unsafe` for it.
-        let script =
-            "import fcntl, os, struct, sys; fcntl.ioctl(os.open(sys.argv[1], 0), 0x8004587d, struct.pack('I', 1))";
-        run(Command::new("python3").args(["-c", script]).arg(self.mount_point()));
+        const FLUSHES_THE_JOURNAL: &str = "1";
+        self.go_down(FLUSHES_THE_JOURNAL);
+    }
+
+    /// Like [`shut_down`](Self::shut_down), but nothing more reaches the disk. After a [`remount`](Self::remount), what was not
+    /// synced is gone.
+    pub fn cut_power(&self) {
+        const FLUSHES_NOTHING: &str = "2";
+        self.go_down(FLUSHES_NOTHING);
+    }
+
+    fn go_down(&self, flag: &str) {
+        // `EXT4_IOC_SHUTDOWN`. Rust would need `unsafe` for it.
+        let script = "import fcntl, os, struct, sys; \
+                      fcntl.ioctl(os.open(sys.argv[1], 0), 0x8004587d, struct.pack('I', int(sys.argv[2])))";
+        run(Command::new("python3").args(["-c", script]).arg(self.mount_point()).arg(flag));
     }
 
     fn attach(&self) {

@@ -9,6 +9,7 @@
 //! - Nothing is skipped silently. If a binary, a broker or a Python module is missing, the test fails and says what to
 //!   run.
 
+pub mod acknowledged;
 pub mod broker;
 pub mod claim;
 pub mod cluster;

@@ -7,6 +7,7 @@ mod halves;
 mod in_process;
 mod moving;
 mod packed;
+mod power_cuts;
 mod rebalancing;
 mod recovery;
 mod redundancy;
