@@ -134,6 +134,27 @@ impl ApiServer {
         self
     }
 
+    /// Says that no other API server can use the catalog. Earlier runs are then settled at once, and not when their leases expire.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn alone(mut self) -> Self {
+        self.upkeep.iter_mut().for_each(|upkeep| upkeep.be_alone());
+        self
+    }
+
+    /// Whether the catalog is about to name the void blobs of runs that have ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_settling_runs(&self) -> bool {
+        self.upkeep.as_ref().is_some_and(|upkeep| upkeep.is_settling_runs())
+    }
+
+    /// How the catalog has contradicted itself, if it has. It then counts as stale, and only an empty one can be recovered.
+    #[must_use]
+    pub fn catalog_damage(&self) -> Option<&str> {
+        self.upkeep.as_ref()?.state.damage()
+    }
+
     /// Identifies this run of the process.
     #[must_use]
     pub const fn incarnation(&self) -> Incarnation {
@@ -193,7 +214,10 @@ impl ApiServer {
     /// How many requests are being served.
     #[must_use]
     pub fn requests_under_way(&self) -> usize {
-        self.requests.len() + self.held.clients() + self.waiting_writes.len()
+        self.requests.len()
+            + self.held.clients()
+            + self.waiting_writes.len()
+            + self.upkeep.as_ref().map_or(0, |upkeep| upkeep.held_answers())
     }
 
     /// How many locate queries are running.
@@ -353,20 +377,6 @@ impl ApiServer {
         }
     }
 
-    fn answered_directly(
-        &mut self,
-        now: Instant,
-        ask: OperationId,
-        answer: crate::transfer::DirectAnswer,
-        effects: &mut Effects<ApiEffect>,
-    ) {
-        if let Some(Owner::Upkeep(_)) = self.pending.ends(now, ask, answer.verdict(), &mut self.membership) {
-            self.keep_up(now, effects, |upkeep, _| upkeep.answered_directly(ask, &answer));
-        } else {
-            self.locate_queries.answered_directly(ask, answer);
-        }
-    }
-
     fn catalogued(
         &mut self,
         now: Instant,
@@ -381,9 +391,10 @@ impl ApiServer {
         self.completed(now, ask, Completion::Catalogued(outcome), effects);
     }
 
-    fn request_gone(&mut self, request: RequestId, effects: &mut Effects<ApiEffect>) {
+    fn request_gone(&mut self, now: Instant, request: RequestId, effects: &mut Effects<ApiEffect>) {
         self.requests.remove(&request);
         self.held.forget(request);
+        self.upkeep.iter_mut().for_each(|upkeep| upkeep.request_gone(now, request));
         self.waiting_writes.forget(request);
         for id in self.pending.of(request) {
             self.pending.withdraw(id, &mut self.membership);
@@ -507,8 +518,11 @@ impl Machine for ApiServer {
             ApiInput::DeadlineReached => {}
             ApiInput::Bus(event) => self.bus_event(now, event, effects),
             ApiInput::Request { request, operation } => self.requested(now, request, *operation, effects),
-            ApiInput::RequestGone { request } => self.request_gone(request, effects),
-            ApiInput::AnsweredDirectly { ask, answer } => self.answered_directly(now, ask, answer, effects),
+            ApiInput::RequestGone { request } => self.request_gone(now, request, effects),
+            ApiInput::AnsweredDirectly { ask, answer } => {
+                self.pending.ends(now, ask, answer.verdict(), &mut self.membership);
+                self.locate_queries.answered_directly(ask, answer);
+            }
             ApiInput::Challenged { challenge, outcome } => self.challenged(now, challenge, outcome, effects),
             ApiInput::BodyHeld { request } => {
                 self.goes_on(request, now, effects, |request, context| {

@@ -59,6 +59,8 @@ pub mod records;
 mod request;
 #[doc(hidden)]
 pub mod room;
+#[doc(hidden)]
+pub mod runs;
 pub(crate) mod s3_properties;
 mod settings;
 pub mod settings_copy;

@@ -101,6 +101,9 @@ pub struct Options {
     /// A blob without a version number counts if it was stored at most this long before the newest one. The default is an
     /// hour.
     pub believed_for: Duration,
+    /// Whether blobs come back although the log says that they are no versions. That is for a catalog that has lost commits
+    /// without anybody noticing.
+    pub believes_void_blobs: bool,
     /// Whether to go on without a batch of the log that no data server can send. The changes in it may then be lost.
     pub skips_damaged_log: bool,
 }
@@ -116,6 +119,7 @@ impl Options {
             runs: BTreeSet::new(),
             is_of_one_server: false,
             believed_for,
+            believes_void_blobs: false,
             skips_damaged_log: false,
         }
     }

@@ -162,6 +162,7 @@ pub struct ApiServerBuilder {
     settings_key: Option<SettingsKey>,
     reserved: Vec<ReservedPort>,
     clients_wait: Duration,
+    is_alone: bool,
     is_key_required: bool,
     audit: Option<Arc<AuditLog>>,
     proxies: TrustedProxies,
@@ -284,6 +285,14 @@ impl ApiServerBuilder {
         self
     }
 
+    /// Says that no other API server can use the catalog, so that all earlier runs have ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn alone(mut self) -> Self {
+        self.is_alone = true;
+        self
+    }
+
     /// Takes over this port, if the plain interface or the S3 endpoint has its address.
     #[must_use]
     pub fn reserved_port(mut self, port: ReservedPort) -> Self {
@@ -380,6 +389,9 @@ impl ApiServerBuilder {
         if let Some(set) = &self.disk_set {
             machine = machine.on_disks(set);
         }
+        if self.is_alone {
+            machine = machine.alone();
+        }
         let mut reserved = self.reserved;
         let mut listen = |address| ReservedPort::take_or_listen(&mut reserved, address);
         let (listener, address) = listen(self.listen)?;
@@ -470,6 +482,7 @@ impl ApiServer {
             settings_key: None,
             reserved: Vec::new(),
             clients_wait: Duration::ZERO,
+            is_alone: false,
             is_key_required: false,
             audit: None,
             proxies: TrustedProxies::default(),
@@ -577,7 +590,7 @@ impl ApiServer {
             let served = serve_fairly(listener, Arc::new(service), limits, threads, shutdown.clone(), tls);
             let served = async {
                 if !clients_wait.is_zero() {
-                    within(clients_wait, smol::future::or(shutdown.requested(), has_started(&engine))).await;
+                    within(clients_wait, smol::future::or(shutdown.requested(), has_started(&engine, &auth))).await;
                 }
                 join3(served, served_s3, served_console).await;
             };
@@ -653,6 +666,12 @@ impl Readiness {
         self.engine.driver.look(|machine, _| machine.membership().is_forgotten(&disk.into()))
     }
 
+    /// How the catalog has contradicted itself, if it has. See [`lode_core::api_server::ApiServer::catalog_damage`].
+    #[must_use]
+    pub fn catalog_damage(&self) -> Option<String> {
+        self.engine.driver.look(|machine, _| machine.catalog_damage().map(str::to_owned))
+    }
+
     /// The number of known data servers.
     #[must_use]
     pub fn data_servers(&self) -> usize {
@@ -665,9 +684,15 @@ fn unlisted(address: SocketAddr, root: Option<RootKey>) -> Option<S3Endpoint> {
     root.or_else(|| RootKey::random().ok()).map(|root| S3Endpoint::new(address, root))
 }
 
-async fn has_started(engine: &Engine<Node>) {
-    while engine.driver.look(|machine, now| machine.health(now, HealthCheck::Ready)).is_err() {
+/// Ends when the server is ready, and the change log tells which writes of earlier runs have failed.
+async fn has_started(engine: &Engine<Node>, auth: &Auth) {
+    let is_starting =
+        |machine: &Machine, now| machine.health(now, HealthCheck::Ready).is_err() || machine.is_settling_runs();
+    while engine.driver.look(is_starting) {
         Timer::after(START_LOOK).await;
+    }
+    if engine.own.catalog.is_some() {
+        auth.service.try_to_log_changes().await;
     }
 }
 

@@ -1,6 +1,7 @@
 //! A cluster with short upkeep intervals, and a way to see which blobs its data servers hold.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::cluster::Cluster;
@@ -42,15 +43,25 @@ pub fn hurried(bus: &str, catalog: Option<&str>, datas: u8) -> Cluster {
     cluster
 }
 
-/// Maps each blob's id to the indexes of the running data servers that hold it.
+/// Maps each blob's id to the indexes of the running data servers that hold it. The change log is left out: it also
+/// grows when a write has failed.
 #[must_use]
 pub fn held(cluster: &Cluster) -> BTreeMap<String, BTreeSet<usize>> {
     let mut held: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
     for (index, data) in cluster.datas.iter().enumerate().filter(|(_, data)| data.is_alive()) {
         let told = http::get(data.address, "/blobs/").expect(200).text();
-        for blob in told.lines().filter_map(|line| line.split(' ').next()).filter(|word| word.len() == 33) {
+        let (blobs, batches) = (told.lines().filter_map(|line| line.split(' ').next()), batches_on(data.address));
+        for blob in blobs.filter(|word| word.len() == 33 && !batches.contains(*word)) {
             held.entry(blob.to_owned()).or_default().insert(index);
         }
     }
     held
+}
+
+/// The blobs of the change log on this data server.
+#[must_use]
+pub fn batches_on(data: SocketAddr) -> BTreeSet<String> {
+    let told = http::get(data, "/blobs/?full=1").expect(200).text();
+    let batches = told.lines().filter(|line| line.contains("lode.buckets"));
+    batches.filter_map(|line| Some(line.split_once(' ')?.0.to_owned())).collect()
 }

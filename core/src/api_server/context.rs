@@ -102,7 +102,7 @@ impl Context<'_> {
         }
     }
 
-    /// Remembers a commit of this server whose answer was lost, so that no label can be made for it.
+    /// Remembers a commit of this server whose labels are not sent with the others.
     pub(super) fn note_commit(&mut self, blob: BlobId, holders: &[ServerAddress]) {
         if let Some(upkeep) = &mut self.upkeep {
             upkeep.note_commit(self.now, blob, holders);
@@ -125,10 +125,18 @@ impl Context<'_> {
 
     pub(super) fn respond(&mut self, request: RequestId, response: impl Into<ApiResponse>) {
         let response = response.into();
-        assert!(!self.answered, "each request is answered once");
-        self.answered = true;
+        self.ends(request);
         if let Some(response) = self.screen(request, response) {
             self.effects.push(ApiEffect::Respond { request, response });
+        }
+    }
+
+    /// The request is over, and its answer is decided.
+    pub(super) fn ends(&mut self, request: RequestId) {
+        assert!(!self.answered, "each request is answered once");
+        self.answered = true;
+        if let Some(upkeep) = &mut self.upkeep {
+            upkeep.write_ends(request);
         }
     }
 

@@ -13,6 +13,8 @@
 //! * `clearing` lets the catalog remove versions that are to go, a few at a time.
 //! * `lifecycle` carries out the lifecycle rules of buckets.
 //! * `labels` tell the holders of a blob which version it became.
+//! * The `run` gives blobs their ids, and `settling` tells the change log which blobs are no versions. Requests reach both
+//!   through `writes`.
 //! * `telling` sends the latest commits to data servers. With them, `staleness` finds out whether the catalog has lost
 //!   commits. While it has, no garbage is collected.
 //! * `catalog_check` finds that out at once when the catalog may have been replaced, and also whether it is lost.
@@ -49,11 +51,14 @@ mod rebalance;
 mod repair;
 mod repairs;
 pub mod report;
+mod run;
+mod settling;
 mod sickness;
 mod staleness;
 mod sweep;
 mod telling;
 mod throttle;
+mod writes;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -67,6 +72,7 @@ use self::catalog_check::{CatalogCheck, Verdict};
 use self::clearing::Clearing;
 use self::collection::Collection;
 pub(super) use self::context::{UpkeepContext, UpkeepState};
+pub(super) use self::labels::HeldAnswer;
 use self::labels::Labels;
 use self::leases::{Duty, Leases};
 use self::lifecycle::Lifecycles;
@@ -75,6 +81,8 @@ use self::rebalance::Rebalance;
 use self::repair::Next;
 use self::repairs::{BatchId, Repairs};
 use self::report::{Backlog, CodingReport, ForeignCopies, Rebalancing, UpkeepCounters, UpkeepReport};
+use self::run::Run;
+use self::settling::Settling;
 use self::sickness::SickServers;
 use self::staleness::{LastCommits, Staleness};
 use self::sweep::Sweep;
@@ -93,15 +101,13 @@ use crate::membership::Membership;
 use crate::placement::domains::Domains;
 use crate::refusal::Refusal;
 use crate::time::Instant;
-use crate::transfer::{DirectAnswer, RemoveOutcome};
+use crate::transfer::RemoveOutcome;
 
 /// The upkeep of one API server: its tasks and their shared state.
 #[derive(Debug, Clone)]
 pub(super) struct Upkeep {
     pub(super) tasks: Tasks,
     pub(super) state: UpkeepState,
-    /// Whether this server is registered in the catalog, so that the catalog recognizes its uploads as its own.
-    is_registered: bool,
 }
 
 /// The tasks of the upkeep.
@@ -115,6 +121,8 @@ pub(super) struct Tasks {
     clearing: Clearing,
     lifecycles: Lifecycles,
     labels: Labels,
+    run: Run,
+    settling: Settling,
     telling: Telling,
     staleness: Staleness,
     check: CatalogCheck,
@@ -136,6 +144,10 @@ pub(super) enum Task {
     RebalanceLease,
     Leases,
     Labels,
+    Run,
+    Settling,
+    /// Makes a damaged catalog stale.
+    Damage,
     Staleness,
     CatalogCheck,
     /// Sends the latest commits to data servers.
@@ -159,6 +171,8 @@ impl Upkeep {
             // If a server starts again and again, it must not begin with this each time.
             lifecycles: Lifecycles::new(first_at + upkeep.lifecycle_every / 12),
             labels: Labels::default(),
+            run: Run::new(),
+            settling: Settling::default(),
             telling: Telling::default(),
             staleness: Staleness::new(first_at),
             check: CatalogCheck::default(),
@@ -167,6 +181,8 @@ impl Upkeep {
         let state = UpkeepState {
             absences: Absences::new(upkeep.repair_after, config.max_members),
             sick: SickServers::default(),
+            is_registered: false,
+            damage: None,
             agreement: Agreement::new(first_at, upkeep.repair_after),
             last_commits: LastCommits::default(),
             uploaders: BTreeSet::new(),
@@ -183,7 +199,7 @@ impl Upkeep {
             counters: UpkeepCounters::default(),
             config: upkeep.clone(),
         };
-        Self { tasks, state, is_registered: false }
+        Self { tasks, state }
     }
 
     /// Reports the state of the upkeep.
@@ -295,22 +311,24 @@ impl Upkeep {
 
     /// Whether this server is registered in the catalog, so that the catalog recognizes its uploads as its own.
     pub(super) const fn is_registered(&self) -> bool {
-        self.is_registered
+        self.state.is_registered
     }
 
     /// Records that the catalog has registered this server.
     pub(super) const fn note_registered(&mut self) {
-        self.is_registered = true;
+        self.state.is_registered = true;
     }
 
     /// The catalog may have lost the registration, so the next write repeats it.
     pub(super) const fn forget_registration(&mut self) {
-        self.is_registered = false;
+        self.state.is_registered = false;
     }
 
     /// How many data servers have yet to learn about new versions, without the messages on their way.
     pub(super) fn labels_to_tell(&self) -> usize {
-        self.tasks.labels.len() + usize::from(self.tasks.telling.next_deadline(&self.state.last_commits).is_some())
+        self.tasks.labels.len()
+            + usize::from(self.tasks.telling.next_deadline(&self.state.last_commits).is_some())
+            + usize::from(self.tasks.run.is_leaving() && self.refusal().is_none())
     }
 
     /// Schedules a check of this blob, because a copy may be missing.
@@ -329,12 +347,14 @@ impl Upkeep {
             clearing,
             lifecycles,
             labels,
+            run,
+            settling,
             telling,
             staleness,
             check,
             ..
         } = &self.tasks;
-        let collects = self.tasks.allows_collection();
+        let collects = self.tasks.allows_collection(&self.state);
         let pages = [
             audit.next_deadline(repairs, &self.state.config).filter(|_| self.state.audit_writes == 0),
             rebalance.next_page(repairs, self.state.config.page),
@@ -352,6 +372,8 @@ impl Upkeep {
             clearing.next_deadline().filter(|_| collects),
             lifecycles.next_deadline().filter(|_| collects),
             labels.next_deadline(),
+            run.next_deadline().filter(|_| self.tasks.relies_on_catalog()),
+            settling.next_deadline().filter(|_| collects),
             telling.next_deadline(&self.state.last_commits),
             staleness.next_deadline(&self.state.last_commits),
             check.next_deadline(),
@@ -366,6 +388,7 @@ impl Tasks {
         self.labels.end(now);
         self.telling.end(now);
         self.lifecycles.end();
+        self.run.end();
     }
 
     /// An operator has paused or resumed rebalancing through this server.
@@ -386,8 +409,12 @@ impl Tasks {
     }
 
     /// Whether anything may be removed on the word of the catalog.
-    fn allows_collection(&self) -> bool {
-        self.check.verdict() == Verdict::Checked && self.staleness.allows_collection()
+    fn allows_collection(&self, state: &UpkeepState) -> bool {
+        self.check.verdict() == Verdict::Checked && self.staleness.allows_collection() && state.damage().is_none()
+    }
+
+    fn relies_on_catalog(&self) -> bool {
+        self.check.verdict() == Verdict::Checked && !self.staleness.is_stale()
     }
 
     /// Runs all tasks that are due.
@@ -401,16 +428,20 @@ impl Tasks {
         self.staleness.wake(context);
         self.check.wake(context);
         self.follow_settings(context);
-        if self.allows_collection() {
+        if self.allows_collection(context.state) {
             self.clearing.wake(context);
             self.audit.expire_tombstones(context);
             self.lifecycles.wake(context);
         }
-        self.labels.wake(context);
+        self.labels.wake(&mut self.settling, context);
+        self.renew_lease(context);
+        if self.allows_collection(context.state) {
+            self.settling.wake(context);
+        }
         self.advance_repairs(context);
         // A repair may have read other settings.
         self.follow_settings(context);
-        self.rebalance.poll(self.allows_collection(), &mut self.repairs, context);
+        self.rebalance.poll(self.allows_collection(context.state), &mut self.repairs, context);
         if context.state.throttle.free_at() <= context.now {
             self.begin_steps(context);
         }
@@ -419,7 +450,7 @@ impl Tasks {
     /// Reads the settings of redundancy if that is due. After a change, an audit finds what is to be converted.
     fn follow_settings(&mut self, context: &mut UpkeepContext<'_>) {
         let settings = &mut context.state.settings;
-        settings.trust_catalog(context.now, self.check.verdict() == Verdict::Checked && !self.staleness.is_stale());
+        settings.trust_catalog(context.now, self.relies_on_catalog());
         if settings.take_change() {
             self.audit.settings_change(context.now);
         }
@@ -435,7 +466,7 @@ impl Tasks {
         if context.state.audit_writes == 0 {
             self.audit.wake(&self.repairs, context);
         }
-        if self.allows_collection() {
+        if self.allows_collection(context.state) {
             self.sweep.wake(context);
             self.collection.wake(context);
         }
@@ -490,8 +521,11 @@ impl Tasks {
             (Task::Commits, UpkeepInput::Commits { exchange, outcome }) => {
                 self.telling.answered(exchange, outcome.is_ok());
             }
-            // If the message was lost, the next audit repeats it.
-            (Task::Labels, UpkeepInput::Held { .. }) => {}
+            (Task::Labels, UpkeepInput::Held { ask, outcome }) => {
+                self.labels.answered(ask, outcome.ok(), &mut self.settling, context);
+                self.run.has_less_doubt();
+            }
+            (Task::Sweep, UpkeepInput::ListedVersions { outcome, .. }) => self.sweep.described(outcome.ok(), context),
             (
                 Task::Audit
                 | Task::AuditWrite
@@ -504,6 +538,9 @@ impl Tasks {
                 | Task::Lifecycle
                 | Task::Repair(_)
                 | Task::Labels
+                | Task::Run
+                | Task::Settling
+                | Task::Damage
                 | Task::Staleness
                 | Task::CatalogCheck
                 | Task::Commits
@@ -532,7 +569,14 @@ impl Tasks {
             Task::Audit => {
                 self.audit.listed(outcome, &mut self.repairs, context);
             }
-            Task::Sweep => self.sweep.catalogued(outcome, context),
+            Task::Sweep => self.sweep.catalogued(ask, outcome, context),
+            Task::Run => self.settling.settle(self.run.catalogued(outcome, context)),
+            Task::Settling => {
+                for blob in self.settling.catalogued(outcome, &mut self.labels, context) {
+                    self.audit.look_at_blob(blob, context.state.config.max_waiting);
+                }
+            }
+            Task::Damage => {}
             Task::Collection => self.collection.catalogued(outcome, context),
             Task::Clearing => self.clearing.catalogued(&outcome, context),
             Task::Lifecycle => self.lifecycles.catalogued(ask, outcome, context),
@@ -562,11 +606,6 @@ impl Tasks {
         self.follow_settings(context);
     }
 
-    /// A data server has reported whether it has a blob, and its size. Only the sweep asks that.
-    pub(super) fn answered_directly(&mut self, ask: OperationId, answer: &DirectAnswer) {
-        self.sweep.measured(ask, answer);
-    }
-
     /// Passes the end of a removal to the task that waits for it.
     pub(super) fn removed(
         &mut self,
@@ -576,6 +615,7 @@ impl Tasks {
         context: &mut UpkeepContext<'_>,
     ) {
         match task {
+            Task::Settling => self.settling.removed(context.now, removal, &outcomes),
             Task::Collection => self.collection.removed(removal, &outcomes, context),
             Task::Repair(batch) => self.answer(batch, removal, Answer::Removed(outcomes), context),
             Task::Audit
@@ -587,6 +627,8 @@ impl Tasks {
             | Task::Clearing
             | Task::Lifecycle
             | Task::Labels
+            | Task::Run
+            | Task::Damage
             | Task::Staleness
             | Task::CatalogCheck
             | Task::Commits

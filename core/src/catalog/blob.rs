@@ -7,8 +7,8 @@ use crate::erasure::Shard;
 use crate::id::{Incarnation, OperationId, ParseIdError, text_of};
 use crate::name::ObjectName;
 
-/// The id of a blob. It is the id of the upload that created the blob, so it is unique across all processes and all
-/// their runs, and is never reused. Its text is the text of the upload's id, which is a valid name on data servers.
+/// The id of a blob: the run of the API server that uploaded it, and a number that this run counts up. So it is unique across
+/// all processes and all their runs, and is never reused. Its text is a valid name on data servers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BlobId(OperationId);
 
@@ -17,6 +17,11 @@ impl BlobId {
     #[must_use]
     pub const fn of_upload(upload: OperationId) -> Self {
         Self(upload)
+    }
+
+    /// The blob with this number among those of a run.
+    pub(crate) const fn numbered(run: Incarnation, number: u64) -> Self {
+        Self::from_bytes(((run.number() as u128) << 64 | number as u128).to_be_bytes())
     }
 
     /// The id as 16 bytes, which sort in the same order as the ids.
@@ -64,6 +69,11 @@ impl BlobId {
             Some(before) => Some(Self::from_bytes(before.to_be_bytes())),
             None => None,
         }
+    }
+
+    /// The id right after this one, if there is one.
+    pub(crate) fn after(self) -> Option<Self> {
+        u128::from_be_bytes(self.to_bytes()).checked_add(1).map(|after| Self::from_bytes(after.to_be_bytes()))
     }
 
     /// Parses the name under which a data server stores a blob; `None` if it is not the name of a blob.

@@ -1,7 +1,7 @@
 //! The change log: what the blobs on the data servers do not tell. With it, a catalog can be [recovered](crate::recovery).
 //!
 //! A blob tells its key and its metadata, and soon its version. All else goes into the log: buckets and their settings, access
-//! keys, unfinished uploads, changed tags, locks and ACLs, shared blobs, and removals of versions.
+//! keys, unfinished uploads, changed tags, locks and ACLs, shared blobs, removals of versions, and blobs that are no versions.
 //!
 //! 1. The transaction of a change marks its [`Subject`] in the catalog, and gives that a higher *revision*.
 //! 2. Before the client gets its answer, the API server reads the marked subjects as they are now. It stores these
@@ -41,6 +41,7 @@ pub(crate) use self::entry::{Source, entries_of, fetch};
 pub use self::field::{BucketField, VersionField};
 pub(crate) use self::text::{record_of, record_to_json};
 use super::pieces::Pieces;
+use super::runs::BlobRange;
 use super::versioning::NOTES;
 use super::{
     BlobId, Bucket, BucketRecord, CatalogAnswer, CatalogRequest, Commit, KeyAnswer, KeyRequest, LifecycleRequest,
@@ -111,6 +112,9 @@ pub enum Subject {
         manifest: BlobId,
         pieces: Pieces,
     },
+    /// These blobs are no versions, and never will be. A blob with a label is not judged by this.
+    #[doc(hidden)]
+    Void(BlobRange),
 }
 
 impl Subject {
@@ -383,6 +387,7 @@ impl fmt::Display for Subject {
             Self::Deletion { bucket, created: None } => write!(f, "deletion {bucket}"),
             Self::Deletion { bucket, created: Some(created) } => write!(f, "deletion {bucket} {}", created.as_millis()),
             Self::Key(id) => write!(f, "key {id}"),
+            Self::Void(ids) => write!(f, "void {} {}", ids.first(), ids.last()),
             Self::Upload(id) => write!(f, "upload {}", id.as_str()),
             Self::Sharing { path, version, manifest, pieces } => {
                 let pieces = pieces.to_string().replace(' ', "/");
@@ -433,6 +438,10 @@ fn read_subject(text: &str) -> Option<Subject> {
         },
         "key" => Subject::Key(rest.parse().ok()?),
         "upload" => Subject::Upload(UploadId::new(rest)?),
+        "void" => {
+            let (first, last) = rest.split_once(' ')?;
+            Subject::Void(BlobRange::new(first.parse().ok()?, last.parse().ok()?)?)
+        }
         "sharing" => {
             let (manifest, rest) = rest.split_once(' ')?;
             let (pieces, rest) = rest.split_once(' ')?;

@@ -86,6 +86,18 @@ impl Catalog {
         }
     }
 
+    /// For tests of damage: the catalog no longer finds this blob by its id.
+    #[doc(hidden)]
+    pub fn damage_index(&mut self, blob: BlobId) {
+        self.blobs.by_id.remove(&blob);
+    }
+
+    /// For tests of damage: the catalog lists this blob as garbage, although it may have a version.
+    #[doc(hidden)]
+    pub fn damage_garbage(&mut self, blob: BlobId) {
+        self.blobs.false_garbage = Some(blob);
+    }
+
     /// Carries out a request, and marks nothing for the change log.
     fn carry_out(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
         match request {

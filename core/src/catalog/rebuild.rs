@@ -27,6 +27,7 @@
 //! Changes of access control lists are not noted. So objects come back without theirs: otherwise, what was public once could
 //! be public again.
 
+mod guesses;
 mod locked;
 mod runs;
 mod shards;
@@ -35,6 +36,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+pub(crate) use self::guesses::Guesses;
 pub(crate) use self::shards::is_readable;
 use super::settings_copy::{self, FoundSettings, Series};
 use super::versioning::{Versioning, versioned_bucket};
@@ -79,6 +81,7 @@ pub struct Rebuild {
     keeps_earlier_buckets: bool,
     is_of_one_server: bool,
     expects_more_shards: bool,
+    guesses: Option<Guesses>,
 }
 
 /// The result of a rebuild.
@@ -198,6 +201,12 @@ impl Rebuild {
         self
     }
 
+    /// Gives a blob without a note no number that another one may have had.
+    pub(crate) fn guessing(mut self, guesses: Guesses) -> Self {
+        self.guesses = Some(guesses);
+        self
+    }
+
     /// Assumes that only one API server has run at a time, so that the order of uploads is known without notes. The age of a
     /// blob without one then counts from the newest blob of its own run: a server that was killed has left its last blobs
     /// without notes, however long ago that was. More uploads that had failed come back, too.
@@ -245,7 +254,7 @@ impl Rebuild {
             }
             let keeps_all = versioned.contains(&path.bucket);
             let retention = if keeps_all { Retention::Unlimited } else { retention(&path.bucket) };
-            rebuilt.add_key(&path, blobs, uploads::retention_of(&path, retention));
+            rebuilt.add_key(&path, blobs, uploads::retention_of(&path, retention), self.guesses.as_ref());
         }
         // Tags come first, because a lock may need the room of the old ones.
         tagging::apply_notes(&mut rebuilt.versions);
@@ -276,8 +285,18 @@ impl Rebuild {
 }
 
 impl Rebuilt {
-    fn add_key(&mut self, path: &ObjectPath, blobs: Vec<(BlobId, FoundBlob)>, retention: Retention) {
-        let latest_first = self.numbered(blobs).into_iter().rev().enumerate();
+    fn add_key(
+        &mut self,
+        path: &ObjectPath,
+        blobs: Vec<(BlobId, FoundBlob)>,
+        retention: Retention,
+        guesses: Option<&Guesses>,
+    ) {
+        let numbered = match guesses {
+            Some(guesses) => guesses.number(blobs, retention, &mut self.left_out),
+            None => self.numbered(blobs),
+        };
+        let latest_first = numbered.into_iter().rev().enumerate();
         let mut kept = Vec::new();
         let mut has_null = false;
         for (later, Numbered { version, blob, found }) in latest_first {

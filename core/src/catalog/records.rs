@@ -9,11 +9,13 @@
 //! | `sick report` | the run of an API server | `servers`, `until`                                      |
 //! | `lease`       | the task                 | `holder`, `until`                                       |
 //! | `upkeep`      | the task                 | `lease`, the last `result`, `is_paused`                 |
+//! | `run`         | the run of an API server | `first` and `last` blob, `renewals`, `is_closed`        |
 //! | `recovery`    | `last`                   | `servers` that were read, `at` which time, `former_ids` |
 //!
 //! Times are milliseconds since 1970 by the catalog's clock.
 
 mod leases;
+mod runs;
 #[cfg(test)]
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test names the one answer that it expects")]
 mod tests;

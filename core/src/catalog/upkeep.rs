@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::runs::{Lease, RunRequest};
 use super::{BlobId, CatalogAnswer, CatalogRequest};
 use crate::address::ServerAddress;
 use crate::erasure::Settings;
@@ -63,6 +64,8 @@ pub enum LeaseRequest {
     Rebalance { by: Incarnation, lasting: Duration, progress: Option<MoveProgress> },
     /// Pauses rebalancing, or resumes it. Answered by `Done`.
     PauseRebalancing(bool),
+    #[doc(hidden)]
+    Run(RunRequest),
 }
 
 /// What a pass over many blobs has found.
@@ -97,6 +100,14 @@ pub enum UpkeepAnswer {
         /// The run that has the lease, and what it has last reported.
         holder: Option<(Incarnation, MoveProgress)>,
     },
+    /// All leases of runs, as they were before the request.
+    #[doc(hidden)]
+    Runs(Vec<Lease>),
+    #[doc(hidden)]
+    Fenced,
+    /// How long ago each range was first named. `None` if the catalog is stale.
+    #[doc(hidden)]
+    Voided(Option<Vec<Duration>>),
 }
 
 /// Who does a task.

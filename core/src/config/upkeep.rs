@@ -29,7 +29,7 @@ pub struct UpkeepConfig {
     /// How long blobs without a version are kept. No upload may take longer; if one does, its commit is refused. Data
     /// servers are also searched for such blobs with this period.
     pub garbage_age: Duration,
-    /// How long a blob is kept when the catalog has never known a version for it. The catalog may have been restored to
+    /// How long a blob is kept after it was found to belong to no known version. The catalog may have been restored to
     /// an older state without anybody noticing. If the disk is nearly full, or if this time is the shorter one, such
     /// blobs are removed after [`garbage_age`](Self::garbage_age).
     pub set_aside_for: Duration,

@@ -5,7 +5,7 @@
 //! | was removed, by the log or by the catalog; or whose bucket was deleted | is removed     | is left out          |
 //! | has no copy, and was displaced by a later version                      | is removed     | -                    |
 //! | has no copy otherwise                                                  | stays          | -                    |
-//! | has no version number, and is too old or has too few shards            | -              | is left out          |
+//! | has no version number, and is void, too old or has too few shards      | -              | is left out          |
 //! | is beyond what the bucket keeps                                        | is removed     | is left out          |
 //! | is none of these                                                       | is updated     | is restored          |
 //!
@@ -22,7 +22,7 @@ use super::buckets::{BucketPlan, Certainty};
 use super::finding::{Finding, SEPARATOR};
 use super::{Choices, Survey};
 use crate::catalog::changes::{Change, Entry, Fact, Subject};
-use crate::catalog::rebuild::{LATE, Rebuild};
+use crate::catalog::rebuild::{Guesses, LATE, Rebuild};
 use crate::catalog::settings_copy::Series;
 use crate::catalog::{
     BlobId, Described, HeldBlob, Lock, ObjectPath, Retention, State, Version, VersionRecord, lock, settings_copy,
@@ -153,7 +153,7 @@ impl Survey<'_> {
         let keeps_all = retention == Retention::Unlimited && !wanted.record.rules().replaces_null();
         let expects_more_shards = self.options.lacks_servers
             && (keeps_all || living.values().filter(|finding| self.may_have_data(finding)).count() == 1);
-        let found = self.versions_of(path, &living, retention, expects_more_shards);
+        let found = self.versions_of(findings, &living, retention, expects_more_shards);
         let is_surplus = |blob: &BlobId| found.binary_search_by_key(blob, |held| held.record.blob).is_err();
         plan.left_out
             .extend(living.iter().filter(|(blob, of)| of.held.is_none() && is_surplus(blob)).map(|(blob, _)| blob));
@@ -225,7 +225,8 @@ impl Survey<'_> {
         // A server that was killed has left its last blobs without numbers, however long ago that was.
         let run = finding.blob().map(BlobId::uploader).filter(|_| self.options.is_of_one_server);
         let end = run.and_then(|run| self.ends.get(&run).copied()).unwrap_or(newest);
-        let is_believed = finding.label().is_some() || time + self.options.believed_for >= end;
+        let is_void = !self.options.believes_void_blobs && finding.blob().is_some_and(|blob| self.log.is_void(blob));
+        let is_believed = finding.label().is_some() || (time + self.options.believed_for >= end && !is_void);
         (is_of_newest || is_kept_anyway) && is_believed && !self.is_of_other_series(path, finding)
     }
 
@@ -246,12 +247,18 @@ impl Survey<'_> {
     /// The versions that the copies of these blobs make, ordered by blob.
     fn versions_of(
         &self,
-        path: &ObjectPath,
+        findings: &Findings,
         blobs: &BTreeMap<BlobId, &Finding>,
         retention: Retention,
         expects_more_shards: bool,
     ) -> Vec<HeldBlob> {
-        let mut rebuild = Rebuild::default().keeping_earlier_buckets();
+        let labelled = findings.blobs.iter().filter_map(|finding| Some(finding.label()?.version));
+        let removed = findings.removals.iter().filter_map(|Entry { change, .. }| {
+            if let Subject::Removal { version, .. } = change.subject { Some(version) } else { None }
+        });
+        let end = self.ends.values().max().copied().unwrap_or(WallTime::EPOCH);
+        let (path, guesses) = (&findings.path, Guesses { used: labelled.chain(removed).collect(), end });
+        let mut rebuild = Rebuild::default().keeping_earlier_buckets().guessing(guesses);
         if self.options.is_of_one_server {
             rebuild = rebuild.of_one_server();
         }

@@ -15,11 +15,14 @@ use super::finding::path_of;
 use super::key::{Findings, KeyPlan};
 use super::{Choices, Event, Groups, Outside, PAGE, Pass, RecoveryError, Survey, UNFINISHED, garbled};
 use crate::catalog::changes::{self, Change, ChangeRequest, Entry, Fact, Subject};
+use crate::catalog::runs::RunRequest;
 use crate::catalog::stale::CatalogId;
+use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{
     BlobId, Bucket, BucketSettings, CatalogAnswer, CatalogRequest, Fate, HeldBlob, KeyRequest, Lock, LockChange,
     LockRequest, ObjectPath, Properties, Retention, State, UploadRequest, Version, VersionRecord, query, tagging,
 };
+use crate::id::Incarnation;
 use crate::s3::access::{AccessKey, KeyId};
 use crate::s3::kept::{ACL, TAGGING};
 use crate::time::WallTime;
@@ -95,6 +98,7 @@ impl Survey<'_> {
         // Not before their parts are there: the next attempt would take a missing part for one that was removed.
         outside.adopt_states("sharing", 0).await?;
         outside.restore_uploads().await?;
+        self.keep_void_blobs().await?;
         outside.ask_for_checkpoint().await?;
         outside.write(CatalogRequest::HoldPieces { hold: self.options.lacks_servers }).await?;
         outside.write(CatalogRequest::NoteReading { servers: self.options.read.iter().cloned().collect() }).await?;
@@ -127,6 +131,7 @@ impl Survey<'_> {
         self.correct_holders().await?;
         outside.adopt_states("upload", 1).await?;
         outside.adopt_states("sharing", 1).await?;
+        self.keep_void_blobs().await?;
         outside.ask_for_checkpoint().await?;
         outside.write(CatalogRequest::NoteReading { servers: Vec::new() }).await?;
         outside.write(CatalogRequest::HoldPieces { hold: false }).await?;
@@ -134,6 +139,20 @@ impl Survey<'_> {
             outside.write(CatalogRequest::Register { uploader }).await?;
         }
         outside.write(CatalogRequest::Renew { id }).await.map(drop)
+    }
+
+    /// Keeps what the log says about void blobs for its next checkpoint. Forgets the leases of runs: this catalog has not seen
+    /// all that they have done since, and must not settle them.
+    async fn keep_void_blobs(&self) -> Result<(), RecoveryError> {
+        let void = self.log.void.iter().map(|(&ids, &revision)| Change { subject: Subject::Void(ids), revision });
+        self.outside.adopt(void.collect(), 0).await?;
+        let read = RunRequest::Renew { by: Incarnation::new(0), ids: None };
+        if let CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases)) = self.outside.0.ask(read.into()).await? {
+            for lease in leases {
+                self.outside.0.ask(RunRequest::Forget(lease).into()).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn buckets(&self, choices: Choices) -> Result<Buckets, RecoveryError> {

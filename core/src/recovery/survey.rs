@@ -14,6 +14,7 @@ use super::{Event, Groups, Options, Outside, PAGE, Pass, Recovery, RecoveryError
 use crate::catalog::changes::{
     Batch, BucketField, Change, Entry, Fact, MIGRATED, Subject, VersionField, entries_of, is_log,
 };
+use crate::catalog::runs::BlobRange;
 use crate::catalog::settings_copy::Series;
 use crate::catalog::{BlobId, Bucket, query};
 use crate::id::Incarnation;
@@ -39,6 +40,10 @@ pub(super) struct Log {
     pub(super) keys: BTreeMap<KeyId, (Entry, Origin)>,
     /// When the deleted buckets of each name were created, and when they were deleted.
     pub(super) deletions: BTreeMap<Bucket, BTreeSet<(Option<WallTime>, WallTime)>>,
+    /// The blobs that are no versions, with the revisions of their entries.
+    pub(super) void: BTreeMap<BlobRange, u64>,
+    /// The same blobs in ranges that do not overlap, in order.
+    void_ids: Vec<BlobRange>,
     pub(super) has_batches: bool,
     /// Whether a damaged batch was skipped.
     lacks_batches: bool,
@@ -90,6 +95,11 @@ impl Log {
         }
     }
 
+    pub(super) fn is_void(&self, blob: BlobId) -> bool {
+        let later = self.void_ids.get(self.void_ids.partition_point(|ids| ids.last() < blob));
+        later.is_some_and(|ids| ids.first() <= blob)
+    }
+
     /// Decides between entries about the same bucket that contradict each other.
     fn settle_buckets(&mut self) {
         // The log does not have the creation of `objects`, nor of a bucket that was recovered without a log.
@@ -123,6 +133,7 @@ impl Log {
         let revision = entry.change.revision;
         match entry.change.subject.clone() {
             Subject::All => {}
+            Subject::Void(ids) => _ = self.void.insert(ids, revision.max(self.void.get(&ids).copied().unwrap_or(0))),
             Subject::Bucket(bucket) => keep_later(&mut self.buckets, bucket, entry, origin),
             Subject::BucketField { bucket, field } => {
                 let Fact::Bucket(settings) = &entry.fact else { return Ok(()) };
@@ -207,6 +218,7 @@ impl<'a> Recovery<'a> {
         let mut survey = Survey { outside, options, is_lost, log, source, series, evidence, ends, blobs: 0 };
         survey.read_log().await?;
         survey.log.settle_buckets();
+        survey.log.void_ids = BlobRange::merged(survey.log.void.keys().copied().collect());
         survey.follow_sharings().await?;
         let is_chosen = matches!(survey.source, SettingsSource::Copy { .. });
         let copy = found.settings().into_iter().find(|copy| is_chosen && Some(copy.series) == series);

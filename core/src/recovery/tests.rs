@@ -1,5 +1,6 @@
 //! What operators do around a recovery. The simulator checks recoveries of whole runs.
 
+mod guesses;
 mod shards;
 mod sharing;
 

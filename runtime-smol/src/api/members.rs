@@ -117,7 +117,14 @@ pub(super) async fn watch(engine: &Engine<Node>) {
         let standing = engine.driver.look(|machine, _| machine.catalog_standing());
         let is_stale = standing.is_some_and(|standing| standing.is_stale);
         match (std::mem::replace(&mut was_stale, is_stale), is_stale) {
-            (false, true) => tracing::error!("{}", Refusal::StaleCatalog),
+            (false, true) => match engine.driver.look(|machine, _| machine.catalog_damage().map(str::to_owned)) {
+                Some(damage) => tracing::error!(
+                    damage,
+                    "the catalog is damaged, so nothing is written or deleted any more. Keep it, and run `lode catalog recover` \
+                     with an empty one; `lode server` does that for its own"
+                ),
+                None => tracing::error!("{}", Refusal::StaleCatalog),
+            },
             (true, false) => tracing::info!("the catalog is up to date again, and writes are possible"),
             (true, true) | (false, false) => {}
         }

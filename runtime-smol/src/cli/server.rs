@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use async_io::Timer;
 use futures::FutureExt as _;
-use futures::future::join4;
+use futures::future::{join, join4};
 use lode_core::config::ApiConfig;
 use lode_core::erasure::Redundancy;
 use lode_smol::api::{ApiServer, Readiness};
@@ -84,7 +84,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     };
     let announcement = Announcement::new(args, &settings, &ports, &started);
     let server = api_server(args, &settings, ports, &started, &process)?;
-    let Started { mut store, disks, catalog, audit, .. } = started;
+    let Started { mut store, disks, catalog, watchdog, audit, .. } = started;
     for disk in store.set.replaced.clone() {
         tracing::warn!("{} is replaced by a new disk, which is being filled", store.name(disk));
         server.forget(disk.into());
@@ -108,7 +108,11 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
         let dirs = store.dirs();
         let peers =
             async { if shared.is_some() { peers::remember(&dirs, disks.directory()).await } else { pending().await } };
-        join4(buckets.clone(), announce, peers, new_disks::await_filling(&store, &readiness)).await;
+        let damage = async {
+            let Some(watchdog) = &watchdog else { return };
+            watchdog.await_contradiction(&readiness).await;
+        };
+        join4(buckets.clone(), announce, peers, join(new_disks::await_filling(&store, &readiness), damage)).await;
     };
     let stopping = async {
         or(process.shutdown.requested(), beside).await;
@@ -211,7 +215,7 @@ fn api_server(
         server = server.console(console_endpoint(console_address, settings.s3_url.clone()));
     }
     if settings.cluster.is_none() {
-        server = server.settings_key(store.settings_key.clone());
+        server = server.settings_key(store.settings_key.clone()).alone();
     }
     if let Some(catalog) = &catalog.catalog {
         server = server.catalog(Arc::clone(catalog));

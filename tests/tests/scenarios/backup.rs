@@ -235,6 +235,36 @@ fn what_was_stored_before_the_catalog_was_set_back_unnoticed_is_set_aside_and_ca
     assert_eq!(get(&cluster, "after"), (200, "after".to_owned()));
 }
 
+/// Without `data_checksums`, PostgreSQL does not notice a flipped bit.
+#[test]
+fn a_catalog_that_contradicts_itself_deletes_nothing_and_is_recovered_into_an_empty_one() {
+    let postgres = Postgres::shared();
+    let url = postgres.database();
+    let mut cluster = hurried(&Broker::shared().vhost(), Some(&url), 3);
+    put(&cluster, "photo", b"photo");
+    // The lack of one of the latest commits would show at once, and make the catalog stale.
+    (0..20).for_each(|number| put(&cluster, &format!("later-{number}"), b"later"));
+    cluster.apis.iter_mut().for_each(Server::stop);
+    let stored = held(&cluster);
+    let flip = "UPDATE lode.blobs SET blob = overlay(blob PLACING '8' FROM 26)
+        WHERE key_id = (SELECT id FROM lode.keys WHERE key = 'photo')";
+    postgres.sql(&url, flip);
+    cluster.apis.iter_mut().for_each(Server::start_again);
+    let is_told = |api: &mut Server| api.process().stderr().contains("objects/photo has the blob");
+    wait::until_true(wait::LIMIT, "the damage is found", || cluster.apis.iter_mut().any(is_told));
+    wait_until_found_stale(&cluster);
+    let left = held(&cluster);
+    assert!(stored.iter().all(|(blob, holders)| left.get(blob).is_some_and(|left| left.is_superset(holders))));
+
+    let empty = postgres.database();
+    cluster.apis.iter_mut().for_each(Server::stop);
+    assert_done(&catalog(&["recover", "--data", &cluster.datas[0].address.to_string()], &empty));
+    cluster.apis.clear();
+    cluster.add_api_with(&["--catalog".to_owned(), empty]);
+    cluster.wait_until_ready();
+    assert_eq!(cluster.apis[0].get("/objects/photo").expect(200).text(), "photo");
+}
+
 #[test]
 fn a_stale_catalog_can_be_taken_as_it_is() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);

@@ -35,13 +35,6 @@ struct Cluster {
     catalog: Arc<MemoryCatalog>,
 }
 
-/// The blobs of the change log on this data server.
-pub(crate) fn batches_on(data: SocketAddr) -> Vec<String> {
-    let told = lode_tests::http::get(data, "/blobs/?full=1").expect(200).text();
-    let batches = told.lines().filter(|line| line.contains("lode.buckets"));
-    batches.filter_map(|line| Some(line.split_once(' ')?.0.to_owned())).collect()
-}
-
 impl Cluster {
     /// An API server with a catalog that knows `datas` data servers.
     fn of(datas: usize) -> Self {
@@ -385,7 +378,7 @@ fn a_bucket_keeps_as_many_old_versions_as_it_is_told() {
         let all = listed["buckets"].as_array().expect("a list").iter();
         all.filter(|bucket| bucket["name"] != "lode.buckets").cloned().collect::<serde_json::Value>()
     };
-    let of_the_log = || cluster.datas.keys().map(|data| batches_on(*data).len()).sum::<usize>();
+    let of_the_log = || cluster.datas.keys().map(|data| lode_tests::upkeep::batches_on(*data).len()).sum::<usize>();
     assert_eq!(kept(&cluster), serde_json::json!([{ "name": "objects", "old_versions": 0 }]));
     let _set = cluster.curl("/buckets/objects?old_versions=unlimited", &["-X", "PUT"]).expect(204);
     assert_eq!(kept(&cluster), serde_json::json!([{ "name": "objects", "old_versions": "unlimited" }]));

@@ -1,10 +1,9 @@
 //! The inputs and effects of the upkeep, which gives every blob its copies and removes everything else.
 //!
-//! The upkeep also uses [`VersionEffect::AskCatalog`](super::versions::VersionEffect::AskCatalog),
-//! [`ApiEffect::Remove`] for superfluous copies, and [`ApiEffect::AskDirectly`] to learn their size.
+//! The upkeep also uses [`VersionEffect::AskCatalog`](super::versions::VersionEffect::AskCatalog), and
+//! [`ApiEffect::Remove`] for superfluous copies.
 //!
 //! [`ApiEffect::Remove`]: super::ApiEffect::Remove
-//! [`ApiEffect::AskDirectly`]: super::ApiEffect::AskDirectly
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

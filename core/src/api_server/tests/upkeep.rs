@@ -14,3 +14,4 @@ mod shards;
 mod staleness;
 mod stories;
 mod tombstones;
+mod witnesses;

@@ -11,6 +11,7 @@ mod locate;
 mod pieces;
 mod put;
 mod random;
+mod runs;
 mod settings;
 mod standstill;
 mod telling;

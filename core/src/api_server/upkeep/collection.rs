@@ -4,8 +4,10 @@
 //! | state      | event                                 | next                                            |
 //! |------------|---------------------------------------|-------------------------------------------------|
 //! | resting    | the deadline has passed               | listing; forgetting, if there is more to forget |
-//! | listing    | the catalog returns a page of garbage | confirming                                      |
+//! | listing    | the catalog returns a page of garbage | checking                                        |
 //! | listing    | the page is empty                     | forgetting                                      |
+//! | checking   | no version has one of the blobs       | confirming                                      |
+//! | checking   | one has; or it has again              | resting; the catalog is damaged                 |
 //! | confirming | the catalog is current                | removing                                        |
 //! | confirming | the catalog is stale                  | resting                                         |
 //! | removing   | the last removal has ended            | removals are recorded in the catalog; resting   |
@@ -13,13 +15,15 @@
 //!
 //! If the catalog fails, or another API server has the lease, the collection rests and starts again from the beginning.
 //!
+//! A flipped bit in a row of garbage names a neighbour, which may be alive. So the catalog is also asked for each blob by its id.
+//!
 //! Right before copies are removed, the latest commits are compared with the catalog once more. A catalog that was just
 //! reset to an older state may list blobs as garbage only because it has forgotten their versions.
 //!
 //! Copies on a server that was given up are recorded as removed. If the server comes back with them, a sweep finds
 //! them.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -28,7 +32,7 @@ use super::context::UpkeepContext;
 use super::leases::Duty;
 use super::throttle::Priority;
 use crate::address::ServerAddress;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Garbage};
+use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, Garbage};
 use crate::erasure::Holder;
 use crate::id::OperationId;
 use crate::inventory::MAX_BLOBS_AT_A_TIME;
@@ -44,6 +48,8 @@ pub(super) struct Collection {
     step: Step,
     after: Option<BlobId>,
     goes_on: Goes,
+    /// A blob that was listed as garbage and then had a version. A restore or a recovery in between explains that once.
+    suspect: Option<BlobId>,
     page_began: Instant,
 }
 
@@ -62,6 +68,9 @@ enum Step {
         until: Instant,
     },
     Listing,
+    Checking {
+        page: Vec<Garbage>,
+    },
     Confirming {
         page: Vec<Garbage>,
     },
@@ -77,14 +86,24 @@ enum Step {
 impl Collection {
     /// Creates the task. The first collection starts at this time.
     pub(super) const fn new(first_at: Instant) -> Self {
-        Self { step: Step::Resting { until: first_at }, after: None, goes_on: Goes::Listing, page_began: first_at }
+        Self {
+            step: Step::Resting { until: first_at },
+            after: None,
+            goes_on: Goes::Listing,
+            suspect: None,
+            page_began: first_at,
+        }
     }
 
     /// When to wake this task next.
     pub(super) const fn next_deadline(&self) -> Option<Instant> {
         match self.step {
             Step::Resting { until } => Some(until),
-            Step::Listing | Step::Confirming { .. } | Step::Removing { .. } | Step::Forgetting => None,
+            Step::Listing
+            | Step::Checking { .. }
+            | Step::Confirming { .. }
+            | Step::Removing { .. }
+            | Step::Forgetting => None,
         }
     }
 
@@ -125,10 +144,11 @@ impl Collection {
                 if page.len() >= context.state.config.page {
                     context.pass_advances(&Duty::Collection);
                 }
-                let what = context.state.last_commits.to_compare();
-                context.ask_catalog(Task::Collection, what);
-                self.step = Step::Confirming { page };
+                let blobs = BTreeSet::from_iter(page.iter().map(|garbage| garbage.blob)).into_iter().collect();
+                context.ask_catalog(Task::Collection, CatalogRequest::Settle { blobs, held_on: None });
+                self.step = Step::Checking { page };
             }
+            Ok(CatalogAnswer::Settled(fates)) => self.checked(&fates, context),
             Ok(CatalogAnswer::Compared(standing)) if !standing.is_stale => {
                 if let Step::Confirming { page } = &mut self.step {
                     let page = core::mem::take(page);
@@ -164,6 +184,23 @@ impl Collection {
             }
         }
         self.note_when_all_are_removed(context);
+    }
+
+    fn checked(&mut self, fates: &[(BlobId, Fate)], context: &mut UpkeepContext<'_>) {
+        let Step::Checking { page } = &mut self.step else { return };
+        let kept = fates.iter().find(|(_, fate)| matches!(fate, Fate::Kept(_))).map(|(blob, _)| *blob);
+        match (kept, core::mem::replace(&mut self.suspect, kept)) {
+            (None, _) => {
+                let what = context.state.last_commits.to_compare();
+                context.ask_catalog(Task::Collection, what);
+                self.step = Step::Confirming { page: core::mem::take(page) };
+            }
+            (Some(blob), before) if before == kept => {
+                context.catalog_is_damaged(alloc::format!("it lists the blob {blob} of a version as garbage"));
+                self.over(context);
+            }
+            (Some(_), _) => self.step = Step::Resting { until: context.rested(false) },
+        }
     }
 
     fn remove(&mut self, page: Vec<Garbage>, context: &mut UpkeepContext<'_>) {

@@ -1,6 +1,7 @@
 //! What the steps of the upkeep have access to.
 
 use alloc::collections::BTreeSet;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -26,7 +27,6 @@ use crate::catalog::{BlobId, CatalogRequest, ObjectPath, Version};
 use crate::config::{ApiConfig, UpkeepConfig};
 use crate::id::{Incarnation, OperationId, OperationIds};
 use crate::inventory::CommittedBlob;
-use crate::locate::Probe;
 use crate::machine::Effects;
 use crate::membership::{Member, Membership, Trust};
 use crate::time::Instant;
@@ -48,6 +48,10 @@ pub(in crate::api_server) struct UpkeepState {
     pub(super) config: UpkeepConfig,
     pub(in crate::api_server) absences: Absences,
     pub(in crate::api_server) sick: SickServers,
+    /// Whether this server is registered in the catalog, so that the catalog recognizes its uploads as its own.
+    pub(super) is_registered: bool,
+    /// How the catalog with this id has contradicted itself.
+    pub(super) damage: Option<(CatalogId, String)>,
     pub(super) agreement: Agreement,
     pub(super) last_commits: LastCommits,
     /// The API servers whose versions an audit has found in the catalog. In a catalog that was rebuilt from some of the
@@ -74,6 +78,13 @@ pub(in crate::api_server) struct UpkeepState {
 const PAUSES_AFTER_FAILURE: u32 = 20;
 /// The next page never begins in the same instant.
 const SHORTEST_REST: Duration = Duration::from_micros(100);
+
+impl UpkeepState {
+    /// How the present catalog has contradicted itself, if it has.
+    pub(in crate::api_server) fn damage(&self) -> Option<&str> {
+        self.damage.as_ref().filter(|(id, _)| Some(*id) == self.last_commits.catalog()).map(|(_, how)| how.as_str())
+    }
+}
 
 impl<'a> UpkeepContext<'a> {
     /// When a task continues after an answer or a failure of the catalog.
@@ -182,11 +193,14 @@ impl<'a> UpkeepContext<'a> {
         verify
     }
 
-    /// Asks a data server for the size of its copy.
-    pub(super) fn measure(&mut self, task: Task, server: ServerAddress, blob: BlobId) -> OperationId {
-        let (ask, patience) = (self.await_for(task), self.config.short_patience);
-        self.effects.push(ApiEffect::AskDirectly { ask, server, name: blob.name(), probe: Probe::Head, patience });
-        ask
+    /// The catalog has contradicted itself. It is made stale, so that no API server relies on it any more.
+    pub(super) fn catalog_is_damaged(&mut self, how: String) {
+        let Some(id) = self.state.last_commits.catalog() else { return };
+        self.state.damage = Some((id, how));
+        self.ask_catalog(
+            Task::Damage,
+            CatalogRequest::Compare { catalog: Some(id), commits: alloc::vec![id.as_entry()] },
+        );
     }
 
     /// Asks a data server for a page of its blobs with their versions.

@@ -1,19 +1,27 @@
 //! Tells the holders of a blob which version it became, so that a lost catalog can be rebuilt.
 //!
 //! The messages are sent some seconds after the commit, many blobs at a time. Sent one by one, they would double the
-//! number of requests per PUT. If a message is lost, the next audit repeats it.
+//! number of requests per PUT. Only a client that gets a version id waits for them (`held_answers`). If a message is lost, the next
+//! audit repeats it.
 
-use alloc::collections::BTreeMap;
+mod held_answers;
+
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+pub(in crate::api_server) use self::held_answers::HeldAnswer;
+use self::held_answers::HeldAnswers;
 use super::Task;
 use super::context::UpkeepContext;
+use super::settling::Settling;
 use crate::address::ServerAddress;
+use crate::catalog::BlobId;
 use crate::catalog::rebuild::LATE;
 use crate::erasure::Holder;
+use crate::id::{Incarnation, OperationId};
 use crate::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
-use crate::time::Instant;
+use crate::time::{Instant, earliest};
 
 /// The delay after the first blob, unless one server is due to hear of very many blobs before that. During a rebuild, a
 /// blob without a label counts as the latest version of its key, as long as no labeled version was written [`LATE`]
@@ -26,6 +34,8 @@ const _: () = assert!(DELAY.as_secs() < LATE.as_secs(), "labels are sent before 
 pub(super) struct Labels {
     to_tell: BTreeMap<ServerAddress, Vec<CommittedBlob>>,
     at: Option<Instant>,
+    sent: BTreeMap<OperationId, Vec<BlobId>>,
+    pub(super) held_answers: HeldAnswers,
     /// Whether the server is about to stop, so that nothing may wait.
     is_ending: bool,
 }
@@ -46,7 +56,19 @@ impl Labels {
     /// The server is about to stop: from now on labels are sent at once.
     pub(super) fn end(&mut self, now: Instant) {
         self.is_ending = true;
+        self.hurry(now);
+    }
+
+    /// Sends the pending labels without their delay.
+    pub(super) fn hurry(&mut self, now: Instant) {
         self.at = self.at.and(Some(now));
+    }
+
+    /// The oldest blob of this run whose label is still to be confirmed.
+    pub(super) fn oldest(&self, run: Incarnation) -> Option<BlobId> {
+        let waiting = self.to_tell.values().flatten().map(|label| label.blob);
+        let all = waiting.chain(self.sent.values().flatten().copied()).chain(self.held_answers.blobs());
+        all.map(|blob| blob.split_shard().0).filter(|blob| blob.uploader() == run).min()
     }
 
     /// How many servers have labels pending.
@@ -55,23 +77,54 @@ impl Labels {
     }
 
     /// When to wake this task next.
-    pub(super) const fn next_deadline(&self) -> Option<Instant> {
-        self.at
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        earliest(self.at, self.held_answers.next_deadline())
     }
 
     /// Sends all pending labels if they are due.
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+    pub(super) fn wake(&mut self, settling: &mut Settling, context: &mut UpkeepContext<'_>) {
+        self.held_answers.wake(context);
         if self.at.take_if(|at| *at <= context.now).is_none() {
             return;
         }
-        for (server, blobs) in core::mem::take(&mut self.to_tell) {
-            if !context.is_asked(&server) {
-                continue;
-            }
-            for blobs in blobs.chunks(MAX_BLOBS_AT_A_TIME) {
-                context.ask_held(Task::Labels, server.clone(), blobs.to_vec());
+        for (server, labels) in core::mem::take(&mut self.to_tell) {
+            for labels in labels.chunks(MAX_BLOBS_AT_A_TIME) {
+                let blobs = labels.iter().map(|label| label.blob).collect();
+                if context.is_asked(&server) {
+                    self.sent.insert(context.ask_held(Task::Labels, server.clone(), labels.to_vec()), blobs);
+                } else {
+                    doubt(blobs, settling, context);
+                }
             }
         }
+    }
+
+    /// A data server has answered with the blobs that it holds. `None` if it has failed.
+    pub(super) fn answered(
+        &mut self,
+        ask: OperationId,
+        held: Option<Vec<BlobId>>,
+        settling: &mut Settling,
+        context: &mut UpkeepContext<'_>,
+    ) {
+        let has_failed = held.is_none();
+        let unconfirmed = match self.sent.remove(&ask) {
+            Some(blobs) => blobs,
+            None => self.held_answers.answered(ask, &BTreeSet::from_iter(held.into_iter().flatten()), context),
+        };
+        if has_failed {
+            doubt(unconfirmed, settling, context);
+        }
+    }
+}
+
+/// A copy without a label stays on its server even if the version is replaced. Within [`LATE`], a recovery could then take it
+/// for the later one.
+fn doubt(unlabelled: Vec<BlobId>, settling: &mut Settling, context: &UpkeepContext<'_>) {
+    let blobs = unlabelled.into_iter().map(|blob| blob.split_shard().0);
+    for blob in blobs.filter(|blob| blob.uploader() == context.ids.incarnation()) {
+        settling.doubt(context.now, blob);
+        settling.doubt(context.now + LATE, blob);
     }
 }
 

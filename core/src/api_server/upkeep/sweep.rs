@@ -5,11 +5,12 @@
 //! |-------------|------------------------------------------|------------------------------------------------------|
 //! | resting     | the deadline has passed                  | listing; registering first, if that was not done yet |
 //! | registering | the catalog has registered the server    | resting                                              |
-//! | listing     | the page has blobs that may be set aside | judging                                              |
-//! | listing     | the page has only older blobs            | settling                                             |
+//! | listing     | the page has blobs to check              | judging                                              |
 //! | listing     | the page has no blobs to check           | resting                                              |
 //! | listing     | the data server fails                    | resting, then the next data server                   |
-//! | judging     | the catalog has judged the blobs         | settling; resting, if all were set aside             |
+//! | judging     | the catalog knows all blobs              | settling                                             |
+//! | judging     | it does not                              | inquiring                                            |
+//! | inquiring   | the `inquiry` is over                    | settling; resting, if all were set aside             |
 //! | settling    | the catalog has settled the blobs        | settling, for each kind of shard; then resting       |
 //! | any         | the catalog fails                        | resting                                              |
 //!
@@ -32,7 +33,9 @@
 //!
 //! If the catalog has never known a blob as a version, it may have lost that version when it was reset to an older
 //! state. Such a blob is *set aside*: it can no longer be committed, and its copies stay for
-//! [`set_aside_for`](crate::config::UpkeepConfig::set_aside_for), unless their disk is nearly full.
+//! [`set_aside_for`](crate::config::UpkeepConfig::set_aside_for) from then on, unless their disk is nearly full.
+
+mod inquiry;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -40,6 +43,7 @@ use core::time::Duration;
 
 use serde_json::json;
 
+use self::inquiry::{Inquiry, Unknown, Verdict};
 use super::Task;
 use super::context::UpkeepContext;
 use super::foreign::Foreign;
@@ -51,10 +55,10 @@ use crate::catalog::stale::CatalogId;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate};
 use crate::erasure::{Holder, Shard};
 use crate::id::{Incarnation, OperationId};
-use crate::inventory::{InventoryEntry, InventoryPage};
+use crate::inventory::{FullPage, InventoryEntry, InventoryPage};
 use crate::space::Space;
 use crate::time::Instant;
-use crate::transfer::{DirectAnswer, TransferFailure};
+use crate::transfer::TransferFailure;
 
 /// The running sweep, and the next ones.
 #[derive(Debug, Clone)]
@@ -83,8 +87,6 @@ pub(super) struct Sweep {
     /// The blobs that were set aside on each server.
     set_aside: BTreeMap<ServerAddress, SetAside>,
     foreign: Foreign,
-    /// Pending questions for the size of a blob, and the server asked.
-    measured: BTreeMap<OperationId, ServerAddress>,
 }
 
 #[derive(Debug, Clone)]
@@ -94,12 +96,18 @@ enum Step {
     },
     Registering,
     Listing,
-    /// The catalog judges the blobs that may have to be set aside; those that it has never known are. The `others` are
-    /// settled afterwards, with their holder.
+    /// The catalog judges these blobs of the page that begins `after` a blob, and is followed by the `next`.
     Judging {
         server: ServerAddress,
-        young: Found,
-        others: Found,
+        blobs: Vec<InventoryEntry>,
+        after: Option<BlobId>,
+        next: Option<BlobId>,
+    },
+    /// The `known` blobs are settled afterwards, with their holder.
+    Inquiring {
+        server: ServerAddress,
+        inquiry: Inquiry,
+        known: Found,
     },
     Settling {
         server: ServerAddress,
@@ -132,7 +140,6 @@ impl Sweep {
             listed: BTreeMap::new(),
             set_aside: BTreeMap::new(),
             foreign: Foreign::default(),
-            measured: BTreeMap::new(),
         }
     }
 
@@ -146,8 +153,7 @@ impl Sweep {
         let Step::Resting { until } = self.step else { return None };
         let is_asked_for =
             self.at.is_some() || !self.servers.is_empty() || self.ending.is_some() || !self.turns.is_empty();
-        // The questions for sizes must not pile up.
-        self.measured.is_empty().then(|| if is_asked_for { until } else { until.max(self.all_at) })
+        Some(if is_asked_for { until } else { until.max(self.all_at) })
     }
 
     /// The lease on the sweep of this server says what to do. That is done between two pages.
@@ -263,67 +269,90 @@ impl Sweep {
             self.ending = Some(server.clone());
         }
         let belongs = |blob: &BlobId| self.uploaders.as_ref().is_some_and(|known| known.contains(&blob.uploader()));
-        let set_aside_for = set_aside_for(&server, context);
-        let (mut others, mut young) = (Found::new(), Found::new());
-        for entry in
-            page.blobs.iter().filter(|entry| entry.age >= context.state.config.garbage_age && belongs(&entry.blob))
-        {
-            if context.state.last_commits.protects(context.now, &server, entry.age) {
-                continue;
-            }
-            let (blob, shard) = entry.blob.split_shard();
-            if entry.age < set_aside_for { &mut young } else { &mut others }.entry(shard).or_default().insert(blob);
-        }
-        if young.is_empty() {
-            return self.settle(server, others, context);
+        let is_due = |entry: &InventoryEntry| {
+            let is_protected = context.state.last_commits.protects(context.now, &server, entry.age);
+            entry.age >= context.state.config.garbage_age && belongs(&entry.blob) && !is_protected
+        };
+        let blobs: Vec<_> = page.blobs.into_iter().filter(is_due).collect();
+        if blobs.is_empty() {
+            return self.settle(server, Found::new(), context);
         }
         // Settling them without a holder prevents a later commit, but does not have them collected.
-        let blobs: BTreeSet<_> = young.values().flatten().copied().collect();
-        let what = CatalogRequest::Settle { blobs: blobs.into_iter().collect(), held_on: None };
-        context.ask_catalog(Task::Sweep, what);
-        self.step = Step::Judging { server, young, others };
+        let whole: BTreeSet<_> = blobs.iter().map(|entry| entry.blob.split_shard().0).collect();
+        context.ask_catalog(Task::Sweep, CatalogRequest::Settle { blobs: whole.into_iter().collect(), held_on: None });
+        self.step = Step::Judging { server, blobs, after, next: page.next };
     }
 
-    /// The catalog has registered this server, or judged the blobs of a page.
+    /// The data server has described the blobs of the page.
+    pub(super) fn described(&mut self, page: Option<FullPage>, context: &mut UpkeepContext<'_>) {
+        if let Step::Inquiring { inquiry, .. } = &mut self.step {
+            let verdict = inquiry.described(page, context);
+            self.inquired(verdict, context);
+        }
+    }
+
+    /// The catalog has registered this server, or answered about the blobs of a page.
     pub(super) fn catalogued(
         &mut self,
+        ask: OperationId,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) {
-        if let (Step::Settling { server, rest }, Ok(_)) = (&mut self.step, &outcome) {
-            let (server, rest) = (server.clone(), core::mem::take(rest));
-            return self.settle(server, rest, context);
+        if let Step::Inquiring { inquiry, .. } = &mut self.step {
+            let verdict = inquiry.catalogued(ask, outcome, context);
+            return self.inquired(verdict, context);
         }
-        let until =
-            if outcome.is_ok() { context.rest_after(self.page_began, Priority::Low) } else { context.rested(true) };
-        match (core::mem::replace(&mut self.step, Step::Resting { until }), outcome) {
-            (Step::Judging { server, young, mut others }, Ok(CatalogAnswer::Settled(fates))) => {
-                for (blob, fate) in fates {
-                    for (&shard, _) in young.iter().filter(|(_, blobs)| blobs.contains(&blob)) {
-                        match fate {
-                            Fate::Kept(_) | Fate::Gone(_) => _ = others.entry(shard).or_default().insert(blob),
-                            Fate::Condemned | Fate::Forgotten => {
-                                self.sets_aside(&server, shard.map_or(blob, |shard| blob.of_shard(shard)), context);
-                            }
+        match (core::mem::replace(&mut self.step, Step::Resting { until: context.rested(true) }), outcome) {
+            (Step::Settling { server, rest }, Ok(_)) => self.settle(server, rest, context),
+            (Step::Judging { server, blobs, after, next }, Ok(CatalogAnswer::Settled(fates))) => {
+                let (fates, mut known, mut unknown) = (BTreeMap::from_iter(fates), Found::new(), BTreeMap::new());
+                for entry in blobs {
+                    let (blob, shard) = entry.blob.split_shard();
+                    match fates.get(&blob) {
+                        Some(Fate::Kept(_) | Fate::Gone(_)) => _ = known.entry(shard).or_default().insert(blob),
+                        Some(Fate::Condemned | Fate::Forgotten) => {
+                            _ = unknown.insert(entry.blob, Unknown::new(entry.age))
                         }
+                        None => {}
                     }
                 }
-                self.settle(server, others, context);
+                if unknown.is_empty() {
+                    return self.settle(server, known, context);
+                }
+                context.list_versions(Task::Sweep, server.clone(), after);
+                self.step = Step::Inquiring { server, inquiry: Inquiry::new(unknown, next), known };
             }
-            (_, Ok(CatalogAnswer::Uploaders(uploaders))) => self.uploaders = Some(uploaders.into_iter().collect()),
+            (_, Ok(CatalogAnswer::Uploaders(uploaders))) => {
+                self.uploaders = Some(uploaders.into_iter().collect());
+                self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Low) };
+            }
             (
-                Step::Resting { .. } | Step::Registering | Step::Listing | Step::Judging { .. } | Step::Settling { .. },
+                Step::Resting { .. }
+                | Step::Registering
+                | Step::Listing
+                | Step::Judging { .. }
+                | Step::Inquiring { .. }
+                | Step::Settling { .. },
                 Ok(_) | Err(_),
             ) => {}
         }
     }
 
-    /// A data server has reported the size of a blob that was set aside.
-    pub(super) fn measured(&mut self, ask: OperationId, answer: &DirectAnswer) {
-        let server = self.measured.remove(&ask);
-        if let (Some(server), DirectAnswer::Held { size_bytes: Some(bytes), .. }) = (server, answer) {
-            self.set_aside.entry(server).or_default().bytes += bytes;
+    /// Sets the unknown blobs aside, or has them collected.
+    fn inquired(&mut self, verdict: Verdict, context: &mut UpkeepContext<'_>) {
+        let (Some(unknown), Step::Inquiring { server, known, .. }) = (verdict, &mut self.step) else { return };
+        let (server, mut found) = (server.clone(), core::mem::take(known));
+        let time = set_aside_for(&server, context);
+        for (stored, unknown) in unknown {
+            let (blob, shard) = stored.split_shard();
+            if time <= context.state.config.garbage_age || unknown.has_waited(time) {
+                found.entry(shard).or_default().insert(blob);
+            } else {
+                let SetAside { copies, bytes } = self.set_aside.entry(server.clone()).or_default();
+                (*copies, *bytes) = (*copies + 1, *bytes + unknown.size_bytes);
+            }
         }
+        self.settle(server, found, context);
     }
 
     /// The sum over all servers.
@@ -348,12 +377,6 @@ impl Sweep {
             && !context.state.last_commits.predates_reading(context.now, entry.age)
     }
 
-    fn sets_aside(&mut self, server: &ServerAddress, blob: BlobId, context: &mut UpkeepContext<'_>) {
-        self.set_aside.entry(server.clone()).or_default().copies += 1;
-        let ask = context.measure(Task::Sweep, server.clone(), blob);
-        self.measured.insert(ask, server.clone());
-    }
-
     /// Records in the catalog that this server holds the blobs. Blobs that belong to no version become garbage.
     fn settle(&mut self, server: ServerAddress, mut rest: Found, context: &mut UpkeepContext<'_>) {
         let Some((shard, blobs)) = rest.pop_first() else {
@@ -370,7 +393,7 @@ impl Sweep {
     }
 }
 
-/// The age at which a blob is no longer set aside. Zero on a disk that is nearly full.
+/// How long a blob is set aside. Zero on a disk that is nearly full.
 fn set_aside_for(server: &ServerAddress, context: &UpkeepContext<'_>) -> Duration {
     let space = context.live(server).and_then(|member| member.details()).map(|details| details.space);
     let is_nearly_full = space.is_none_or(|space| is_nearly_full(&space));

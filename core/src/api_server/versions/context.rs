@@ -12,6 +12,7 @@ use crate::config::ApiConfig;
 use crate::erasure::Holder;
 use crate::id::{OperationId, RequestId};
 use crate::refusal::Refusal;
+use crate::transfer::TransferFailure;
 
 /// How long a data server may stall if others can do the same work.
 pub(super) fn patience_with_others(config: &ApiConfig) -> Duration {
@@ -59,8 +60,24 @@ impl Context<'_> {
         self.remove_as(removal, blob, &entry);
     }
 
+    /// Removes a copy or shard of a write that has failed. `failure` is that of its upload. If the copy may stay, the change log
+    /// must say that it is no version.
+    pub(super) fn abandon_copy(&mut self, blob: BlobId, entry: ServerAddress, failure: Option<&TransferFailure>) {
+        match failure {
+            Some(TransferFailure::Unreachable { .. } | TransferFailure::Full | TransferFailure::Distrusted { .. }) => {
+                self.remove_copy(blob, entry);
+            }
+            // The server may still store it after the removal.
+            Some(TransferFailure::TimedOut | TransferFailure::BrokenOff { .. }) => {
+                self.remove_copy(blob, entry);
+                self.doubt(blob);
+            }
+            Some(TransferFailure::Refused { .. } | TransferFailure::GivenUp) | None => self.discard(blob, &entry),
+        }
+    }
+
     /// Removes what this entry of the catalog stands for.
-    pub(super) fn remove_as(&mut self, removal: OperationId, blob: BlobId, entry: &ServerAddress) {
+    pub(in crate::api_server) fn remove_as(&mut self, removal: OperationId, blob: BlobId, entry: &ServerAddress) {
         let holder = Holder::of(entry);
         let (name, patience) = (holder.stored_id(blob).name(), self.config.short_patience);
         self.effects.push(ApiEffect::Remove { removal, server: holder.server, name, patience });

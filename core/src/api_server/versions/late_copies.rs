@@ -53,12 +53,13 @@ impl LateCopy {
             let gone = alloc::vec![entry.clone()];
             context.tell_catalog(CatalogRequest::NoteHolders { blob, held: Vec::new(), gone });
         }
-        let may_be_repaired = committed.is_some() && matches!(outcome, UploadOutcome::Failed { .. });
-        if !may_be_repaired {
+        let failure = if let UploadOutcome::Failed { failure, .. } = outcome { Some(failure) } else { None };
+        if committed.is_none() {
+            return context.abandon_copy(blob, entry, failure);
+        }
+        if failure.is_none() {
             context.remove_copy(blob, entry);
         }
-        if committed.is_some() {
-            context.look_at_blob(blob);
-        }
+        context.look_at_blob(blob);
     }
 }

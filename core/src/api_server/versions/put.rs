@@ -27,6 +27,8 @@
 //! If settling happens very late, the version may have been written, overwritten and forgotten in the meantime. Then
 //! the outcome stays unknown.
 //!
+//! In a bucket with versioning, the answer waits until the holders have the label of the version.
+//!
 //! The first write registers this server in the catalog before it sends anything. If the server were killed before
 //! that, its blobs would belong to no catalog and would never be removed.
 //!
@@ -38,8 +40,8 @@
 //! them does not bring back deleted objects. On full disks it is removed before the client is answered (see
 //! `clearing`).
 //!
-//! Copies that do not count are removed, except if it is unknown whether the version was written. Those are left to the
-//! garbage collection, which asks the catalog again. Nothing is removed either from a server that failed to store a
+//! Copies that do not count are removed, except if it is unknown whether the version was written. Then the upkeep
+//! asks the catalog again. Nothing is removed either from a server that failed to store a
 //! copy of a written version: a repair may have put an undamaged copy there before the removal arrives.
 
 mod coding;
@@ -52,14 +54,15 @@ use alloc::vec::Vec;
 use super::super::context::Context;
 use super::super::messages::versions::{NewVersion, VersionResponse};
 use super::super::pending::{Committed, LateCopy};
+use super::super::upkeep::HeldAnswer;
 use super::clearing::Clearing;
-use super::context::{refusal_of, refusal_of_read};
+use super::context::{patience_with_others, refusal_of, refusal_of_read};
 use super::late_copies::NAMED_FOR;
 use crate::address::ServerAddress;
 use crate::catalog::share::SHARES;
 use crate::catalog::{
     BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Described, Description, Fate, Found, ObjectPath,
-    Properties, State, Stored, Version, Written,
+    Properties, State, Stored, Version, Versioning, Written,
 };
 use crate::conditions::{Access, Conditions, Current, Evaluated};
 use crate::copies::{Durable, QuorumWrite};
@@ -81,8 +84,8 @@ pub(in super::super) struct PutVersion {
     shares: Option<Version>,
     /// The length of the content, if the client declared it or it was measured.
     declared_bytes: Option<u64>,
+    /// This and the next are replaced when sending begins.
     blob: BlobId,
-    /// It is replaced when sending begins.
     write: QuorumWrite,
     /// The servers that have made a coded write of this request fail.
     avoided: Vec<ServerAddress>,
@@ -152,7 +155,7 @@ impl PutVersion {
         declared_bytes: Option<u64>,
         context: &mut Context<'_>,
     ) -> Self {
-        let blob = BlobId::of_upload(context.ids.fresh());
+        let blob = BlobId::numbered(context.ids.incarnation(), 0);
         let (uploads, resendable, state) = (BTreeMap::new(), true, Progress::Judging);
         let marks = false;
         Self {
@@ -243,7 +246,10 @@ impl PutVersion {
             (Progress::Committing(_), Ok(CatalogAnswer::NothingToDelete)) => {
                 self.not_written(Refusal::NotFound, context);
             }
-            (Progress::Committing(_), Ok(CatalogAnswer::Condemned)) => self.not_written(Refusal::UploadTooOld, context),
+            (Progress::Committing(_), Ok(CatalogAnswer::Condemned)) => {
+                context.blob_is_condemned(self.blob);
+                self.not_written(Refusal::UploadTooOld, context);
+            }
             (
                 Progress::Committing(_),
                 Err(failure @ (CatalogFailure::Unavailable { .. } | CatalogFailure::Full { .. })),
@@ -263,6 +269,7 @@ impl PutVersion {
                         self.written(&durable, written, context);
                     }
                     Some((_, Fate::Forgotten)) => {
+                        context.doubt(self.blob);
                         let reason =
                             "the second question came so late that the catalog no longer knows the request".into();
                         context.refuse(self.request, Refusal::OutcomeUnknown { reason });
@@ -274,6 +281,7 @@ impl PutVersion {
                 }
             }
             (Progress::Settling(_), Err(failure)) => {
+                context.doubt(self.blob);
                 context.refuse(self.request, Refusal::OutcomeUnknown { reason: failure.into_reason() });
             }
             (
@@ -331,7 +339,11 @@ impl PutVersion {
         let note = written.written.map(|written| CommittedBlob { blob, version, written });
         let holders = self.write.holders();
         let entries = self.entries(&holders);
-        match note {
+        // Clients see a delete marker, so it stays, unless it was written to make room.
+        let is_marker = self.marks && written.garbage.is_empty();
+        let is_versioned = self.description.properties().versioning() == Some(Versioning::Enabled);
+        let awaited = note.filter(|_| is_marker || (is_versioned && self.shares.is_none()));
+        match note.filter(|_| awaited.is_none()) {
             Some(note) => context.label(note, &entries),
             None => context.note_commit(blob, &entries),
         }
@@ -346,8 +358,6 @@ impl PutVersion {
         for server in self.write.mangled() {
             context.remove_copy(blob, self.write.entry(&server));
         }
-        // Clients see a delete marker, so it stays, unless it was written to make room.
-        let is_marker = self.marks && written.garbage.is_empty();
         if self.is_tombstone() && !is_marker && Clearing::is_due(&durable.holders, context) {
             let path = self.description.path.clone();
             self.state = Progress::Clearing(Clearing::begin(self.request, path, version, written.garbage, context));
@@ -363,7 +373,8 @@ impl PutVersion {
                 wanted.code.is_some()
             }
         };
-        if is_wrong_form || self.write.is_short() || self.targets().are_too_close(context) {
+        // The audit makes the label that a lost answer of the catalog has left out.
+        if note.is_none() || is_wrong_form || self.write.is_short() || self.targets().are_too_close(context) {
             context.look_at_blob(blob);
         }
         self.leave_uploads(Some(Committed { size_bytes, checksum, note }), context);
@@ -372,7 +383,13 @@ impl PutVersion {
         } else {
             VersionResponse::Written { version, size_bytes, checksum }
         };
-        context.respond(self.request, response);
+        let Some(label) = awaited else { return context.respond(self.request, response) };
+        // Whichever copy or shards can be read later, one of them must have the label.
+        let needed =
+            self.write.code().map_or(self.write.quorum(), |code| (holders.len() + 1).saturating_sub(code.data()));
+        let answer = HeldAnswer { response: response.into(), needed: needed.max(1), awaited: entries.len() };
+        let until = context.now + patience_with_others(context.config);
+        context.respond_when_labelled((self.request, answer), (label, &entries), until);
     }
 
     /// Removing a copy of the deleted object has ended.
@@ -390,8 +407,9 @@ impl PutVersion {
 
     /// Removes all that was sent, now or when its upload ends.
     fn abandon_blob(&mut self, context: &mut Context<'_>) {
-        for entry in self.entries(self.write.touched()) {
-            context.remove_copy(self.blob, entry);
+        for server in self.write.touched() {
+            let failure = self.write.failures().find(|(failed, _)| *failed == server).map(|(_, failure)| failure);
+            context.abandon_copy(self.blob, self.write.entry(server), failure);
         }
         self.leave_uploads(None, context);
     }

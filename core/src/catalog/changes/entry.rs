@@ -107,7 +107,7 @@ pub(crate) async fn entries_of(page: &ChangePage, source: &impl Source) -> Resul
 async fn fact_of(subject: &Subject, is_partial: bool, source: &impl Source) -> Result<Fact, CatalogFailure> {
     let version = |found: Option<Found>| found.map(|found| Fact::Version(found.record));
     let fact = match subject.clone() {
-        Subject::All | Subject::Deletion { .. } => None,
+        Subject::All | Subject::Deletion { .. } | Subject::Void(_) => None,
         Subject::Removal { .. } if is_partial => None,
         Subject::Removal { path, version, .. } => {
             let earlier = fetch(source, query::versions(path, Some(version), 1)).await?;

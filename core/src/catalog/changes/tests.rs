@@ -23,9 +23,11 @@ fn a_batch_of_the_first_format_is_read_and_written_to_the_byte() {
 }
 
 #[test]
-fn fields_and_completions_are_read_and_written_to_the_byte() {
-    let text = include_str!("../../../../fuzz/corpus/blob_texts/changes-of-fields");
-    assert_eq!(text.parse::<Batch>().unwrap().to_string(), text);
+fn later_kinds_of_entries_are_read_and_written_to_the_byte() {
+    let fields = include_str!("../../../../fuzz/corpus/blob_texts/changes-of-fields");
+    for text in [fields, include_str!("../../../../fuzz/corpus/blob_texts/changes-of-void-blobs")] {
+        assert_eq!(text.parse::<Batch>().unwrap().to_string(), text);
+    }
 }
 
 #[test]

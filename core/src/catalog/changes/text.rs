@@ -77,12 +77,13 @@ fn entry_of(entry: &Value) -> Option<Entry> {
         | Subject::Version { .. }
         | Subject::Removal { .. }
         | Subject::Upload(_)
+        | Subject::Void(_)
         | Subject::Sharing { .. }
             if entry.as_object()?.len() == 2 =>
         {
             Fact::Gone
         }
-        Subject::All | Subject::Deletion { .. } => return None,
+        Subject::All | Subject::Deletion { .. } | Subject::Void(_) => return None,
         Subject::Removal { .. } => Fact::GoneAfter(Version::new(entry.get("after")?.as_u64()?)),
         Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } => {
             let value = entry.get("bucket")?;

@@ -40,6 +40,7 @@ pub(super) struct Blobs {
     forgotten: BTreeMap<Incarnation, BlobId>,
     /// The last blob of each uploader that belonged to a version and was forgotten.
     forgotten_versions: BTreeMap<Incarnation, BlobId>,
+    pub(super) false_garbage: Option<BlobId>,
 }
 
 #[derive(Debug, Clone)]
@@ -75,6 +76,11 @@ impl Blobs {
     pub(super) fn fate(&self, blob: BlobId) -> Option<Fate> {
         let was_condemned = || is_up_to_the_last(&self.forgotten, blob).then_some(Fate::Condemned);
         self.by_id.get(&blob).map(|blob| blob.state.fate()).or_else(was_condemned)
+    }
+
+    pub(super) fn fence(&mut self, blob: BlobId) {
+        let last = self.forgotten.entry(blob.uploader()).or_insert(blob);
+        *last = blob.max(*last);
     }
 
     pub(super) fn settle(&mut self, now: WallTime, blob: BlobId, held_on: Option<&ServerAddress>) -> Fate {
@@ -123,8 +129,8 @@ impl Blobs {
 
     pub(super) fn garbage(&self, after: Option<BlobId>, limit: usize) -> CatalogAnswer {
         let garbage = self.after(after).filter_map(|(id, blob)| match blob.state {
-            BlobState::Kept { .. } => None,
-            BlobState::Garbage { .. } => Some(Garbage { blob: id, holders: blob.holders() }),
+            BlobState::Kept { .. } if self.false_garbage != Some(id) => None,
+            BlobState::Kept { .. } | BlobState::Garbage { .. } => Some(Garbage { blob: id, holders: blob.holders() }),
         });
         let noted = garbage.filter(|garbage| !garbage.holders.is_empty());
         CatalogAnswer::Garbage(noted.take(limit).collect())

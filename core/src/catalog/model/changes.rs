@@ -21,8 +21,12 @@ impl Changes {
     }
 
     pub(super) fn upload_added(&mut self, id: &UploadId) {
-        let subject = Subject::Upload(id.clone());
-        self.0.entry(subject.to_string()).or_insert((Change { subject, revision: OPEN }, true));
+        self.add(OPEN, Subject::Upload(id.clone()));
+    }
+
+    /// Marks a subject, unless it is known. Returns its revision.
+    pub(super) fn add(&mut self, revision: u64, subject: Subject) -> u64 {
+        self.0.entry(subject.to_string()).or_insert((Change { subject, revision }, true)).0.revision
     }
 }
 

@@ -1,7 +1,9 @@
 //! The requests of the [upkeep](crate::catalog::upkeep) to the in-memory catalog.
 
 use super::Catalog;
-use crate::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
+use crate::catalog::changes::Subject;
+use crate::catalog::runs::{RunRequest, voided};
+use crate::catalog::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
 use crate::catalog::{CatalogAnswer, records};
 use crate::time::WallTime;
 
@@ -11,6 +13,14 @@ impl Catalog {
             UpkeepRequest::Repairs { by, steps } => {
                 let answers = steps.iter().map(|(blob, step)| self.answer(now, &step.clone().request(*blob, *by)));
                 CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers.collect()))
+            }
+            UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Fence(last))) => {
+                self.blobs.fence(*last);
+                CatalogAnswer::Upkeep(UpkeepAnswer::Fenced)
+            }
+            UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(ranges))) => {
+                let revisions = ranges.iter().map(|ids| self.changes.add(now.as_millis(), Subject::Void(*ids)));
+                voided(now, (!self.standing.is_stale).then(|| revisions.collect()))
             }
             UpkeepRequest::Lease(request) => self.run(now, records::leases(request)),
             UpkeepRequest::Redundancy => CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(self.buckets.redundancy())),

@@ -4,6 +4,7 @@
 //! about to change, or to be cleared by another server. So these locks cause no deadlock.
 
 use lode_core::catalog::changes::{Change, ChangePage, ChangeRequest, Subject, Watched};
+use lode_core::catalog::runs::{BlobRange, voided};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 
 use super::ask::carry_out_unmarked;
@@ -23,6 +24,17 @@ const ADOPT: &str = "
     ORDER BY subject COLLATE \"C\"
     ON CONFLICT (subject) DO UPDATE
     SET revision = greatest(c.revision, excluded.revision), is_marked = c.is_marked OR excluded.is_marked";
+
+/// The SELECT does not see the rows that are being added. Their revision is the present time.
+const VOID: &str = "
+    WITH state AS MATERIALIZED (SELECT is_stale, lode.millis() AS now FROM lode.catalog_state), added AS (
+        INSERT INTO lode.changes SELECT subject, now, TRUE FROM state, unnest($1::text[]) subject WHERE NOT is_stale
+        ORDER BY subject COLLATE \"C\" ON CONFLICT DO NOTHING
+    )
+    SELECT is_stale, now, ARRAY(
+        SELECT coalesce((SELECT revision FROM lode.changes c WHERE c.subject = given.subject), now)
+        FROM unnest($1::text[]) WITH ORDINALITY AS given (subject, place) ORDER BY place
+    ) AS revisions FROM state";
 
 macro_rules! with_unchanged {
     ($statement:literal) => {
@@ -93,6 +105,17 @@ pub(super) async fn mark(session: &mut Session, subjects: &[Subject]) -> Result<
         session.rows(sqlx::query(MARK).bind(subjects)).await?;
     }
     Ok(())
+}
+
+/// Marks the ranges of void blobs that the catalog does not have yet.
+pub(super) async fn void(session: &mut Session, ranges: &[BlobRange]) -> Result<CatalogAnswer, Trouble> {
+    let subjects: Vec<String> = ranges.iter().map(|ids| Subject::Void(*ids).to_string()).collect();
+    let rows = session.write(sqlx::query(VOID).bind(subjects)).await?;
+    let answers = each(&rows, |row| {
+        let revisions = row.get::<Vec<i64>>("revisions")?.into_iter().map(i64::unsigned_abs).collect();
+        Ok(voided(row.time("now")?, (!row.get::<bool>("is_stale")?).then_some(revisions)))
+    });
+    answers?.pop().ok_or_else(|| Trouble::Refused("the table lode.catalog_state is empty".to_owned()))
 }
 
 pub(super) async fn answer(

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
+use lode_core::catalog::runs::RunRequest;
+use lode_core::catalog::upkeep::{LeaseRequest, RepairStep, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{BlobId, CatalogAnswer, NotedCopies, records};
 
 use super::records::run;
@@ -25,6 +26,10 @@ const WRITE: &str = "
          AS n (blob, holders, retired, claimed_by, claimed_until)
     WHERE l.blob = n.blob";
 
+const FENCE: &str = "
+    INSERT INTO lode.forgotten AS f (uploader, last) VALUES (left($1::text, 16), $1)
+    ON CONFLICT (uploader) DO UPDATE SET last = greatest(f.last, excluded.last)";
+
 #[derive(Clone, PartialEq)]
 struct Row {
     copies: NotedCopies,
@@ -37,6 +42,13 @@ struct Row {
 pub(super) async fn answer(session: &mut Session, request: &UpkeepRequest) -> Result<CatalogAnswer, Trouble> {
     match request {
         UpkeepRequest::Repairs { by, steps } => repairs(session, bind::incarnation(*by), steps).await,
+        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Fence(last))) => {
+            session.write(sqlx::query(FENCE).bind(last.to_string())).await?;
+            Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Fenced))
+        }
+        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(ranges))) => {
+            super::change_log::void(session, ranges).await
+        }
         UpkeepRequest::Lease(request) => run(session, records::leases(request)).await,
         UpkeepRequest::Redundancy => {
             Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings::redundancy(session).await?)))

@@ -1,6 +1,7 @@
 //! The subjects of the [change log](lode_core::catalog::changes). Writes run inside a transaction.
 
 use lode_core::catalog::changes::{Change, ChangePage, ChangeRequest, Subject, Watched};
+use lode_core::catalog::runs::{BlobRange, voided};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_core::time::WallTime;
 use rusqlite::{Connection, params};
@@ -41,6 +42,21 @@ pub(super) fn carry_out(connection: &Connection, now: WallTime, request: &Catalo
 
 pub(super) fn mark(connection: &Connection, now: WallTime, subject: &Subject) -> Result<()> {
     connection.prepare_cached(MARK)?.execute(params![subject.to_string(), row::time(now)?]).map(drop)
+}
+
+/// Marks the ranges of void blobs that the catalog does not have yet.
+pub(super) fn void(connection: &Connection, now: WallTime, ranges: &[BlobRange]) -> Result<CatalogAnswer> {
+    if super::identity::is_stale(connection)? {
+        return Ok(voided(now, None));
+    }
+    let mut add = connection.prepare_cached("INSERT INTO changes VALUES (?1, ?2, 1) ON CONFLICT DO NOTHING")?;
+    let mut read = connection.prepare_cached("SELECT revision FROM changes WHERE subject = ?1")?;
+    let revisions = ranges.iter().map(|ids| {
+        let subject = Subject::Void(*ids).to_string();
+        add.execute(params![subject, row::time(now)?])?;
+        read.query_row([subject], |found| row::value(found, 0))
+    });
+    Ok(voided(now, Some(revisions.collect::<Result<_>>()?)))
 }
 
 pub(super) fn answer(connection: &Connection, now: WallTime, request: &ChangeRequest) -> Result<CatalogAnswer> {

@@ -85,7 +85,7 @@ pub(super) fn forget(
 }
 
 /// Records the blob in this table, unless a later blob of the same uploader is recorded there.
-fn note_last(connection: &Connection, table: &str, blob: BlobId) -> Result<()> {
+pub(super) fn note_last(connection: &Connection, table: &str, blob: BlobId) -> Result<()> {
     let mut insert = connection.prepare_cached(&format!(
         "INSERT INTO {table} (uploader, last) VALUES (substr(?1, 1, 8), ?1)
          ON CONFLICT DO UPDATE SET last = max(last, excluded.last)"

@@ -1,7 +1,7 @@
 //! Lists the blobs of versions, and keeps the index by which those of one server are found.
 //!
-//! The index is sparse: it has the *ranges* of ids in which a server may hold something. An API server counts its ids up, so some
-//! hundred commits share a row. A row for each copy would take a quarter of the file, and each transaction would write a page for
+//! The index is sparse: it has the *ranges* of ids in which a server may hold something. An API server counts its ids up, so
+//! thousands of commits share a row. A row for each copy would take a quarter of the file, and each transaction would write a page for
 //! each server. In return, a listing passes over the blobs of other servers in its ranges.
 //!
 //! A row stays until the last copy in it is noted as gone, so a commit that makes garbage need not look at the index.

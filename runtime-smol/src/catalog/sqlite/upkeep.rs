@@ -1,16 +1,18 @@
 //! The requests of the [upkeep](lode_core::catalog::upkeep). Those that write run inside a transaction.
 
-use lode_core::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
+use lode_core::catalog::runs::RunRequest;
+use lode_core::catalog::upkeep::{LeaseRequest, RepairStep, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{CatalogAnswer, records};
 use lode_core::time::WallTime;
 use rusqlite::Connection;
 
 use super::records::run;
-use super::{copies, settings};
+use super::{change_log, copies, garbage, settings};
 
 pub(super) const fn rows_of(request: &UpkeepRequest) -> usize {
     match request {
         UpkeepRequest::Repairs { steps, .. } => steps.len(),
+        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(ranges))) => ranges.len(),
         UpkeepRequest::Lease(_) | UpkeepRequest::Redundancy => 1,
     }
 }
@@ -30,6 +32,10 @@ pub(super) fn answer(
             });
             Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers.collect::<Result<_, _>>()?)))
         }
+        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Fence(last))) => {
+            garbage::note_last(connection, "forgotten", *last).map(|()| CatalogAnswer::Upkeep(UpkeepAnswer::Fenced))
+        }
+        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(ranges))) => change_log::void(connection, now, ranges),
         UpkeepRequest::Lease(request) => run(connection, now, records::leases(request)),
         UpkeepRequest::Redundancy => {
             Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings::redundancy(connection)?)))

@@ -273,7 +273,7 @@ pub(in crate::cli) struct UpkeepArgs {
     #[arg(long, value_name = "DURATION", default_value = "1h")]
     pub(in crate::cli) garbage_age: Duration,
 
-    /// Age at which data that the catalog has never known is deleted
+    /// How long data that the catalog does not know is kept after it was found
     ///
     /// This data comes from uploads that failed, or was stored before the catalog was replaced by an older one without
     /// anybody noticing. `lode catalog reconcile --set-aside` can bring it back. If --garbage-age is longer than this,

@@ -136,6 +136,7 @@ impl Job<'_> {
         options.lacks_servers = !self.servers.without.is_empty();
         options.runs = self.commits.iter().map(|blob| blob.uploader()).collect::<BTreeSet<_>>();
         options.skips_damaged_log = self.skips_damaged_log;
+        options.believes_void_blobs = self.believed_for.is_some();
         options.believed_for = self.believed_for.unwrap_or(options.believed_for);
         let (mut recovery, mut copies) = (Recovery::begin(driver, options).await?, 0);
         let told = |found| {

@@ -7,6 +7,7 @@ use async_io::Timer;
 use futures::future::join;
 use lode_core::disk_set::{CatalogLoss, CatalogWatch, Sign, WatchStep};
 use lode_core::time;
+use lode_smol::api::Readiness;
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::data::DiskWatch;
@@ -44,7 +45,17 @@ impl Watchdog {
         smol::block_on(or(shutdown.requested(), watching));
     }
 
-    pub(super) fn note(&self, sign: Sign) {
+    /// Ends when the API server has found that the catalog contradicts itself.
+    pub(super) async fn await_contradiction(&self, server: &Readiness) {
+        loop {
+            Timer::after(PERIOD).await;
+            if let Some(how) = server.catalog_damage() {
+                return self.note(Sign::Contradiction(how));
+            }
+        }
+    }
+
+    fn note(&self, sign: Sign) {
         self.with(|watch, now| watch.note(now, sign));
     }
 

@@ -129,6 +129,7 @@ fn what_is_answered_is_seen_through_every_handle() {
 fn it_knows_what_it_lacks() {
     setback::knows_what_it_lacks(&open(&Postgres::shared().database()));
     setback::renumbers(&open(&Postgres::shared().database()));
+    setback::names_void_blobs(&open(&Postgres::shared().database()));
 }
 
 #[test]

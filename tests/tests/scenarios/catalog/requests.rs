@@ -5,6 +5,7 @@ use std::time::Duration;
 use lode_core::address::ServerAddress;
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::lock::LockRetention;
+use lode_core::catalog::runs::{BlobRange, Lease, RunRequest};
 use lode_core::catalog::upkeep::{LeaseRequest, MoveProgress, RepairStep, UpkeepRequest};
 use lode_core::catalog::version_listing::{VersionMarker, VersionQuery, WhichVersion};
 use lode_core::catalog::{
@@ -95,7 +96,22 @@ fn about_upkeep() -> impl Strategy<Value = UpkeepRequest> {
     prop_oneof![
         (incarnation(), vec((noted_blob(), step), 0..40)).prop_map(|(by, steps)| UpkeepRequest::Repairs { by, steps }),
         lease.prop_map(UpkeepRequest::Lease),
+        about_runs().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Run(request))),
     ]
+}
+
+/// The ages of void blobs depend on the clock, so `setback` has a test for them.
+fn about_runs() -> impl Strategy<Value = RunRequest> {
+    (noted_blob(), 0..2_u64, any::<bool>()).prop_flat_map(|(blob, renewals, flag)| {
+        let lease = Lease { ids: BlobRange::of(blob), renewals, is_closed: flag };
+        let renew = RunRequest::Renew { by: blob.uploader(), ids: flag.then_some(lease.ids) };
+        proptest::sample::select(vec![
+            renew,
+            RunRequest::Close(lease),
+            RunRequest::Forget(lease),
+            RunRequest::Fence(blob),
+        ])
+    })
 }
 
 /// Requests for carrying out lifecycle rules.

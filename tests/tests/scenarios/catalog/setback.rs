@@ -3,8 +3,11 @@
 use std::time::Duration;
 
 use lode_core::address::ServerAddress;
+use lode_core::catalog::changes::{Change, ChangeRequest, Subject};
 use lode_core::catalog::listing::ListQuery;
+use lode_core::catalog::runs::{BlobRange, RunRequest};
 use lode_core::catalog::stale::{CatalogId, HeldVersion};
+use lode_core::catalog::upkeep::UpkeepAnswer;
 use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, Fate, Retention, Version};
 use lode_smol::catalog::{Catalog, MemoryCatalog};
 
@@ -14,6 +17,31 @@ use super::{ask, blob, commit, object, path};
 fn the_model_knows_what_it_lacks() {
     knows_what_it_lacks(&MemoryCatalog::new());
     renumbers(&MemoryCatalog::new());
+    names_void_blobs(&MemoryCatalog::new());
+}
+
+/// A range keeps the time at which it was first named, and a stale catalog names none.
+pub(crate) fn names_void_blobs(catalog: &dyn Catalog) {
+    let ids = |number| BlobRange::of(blob(1, number));
+    let void = |numbers: &[u64]| {
+        let answer = ask(catalog, RunRequest::Void(numbers.iter().copied().map(ids).collect()).into());
+        let CatalogAnswer::Upkeep(UpkeepAnswer::Voided(ages)) = answer else { panic!("{answer:?}") };
+        ages
+    };
+    let long_ago = Change { subject: Subject::Void(ids(2)), revision: 5 };
+    ask(catalog, CatalogRequest::Changes(ChangeRequest::Adopt(vec![long_ago])));
+    let ages = void(&[3, 2, 1]).expect("it is current");
+    assert_eq!(ages.iter().map(Duration::is_zero).collect::<Vec<_>>(), [true, false, true]);
+    assert_eq!(void(&[]), Some(Vec::new()));
+    let id = CatalogId::new(7);
+    ask(catalog, CatalogRequest::Renew { id });
+    assert!(is_stale(catalog, CatalogRequest::Compare { catalog: Some(id), commits: vec![blob(1, 9)] }));
+    assert_eq!(void(&[4]), None);
+    let marked =
+        ask(catalog, CatalogRequest::Changes(ChangeRequest::List { only_marked: true, after: None, limit: 9 }));
+    let CatalogAnswer::Changes(marked) = marked else { panic!("{marked:?}") };
+    let subjects: Vec<_> = marked.changes.into_iter().map(|change| change.subject).collect();
+    assert_eq!(subjects, [1, 3].map(|number| Subject::Void(ids(number))));
 }
 
 fn version(number: u64) -> Version {

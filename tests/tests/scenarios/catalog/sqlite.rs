@@ -104,6 +104,7 @@ fn it_knows_what_it_lacks() {
     let folder = Scratch::new();
     setback::knows_what_it_lacks(&open(&folder.join("one")));
     setback::renumbers(&open(&folder.join("other")));
+    setback::names_void_blobs(&open(&folder.join("third")));
 }
 
 #[test]

@@ -23,7 +23,6 @@ fn what_is_overwritten_deleted_or_broken_off_is_gone_after_the_garbage_age_also_
     break_off_an_upload(&stage);
     stage.cluster.datas[5].start_again();
     stage.cluster.wait_until_ready();
-    stage.has_log = true;
     stage.wait_until_whole(&[0, 1, 2, 3, 4, 5]);
     stage.assert_readable();
     for index in 0..6 {

@@ -14,14 +14,12 @@ pub(crate) struct Stage {
     pub(crate) cluster: Cluster,
     /// The body of each object, by key.
     pub(crate) objects: BTreeMap<String, Vec<u8>>,
-    /// Whether the data servers also hold a change log, which does not count. All of them must answer then.
-    pub(crate) has_log: bool,
 }
 
 impl Stage {
     pub(crate) fn new() -> Self {
         let cluster = hurried(&Broker::shared().vhost(), None, 6);
-        Self { cluster, objects: BTreeMap::new(), has_log: false }
+        Self { cluster, objects: BTreeMap::new() }
     }
 
     /// Stores this many objects of 1 byte to 256 KiB.
@@ -51,11 +49,7 @@ impl Stage {
 
     /// Maps each blob's id to the indexes of the data servers that hold it.
     pub(crate) fn held(&self) -> BTreeMap<String, BTreeSet<usize>> {
-        let mut held = held(&self.cluster);
-        for data in self.cluster.datas.iter().filter(|_| self.has_log) {
-            crate::versions::batches_on(data.address).iter().for_each(|batch| _ = held.remove(batch));
-        }
-        held
+        held(&self.cluster)
     }
 
     /// Waits until each object has three copies on live servers and the data servers hold nothing else.

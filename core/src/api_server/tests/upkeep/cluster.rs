@@ -248,7 +248,8 @@ impl Cluster {
         for api in 0..self.apis.len() {
             let incarnation = Incarnation::new(self.apis[api].incarnation().number() + 1000);
             let mut config = self.apis[api].config().clone();
-            config.upkeep = Some(upkeep());
+            config.upkeep =
+                config.upkeep.map(|before| UpkeepConfig { set_aside_for: before.set_aside_for, ..upkeep() });
             self.apis[api] = ApiServer::new(config, incarnation).unwrap().with_coded_from_bytes(SIZE);
             self.feed(api, ApiInput::Bus(BusEvent::Up));
         }
@@ -537,18 +538,20 @@ impl Cluster {
     fn versions_on(&self, server: &ServerAddress, after: Option<BlobId>, limit: usize) -> FullPage {
         let InventoryPage { blobs, next } = page_of(&self.disks[server], self.now, after, limit);
         let entry = |InventoryEntry { blob, .. }| {
-            let (path, label) = self.labels.get(&blob.split_shard().0)?;
+            let known = self.labels.get(&blob.split_shard().0);
+            let never_written = ObjectPath { bucket: Bucket::objects(), key: "failed".parse().unwrap() };
+            let (path, label) = known.map_or((&never_written, None), |(path, label)| (path, Some(*label)));
             let what = Described::Object { content_type: None, metadata: Metadata::default() };
-            Some(FullEntry {
+            FullEntry {
                 blob,
                 size_bytes: SIZE,
                 checksum: Checksum::new([1; 32]),
-                stored: label.written,
-                label: Some(*label),
+                stored: label.map_or(WallTime::EPOCH, |label| label.written),
+                label,
                 description: Description { path: path.clone(), what },
-            })
+            }
         };
-        FullPage { blobs: blobs.into_iter().filter_map(entry).collect(), next }
+        FullPage { blobs: blobs.into_iter().map(entry).collect(), next }
     }
 
     fn is_replaced(&mut self, server: &ServerAddress, blob: BlobId) {

@@ -76,6 +76,11 @@ pub(super) struct Cluster {
     /// The description sent with the last upload.
     pub(super) description: Option<Description>,
     late: Vec<ApiInput>,
+    /// The blobs whose labels were sent, and whether the answers to those are delayed.
+    pub(super) labelled: BTreeSet<BlobId>,
+    pub(super) are_labels_late: bool,
+    /// Whether the next run is the only API server.
+    pub(super) is_alone: bool,
     /// The commits that data servers were told about, in this order.
     pub(super) told: Vec<(ServerAddress, Vec<BlobId>)>,
     pub(super) responses: Vec<ApiResponse>,
@@ -119,6 +124,9 @@ impl Cluster {
             learned: None,
             description: None,
             late: Vec::new(),
+            labelled: BTreeSet::new(),
+            are_labels_late: false,
+            is_alone: false,
             told: Vec::new(),
             responses: Vec::new(),
             broken_off: 0,
@@ -146,7 +154,8 @@ impl Cluster {
     /// Starts the API server anew, with an upkeep, and lets it hear this many data servers.
     pub(super) fn restart(&mut self, servers: u8) {
         let config = ApiConfig { upkeep: Some(UpkeepConfig::default()), ..ApiConfig::default() };
-        self.bench.server = ApiServer::new(config, Incarnation::new(self.starts + 1)).unwrap();
+        let server = ApiServer::new(config, Incarnation::new(self.starts + 1)).unwrap();
+        self.bench.server = if self.is_alone { server.alone() } else { server };
         self.starts += 1;
         self.bench.feed(ApiInput::Bus(BusEvent::Up));
         for number in 1..=servers {
@@ -336,7 +345,10 @@ impl Cluster {
             }
             ApiEffect::Upkeep(UpkeepEffect::AskHeld { ask, blobs, .. }) => {
                 let outcome = Ok(blobs.iter().map(|held| held.blob).collect());
-                alloc::vec![UpkeepInput::Held { ask, outcome }.into()]
+                self.labelled.extend(blobs.iter().map(|held| held.blob));
+                let mut inputs = alloc::vec![UpkeepInput::Held { ask, outcome }.into()];
+                self.late.extend(inputs.pop_if(|_| self.are_labels_late));
+                inputs
             }
             ApiEffect::Upkeep(UpkeepEffect::ExchangeCommits { exchange, server, catalog, commits, .. }) => {
                 let known = self.remembered.entry((server.clone(), catalog)).or_default();

@@ -400,7 +400,8 @@ fn who_has_just_started_does_not_take_those_it_knows_for_all_there_are() {
 #[test]
 fn nothing_is_uploaded_before_the_catalog_knows_whose_it_is() {
     let mut cluster = Cluster::kept_up(3);
-    cluster.asks.push_back(Trouble::Fails);
+    // The lease of the run comes first.
+    cluster.asks.extend([Trouble::None, Trouble::Fails]);
     cluster.put("a", &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }));
     assert!(cluster.stored.is_empty());

@@ -22,7 +22,7 @@ use super::PutVersion;
 use crate::address::ServerAddress;
 use crate::api_server::context::Context;
 use crate::api_server::versions::context::patience_with_others;
-use crate::catalog::{BlobId, MAX_PROPERTIES_BYTES, OWN_PROPERTIES_BYTES};
+use crate::catalog::{MAX_PROPERTIES_BYTES, OWN_PROPERTIES_BYTES};
 use crate::copies::QuorumWrite;
 use crate::erasure::{Code, Wanted};
 use crate::id::OperationId;
@@ -88,7 +88,6 @@ impl PutVersion {
         // If no server is to blame, the driver has no memory for coding.
         let may_code = (before + 1..context.config.max_attempts).contains(&self.avoided.len());
         self.abandon_blob(context);
-        self.blob = BlobId::of_upload(context.ids.fresh());
         let wanted = self.wanted(context);
         self.begin_write(Wanted { code: wanted.code.filter(|_| may_code), ..wanted }, context);
     }

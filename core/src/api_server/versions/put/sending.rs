@@ -26,6 +26,7 @@ impl PutVersion {
     pub(super) fn send(&mut self, context: &mut Context<'_>) {
         if !context.is_registered() {
             self.state = Progress::Registering;
+            context.take_lease();
             let uploader = context.ids.incarnation();
             return context.ask_catalog(self.request, CatalogRequest::Register { uploader });
         }
@@ -39,7 +40,7 @@ impl PutVersion {
     }
 
     pub(super) fn begin_write(&mut self, wanted: Wanted, context: &mut Context<'_>) {
-        self.state = Progress::Sending;
+        (self.state, self.blob) = (Progress::Sending, context.begin_blob(self.request));
         let targets = wanted.code.and_then(|code| self.place_shards(code, context)).unwrap_or_else(|| {
             let fits = |member: &_| has_room(member, &self.description, self.declared_bytes);
             let copies = copies_now(context.now, context.config, wanted.copies, context.membership, fits);

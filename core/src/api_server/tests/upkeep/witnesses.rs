@@ -1,0 +1,53 @@
+//! Nothing is deleted on the word of a catalog that contradicts itself, and unknown blobs get their whole grace.
+
+use core::time::Duration;
+
+use super::cluster::{Cluster, upkeep};
+use crate::catalog::model::Catalog;
+use crate::config::UpkeepConfig;
+use crate::refusal::Refusal;
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+fn assert_damaged(cluster: &Cluster, how: &str) {
+    assert!(cluster.apis.iter().any(|api| api.catalog_damage().is_some_and(|damage| damage.contains(how))));
+    assert!(cluster.apis.iter().all(|api| api.obstacle(cluster.now) == Some(Refusal::StaleCatalog)));
+}
+
+#[test]
+fn a_blob_that_the_index_has_lost_is_found_by_its_key() {
+    let mut cluster = Cluster::of(2, 6, 3, &upkeep());
+    cluster.set_redundancy("4+2");
+    let blob = cluster.put_shards("a", "4+2", &[1, 2, 3, 4, 5, 6]);
+    cluster.pass(MINUTE);
+    cluster.catalog.damage_index(blob);
+    cluster.pass(10 * MINUTE);
+    assert_eq!(cluster.pieces(blob).len(), 6);
+    assert_damaged(&cluster, "objects/a has the blob");
+}
+
+#[test]
+fn garbage_that_names_a_living_blob_is_not_collected() {
+    let mut cluster = Cluster::of(2, 3, 3, &upkeep());
+    let blob = cluster.put("a", &[1, 2, 3]);
+    cluster.catalog.damage_garbage(blob);
+    cluster.pass(10 * MINUTE);
+    assert_eq!(cluster.holders(blob).len(), 3);
+    assert_damaged(&cluster, "as garbage");
+}
+
+#[test]
+fn the_grace_counts_from_when_a_blob_was_first_found_unknown_and_survives_a_restart() {
+    let mut cluster = Cluster::of(1, 3, 3, &UpkeepConfig { set_aside_for: 10 * MINUTE, ..upkeep() });
+    cluster.put("a", &[1, 2, 3]);
+    let backup: Catalog = cluster.catalog.clone();
+    let blob = cluster.put("b", &[1, 2, 3]);
+    cluster.pass(30 * MINUTE);
+    // No data server has heard of that commit, so nobody notices.
+    cluster.restart_with(backup);
+    cluster.pass(8 * MINUTE);
+    assert_eq!(cluster.holders(blob).len(), 3);
+    cluster.restart_with(cluster.catalog.clone());
+    cluster.pass(4 * MINUTE);
+    assert_eq!((cluster.holders(blob).len(), cluster.apis[0].catalog_damage()), (0, None));
+}

@@ -1,0 +1,173 @@
+//! Decides about the blobs of one page that the catalog does not know by their ids.
+//!
+//! A blob is the second witness: it knows its key, and its label knows its version. So the catalog is asked by these, too. If
+//! it then has the blob, it is damaged. Otherwise the blob is [void](crate::catalog::runs), and the catalog tells since when.
+//!
+//! | state      | event                                   | next                                                    |
+//! |------------|-----------------------------------------|---------------------------------------------------------|
+//! | describing | the data server has described the blobs | looking up                                              |
+//! | looking up | a version consists of a shared blob     | looking up, by the part that the blob has become        |
+//! | looking up | a version has one of the blobs          | confirming                                              |
+//! | looking up | no version has any                      | voiding                                                 |
+//! | confirming | the catalog still does not know its id  | over: the catalog is damaged                            |
+//! | voiding    | the catalog tells the ages              | over: each blob is set aside, or its time for that ends |
+//! | any        | anything else                           | over; the next sweep asks again                         |
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use core::time::Duration;
+
+use super::super::Task;
+use super::super::context::UpkeepContext;
+use crate::catalog::changes::KEPT_FOR;
+use crate::catalog::runs::{BlobRange, RunRequest};
+use crate::catalog::upkeep::UpkeepAnswer;
+use crate::catalog::{
+    BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, ObjectPath, State, VersionRecord, share,
+};
+use crate::id::OperationId;
+use crate::inventory::FullPage;
+
+/// How many of the latest versions of a key are read, for a blob that has no label or got another number in a recovery.
+const LATEST_VERSIONS: usize = 16;
+
+/// A copy or a shard that no version uses.
+#[derive(Debug, Clone)]
+pub(super) struct Unknown {
+    /// Since it was stored.
+    pub(super) age: Duration,
+    pub(super) size_bytes: u64,
+    path: Option<ObjectPath>,
+    /// Since it was first found unknown. `None` if only its age counts.
+    void_for: Option<Duration>,
+}
+
+impl Unknown {
+    pub(super) const fn new(age: Duration) -> Self {
+        Self { age, size_bytes: 0, path: None, void_for: None }
+    }
+
+    /// Whether it was set aside for this long. The log forgets the beginning of a longer time.
+    pub(super) fn has_waited(&self, time: Duration) -> bool {
+        self.age >= time && self.void_for.is_none_or(|void_for| void_for >= time.min(KEPT_FOR / 2))
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Inquiry {
+    /// By the ids under which the data server has them.
+    blobs: BTreeMap<BlobId, Unknown>,
+    /// Where the page ends.
+    next: Option<BlobId>,
+    asked: BTreeMap<OperationId, ObjectPath>,
+    /// The keys that have nothing but a tombstone.
+    deleted: BTreeSet<ObjectPath>,
+    contradiction: Option<(BlobId, ObjectPath)>,
+    has_failed: bool,
+}
+
+/// What an inquiry has found. `None` while it goes on.
+pub(super) type Verdict = Option<BTreeMap<BlobId, Unknown>>;
+
+impl Inquiry {
+    /// The caller asks the data server to describe the page.
+    pub(super) const fn new(blobs: BTreeMap<BlobId, Unknown>, next: Option<BlobId>) -> Self {
+        Self { blobs, next, asked: BTreeMap::new(), deleted: BTreeSet::new(), contradiction: None, has_failed: false }
+    }
+
+    pub(super) fn described(&mut self, page: Option<FullPage>, context: &mut UpkeepContext<'_>) -> Verdict {
+        let Some(page) = page else { return Some(BTreeMap::new()) };
+        for entry in page.blobs {
+            let Some(unknown) = self.blobs.get_mut(&entry.blob) else { continue };
+            let path = entry.description.path;
+            (unknown.size_bytes, unknown.path) = (entry.size_bytes, Some(path.clone()));
+            if let Some(label) = entry.label {
+                self.look_up(&path, CatalogRequest::Read { path: path.clone(), version: Some(label.version) }, context);
+            }
+            self.look_up(
+                &path,
+                CatalogRequest::Versions { path: path.clone(), before: None, limit: LATEST_VERSIONS },
+                context,
+            );
+        }
+        // A damaged blob has no description. But neither has one that lies behind this page by now.
+        self.blobs.retain(|_, unknown| unknown.path.is_some() || page.next == self.next);
+        self.go_on(context)
+    }
+
+    pub(super) fn catalogued(
+        &mut self,
+        ask: OperationId,
+        outcome: Result<CatalogAnswer, CatalogFailure>,
+        context: &mut UpkeepContext<'_>,
+    ) -> Verdict {
+        match (self.asked.remove(&ask), outcome) {
+            (Some(path), Ok(CatalogAnswer::Found(found))) => {
+                found.iter().for_each(|found| self.compare(&path, &found.record, context));
+            }
+            (Some(path), Ok(CatalogAnswer::Versions(records))) => {
+                records.iter().for_each(|record| self.compare(&path, record, context));
+                if matches!(records[..], [VersionRecord { state: State::Tombstone, .. }]) {
+                    self.deleted.insert(path);
+                }
+            }
+            (Some(_), Ok(_) | Err(_)) => self.has_failed = true,
+            (None, Ok(CatalogAnswer::Settled(fates))) => {
+                // It was asked twice, because a recovery may have restored the version in between.
+                if let (Some((blob, path)), [(_, Fate::Condemned | Fate::Forgotten)]) =
+                    (&self.contradiction, &fates[..])
+                {
+                    context.catalog_is_damaged(format!(
+                        "{path} has the blob {blob}, which the catalog does not find by its id"
+                    ));
+                }
+                return Some(BTreeMap::new());
+            }
+            (None, Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Voided(Some(ages))))) => {
+                let ages: BTreeMap<_, _> = self.whole_ids().into_iter().zip(ages).collect();
+                // A tombstone expires, and a blob that outlived it would come back in a recovery.
+                let is_deleted =
+                    |unknown: &Unknown| unknown.path.as_ref().is_some_and(|path| self.deleted.contains(path));
+                for (blob, unknown) in self.blobs.iter_mut().filter(|(_, unknown)| !is_deleted(unknown)) {
+                    unknown.void_for = Some(ages.get(&blob.split_shard().0).copied().unwrap_or_default());
+                }
+                return Some(core::mem::take(&mut self.blobs));
+            }
+            // The catalog of a program that embeds Lode may not name void blobs.
+            (None, Ok(CatalogAnswer::Done)) => return Some(core::mem::take(&mut self.blobs)),
+            (None, Ok(_) | Err(_)) => return Some(BTreeMap::new()),
+        }
+        self.go_on(context)
+    }
+
+    fn look_up(&mut self, path: &ObjectPath, what: CatalogRequest, context: &mut UpkeepContext<'_>) {
+        self.asked.insert(context.ask_catalog(Task::Sweep, what), path.clone());
+    }
+
+    fn compare(&mut self, path: &ObjectPath, record: &VersionRecord, context: &mut UpkeepContext<'_>) {
+        if self.blobs.keys().any(|blob| blob.split_shard().0 == record.blob) {
+            self.contradiction = Some((record.blob, path.clone()));
+        }
+        if let State::Object(stored) = &record.state
+            && let Some(part) = stored.metadata.properties().pieces().as_ref().and_then(share::part_in)
+            && !path.bucket.is_hidden()
+        {
+            self.look_up(&part, CatalogRequest::Read { path: part.clone(), version: None }, context);
+        }
+    }
+
+    fn go_on(&self, context: &mut UpkeepContext<'_>) -> Verdict {
+        let what = match &self.contradiction {
+            _ if !self.asked.is_empty() => return None,
+            Some((blob, _)) => CatalogRequest::Settle { blobs: alloc::vec![*blob], held_on: None },
+            None if self.has_failed || self.blobs.is_empty() => return Some(BTreeMap::new()),
+            None => RunRequest::Void(self.whole_ids().into_iter().map(BlobRange::of).collect()).into(),
+        };
+        context.ask_catalog(Task::Sweep, what);
+        None
+    }
+
+    fn whole_ids(&self) -> BTreeSet<BlobId> {
+        self.blobs.keys().map(|blob| blob.split_shard().0).collect()
+    }
+}

@@ -1,0 +1,164 @@
+//! Ends the doubt about the blobs of a run of an API server, so that a [recovery](crate::recovery) need not guess.
+//!
+//! A blob without a label may be a version, or the remains of an upload that failed. Only a whole catalog can tell. So it names
+//! the blobs that are no versions in the [change log](super::changes::Subject::Void), while it can. These are *void*.
+//!
+//! A run counts the ids of its blobs up. While it writes, it has a [`Lease`] that says from which id on there may be doubt.
+//!
+//! | the lease is | its run renews it | its run gives it back | another run closes it | it is settled |
+//! |--------------|-------------------|-----------------------|-----------------------|---------------|
+//! | missing      | → open            | stays                 | stays                 | -             |
+//! | open         | stays             | → missing             | → closed              | -             |
+//! | closed       | stays             | stays                 | stays                 | → missing     |
+//!
+//! To settle a lease, a server [fences](RunRequest::Fence) its ids, and names those that are no versions. A run that was only
+//! paused goes on with higher ids.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::upkeep::{LeaseRequest, UpkeepAnswer};
+use super::{BlobId, CatalogAnswer, CatalogRequest};
+use crate::id::Incarnation;
+use crate::time::WallTime;
+
+/// How many further ids a lease covers. No run stores so many blobs between two renewals.
+pub(crate) const RESERVED_IDS: u64 = 1 << 28;
+
+/// The ids of one run from the first to the last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BlobRange {
+    first: BlobId,
+    last: BlobId,
+}
+
+impl BlobRange {
+    /// `None` if the ids are of two runs, or in the wrong order.
+    #[must_use]
+    pub fn new(first: BlobId, last: BlobId) -> Option<Self> {
+        (first.uploader() == last.uploader() && first <= last).then_some(Self { first, last })
+    }
+
+    /// The range with only this blob.
+    #[must_use]
+    pub const fn of(blob: BlobId) -> Self {
+        Self { first: blob, last: blob }
+    }
+
+    /// Its lowest id.
+    #[must_use]
+    pub const fn first(self) -> BlobId {
+        self.first
+    }
+
+    /// Its highest id.
+    #[must_use]
+    pub const fn last(self) -> BlobId {
+        self.last
+    }
+
+    /// The parts of the range before and after one of its ids.
+    pub(crate) fn around(self, blob: BlobId) -> (Option<Self>, Option<Self>) {
+        let before = blob.before().and_then(|last| Self::new(self.first, last));
+        (before, blob.after().and_then(|first| Self::new(first, self.last)))
+    }
+
+    /// The same ids in as few ranges as possible, in ascending order.
+    pub(crate) fn merged(mut ranges: Vec<Self>) -> Vec<Self> {
+        ranges.sort_unstable();
+        ranges.dedup_by(|later, earlier| {
+            let joins = later.first.uploader() == earlier.last.uploader() && later.first.before() <= Some(earlier.last);
+            if joins {
+                earlier.last = earlier.last.max(later.last);
+            }
+            joins
+        });
+        ranges
+    }
+}
+
+/// The blobs of a run that may be in doubt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Lease {
+    pub ids: BlobRange,
+    /// Rises with each renewal. Other runs watch it, so no clocks are compared.
+    pub renewals: u64,
+    pub is_closed: bool,
+}
+
+impl Lease {
+    /// The run that has it.
+    #[must_use]
+    pub const fn run(self) -> Incarnation {
+        self.ids.first.uploader()
+    }
+}
+
+/// A request about runs. [`records::leases`](super::records::leases) carries out the first three. It answers the other two with
+/// `Done`, and then nothing is settled.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RunRequest {
+    /// Takes or renews the lease of a run, or gives it back if there are no ids. Answered by [`UpkeepAnswer::Runs`].
+    Renew { by: Incarnation, ids: Option<BlobRange> },
+    /// Closes this lease, unless it has changed. Answered by [`UpkeepAnswer::Runs`].
+    Close(Lease),
+    /// Removes this lease, unless it has changed. Answered by [`UpkeepAnswer::Runs`].
+    Forget(Lease),
+    /// From now on, no commit accepts this blob or an earlier one of its run. Answered by [`UpkeepAnswer::Fenced`].
+    Fence(BlobId),
+    /// Marks these ranges for the log, unless it has them. None may occur twice. Answered by [`UpkeepAnswer::Voided`].
+    Void(Vec<BlobRange>),
+}
+
+impl From<RunRequest> for CatalogRequest {
+    fn from(request: RunRequest) -> Self {
+        LeaseRequest::Run(request).into()
+    }
+}
+
+/// The answer to [`RunRequest::Void`], from the revisions of its subjects. A stale catalog marks nothing, and has none.
+#[must_use]
+pub fn voided(now: WallTime, revisions: Option<Vec<u64>>) -> CatalogAnswer {
+    let age = |revision| Duration::from_millis(now.as_millis().saturating_sub(revision));
+    CatalogAnswer::Upkeep(UpkeepAnswer::Voided(revisions.map(|revisions| revisions.into_iter().map(age).collect())))
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeSet;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn range(run: u64, first: u64, more: u64) -> BlobRange {
+        let id = |number| BlobId::numbered(Incarnation::new(run), number);
+        BlobRange::new(id(first), id(first + more)).unwrap()
+    }
+
+    fn ids(ranges: impl IntoIterator<Item = BlobRange>) -> BTreeSet<BlobId> {
+        let all = |range: BlobRange| {
+            core::iter::successors(Some(range.first), |blob| blob.after()).take_while(move |blob| *blob <= range.last)
+        };
+        ranges.into_iter().flat_map(all).collect()
+    }
+
+    proptest! {
+        #[test]
+        fn merged_ranges_have_the_same_ids_and_do_not_touch(given in prop::collection::vec((0..2_u64, 0..30_u64, 0..4_u64), 0..12)) {
+            let ranges: Vec<_> = given.into_iter().map(|(run, first, more)| range(run, first, more)).collect();
+            let merged = BlobRange::merged(ranges.clone());
+            prop_assert!(merged.windows(2).all(|pair| pair[0].last.after() < Some(pair[1].first)));
+            prop_assert_eq!(ids(merged), ids(ranges));
+        }
+
+        #[test]
+        fn the_parts_around_an_id_lack_only_that(first in 0..3_u64, at in 0..3_u64, behind in 0..3_u64) {
+            let (whole, blob) = (range(1, first, at + behind), range(1, first + at, 0).first);
+            let ((before, after), mut expected) = (whole.around(blob), ids([whole]));
+            expected.remove(&blob);
+            prop_assert_eq!(ids(before.into_iter().chain(after)), expected);
+        }
+    }
+}

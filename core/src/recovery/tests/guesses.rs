@@ -1,0 +1,84 @@
+//! Blobs without labels.
+
+use super::*;
+use crate::catalog::runs::{BlobRange, RunRequest};
+
+impl Store {
+    fn keeping_versions() -> Self {
+        let store = Self::with_bucket();
+        store.answer(CatalogRequest::SetRetention { bucket: changes::path().bucket, retention: Retention::Unlimited });
+        store.logged(CatalogRequest::SetRetention { bucket: bucket(), retention: Retention::Unlimited });
+        store
+    }
+
+    fn put_unlabelled(&self, content: &str) -> BlobId {
+        self.put(path(), content.into());
+        let mut blobs = self.blobs.lock().unwrap();
+        let (blob, (copy, _)) = blobs.last_key_value().map(|(blob, found)| (*blob, found.clone())).unwrap();
+        blobs.insert(blob, (FoundCopy { label: None, ..copy }, content.into()));
+        blob
+    }
+
+    fn remove(&self, number: u64) {
+        self.logged(CatalogRequest::RemoveVersion { path: path(), version: Version::new(number).unwrap() });
+    }
+
+    /// The numbers and contents of the versions, oldest first.
+    fn history(&self) -> Vec<(u64, String)> {
+        let versions = at_once(Outside(self).fetch(query::versions(path(), None, PAGE))).unwrap();
+        let content = |record: &VersionRecord| self.blobs.lock().unwrap()[&record.blob].1.clone();
+        versions.iter().rev().map(|record| (record.version.number(), content(record))).collect()
+    }
+}
+
+#[test]
+fn a_void_blob_stays_out_after_every_recovery_unless_the_operator_asks_for_it() {
+    let store = Store::keeping_versions();
+    store.put(path(), "acknowledged".into());
+    let mut interrupted = None;
+    store.set_back(|| interrupted = Some(store.put_unlabelled("interrupted")));
+    store.logged(RunRequest::Void(vec![BlobRange::of(interrupted.unwrap())]).into());
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.history(), [(1, "acknowledged".into())]);
+    let subjects = at_once(Outside(&store).fetch(query::changes(false, None, PAGE))).unwrap().changes;
+    assert!(subjects.iter().any(|change| matches!(change.subject, Subject::Void(_))), "the next checkpoint has it");
+    let mut recovery = store.begin(false).unwrap();
+    recovery.options.believes_void_blobs = true;
+    mend(at_once(recovery.survey(SettingsSource::Log)).unwrap());
+    assert_eq!(store.history().len(), 2);
+}
+
+#[test]
+fn a_label_counts_more_than_a_void_range() {
+    let store = Store::keeping_versions();
+    store.put(path(), "acknowledged".into());
+    store.logged(RunRequest::Void(vec![BlobRange::of(store.found(path()).record.blob)]).into());
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.history(), [(1, "acknowledged".into())]);
+}
+
+proptest::proptest! {
+    /// Each version has a label or not, and is removed or not.
+    #[test]
+    fn no_number_goes_to_other_bytes(plan in proptest::collection::vec(proptest::prelude::any::<(bool, bool)>(), 1..7)) {
+        let store = Store::keeping_versions();
+        for (number, (has_label, _)) in (1_u64..).zip(&plan) {
+            let content = alloc::format!("{number}");
+            if *has_label { _ = store.put(path(), content) } else { _ = store.put_unlabelled(&content) }
+        }
+        (1..).zip(&plan).filter(|(_, (_, is_removed))| *is_removed).for_each(|(number, _)| store.remove(number));
+        let before = store.history();
+        store.lose_catalog();
+        store.recover();
+        let after = store.history();
+        proptest::prop_assert_eq!(after.len(), before.len());
+        for ((was, content), (is, recovered)) in before.iter().zip(&after) {
+            let has_label = plan[usize::try_from(*was).unwrap() - 1].0;
+            proptest::prop_assert_eq!(content, recovered);
+            proptest::prop_assert!(is == was || (!has_label && *is > plan.len() as u64), "{was} has become {is}");
+        }
+        proptest::prop_assert!(store.put(path(), "next".into()).number() > plan.len() as u64);
+    }
+}
