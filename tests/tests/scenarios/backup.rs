@@ -266,6 +266,40 @@ fn a_catalog_that_contradicts_itself_deletes_nothing_and_is_recovered_into_an_em
 }
 
 #[test]
+fn the_advice_on_a_damaged_catalog_brings_the_objects_back() {
+    let mut cluster = Cluster::empty(&Broker::shared().vhost());
+    cluster.add_data();
+    let url = cluster.catalog();
+    cluster.add_api_with(&["--catalog".to_owned(), url.clone()]);
+    cluster.wait_until_ready();
+    put(&cluster, "flipped", b"whole");
+    cluster.apis[0].stop();
+    let file = PathBuf::from(url.trim_start_matches("sqlite:"));
+    let mut bytes = std::fs::read(&file).expect("the catalog is a file");
+    while let Some(at) = bytes.windows(7).position(|name| name == b"flipped") {
+        bytes[at] ^= 1;
+    }
+    std::fs::write(&file, bytes).expect("it can be written");
+
+    cluster.apis[0].start_again();
+    let is_advice = |line: &str| line.contains("wrong checksum") && line.contains("run `lode catalog recover`");
+    wait::until_true(LIMIT, "the damage is logged", || {
+        let read = Request { method: "GET", target: "/objects/flipped", ..Request::default() };
+        assert!(!http::request(cluster.apis[0].address, &read).is_ok_and(|reply| reply.status() != 503));
+        cluster.apis[0].log().lines().any(|line| is_advice(line) && line.contains(r#""damage":"#))
+    });
+    let backup = catalog(&["backup", file.with_file_name("backup.db").to_str().expect("a path of text")], &url);
+    assert!(!backup.status.success() && is_advice(&String::from_utf8_lossy(&backup.stderr)));
+
+    cluster.apis[0].stop();
+    std::fs::rename(&file, file.with_file_name("damaged.db")).expect("it can be moved");
+    assert_done(&settle("recover", &cluster, &url));
+    cluster.apis[0].start_again();
+    cluster.wait_until_ready();
+    assert_eq!(cluster.apis[0].get("/objects/flipped").expect(200).text(), "whole");
+}
+
+#[test]
 fn a_stale_catalog_can_be_taken_as_it_is() {
     let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
     let url = cluster.catalog();

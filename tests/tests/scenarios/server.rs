@@ -2,6 +2,7 @@
 
 mod disks;
 mod first_start;
+mod flips;
 mod forgetting;
 mod halves;
 mod in_process;
