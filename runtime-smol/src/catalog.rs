@@ -11,7 +11,7 @@ pub mod sqlite;
 mod url;
 
 use futures::future::BoxFuture;
-use lode_core::catalog::query::Query;
+use lode_core::catalog::query::{self, Query};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
 pub use self::memory::MemoryCatalog;
@@ -55,6 +55,11 @@ pub trait Catalog: Send + Sync + 'static {
         Box::pin(std::future::ready(None))
     }
 
+    /// What the operator should change about the database, although it works.
+    fn advice(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Answers immediately if that takes only microseconds and never waits. Otherwise returns `None`, and the caller
     /// must use [`ask`](Catalog::ask).
     fn ask_at_once(&self, _request: &CatalogRequest) -> Option<Result<CatalogAnswer, CatalogFailure>> {
@@ -77,5 +82,16 @@ impl dyn Catalog {
     pub async fn query<T>(&self, query: Query<T>) -> Result<T, CatalogFailure> {
         let (request, answer) = query.split();
         answer.of(self.ask(request).await?)
+    }
+
+    /// Whether the catalog is stale, or its last recovery has left out data servers.
+    ///
+    /// # Errors
+    /// If the catalog fails.
+    #[doc(hidden)]
+    pub async fn may_lack_objects(&self) -> Result<bool, CatalogFailure> {
+        // An empty page would not tell. But a recovery asks for a checkpoint, and none is made until nothing lacks.
+        let page = self.query(query::changes(false, None, 1)).await?;
+        Ok(page.is_partial && !page.changes.is_empty())
     }
 }

@@ -452,7 +452,7 @@ impl Tasks {
         let settings = &mut context.state.settings;
         settings.trust_catalog(context.now, self.relies_on_catalog());
         if settings.take_change() {
-            self.audit.settings_change(context.now);
+            self.audit.start_over(context.now);
         }
         if settings.begins_to_ask(context.now) {
             context.ask_catalog(Task::Settings, CatalogRequest::Upkeep(UpkeepRequest::Redundancy));
@@ -561,6 +561,7 @@ impl Tasks {
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
     ) {
+        let (before, was_lost) = (self.staleness.standing(), self.check.verdict() == Verdict::Lost);
         if let Ok(CatalogAnswer::Compared(standing)) = &outcome {
             self.staleness.stands(ask, *standing, context);
         }
@@ -603,6 +604,10 @@ impl Tasks {
         }
         // Any task may have learned that the catalog has another id.
         self.check.wake(context);
+        let is_renewed = before.zip(self.staleness.standing()).is_some_and(|(before, now)| before.id != now.id);
+        if is_renewed || (was_lost && self.check.verdict() != Verdict::Lost) {
+            self.audit.start_over(context.now);
+        }
         self.follow_settings(context);
     }
 

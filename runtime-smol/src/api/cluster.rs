@@ -133,6 +133,8 @@ struct Catalog {
     /// What the data servers hold that belongs to another catalog, and what to do if that one is lost. `None` if no
     /// such data was found.
     warning: Option<String>,
+    /// What the operator should do, although the catalog works.
+    notes: Vec<&'static str>,
     /// Whether it is empty although the data servers hold objects, or lacks commits that they know.
     is_lost: bool,
     is_stale: bool,
@@ -176,6 +178,9 @@ struct DataServer {
     incarnation: Option<String>,
 }
 
+const INCOMPLETE: &str = "the last recovery has left out data servers, so some deleted data stays. When they are back, or after \
+                          `lode forget --force` for each, run `lode catalog recover` again";
+
 impl Cluster {
     /// Takes a snapshot of the state machine.
     pub(super) fn of(machine: &Machine, now: Instant, address: String, catalog: Option<CatalogView>) -> Self {
@@ -207,6 +212,15 @@ impl Cluster {
                 state: if view.trouble.is_none() { "up" } else { "down" },
                 trouble: view.trouble,
                 warning: machine.foreign_copies().map(|copies| copies.to_string()),
+                notes: view
+                    .advice
+                    .into_iter()
+                    .chain(
+                        (view.may_lack_objects
+                            && machine.catalog_standing().is_some_and(|standing| !standing.is_stale))
+                        .then_some(INCOMPLETE),
+                    )
+                    .collect(),
                 is_lost: machine.is_catalog_lost(),
                 is_stale: machine.catalog_standing().is_some_and(|standing| standing.is_stale),
                 copies: copies(machine.copies()),

@@ -58,6 +58,9 @@ pub(super) struct CatalogView {
     pub(super) place: String,
     /// Why the catalog does not answer, if it does not.
     pub(super) trouble: Option<String>,
+    pub(super) advice: Option<&'static str>,
+    /// False if that was not asked, or not answered.
+    pub(super) may_lack_objects: bool,
 }
 
 impl Node {
@@ -89,7 +92,15 @@ impl Node {
             None => within(SIGN_OF_LIFE, catalog.write_obstacle()).await.flatten(),
             silence => silence,
         };
-        Some(CatalogView { place: catalog.place(), trouble })
+        Some(CatalogView { place: catalog.place(), trouble, advice: catalog.advice(), may_lack_objects: false })
+    }
+
+    /// Like [`look_at_catalog`](Self::look_at_catalog), with what health checks do not need.
+    pub(super) async fn describe_catalog(&self) -> Option<CatalogView> {
+        let (catalog, view) = (self.catalog.as_ref()?, self.look_at_catalog().await?);
+        let may_lack_objects =
+            view.trouble.is_none() && within(SIGN_OF_LIFE, catalog.may_lack_objects()).await == Some(Ok(true));
+        Some(CatalogView { may_lack_objects, ..view })
     }
 
     /// Why the catalog cannot even be read. Returns `None` if it can, and without a catalog.

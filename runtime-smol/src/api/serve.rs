@@ -227,7 +227,7 @@ impl Service {
     }
 
     async fn cluster(&self) -> Reply {
-        let (catalog, usage) = join(self.engine.own.look_at_catalog(), usage(&self.engine)).await;
+        let (catalog, usage) = join(self.engine.own.describe_catalog(), usage(&self.engine)).await;
         let cluster = self.engine.driver.look(|machine, now| Cluster::of(machine, now, self.address.clone(), catalog));
         Reply::json(StatusCode::Ok, &cluster.using(usage))
     }

@@ -104,6 +104,9 @@ struct Catalog {
     trouble: Option<String>,
     /// Also `None` from older servers that do not look for data of another catalog.
     warning: Option<String>,
+    /// Empty from older servers.
+    #[serde(default)]
+    notes: Vec<String>,
     copies: Copies,
 }
 
@@ -304,7 +307,8 @@ impl Catalog {
         };
         let warning = self.warning.as_ref().map(|warning| Tone::Doubtful.paint(warning, colours));
         let warning = warning.map(|warning| format!("warning      {warning}\n")).unwrap_or_default();
-        format!("catalog      {} is {state}\n{warning}", self.place)
+        let notes: String = self.notes.iter().map(|note| format!("note         {note}\n")).collect();
+        format!("catalog      {} is {state}\n{warning}{notes}", self.place)
     }
 }
 

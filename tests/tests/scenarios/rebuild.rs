@@ -7,3 +7,4 @@ mod refused;
 mod repaired;
 mod stage;
 mod view;
+mod without;

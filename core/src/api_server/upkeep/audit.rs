@@ -13,7 +13,7 @@
 //! needs nothing this takes a few comparisons. All other blobs are queued for repair. If the queue is full, the audit
 //! continues anyway, so that it soon finds blobs with only one copy left, and comes back to the others later.
 //!
-//! New settings of redundancy start the count over. It queues the blobs to convert like repairs.
+//! New settings of redundancy start the count over, and so does a recovery of the catalog. It queues the blobs to convert like repairs.
 //!
 //! One API server counts, or checks a data server, for all of them (`leases`). It gives that up when holders are silent or much
 //! must be repaired. Then each server looks for itself, and they divide the repairs by their claims.
@@ -78,7 +78,7 @@ pub(super) struct Audit {
     /// What the leases have said during the present page.
     turns: Vec<(Option<ServerAddress>, Turn)>,
     /// Whether the count starts over after the present page.
-    has_new_settings: bool,
+    starts_over: bool,
     conversion: Progress,
 }
 
@@ -112,7 +112,7 @@ impl Audit {
             page_began: first_at,
             changed_at: Instant::START,
             turns: Vec::new(),
-            has_new_settings: false,
+            starts_over: false,
             conversion: Progress::default(),
         }
     }
@@ -148,9 +148,9 @@ impl Audit {
         }
     }
 
-    /// The settings of redundancy have changed, so any blob may have to be converted.
-    pub(super) fn settings_change(&mut self, now: Instant) {
-        self.has_new_settings = true;
+    /// What was counted says nothing any more: the settings of redundancy have changed, or the catalog was recovered.
+    pub(super) fn start_over(&mut self, now: Instant) {
+        self.starts_over = true;
         self.figures_change(now);
     }
 
@@ -213,7 +213,7 @@ impl Audit {
 
     pub(super) fn coding(&self) -> CodingReport {
         let tally = self.last.as_ref().map(|(last, _)| last.census.coding());
-        CodingReport { tally, conversion: self.conversion.report().filter(|_| !self.has_new_settings) }
+        CodingReport { tally, conversion: self.conversion.report().filter(|_| !self.starts_over) }
     }
 
     /// Whether a count has met blobs that are coded, or lack the room for that. Any new server may help them.
@@ -295,7 +295,7 @@ impl Audit {
     /// When to wake the audit next.
     pub(super) fn next_deadline(&self, repairs: &Repairs, config: &UpkeepConfig) -> Option<Instant> {
         let Step::Resting { until } = self.step else { return None };
-        if !self.turns.is_empty() || self.has_new_settings {
+        if !self.turns.is_empty() || self.starts_over {
             return Some(until);
         }
         let silent_until = self.silent.as_ref().map(|(_, until)| *until);
@@ -311,7 +311,7 @@ impl Audit {
         if self.next_deadline(repairs, &context.state.config).is_none_or(|at| at > context.now) {
             return;
         }
-        if core::mem::take(&mut self.has_new_settings) {
+        if core::mem::take(&mut self.starts_over) {
             self.release(None, None, context);
             (self.count, self.conversion) = (None, Progress::default());
             self.agenda.start_over(context.now);

@@ -199,7 +199,7 @@ fn keeps_earlier_buckets(survey: &Survey<'_>, decision: Option<EarlierBuckets>) 
 /// brought up to date.
 ///
 /// A catalog that knows all commits is declared stale with `--set-aside`, if it has a successor, or if it was rebuilt or
-/// reconciled before without one of these data servers.
+/// reconciled before without one of these data servers, or without one that has been forgotten since.
 pub(super) async fn stale_commits(
     catalog: &dyn Catalog,
     client: &HttpClient,
@@ -217,7 +217,14 @@ pub(super) async fn stale_commits(
     let is_stale = rebuild::standing(catalog, Some(before.id), &memory.commits).await?.is_stale;
     let commits = [&memory.commits[..], &lineage.commits].concat();
     if !is_stale {
-        if !set_aside && !lineage.has_successor && !rebuild::is_any_unread(catalog, &servers.asked).await? {
+        // The recovery that leaves out no server ends what an earlier one has held back.
+        let can_be_completed =
+            servers.without.is_empty() && catalog.may_lack_objects().await.map_err(ReconcileError::from)?;
+        if !set_aside
+            && !lineage.has_successor
+            && !can_be_completed
+            && !rebuild::is_any_unread(catalog, &servers.asked).await?
+        {
             return Ok(None);
         }
         if dry_run {

@@ -71,7 +71,7 @@ impl Servers {
             remark(&format!(
                 "warning: {} left out: objects whose copies are all there are missing from the catalog, and so are such \
                  changes of tags, ACLs, keys and settings. Their data is kept: run `lode catalog recover` with all data \
-                 servers once they answer",
+                 servers once they answer. If one never returns, run `lode forget --force` for it, and then recover again",
                 without.join(", ")
             ));
         }

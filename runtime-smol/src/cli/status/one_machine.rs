@@ -26,7 +26,9 @@ impl View {
             strangers.iter().filter(|strangers| strangers.messages > 0).map(|strangers| strangers.render(colours)),
         );
         text += &api.render_obstacle(colours);
-        let ailing = catalog.iter().filter(|catalog| catalog.trouble.is_some() || catalog.warning.is_some());
+        let ailing = catalog
+            .iter()
+            .filter(|catalog| catalog.trouble.is_some() || catalog.warning.is_some() || !catalog.notes.is_empty());
         text.extend(ailing.map(|catalog| catalog.render_state(colours)));
         text += &self.render_objects(colours);
         format!(

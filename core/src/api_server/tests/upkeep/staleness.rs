@@ -12,6 +12,7 @@ use super::stories::{MINUTE, calm};
 use crate::api_server::messages::versions::VersionOperation;
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse};
 use crate::api_server::tests::bench::address;
+use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, CatalogStanding};
 use crate::catalog::{Bucket, CatalogRequest, LockChange, LockRequest, ObjectPath, Version};
 use crate::id::RequestId;
@@ -71,6 +72,32 @@ fn a_stale_catalog_that_is_taken_as_it_is_has_its_garbage_collected_again() {
     cluster.pass(10 * MINUTE);
     assert_eq!(cluster.apis[1].catalog_standing(), Some(CatalogStanding { id, is_stale: false }));
     assert_eq!((cluster.apis[1].obstacle(cluster.now), cluster.holders(lost).len()), (None, 0));
+}
+
+/// The servers have counted the empty catalog, and the next regular count is far off.
+#[test]
+fn a_recovered_catalog_is_counted_and_repaired_at_once() {
+    for gets_another_id in [true, false] {
+        let mut cluster = calm(4);
+        let blob = cluster.put("a", &[1, 2]);
+        let versions = cluster.kept();
+        cluster.stops(4);
+        cluster.restart_with(Catalog::new());
+        cluster.pass(MINUTE / 2);
+        assert_eq!(
+            (cluster.apis[0].obstacle(cluster.now), cluster.holders(blob).len()),
+            (Some(Refusal::LostCatalog), 2)
+        );
+        cluster.catalog.answer(cluster.wall(), &CatalogRequest::Restore { versions });
+        let last = match gets_another_id {
+            true => CatalogRequest::Renew { id: CatalogId::new(7) },
+            false => CatalogRequest::Register { uploader: blob.uploader() },
+        };
+        cluster.catalog.answer(cluster.wall(), &last);
+        cluster.pass(MINUTE / 2);
+        let counted = cluster.apis.iter().map(|api| api.upkeep().unwrap().audited.unwrap().tally.blobs);
+        assert_eq!((counted.collect::<Vec<_>>(), cluster.holders(blob).len()), (alloc::vec![1, 1], 3));
+    }
 }
 
 /// A catalog is restored and reconciled with one data server, while others are down or forgotten.
