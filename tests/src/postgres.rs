@@ -125,6 +125,14 @@ impl Postgres {
         self.psql(database, sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
     }
 
+    /// A command that runs one of PostgreSQL's clients, such as `pg_dump`, on the database with this URL.
+    #[must_use]
+    pub fn client(&self, program: &str, database: &str) -> Command {
+        let mut command = Command::new(self.programs.join(program));
+        command.args(["--dbname", database]);
+        command
+    }
+
     fn psql(&self, database: &str, sql: &str) -> Result<String, String> {
         let name = database.split('?').next().and_then(|url| url.rsplit('/').next()).unwrap_or(database);
         let mut psql = Command::new(self.programs.join("psql"));

@@ -174,7 +174,6 @@ pub(crate) fn markers(after: Option<String>, limit: usize) -> Query<Page> {
 
 /// A page of the subjects of the change log.
 #[doc(hidden)]
-#[must_use]
 pub fn changes(only_marked: bool, after: Option<Subject>, limit: usize) -> Query<ChangePage> {
     query!(CatalogRequest::Changes(ChangeRequest::List { only_marked, after, limit }), CatalogAnswer::Changes(page) => page)
 }

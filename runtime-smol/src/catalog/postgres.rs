@@ -25,6 +25,7 @@
 //! If a replica takes over, answered writes survive only if `synchronous_standby_names` names that replica. `primary.rs`
 //! finds the new primary, and `run.rs` notices the change. A pooler that reassigns connections between transactions (PgBouncer in `transaction` mode) cannot be used in between.
 
+mod admission;
 mod ask;
 mod bind;
 mod bucket;
@@ -64,6 +65,7 @@ mod uploads;
 mod url;
 mod versioning;
 mod versions;
+mod witness;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -73,7 +75,7 @@ use futures::future::BoxFuture;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
 use self::pool::Pool;
-use self::schema::SchemaTrouble;
+use self::schema::{Opener, SchemaTrouble};
 use self::trouble::Trouble;
 use super::{Asked, Catalog};
 
@@ -108,28 +110,42 @@ impl PostgresCatalog {
     /// version of Lode cannot read.
     pub async fn connect(url: &PostgresUrl) -> Result<Self, PostgresError> {
         let catalog = Self::closed(url);
-        catalog.open().await?;
+        catalog.open_as(Opener::Command).await?;
         Ok(catalog)
     }
 
     /// Connects, and creates the schema `lode` or migrates it to the latest version. Several servers may do this at the
-    /// same time.
+    /// same time. While a backup is being restored, the catalog counts as unreachable. So does a database without one,
+    /// if other servers still expect one there; [`connect`](Self::connect) creates it then.
     ///
     /// # Errors
     /// If PostgreSQL cannot be reached within 2 s, or if the database cannot hold a catalog or holds one that this
     /// version of Lode cannot read.
     pub async fn open(&self) -> Result<(), PostgresError> {
-        let mut lease = self.pool.lease().await.map_err(|trouble| self.not_opened(trouble))?;
+        self.open_as(Opener::Server).await
+    }
+
+    async fn open_as(&self, opener: Opener) -> Result<(), PostgresError> {
+        let mut lease = self.pool.lease_for_opening().await.map_err(|trouble| self.not_opened(trouble))?;
         if !lease.session.survives_power_cuts() {
             tracing::warn!(catalog = %self.url, "fsync or full_page_writes is off in PostgreSQL: a power failure can \
                                                  destroy the catalog");
         }
-        match schema::migrate(&mut lease.session).await {
-            Ok(()) => lease.give_back(),
+        match schema::migrate(&mut lease.session, opener).await {
+            Ok(()) => {
+                self.pool.admission.found_whole(lease.session.run());
+                lease.give_back();
+            }
             Err(SchemaTrouble::Newer { found, known }) => {
                 return Err(PostgresError::Newer { url: self.url.clone(), found, known });
             }
             Err(SchemaTrouble::Foreign) => return Err(PostgresError::Foreign { url: self.url.clone() }),
+            Err(SchemaTrouble::Awaited(reason)) => {
+                if opener == Opener::Server {
+                    self.pool.admission.hindered(&reason);
+                }
+                return Err(PostgresError::Unreachable { url: self.url.clone(), reason });
+            }
             Err(SchemaTrouble::Trouble(trouble)) => return Err(self.not_opened(trouble)),
         }
         self.is_open.store(true, Ordering::Release);
@@ -151,9 +167,24 @@ impl PostgresCatalog {
         }
     }
 
+    /// Opens the catalog if it is not open yet. Then migrates each backup of an earlier version that is restored.
+    /// Returns only if the database can never be used.
+    #[doc(hidden)]
+    pub async fn keep_open(&self) -> PostgresError {
+        loop {
+            if self.is_open.load(Ordering::Acquire) {
+                self.pool.admission.until_migration_is_due().await;
+            }
+            if let Err(error) = self.open_when_reached().await {
+                return error;
+            }
+        }
+    }
+
     async fn ask_if_open(&self, request: CatalogRequest, only_in: Option<u64>) -> Asked {
         if !self.is_open.load(Ordering::Acquire) {
-            let reason = "PostgreSQL has not been reached since this server was started".to_owned();
+            let unreached = || "PostgreSQL has not been reached since this server was started".to_owned();
+            let reason = self.pool.admission.hindrance().unwrap_or_else(unreached);
             return Asked::Outcome(Err(CatalogFailure::Unavailable { reason }));
         }
         ask::ask(&self.pool, request, only_in).await
@@ -186,6 +217,13 @@ impl Catalog for PostgresCatalog {
 
     fn write_obstacle(&self) -> BoxFuture<'_, Option<String>> {
         self.pool.write_obstacle().boxed()
+    }
+
+    fn advice(&self) -> Option<&'static str> {
+        self.pool.lacks_checksums().then_some(
+            "data_checksums is off in PostgreSQL, so it does not notice when its disk damages the catalog. Stop it, and run \
+             `pg_checksums --enable`",
+        )
     }
 
     fn place(&self) -> String {

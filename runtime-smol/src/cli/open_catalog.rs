@@ -9,7 +9,7 @@ use lode_core::copies::Copies;
 use lode_smol::catalog::postgres::PostgresError;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::catalog::{Catalog, CatalogUrl, PostgresCatalog};
-use smol::future::{or, pending};
+use smol::future::or;
 
 use super::failure::Failure;
 
@@ -24,16 +24,16 @@ const FIRST_CHECK_AFTER: Duration = Duration::from_secs(600);
 pub(super) struct Opened {
     /// `None` for `--catalog none`.
     pub(super) catalog: Option<Arc<dyn Catalog>>,
-    awaited: Option<Arc<PostgresCatalog>>,
+    postgres: Option<Arc<PostgresCatalog>>,
     watched: Option<(Arc<SqliteCatalog>, PathBuf)>,
 }
 
 impl Opened {
     pub(super) fn of(catalog: Arc<dyn Catalog>) -> Self {
-        Self { catalog: Some(catalog), awaited: None, watched: None }
+        Self { catalog: Some(catalog), postgres: None, watched: None }
     }
 
-    /// Runs `serving`, and meanwhile opens a catalog that could not be reached before, or looks for damage in its file.
+    /// Runs `serving`, and meanwhile opens a catalog that could not be reached before or is restored, or looks for damage in its file.
     ///
     /// # Errors
     /// If the database is reached and can never be used, for instance because of a wrong password. `serving` is stopped
@@ -46,13 +46,8 @@ impl Opened {
         if let Some((catalog, path)) = &self.watched {
             return or(serving, log_damage(catalog, path)).await;
         }
-        let Some(catalog) = self.awaited else { return serving.await };
-        let opening = async {
-            match catalog.open_when_reached().await {
-                Ok(()) => pending().await,
-                Err(error) => Err(Failure::Start(error.to_string())),
-            }
-        };
+        let Some(catalog) = self.postgres else { return serving.await };
+        let opening = async { Err(Failure::Start(catalog.keep_open().await.to_string())) };
         or(serving, opening).await
     }
 }
@@ -78,7 +73,7 @@ async fn log_damage<T>(catalog: &SqliteCatalog, path: &Path) -> T {
 /// If the catalog can never be opened.
 pub(super) fn open_or_await(catalog: &CatalogUrl) -> Result<Opened, Failure> {
     let url = match catalog {
-        CatalogUrl::None => return Ok(Opened { catalog: None, awaited: None, watched: None }),
+        CatalogUrl::None => return Ok(Opened { catalog: None, postgres: None, watched: None }),
         CatalogUrl::Sqlite(path) => {
             let catalog = Arc::new(SqliteCatalog::open(path).map_err(|error| Failure::Start(error.to_string()))?);
             return Ok(Opened { watched: Some((Arc::clone(&catalog), path.clone())), ..Opened::of(catalog) });
@@ -86,14 +81,13 @@ pub(super) fn open_or_await(catalog: &CatalogUrl) -> Result<Opened, Failure> {
         CatalogUrl::Postgres(url) => url,
     };
     let catalog = Arc::new(PostgresCatalog::closed(url));
-    let awaited = match smol::block_on(catalog.open()) {
-        Ok(()) => None,
-        Err(PostgresError::Unreachable { .. }) => Some(Arc::clone(&catalog)),
+    match smol::block_on(catalog.open()) {
+        Ok(()) | Err(PostgresError::Unreachable { .. }) => {}
         Err(error @ (PostgresError::Refused { .. } | PostgresError::Newer { .. } | PostgresError::Foreign { .. })) => {
             return Err(Failure::Start(error.to_string()));
         }
-    };
-    Ok(Opened { catalog: Some(catalog), awaited, watched: None })
+    }
+    Ok(Opened { postgres: Some(Arc::clone(&catalog)), ..Opened::of(catalog) })
 }
 
 /// Opens the catalog of a command; `None` for `--catalog none`.

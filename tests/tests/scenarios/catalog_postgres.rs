@@ -8,6 +8,7 @@ mod opening;
 pub(crate) mod outages;
 mod plans;
 mod pooler;
+mod restoring;
 mod standbys;
 mod starting;
 mod tls;

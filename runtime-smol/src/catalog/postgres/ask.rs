@@ -133,6 +133,10 @@ async fn attempt(
     if writes && answer.is_ok() && (sent.elapsed() > SLOW_WRITE || before.unanswered.is_some()) {
         answer = lease.session.wait_for_standbys().await.map_err(Trouble::behind_the_write).and(answer);
     }
+    // PostgreSQL looks at the witness before it waits for a table. A restore in one transaction may have replaced it meanwhile.
+    if !writes && answer.is_ok() && sent.elapsed() > SLOW_WRITE {
+        answer = lease.session.rows(sqlx::query("SELECT")).await.and(answer);
+    }
     if answer.is_ok() && lease.generation().is_none() {
         return Err(if writes { superseded().behind_the_write() } else { superseded() });
     }
@@ -140,6 +144,10 @@ async fn attempt(
         Ok(_) => lease.give_back(),
         Err(Trouble::Lost(reason) | Trouble::Unanswered(reason)) => pool.lost(reason),
         Err(trouble) => {
+            // A missing table or key may be the first sign of a restore.
+            if matches!(trouble, Trouble::Refused(_)) {
+                pool.admission.doubt();
+            }
             if trouble.spares_the_connection() && lease.session.roll_back().await.is_ok() {
                 lease.give_back();
             }

@@ -26,6 +26,7 @@ use self::idle::Idle;
 use self::sharing::Marks;
 use self::stall::{Commits, Rarely, Stall};
 use self::throttle::Throttle;
+use super::admission::{Admission, Verdict};
 use super::limits::{
     CONNECTION_LIMIT, CONNECTIONS, IDLE_LIMIT, OPENING_LIMIT, PAUSE, STALL_SEARCH_INTERVAL, TRIAL_LIMIT,
     WRITING_CONNECTIONS,
@@ -59,6 +60,9 @@ pub(super) struct Pool {
     marks: Marks,
     /// Whether a check has shown that no pooler shares these connections.
     is_unshared: AtomicBool,
+    /// Whether the latest connection has found `data_checksums` off.
+    lacks_checksums: AtomicBool,
+    pub(super) admission: Admission,
 }
 
 /// How a request gets its connection.
@@ -99,6 +103,8 @@ impl Pool {
             outage: Outage::new(url.to_string()),
             marks: Marks::default(),
             is_unshared: AtomicBool::new(false),
+            lacks_checksums: AtomicBool::new(false),
+            admission: Admission::new(),
         }
     }
 
@@ -106,6 +112,16 @@ impl Pool {
     /// [`Pool::see_that_it_is_ours`].
     pub(super) async fn lease(&self) -> Result<Lease<'_>, Trouble> {
         self.lease_since(Instant::now()).await
+    }
+
+    /// Like [`Pool::lease`], whatever the database contains.
+    pub(super) async fn lease_for_opening(&self) -> Result<Lease<'_>, Trouble> {
+        let began = Instant::now();
+        self.lend(began, self.session(began)).await
+    }
+
+    pub(super) fn lacks_checksums(&self) -> bool {
+        self.lacks_checksums.load(Ordering::Relaxed)
     }
 
     /// Like [`Pool::lease`], for a request that may commit something. Fails while commits wait for a standby.
@@ -159,11 +175,41 @@ impl Pool {
     }
 
     async fn lease_since(&self, began: Instant) -> Result<Lease<'_>, Trouble> {
+        self.lend(began, self.admitted_session(began)).await
+    }
+
+    async fn lend(
+        &self,
+        began: Instant,
+        session: impl Future<Output = Result<Session, Trouble>>,
+    ) -> Result<Lease<'_>, Trouble> {
         let turn = within(CONNECTION_LIMIT.saturating_sub(began.elapsed()), self.turns.take()).await;
         let turn = turn.ok_or_else(|| all_in_use(&format!("{CONNECTIONS} connections")))?;
-        let session = self.session(began).await?;
+        let session = session.await?;
         let turns = HeldTurns { pool: self, process: session.process(), turn: Some(turn), writing: None };
         Ok(Lease { session, turns })
+    }
+
+    /// A connection that reaches a whole catalog.
+    async fn admitted_session(&self, began: Instant) -> Result<Session, Trouble> {
+        loop {
+            let mut session = self.session(began).await?;
+            match self.admission.judge(&mut session).await {
+                Ok(Verdict::Admitted) => return Ok(session),
+                Ok(Verdict::TooEarly) => {}
+                Ok(Verdict::Refused(reason)) => {
+                    self.generations.refused();
+                    self.idle.give(session);
+                    return Err(Trouble::Refused(reason));
+                }
+                Err(trouble) => {
+                    if let Trouble::Lost(reason) = &trouble {
+                        self.lost(reason);
+                    }
+                    return Err(trouble);
+                }
+            }
+        }
     }
 
     /// An idle connection, or a new one.
@@ -239,6 +285,7 @@ impl Pool {
     /// Makes one attempt to open a connection, and notes which run of PostgreSQL it has reached.
     async fn connect(&self, limit: Duration) -> Result<Session, NotFound> {
         let session = self.primary.connect(&self.marks, limit).await.inspect_err(|_| self.generations.interrupted())?;
+        self.lacks_checksums.store(!session.has_checksums(), Ordering::Relaxed);
         if self.generations.connected(session.run()) {
             tracing::warn!("PostgreSQL was restarted or restored, or another server has become the primary");
             self.idle.clear();

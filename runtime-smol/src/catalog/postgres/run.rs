@@ -4,14 +4,16 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use sqlx::postgres::PgConnection;
+use sqlx::postgres::types::Oid;
 
 use super::row::Reading;
 use super::trouble::{Trouble, code};
+use super::witness::Witness;
 
 /// A restore from a dump creates the database or its tables anew, with other object IDs.
 const START: &str = "
     SELECT extract(epoch FROM pg_postmaster_start_time())::text || ' ' || d.oid AS start,
-           (SELECT c.oid::bigint FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+           (SELECT c.reltype FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE n.nspname = 'lode' AND c.relname = 'schema_version') AS schema
     FROM pg_database d WHERE d.datname = current_database()";
 
@@ -26,7 +28,7 @@ const TIMELINE: &str = "
 pub(super) struct Run {
     start: String,
     /// `None` before the schema is created.
-    schema: Option<i64>,
+    pub(super) schema: Option<Witness>,
     /// `None` if the server does not tell, as some hosted ones do not.
     pub(super) timeline: Option<Timeline>,
 }
@@ -56,7 +58,8 @@ impl Run {
                 | Trouble::Unanswered(_)) => return Err(trouble),
             },
         };
-        Ok(Self { start: Reading(&row).get("start")?, schema: Reading(&row).get("schema")?, timeline })
+        let schema = Reading(&row).get::<Option<Oid>>("schema")?.map(|Oid(id)| Witness(id));
+        Ok(Self { start: Reading(&row).get("start")?, schema, timeline })
     }
 
     /// Whether this is the same run as the one that was seen earlier.
@@ -80,6 +83,7 @@ impl Timeline {
 /// | is the first one, or reaches another run | rises | are no longer used |
 /// | reaches the same run after an interruption | rises, because a machine may have been reset to a snapshot | stay |
 /// | reaches the same run otherwise | stays | stay |
+/// | finds no whole catalog | rises, because it is being restored | stay |
 #[derive(Debug, Default)]
 pub(super) struct Generations(Mutex<State>);
 
@@ -94,6 +98,11 @@ impl Generations {
     /// Notes that a connection was lost or could not be opened.
     pub(super) fn interrupted(&self) {
         self.lock().is_interrupted = true;
+    }
+
+    /// Notes that a connection has found no whole catalog.
+    pub(super) fn refused(&self) {
+        self.lock().generation += 1;
     }
 
     /// Notes a new connection. Returns whether it has reached another run than the connections before it.
@@ -122,8 +131,8 @@ impl Generations {
 mod tests {
     use super::*;
 
-    fn run(start: &str, schema: Option<i64>, number: i64) -> Run {
-        Run { start: start.to_owned(), schema, timeline: Some(Timeline { system: 1, number }) }
+    fn run(start: &str, schema: Option<u32>, number: i64) -> Run {
+        Run { start: start.to_owned(), schema: schema.map(Witness), timeline: Some(Timeline { system: 1, number }) }
     }
 
     #[test]

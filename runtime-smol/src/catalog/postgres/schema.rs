@@ -1,14 +1,16 @@
 //! Creates the schema `lode` in the database, or migrates it to the latest version. The first server to connect does
 //! this.
 
-use sqlx::Row as _;
-
+use super::admission::{Content, NO_CATALOG, OTHERS_SERVE};
 use super::limits::MIGRATION_LIMIT;
 use super::session::{PLAN_FREELY, Session};
-use super::trouble::{Trouble, sentence};
+use super::trouble::Trouble;
 
 /// The version of the schema that this release uses.
-pub(super) const VERSION: usize = 9;
+pub(super) const VERSION: usize = 10;
+
+/// The same, as the database has it.
+pub(super) const KNOWN: i64 = VERSION as i64;
 
 /// Each script migrates the schema to the next version, starting from an empty database. Never change a script after
 /// its release: add another file instead.
@@ -22,6 +24,7 @@ const MIGRATIONS: [&str; VERSION] = [
     include_str!("schema/7.sql"),
     include_str!("schema/8.sql"),
     include_str!("schema/9.sql"),
+    include_str!("schema/10.sql"),
 ];
 
 const BACK_UP: &str = include_str!("schema/back_up.sql");
@@ -35,11 +38,9 @@ const TAKE_TURNS: &str = "
     SET LOCAL idle_in_transaction_session_timeout = 0;
     SELECT pg_advisory_xact_lock(1819239525)";
 
-/// Checks whether the schema exists, whether it contains anything, and whether it belongs to Lode.
-const LOOK: &str = "
-    SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'lode') AS exists,
-           EXISTS (SELECT FROM pg_class WHERE relnamespace = to_regnamespace('lode')) AS has_content,
-           to_regclass('lode.schema_version') IS NOT NULL AS is_ours";
+/// Returns a row while `pg_restore` is connected to this database. Each user sees these columns of all connections.
+const IS_RESTORING: &str =
+    "SELECT FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'pg_restore'";
 
 const NOTE_VERSION: &str = "INSERT INTO lode.schema_version (version) VALUES ($1)";
 
@@ -52,6 +53,14 @@ const FIRST_OF_ALL: &str = "
     END $$;
     CREATE TABLE lode.schema_version (version BIGINT PRIMARY KEY, since TIMESTAMPTZ NOT NULL DEFAULT now())";
 
+/// Who opens the catalog.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Opener {
+    /// It creates no catalog beside servers that have had one: the operator may be about to restore it.
+    Server,
+    Command,
+}
+
 /// Why the database cannot be used.
 #[derive(Debug)]
 pub(super) enum SchemaTrouble {
@@ -59,6 +68,8 @@ pub(super) enum SchemaTrouble {
     Newer { found: i64, known: i64 },
     /// There is a schema `lode` that does not belong to Lode.
     Foreign,
+    /// A restore may be under way, for this reason.
+    Awaited(String),
     /// PostgreSQL failed or refused.
     Trouble(Trouble),
 }
@@ -70,16 +81,15 @@ impl From<Trouble> for SchemaTrouble {
 }
 
 /// Backs the catalog up and migrates it to the latest version, in one transaction.
-pub(super) async fn migrate(session: &mut Session) -> Result<(), SchemaTrouble> {
+pub(super) async fn migrate(session: &mut Session, opener: Opener) -> Result<(), SchemaTrouble> {
     session.begin().await?;
     session.script(TAKE_TURNS, MIGRATION_LIMIT).await?;
     session.script(PLAN_FREELY, MIGRATION_LIMIT).await?;
-    let found = version(session).await?;
-    let known = i64::try_from(MIGRATIONS.len()).unwrap_or(i64::MAX);
-    if found > known {
-        return Err(SchemaTrouble::Newer { found, known });
+    let found = version(session, opener).await?;
+    if found > KNOWN {
+        return Err(SchemaTrouble::Newer { found, known: KNOWN });
     }
-    if (1..known).contains(&found) {
+    if (1..KNOWN).contains(&found) {
         tracing::info!(
             "copying the catalog to the tables lode.backup_* before it is migrated; SELECT lode.drop_backup() removes them"
         );
@@ -98,22 +108,24 @@ pub(super) async fn migrate(session: &mut Session) -> Result<(), SchemaTrouble> 
     Ok(())
 }
 
-/// The version of the schema. It is 0 if there is no schema, or an empty one that an administrator has created for us.
-async fn version(session: &mut Session) -> Result<i64, SchemaTrouble> {
-    let row = session.row(sqlx::query(LOOK).persistent(false)).await?;
-    let read = || Ok((row.try_get("exists")?, row.try_get("has_content")?, row.try_get("is_ours")?));
-    let (exists, has_content, is_ours): (bool, bool, bool) = read().map_err(|error| unreadable(&error))?;
-    match (exists, has_content, is_ours) {
-        (false, _, _) | (true, false, _) => Ok(0),
-        (true, true, false) => Err(SchemaTrouble::Foreign),
-        (true, true, true) => {
-            let latest = "SELECT coalesce(max(version), 0) AS version FROM lode.schema_version";
-            let row = session.row(sqlx::query(latest).persistent(false)).await?;
-            Ok(row.try_get("version").map_err(|error| unreadable(&error))?)
+/// The version to migrate from, which is 0 without a catalog.
+async fn version(session: &mut Session, opener: Opener) -> Result<i64, SchemaTrouble> {
+    let is_restoring = !session.rows(sqlx::query(IS_RESTORING)).await?.is_empty();
+    match Content::of(session).await {
+        Ok(Content::Whole { version }) if version >= KNOWN => Ok(version),
+        Ok(Content::Unfinished(reason)) => Err(SchemaTrouble::Awaited(reason)),
+        // It may not have created the schema yet, or not have granted the privileges.
+        Ok(Content::Whole { .. } | Content::Nothing | Content::Foreign) | Err(_) if is_restoring => Err(
+            SchemaTrouble::Awaited("pg_restore is working on its database. Lode goes on when that is done".to_owned()),
+        ),
+        Ok(Content::Nothing)
+            if opener == Opener::Server && !session.rows(sqlx::query(OTHERS_SERVE)).await?.is_empty() =>
+        {
+            Err(SchemaTrouble::Awaited(NO_CATALOG.to_owned()))
         }
+        Ok(Content::Whole { version }) => Ok(version),
+        Ok(Content::Nothing) => Ok(0),
+        Ok(Content::Foreign) => Err(SchemaTrouble::Foreign),
+        Err(trouble) => Err(trouble.into()),
     }
-}
-
-fn unreadable(error: &sqlx::Error) -> Trouble {
-    Trouble::Refused(sentence(error))
 }

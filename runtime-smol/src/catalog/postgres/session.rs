@@ -8,6 +8,7 @@ use sqlx::{AssertSqlSafe, Executor as _, Postgres, Row as _};
 
 use super::limits::{ANSWER_LIMIT, FRESH, IDLE_TRANSACTION_LIMIT_MS, STATEMENT_LIMIT_MS};
 use super::pool::sharing::{Mark, Marks};
+use super::row::Reading;
 use super::run::Run;
 use super::schema::VERSION;
 use super::tls::{self, Relay};
@@ -55,6 +56,7 @@ fn set_up(mark: &Mark) -> AssertSqlSafe<String> {
                 pg_is_in_recovery() AS standby,
                 current_setting('transaction_read_only') = 'on' AS read_only,
                 current_setting('fsync') = 'on' AND current_setting('full_page_writes') = 'on' AS safe,
+                current_setting('data_checksums') = 'on' AS has_checksums,
                 current_setting('server_encoding') AS encoding",
         mark.text()
     ))
@@ -87,7 +89,10 @@ pub(super) struct Session {
     is_kept_open: bool,
     last_used: Instant,
     survives_power_cuts: bool,
+    has_checksums: bool,
     is_shared: bool,
+    /// Whether it has the lock that [tells other servers](super::admission) of this one.
+    pub(super) has_served: bool,
 }
 
 impl Session {
@@ -127,7 +132,9 @@ impl Session {
             is_kept_open: false,
             last_used: Instant::now(),
             survives_power_cuts,
+            has_checksums: Reading(&row).get("has_checksums")?,
             is_shared,
+            has_served: false,
         })
     }
 
@@ -159,6 +166,11 @@ impl Session {
         self.survives_power_cuts
     }
 
+    /// Whether the server notices when its pages are damaged.
+    pub(super) const fn has_checksums(&self) -> bool {
+        self.has_checksums
+    }
+
     /// Checks whether the connection still works. Skips the check if the connection was used a moment ago.
     pub(super) async fn standing(&mut self) -> Standing {
         if self.last_used.elapsed() < FRESH {
@@ -173,7 +185,7 @@ impl Session {
 
     /// Runs a statement that makes nothing durable: a read, or a statement inside a transaction.
     pub(super) async fn rows(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, Trouble> {
-        let answer = within(ANSWER_LIMIT, statement.fetch_all(&mut self.connection)).await;
+        let answer = within(ANSWER_LIMIT, self.witnessed(statement).fetch_all(&mut self.connection)).await;
         self.heard(answer)?.map_err(|error| Trouble::before_the_write(&error))
     }
 
@@ -189,7 +201,7 @@ impl Session {
         if self.in_transaction {
             return self.rows(statement).await;
         }
-        let answer = within(ANSWER_LIMIT, statement.fetch_all(&mut self.connection)).await;
+        let answer = within(ANSWER_LIMIT, self.witnessed(statement).fetch_all(&mut self.connection)).await;
         match answer {
             Some(answer) => {
                 self.last_used = Instant::now();
@@ -259,6 +271,10 @@ impl Session {
             Some(Err(error)) => Err(Trouble::before_the_write(&error)),
             None => Err(Trouble::Lost(Trouble::silence(limit))),
         }
+    }
+
+    fn witnessed<'q>(&self, statement: Statement<'q>) -> Statement<'q> {
+        self.run.schema.into_iter().fold(statement, Statement::bind)
     }
 
     async fn plain(&mut self, sql: &'static str) -> Result<Result<(), sqlx::Error>, Trouble> {

@@ -6,6 +6,8 @@ use lode_core::catalog::CatalogFailure;
 use sqlx::Error;
 use sqlx::postgres::{PgDatabaseError, PgSeverity};
 
+use super::witness::Witness;
+
 /// Why an attempt failed.
 #[derive(Debug)]
 pub(super) enum Trouble {
@@ -66,6 +68,9 @@ impl Trouble {
     }
 
     fn said_by_the_server(error: &Error, reason: String) -> Self {
+        if postgres_error(error).is_some_and(Witness::is_gone) {
+            return Self::Lost("its tables were dropped".to_owned());
+        }
         match code(error).as_deref() {
             // Unique violation (another request has inserted the same key or blob), serialization failure, deadlock.
             Some("23505" | "40001" | "40P01") => Self::Overtaken(reason),

@@ -13,8 +13,12 @@ use lode_core::s3::access::{Access, AccessKey};
 use lode_core::s3::signature::SecretKey;
 use lode_core::time::WallTime;
 use lode_smol::catalog::Catalog as _;
+use lode_tests::claim::Claim;
 use lode_tests::postgres::Postgres;
-use lode_tests::wait;
+use lode_tests::process::Process;
+use lode_tests::python::python;
+use lode_tests::scratch::Scratch;
+use lode_tests::{lode, wait};
 
 use super::{blob, commit, connect, path};
 
@@ -90,6 +94,7 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
 }
 
 const UNDO_6: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/6_undo.sql");
+pub(super) const UNDO_10: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/10_undo.sql");
 const UNDO_9: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/9_undo.sql");
 const UNDO_8: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/8_undo.sql");
 const UNDO_7: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/7_undo.sql");
@@ -107,7 +112,7 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
     let state = || postgres.sql(&database, "SELECT * FROM lode.catalog_state");
     let (before, sizes) = (state(), ask(CatalogRequest::BucketSizes));
 
-    postgres.sql(&database, &format!("{UNDO_9}{UNDO_8}{UNDO_7}"));
+    postgres.sql(&database, &format!("{UNDO_10}{UNDO_9}{UNDO_8}{UNDO_7}"));
     assert_eq!(postgres.sql(&database, "SELECT lode.clock_millis() > 0"), "t");
     postgres.sql(&database, UNDO_6);
     let of_version_5 = "
@@ -144,7 +149,7 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
     let as_in_version_6 = || postgres.sql(&database, "SELECT id, secret, is_enabled FROM lode.access_keys");
     assert_eq!(as_in_version_6(), r#"lode|a "secret" \ é|f"#);
 
-    postgres.sql(&database, &format!("{UNDO_9}{UNDO_8}{UNDO_7}"));
+    postgres.sql(&database, &format!("{UNDO_10}{UNDO_9}{UNDO_8}{UNDO_7}"));
     let column =
         |name, table| postgres.sql(&database, &format!("SELECT array_agg({name} ORDER BY {name}) FROM lode.{table}"));
     assert_eq!(as_in_version_6(), r#"lode|a "secret" \ é|f"#);
@@ -167,7 +172,7 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
 fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
-    postgres.sql(&database, &format!("{UNDO_9}{UNDO_8}{UNDO_7}"));
+    postgres.sql(&database, &format!("{UNDO_10}{UNDO_9}{UNDO_8}{UNDO_7}"));
     let locks = "SELECT FROM pg_locks WHERE relation = 'lode.versions'::regclass
                  AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
     let request = format!(
@@ -184,14 +189,14 @@ fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
         wait::until_true(wait::LIMIT, "the request has its first table", has_its_table);
         drop(connect(&database));
     });
-    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "9");
+    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "10");
 }
 
 const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");
 
 #[test]
 fn the_backup_of_a_migration_has_the_rows_from_before_it() {
-    for undo in (1..=4).map(|steps| [UNDO_9, UNDO_8, UNDO_7, UNDO_6][..steps].concat()) {
+    for undo in (1..=5).map(|steps| [UNDO_10, UNDO_9, UNDO_8, UNDO_7, UNDO_6][..steps].concat()) {
         let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
         let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
         let blobs = CatalogRequest::Blobs { on: None, after: None, limit: 10 };
@@ -230,6 +235,8 @@ fn a_running_server_of_an_earlier_version_fails_and_learns_why() {
         "DELETE FROM lode.access_keys",
         "SET lode.version = '7'; INSERT INTO lode.changes VALUES ('bucket objects', 5, TRUE)",
         "SET lode.version = '7'; PERFORM lode.millis()",
+        "SET lode.version = '9'; PERFORM lode.millis()",
+        "SET lode.version = '9'; DELETE FROM lode.changes",
         "SET lode.version = '8'; DELETE FROM lode.changes",
         "SET lode.version = '8'; INSERT INTO lode.blobs (blob, garbage_since) VALUES ('a shard', lode.millis())",
     ] {
@@ -250,9 +257,62 @@ fn the_way_back_leaves_only_subjects_that_version_7_reads() {
     drop(connect(&database));
     let subjects = "INSERT INTO lode.changes VALUES ('bucket b', 2, FALSE), ('bucket b retention', 4, FALSE),
         ('bucket b setting cors', 3, TRUE), ('property s3-acl b 1 a b', 5, FALSE), ('removal 0-2@7 b 1 c@1', 6, FALSE)";
-    postgres.sql(&database, &format!("{subjects}; {UNDO_9}{UNDO_8}"));
+    postgres.sql(&database, &format!("{subjects}; {UNDO_10}{UNDO_9}{UNDO_8}"));
     let left = postgres.sql(&database, "SELECT * FROM lode.changes ORDER BY subject");
     assert_eq!(left, "all subjects|1|f\nbucket b|4|t\nremoval 0-2 b 1 c@1|6|f\nversion b 1 a b|5|f");
+}
+
+#[test]
+fn the_way_back_leaves_nothing_that_version_9_cannot_read() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    drop(connect(&database));
+    let rows = "INSERT INTO lode.changes VALUES ('void 0-1 0-2', 2, TRUE), ('key void', 3, FALSE);
+        INSERT INTO lode.records VALUES ('run', '1', '{}'), ('recovery', 'last', '{}')";
+    postgres.sql(
+        &database,
+        &format!("{rows}; {UNDO_10} SET lode.version = '9'; UPDATE lode.changes SET revision = lode.millis()"),
+    );
+    let left = "SELECT subject FROM lode.changes UNION SELECT kind FROM lode.records ORDER BY 1";
+    assert_eq!(postgres.sql(&database, left), "all subjects\nkey void\nrecovery");
+}
+
+/// What the earlier release may have changed gets the next revision. A removal or a deletion has its time as its revision.
+#[test]
+fn the_way_back_to_version_5_keeps_the_change_log() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    drop(connect(&database));
+    let subjects = "INSERT INTO lode.changes VALUES ('bucket b', 20, FALSE), ('deletion b 7', 20, FALSE), ('key GONE', 30, TRUE),
+        ('property s3-acl b 1 a', 40, FALSE), ('removal 0-2@7 b 1 c', 50, FALSE), ('sharing 0-3 1/1/f b 1 d', 60, FALSE)";
+    postgres.sql(&database, &format!("{subjects}; {UNDO_10}{UNDO_9}{UNDO_8}{UNDO_7}{UNDO_6}"));
+    drop(connect(&database));
+    let kept = "all subjects|1|f\nbucket b|21|f\ndeletion b 7|20|f\nkey GONE|31|t\nremoval 0-2 b 1 c|50|f\n\
+                sharing 0-3 1/1/f b 1 d|60|f\nversion b 1 a|41|f";
+    assert_eq!(postgres.sql(&database, "SELECT * FROM lode.changes ORDER BY subject"), kept);
+}
+
+fn go_back_and_lose_the_catalog(log: &str) {
+    let (claim, folder, logs) = (Claim::new(), Scratch::new(), Scratch::new());
+    let mut command = python("way_back.py");
+    command.arg(lode::binary()).arg(folder.path()).arg(claim.dev_port_base().to_string());
+    command.args([&Postgres::shared().database(), log]);
+    let mut client = Process::start("way_back", &command, logs.path());
+    assert!(
+        client.wait(Duration::from_secs(600)).success() && client.stdout().starts_with("OK"),
+        "{}",
+        client.stderr()
+    );
+}
+
+#[test]
+#[ignore = "waits for a checkpoint: tests/run --all"]
+fn locks_acls_tags_and_copies_are_recovered_after_a_way_back() {
+    go_back_and_lose_the_catalog("kept");
+}
+
+#[test]
+#[ignore = "waits for a checkpoint: tests/run --all"]
+fn they_are_also_recovered_after_a_way_back_that_has_dropped_the_log() {
+    go_back_and_lose_the_catalog("dropped");
 }
 
 #[test]
@@ -262,7 +322,7 @@ fn there_is_no_way_back_while_a_blob_has_a_shard() {
     postgres.sql(&database, "INSERT INTO lode.blobs (blob, retired) VALUES ('a', '{10.0.0.1:1/4+2.5}')");
     let tried = format!(
         "CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $try$ BEGIN
-             EXECUTE $undo${UNDO_9}$undo$; RETURN 'it works';
+             EXECUTE $undo${UNDO_10}{UNDO_9}$undo$; RETURN 'it works';
          EXCEPTION WHEN raise_exception THEN RETURN SQLERRM; END $try$;
          SELECT pg_temp.try()"
     );

@@ -80,6 +80,20 @@ fn a_catalog_that_can_never_be_used_is_no_reason_to_wait() {
     assert!(refusal(&database).contains("version 99"));
 }
 
+#[test]
+fn the_status_notes_that_postgresql_has_no_checksums() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    let cluster = cluster_on(&database);
+    cluster.wait_until_ready();
+    let is_off = postgres.sql(&database, "SHOW data_checksums") == "off";
+    for (form, line) in [(&[][..], "\nnote         data_checksums is off"), (&["--json"], r#"["data_checksums is off"#)]
+    {
+        let status = lode::run(&[&["status", "--server", &cluster.apis[0].address.to_string()], form].concat());
+        let told = String::from_utf8_lossy(&status.stdout);
+        assert!(status.status.success() && told.contains(line) == is_off, "{told}");
+    }
+}
+
 /// By default PostgreSQL allows 100 connections, for all API servers and other programs together.
 #[test]
 fn an_api_server_opens_only_the_connections_that_it_needs() {

@@ -11,7 +11,14 @@ END $$;
 
 -- Ends the open uploads, so that the earlier release removes their parts.
 UPDATE lode.uploads SET ended = 0, bytes = 0 WHERE ended IS NULL;
+
+-- The earlier release ignores this table, and 10.sql takes its rows back. Without them, the next checkpoint would lose what only
+-- the change log tells.
+CREATE TABLE IF NOT EXISTS lode.kept_changes (LIKE lode.changes, PRIMARY KEY (subject));
+INSERT INTO lode.kept_changes AS k TABLE lode.changes
+ON CONFLICT (subject) DO UPDATE SET revision = greatest(k.revision, excluded.revision), is_marked = k.is_marked OR excluded.is_marked;
 DROP TABLE lode.uploads, lode.changes;
+
 -- The trigger that counts the sizes of buckets goes on using add_size, so that one stays.
 DROP FUNCTION lode.upload_changed, lode.clock_millis;
 DROP FUNCTION lode.refuse_earlier_server CASCADE;
