@@ -56,11 +56,21 @@ impl CatalogId {
 
     /// The id under which data servers remember the ids that replaced this one, each as an [entry](Self::as_entry).
     ///
-    /// The list is apart from the commits, and API servers do not read it. So a backup can be reconciled for a trial,
-    /// and the catalog in use does not become stale.
+    /// A data server that is asked for the commits to a catalog adds the last one to each of its successors.
+    /// So a backup from before a recovery is stale as soon as anything was written after that. But a backup can be reconciled
+    /// for a trial, and the catalog in use does not become stale.
     #[must_use]
     pub const fn successors(self) -> Self {
         Self::new(!self.number())
+    }
+
+    /// The successors of this catalog in what a data server remembers under [`successors`](Self::successors).
+    #[doc(hidden)]
+    pub fn successors_in(self, entries: &[BlobId]) -> impl Iterator<Item = Self> {
+        // All lost catalogs have had the same id for a while. And the successors of a list of successors are commits.
+        let counts =
+            move |entry: &&BlobId| self != crate::recovery::UNFINISHED && Self::of_entry(**entry).as_entry() == **entry;
+        entries.iter().filter(counts).map(|entry| Self::of_entry(*entry))
     }
 
     /// This id in the form that a [`Memory`] can hold. No such blob exists.

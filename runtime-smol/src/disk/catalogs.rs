@@ -34,7 +34,7 @@ static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
 impl BlobStore {
     /// Remembers, durably, the last commits to a catalog and the data servers of the cluster. Returns everything that
-    /// is remembered about them.
+    /// is remembered about them, after the last commit to each [successor](CatalogId::successors) of the catalog.
     ///
     /// # Errors
     /// If the disk fails.
@@ -45,7 +45,11 @@ impl BlobStore {
         let folder = self.shared.layout.root().join(FOLDER);
         smol::unblock(move || {
             let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-            let commits = exchange_commits(&folder, catalog, &told.commits)?;
+            let mut commits = Vec::new();
+            for successor in catalog.successors_in(&exchange_commits(&folder, catalog.successors(), &[])?) {
+                commits.extend(exchange_commits(&folder, successor, &[])?.first());
+            }
+            commits.extend(exchange_commits(&folder, catalog, &told.commits)?);
             let today = time_of_day().as_millis() / (24 * 3600 * 1000);
             Ok(Memory { commits, servers: exchange_servers(&folder, today, &told.servers)? })
         })
@@ -185,6 +189,13 @@ mod tests {
         assert_eq!(exchange(1, vec![blob(1, 2), blob(1, 1)]), [blob(1, 2), blob(1, 1)]);
         assert_eq!(exchange(1, vec![blob(2, 1)]), [blob(2, 1), blob(1, 2), blob(1, 1)]);
         assert_eq!((exchange(1, vec![]).len(), exchange(2, vec![]).len()), (3, 0));
+
+        let (successors, entry) = (CatalogId::new(1).successors().number(), CatalogId::new(2).as_entry());
+        assert_eq!(exchange(successors, vec![entry]), [entry]);
+        assert_eq!(exchange(1, vec![]).len(), 3, "a successor that nobody uses does not count");
+        assert_eq!(exchange(2, vec![blob(3, 2), blob(3, 1)]).len(), 2);
+        assert_eq!(exchange(1, vec![]), [blob(3, 2), blob(2, 1), blob(1, 2), blob(1, 1)]);
+        assert_eq!(exchange(successors, vec![]), [entry]);
     }
 
     #[test]

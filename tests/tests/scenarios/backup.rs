@@ -401,6 +401,23 @@ fn a_later_backup_can_be_restored_after_an_earlier_one() {
     assert_eq!(count_in_dry_run("reconcile", "brought_back", &cluster), 1);
 }
 
+/// The backup has all commits that data servers remember under its id.
+#[test]
+fn a_backup_from_before_the_last_recovery_is_noticed() {
+    let mut cluster = hurried(&Broker::shared().vhost(), None, 3);
+    put(&cluster, "before", b"before");
+    let backup = back_up_and_restart(&mut cluster);
+    cluster.apis.iter_mut().for_each(Server::stop);
+    let datas = addresses(&cluster.datas);
+    let datas: Vec<&str> = datas.iter().map(String::as_str).collect();
+    assert_done(&catalog(&[&["reconcile", "--set-aside", "--data"], &datas[..]].concat(), &cluster.catalog()));
+    cluster.apis.iter_mut().for_each(Server::start_again);
+    cluster.wait_until_ready();
+    put(&cluster, "after", b"after");
+    restore(&mut cluster, &backup);
+    assert_eq!(get(&cluster, "after").0, 503);
+}
+
 /// An operator tries out a backup: it is reconciled in another place, while the cluster goes on.
 #[test]
 fn reconciling_a_copy_of_the_catalog_does_not_disturb_the_cluster() {
