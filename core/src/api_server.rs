@@ -239,7 +239,8 @@ impl ApiServer {
     #[must_use]
     pub fn loose_ends(&self) -> usize {
         let labels = self.upkeep.as_ref().map_or(0, |upkeep| upkeep.labels_to_tell());
-        self.pending.late_copies() + self.pending.labels_being_told() + labels
+        let displaced = self.upkeep.as_ref().map_or(0, |upkeep| upkeep.displaced());
+        self.pending.late_copies() + self.pending.labels_being_told() + labels + displaced
     }
 
     /// The state of all stored copies, as far as this server has counted them; `None` without a catalog.

@@ -10,6 +10,7 @@
 //! * A `sweep` pages through the blobs on the data servers and finds those that no version uses. Those of another
 //!   catalog are only counted (`foreign`).
 //! * A `collection` removes the garbage that the catalog lists.
+//! * `displaced` removes the copies of what clients have just replaced.
 //! * `clearing` lets the catalog remove versions that are to go, a few at a time.
 //! * `lifecycle` carries out the lifecycle rules of buckets.
 //! * `labels` tell the holders of a blob which version it became.
@@ -39,6 +40,7 @@ mod catalog_check;
 mod clearing;
 mod collection;
 mod context;
+mod displaced;
 mod foreign;
 mod labels;
 mod leases;
@@ -73,6 +75,7 @@ use self::clearing::Clearing;
 use self::collection::Collection;
 pub(super) use self::context::{UpkeepContext, UpkeepState};
 pub(super) use self::labels::HeldAnswer;
+use self::displaced::Displaced;
 use self::labels::Labels;
 use self::leases::{Duty, Leases};
 use self::lifecycle::Lifecycles;
@@ -93,7 +96,7 @@ use super::messages::upkeep::UpkeepInput;
 use crate::address::ServerAddress;
 use crate::catalog::stale::CatalogStanding;
 use crate::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Garbage};
 use crate::config::{ApiConfig, UpkeepConfig};
 use crate::id::{Incarnation, OperationId, RequestId};
 use crate::inventory::CommittedBlob;
@@ -118,6 +121,7 @@ pub(super) struct Tasks {
     rebalance: Rebalance,
     sweep: Sweep,
     collection: Collection,
+    displaced: Displaced,
     clearing: Clearing,
     lifecycles: Lifecycles,
     labels: Labels,
@@ -137,6 +141,7 @@ pub(super) enum Task {
     AuditWrite,
     Sweep,
     Collection,
+    Displaced,
     Clearing,
     Lifecycle,
     Repair(BatchId),
@@ -167,6 +172,7 @@ impl Upkeep {
             rebalance: Rebalance::new(first_at),
             sweep: Sweep::new(first_at + upkeep.page_pause),
             collection: Collection::new(first_at),
+            displaced: Displaced::default(),
             clearing: Clearing::new(first_at),
             // If a server starts again and again, it must not begin with this each time.
             lifecycles: Lifecycles::new(first_at + upkeep.lifecycle_every / 12),
@@ -281,6 +287,22 @@ impl Upkeep {
         self.tasks.telling.holds(now, blob.blob, holder, &self.state.last_commits);
     }
 
+    /// The request that compares the catalog with the latest commits. `None` if it has never answered one: the catalog of a
+    /// program that embeds Lode may not support it.
+    pub(super) fn to_compare(&self) -> Option<CatalogRequest> {
+        self.catalog_standing().map(|_| self.state.last_commits.to_compare())
+    }
+
+    /// Schedules removing the copies of a version that a client has replaced or removed.
+    pub(super) fn displace(&mut self, garbage: Garbage) {
+        self.tasks.displaced.add(garbage);
+    }
+
+    /// How many of these versions still have their copies.
+    pub(super) const fn displaced(&self) -> usize {
+        self.tasks.displaced.len()
+    }
+
     /// What the catalog last reported about itself, if anything.
     pub(super) const fn catalog_standing(&self) -> Option<CatalogStanding> {
         self.tasks.staleness.standing()
@@ -374,6 +396,7 @@ impl Upkeep {
             labels.next_deadline(),
             run.next_deadline().filter(|_| self.tasks.relies_on_catalog()),
             settling.next_deadline().filter(|_| collects),
+            self.tasks.displaced.next_deadline(),
             telling.next_deadline(&self.state.last_commits),
             staleness.next_deadline(&self.state.last_commits),
             check.next_deadline(),
@@ -424,6 +447,7 @@ impl Tasks {
         }
         context.report_sick();
         context.renew_leases();
+        self.displaced.wake(context);
         self.telling.wake(context);
         self.staleness.wake(context);
         self.check.wake(context);
@@ -534,6 +558,7 @@ impl Tasks {
                 | Task::Leases
                 | Task::Sweep
                 | Task::Collection
+                | Task::Displaced
                 | Task::Clearing
                 | Task::Lifecycle
                 | Task::Repair(_)
@@ -579,6 +604,7 @@ impl Tasks {
             }
             Task::Damage => {}
             Task::Collection => self.collection.catalogued(outcome, context),
+            Task::Displaced => self.displaced.catalogued(&outcome, context),
             Task::Clearing => self.clearing.catalogued(&outcome, context),
             Task::Lifecycle => self.lifecycles.catalogued(ask, outcome, context),
             Task::Staleness => self.staleness.catalogued(outcome, context),
@@ -629,6 +655,7 @@ impl Tasks {
             | Task::RebalanceLease
             | Task::Leases
             | Task::Sweep
+            | Task::Displaced
             | Task::Clearing
             | Task::Lifecycle
             | Task::Labels

@@ -6,6 +6,8 @@
 //!
 //! | state      | event                                            | next                         |
 //! |------------|--------------------------------------------------|------------------------------|
+//! | confirming | the catalog has the latest commits               | removing                     |
+//! | confirming | the catalog is stale                             | over                         |
 //! | removing   | no older version, and all copies are gone        | forgetting                   |
 //! | removing   | there is an older version, or a copy may be left | over                         |
 //! | forgetting | the catalog has removed the tombstone's version  | its copies are removed; over |
@@ -13,6 +15,8 @@
 //!
 //! The catalog is asked for older versions while the copies are being removed, and the task waits for both. In every
 //! case the object is deleted.
+
+use alloc::vec::Vec;
 
 use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
@@ -27,6 +31,8 @@ pub(super) struct Clearing {
     request: RequestId,
     path: ObjectPath,
     version: Version,
+    /// What is removed once the catalog is confirmed.
+    garbage: Vec<Garbage>,
     /// How many answers are still missing.
     awaited: usize,
     is_needed: bool,
@@ -44,19 +50,29 @@ impl Clearing {
         request: RequestId,
         path: ObjectPath,
         version: Version,
-        garbage: impl IntoIterator<Item = Garbage>,
+        garbage: Vec<Garbage>,
         context: &mut Context<'_>,
     ) -> Self {
-        let mut awaited = 1;
         context.ask_catalog(request, CatalogRequest::Versions { path: path.clone(), before: Some(version), limit: 1 });
-        for Garbage { blob, holders } in garbage {
+        let mut clearing = Self { request, path, version, garbage, awaited: 1, is_needed: false };
+        match context.upkeep.as_ref().and_then(|upkeep| upkeep.to_compare()) {
+            Some(compare) => {
+                context.ask_catalog(request, compare);
+                clearing.awaited += 1;
+            }
+            None => clearing.remove(context),
+        }
+        clearing
+    }
+
+    fn remove(&mut self, context: &mut Context<'_>) {
+        for Garbage { blob, holders } in core::mem::take(&mut self.garbage) {
             for entry in holders {
-                let removal = context.await_for(request);
+                let removal = context.await_for(self.request);
                 context.remove_as(removal, blob, &entry);
-                awaited += 1;
+                self.awaited += 1;
             }
         }
-        Self { request, path, version, awaited, is_needed: false }
     }
 
     /// Removing a copy has ended.
@@ -72,6 +88,7 @@ impl Clearing {
     pub(super) fn catalogued(&mut self, outcome: Result<CatalogAnswer, CatalogFailure>, context: &mut Context<'_>) {
         match outcome {
             Ok(CatalogAnswer::Versions(older)) => self.is_needed |= !older.is_empty(),
+            Ok(CatalogAnswer::Compared(standing)) if !standing.is_stale => self.remove(context),
             Ok(CatalogAnswer::Removed(garbage)) => {
                 if let Some(Garbage { blob, holders }) = garbage {
                     holders.into_iter().for_each(|server| context.remove_copy(blob, server));

@@ -7,7 +7,7 @@ use super::super::messages::ApiEffect;
 use super::super::messages::versions::VersionEffect;
 use super::changes_objects;
 use crate::address::ServerAddress;
-use crate::catalog::{BlobId, CatalogFailure, CatalogRequest};
+use crate::catalog::{BlobId, CatalogFailure, CatalogRequest, Garbage};
 use crate::config::ApiConfig;
 use crate::erasure::Holder;
 use crate::id::{OperationId, RequestId};
@@ -73,6 +73,14 @@ impl Context<'_> {
                 self.doubt(blob);
             }
             Some(TransferFailure::Refused { .. } | TransferFailure::GivenUp) | None => self.discard(blob, &entry),
+        }
+    }
+
+    /// Removes the copies of a version that was replaced or removed, once the catalog is confirmed to be current.
+    pub(super) fn remove_garbage(&mut self, garbage: Garbage) {
+        match self.upkeep.as_mut().filter(|upkeep| upkeep.catalog_standing().is_some()) {
+            Some(upkeep) => upkeep.displace(garbage),
+            None => garbage.holders.into_iter().for_each(|entry| self.remove_copy(garbage.blob, entry)),
         }
     }
 

@@ -364,7 +364,7 @@ impl PutVersion {
             return self.leave_uploads(Some(Committed { size_bytes, checksum, note }), context);
         }
         for garbage in written.garbage {
-            garbage.holders.into_iter().for_each(|server| context.remove_copy(garbage.blob, server));
+            context.remove_garbage(garbage);
         }
         let is_wrong_form = match (self.write.code(), self.wanted(context)) {
             (Some(code), _) => holders.len() > code.total(),

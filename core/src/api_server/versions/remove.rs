@@ -67,7 +67,7 @@ impl RemoveVersion {
                 context.refuse(self.request, Refusal::NoSuchVersion);
             }
             (Progress::Asking | Progress::AskingAgain, Ok(CatalogAnswer::Removed(Some(garbage)))) => {
-                garbage.holders.into_iter().for_each(|server| context.remove_copy(garbage.blob, server));
+                context.remove_garbage(garbage);
                 context.respond(self.request, VersionResponse::Removed);
             }
             (Progress::Asking | Progress::AskingAgain, Ok(CatalogAnswer::Locked)) => {

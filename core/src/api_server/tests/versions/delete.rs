@@ -181,3 +181,29 @@ fn a_tombstone_stays_if_the_catalog_fails_meanwhile_and_the_object_is_deleted() 
     }
     assert!((2..4).contains(&left), "{left} of 4");
 }
+
+/// Copies that the catalog has forgotten may refer to the blob.
+#[test]
+fn no_data_is_removed_on_the_word_of_a_catalog_that_was_set_back_unnoticed() {
+    for way in ["overwritten", "deleted", "removed", "deleted from full disks"] {
+        for is_set_back in [false, true] {
+            let mut cluster = Cluster::kept_up(3);
+            cluster.put("a", &[]);
+            let (blob, backup) = (cluster.read("a").unwrap().record.blob.name(), cluster.catalog.clone());
+            cluster.put("copy", &[]);
+            if is_set_back {
+                cluster.catalog = backup;
+            }
+            if way == "deleted from full disks" {
+                fill(&mut cluster, 1..=3);
+            }
+            match way {
+                "overwritten" => _ = cluster.put("a", &[]),
+                "removed" => remove(&mut cluster, 1),
+                _ => delete(&mut cluster, &[]),
+            }
+            let copies = cluster.stored.keys().filter(|(_, name)| *name == blob).count();
+            assert_eq!(copies, if is_set_back { 3 } else { 0 }, "{way}");
+        }
+    }
+}
