@@ -17,10 +17,12 @@
 //! [`rebuild`](crate::catalog::rebuild) says which versions the blobs of a key become.
 
 mod buckets;
+mod displaced;
 mod finding;
 mod holders;
 mod key;
 mod mend;
+mod parts;
 mod sharing;
 mod survey;
 

@@ -42,8 +42,9 @@ const LASTING_SEEDS: [u64; 19] = [
 /// - Sound pieces were retired for a weaker form, because those on sick servers did not count.
 /// - A checker demanded a prompt read of shards that a repair made only later.
 /// - A shard that one of two processes at an address had denied was removed, although only a weaker form was complete.
-const CODED_SEEDS: [u64; 11] =
-    [9_628, 2_223, 998, 8_429, 138, 7_186, 7_384, 15_715, 7_701_261, 1_000_000_002_142, 1_000_000_003_413];
+/// - A backup kept a version `null` that a write had replaced, if that write was removed later.
+const CODED_SEEDS: [u64; 12] =
+    [9_628, 2_223, 998, 8_429, 138, 7_186, 7_384, 15_715, 7_701_261, 7_702_808, 1_000_000_002_142, 1_000_000_003_413];
 
 #[test]
 fn seeds_that_once_failed_hold() {

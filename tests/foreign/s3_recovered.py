@@ -74,6 +74,8 @@ class After(unittest.TestCase):
         s3.abort_multipart_upload(**upload_to("aborted"))
         complete("completed")
         begin("open")
+        s3.put_bucket_versioning(Bucket="films", VersioningConfiguration={"Status": "Suspended"})
+        s3.delete_object(**at("null", "films"))
 
 
 class Check(unittest.TestCase):
@@ -87,6 +89,7 @@ class Check(unittest.TestCase):
         self.assertEqual([upload["Key"] for upload in s3.list_multipart_uploads(Bucket="photos")["Uploads"]], ["open"])
         parts = s3.list_parts(**upload_to("open"))["Parts"]
         self.assertEqual([part["Size"] for part in parts], [4])
+        self.assertEqual([marker["VersionId"] for marker in s3.list_object_versions(Bucket="films")["DeleteMarkers"]], ["null"])
 
 
 unittest.main(argv=[sys.argv[0], PART])

@@ -225,7 +225,7 @@ impl Catalog {
         self.blobs.by_id.insert(commit.blob, Blob { holders, ..Blob::new(state) });
         let state = commit.state.marked(rules.mark());
         let state = lock::with_default(state, self.buckets.lock_of(&commit.path.bucket)).into_owned();
-        if state != commit.state {
+        if state != commit.state || rules.makes_null_marker(&state) {
             self.changes.changed(now, Subject::Version { path: commit.path.clone(), version });
         }
         if state == State::Tombstone && rules.replaces_null() {

@@ -10,9 +10,10 @@
 //! [fate](super::Fate) of the blob. Its copies on the data servers go on describing it by the path of the version.
 
 use super::pieces::Pieces;
-use super::uploads::single::{is_single, part_path};
+use super::uploads::single::{is_single, part_path, upload_sharing};
 use super::write::NotWritten;
-use super::{Commit, Fate, Metadata, ObjectPath, Properties, State, Stored, VersionRecord};
+use super::{BlobId, Commit, Fate, Metadata, ObjectPath, Properties, State, Stored, VersionRecord};
+use crate::conditions::Conditions;
 
 /// A property in the description of the manifest, with the number of the version. The catalog does not get it. It tells a
 /// recovery that this blob is no new version, and counts only if the [change log](super::changes::Subject::Sharing) says so.
@@ -41,11 +42,30 @@ pub struct Shared {
     pub part: VersionRecord,
 }
 
-/// The part that this manifest lists. `None` unless its pieces belong to one single upload.
+/// The part that the blob of the version becomes: usually the one that this manifest lists. `None` unless its pieces belong to
+/// one single upload.
 #[must_use]
 pub fn part_of(manifest: &Commit) -> Option<ObjectPath> {
     let State::Object(stored) = &manifest.state else { return None };
-    part_in(&stored.metadata.properties().pieces()?)
+    let listed = part_in(&stored.metadata.properties().pieces()?)?;
+    if exchanges(manifest) { place_of_exchanged(manifest.blob) } else { Some(listed) }
+}
+
+/// With these conditions, a manifest takes the place of an equal one in a version that is shared already. The old one becomes a
+/// part that nothing refers to. A recovery needs this if the old one has no copy.
+#[doc(hidden)]
+#[must_use]
+pub fn exchanging() -> Conditions {
+    Conditions::default().keeping_parts(alloc::collections::BTreeSet::new())
+}
+
+fn exchanges(manifest: &Commit) -> bool {
+    manifest.conditions.kept_parts().is_some()
+}
+
+/// Where the old manifest goes when this one takes its place.
+pub(crate) fn place_of_exchanged(by: BlobId) -> Option<ObjectPath> {
+    part_path(&upload_sharing(by)?)
 }
 
 pub(crate) fn part_in(pieces: &Pieces) -> Option<ObjectPath> {
@@ -84,7 +104,8 @@ fn shared(manifest: &Commit, source: VersionRecord) -> Option<Shared> {
     let metadata = old.metadata.clone().with_properties(properties.clone().with_pieces(&pieces).ok()?);
     let of_part = Metadata::default().with_properties(Properties::of_part_for(&manifest.path.bucket));
     let part = State::Object(Stored { content_type: None, metadata: of_part, ..*old });
-    (can_be_shared(properties) && *new == Stored { metadata, ..old.clone() }).then(|| Shared {
+    let is_possible = if exchanges(manifest) { new == old } else { can_be_shared(properties) };
+    (is_possible && *new == Stored { metadata, ..old.clone() }).then(|| Shared {
         source: VersionRecord { blob: manifest.blob, state: manifest.state.clone(), ..source },
         part: VersionRecord { state: part, ..source },
     })

@@ -19,7 +19,7 @@
 //! *A lost catalog* is rebuilt with its versions and their ids. Objects carry their mark to the data servers. What was set
 //! is in the [change log](super::changes). Earlier releases stored an empty object for the bucket, its [note](note_path), whose property
 //! [`BUCKET_VERSIONING`](Properties::BUCKET_VERSIONING) says what was set. [`found_in`] reads both. Only tombstones have no
-//! place for their mark on data servers: a delete marker `null` gets its number as its id.
+//! place for their mark on data servers: a delete marker `null` has an entry in the log instead.
 
 use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
@@ -97,6 +97,13 @@ pub fn found_in(versions: &[HeldBlob]) -> BTreeMap<Bucket, BucketVersioning> {
     buckets
 }
 
+/// Whether this [change of a property](super::CatalogRequest::ChangeProperty) is the one that a tombstone takes.
+#[doc(hidden)]
+#[must_use]
+pub fn makes_null(name: &str, value: Option<&str>) -> bool {
+    name == Properties::VERSIONING && value == Some(Versioning::Suspended.as_str())
+}
+
 /// How a bucket treats versions at the moment.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct VersionRules {
@@ -127,6 +134,13 @@ impl VersionRules {
     #[must_use]
     pub fn replaces_null(self) -> bool {
         self.mark() == Some(Versioning::Suspended)
+    }
+
+    /// Whether a write of this state makes a delete marker `null`. Its commit marks it for the change log.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn makes_null_marker(self, state: &State) -> bool {
+        *state == State::Tombstone && self.replaces_null() && self.retention != Retention::Old(0)
     }
 
     /// The earliest time for a version that is written now, whatever the clock says.

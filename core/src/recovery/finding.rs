@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use serde_json::{Value, json};
 
+use super::parts::upload_of;
 use crate::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject, VersionField, record_of, record_to_json};
 use crate::catalog::rebuild::{FoundCopy, is_readable};
@@ -127,6 +128,7 @@ pub(super) struct Finding {
     /// The properties in the entries that count for these fields; under `None`, for all others.
     fields: BTreeMap<Option<VersionField>, Properties>,
     pub(super) is_gone: bool,
+    pub(super) is_null_marker: bool,
     part: Option<HeldBlob>,
     manifest_of: Option<VersionLabel>,
     /// The revisions of the sharings that this manifest stands for.
@@ -154,7 +156,9 @@ impl Finding {
             }
         }
         // These are about the version that the blob has left.
-        if finding.part.is_some() {
+        let is_held_as_part = finding.held.as_ref().is_some_and(|held| upload_of(&held.path).is_some());
+        finding.is_gone &= !is_held_as_part;
+        if finding.part.is_some() || is_held_as_part {
             (finding.logged, finding.revisions, finding.fields, finding.notes) = Default::default();
         }
         Some(finding)
@@ -164,7 +168,8 @@ impl Finding {
     fn add_entry(&mut self, Entry { change, fact }: Entry) -> Option<()> {
         let field = if let Subject::VersionField { field, .. } = change.subject { Some(field) } else { None };
         let (Subject::Version { path, .. } | Subject::VersionField { path, .. }) = change.subject else { return None };
-        let Fact::Version(record) = fact else { return None };
+        self.is_null_marker |= matches!(fact, Fact::NullMarker(_));
+        let (Fact::Version(record) | Fact::NullMarker(record)) = fact else { return None };
         if let State::Object(stored) = &record.state {
             let new = stored.metadata.properties();
             // A catalog that lacked a retention in compliance mode has allowed what that forbids.

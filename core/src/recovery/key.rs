@@ -9,16 +9,19 @@
 //! | is beyond what the bucket keeps                                        | is removed     | is left out          |
 //! | is none of these                                                       | is updated     | is restored          |
 //!
+//! [Parts of uploads](super::parts) that have no copy or were removed get a second look.
+//!
 //! If some data servers were not read, too few shards do not show that an upload has failed. Its shards would be deleted if it
 //! was left out. So it is restored, unless that could cost another version.
 
 use alloc::borrow::Cow;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::buckets::{BucketPlan, Certainty};
+use super::displaced::Writes;
 use super::finding::{Finding, SEPARATOR};
 use super::{Choices, Survey};
 use crate::catalog::changes::{Change, Entry, Fact, Subject};
@@ -37,7 +40,8 @@ const ANY_AGE: Duration = Duration::from_secs(1 << 33);
 /// What is known of one key.
 pub(super) struct Findings {
     path: ObjectPath,
-    blobs: Vec<Finding>,
+    pub(super) blobs: Vec<Finding>,
+    writes: Writes,
     removals: Vec<Entry>,
     /// The gaps below removed versions, in the order of these.
     gaps: Vec<Gap>,
@@ -72,6 +76,9 @@ pub(super) struct KeyPlan {
     pub(super) logged: Vec<Change>,
     pub(super) without_copy: Vec<Version>,
     pub(super) left_out: Vec<BlobId>,
+    pub(super) null_markers: Vec<Version>,
+    /// Its versions in the end that may be parts, or refer to parts, with the holders that were found.
+    pub(super) of_uploads: Vec<HeldBlob>,
     /// How many versions the key has in the end.
     pub(super) versions: usize,
 }
@@ -79,11 +86,14 @@ pub(super) struct KeyPlan {
 impl Findings {
     /// `None` if these are not the lines of a key.
     pub(super) fn of_lines(path: ObjectPath, lines: &[String]) -> Option<Self> {
-        let mut findings =
-            Self { path, blobs: Vec::new(), removals: Vec::new(), gaps: Vec::new(), removed_times: BTreeMap::new() };
+        let (blobs, removals, gaps, writes) = Default::default();
+        let mut findings = Self { path, blobs, writes, removals, gaps, removed_times: BTreeMap::new() };
+        let mut seen = BTreeSet::new();
         for line in lines {
             if line.starts_with('{') {
                 findings.removals.push(line.parse().ok()?);
+            } else if let Some(version) = line.strip_prefix("seen ") {
+                seen.insert(version.parse().ok()?);
             } else {
                 findings.blobs.push(Finding::of_lines(line.split(SEPARATOR))?);
             }
@@ -96,6 +106,7 @@ impl Findings {
                 findings.gaps.push(Gap { after, removed, revision: change.revision, reach: after });
             }
         }
+        findings.writes = Writes::of(&findings.blobs, &findings.removals, seen);
         findings.gaps.sort_by_key(|gap| gap.removed);
         for at in (1..findings.gaps.len()).rev() {
             findings.gaps[at - 1].reach = findings.gaps[at - 1].reach.min(findings.gaps[at].reach);
@@ -133,16 +144,20 @@ impl Survey<'_> {
             logged: findings.removals.iter().map(|removal| removal.change.clone()).collect(),
             without_copy: Vec::new(),
             left_out: Vec::new(),
+            null_markers: Vec::new(),
+            of_uploads: Vec::new(),
             versions: 0,
         };
         plan.logged.sort_by(|one, other| one.subject.cmp(&other.subject));
         plan.logged.dedup_by(|one, other| one.subject == other.subject);
         let mut living = BTreeMap::new();
+        let rules = bucket.wanted.as_ref().map(|wanted| wanted.record.rules()).unwrap_or_default();
         for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
             let is_gone = finding.is_gone
                 || findings.was_displaced(finding)
                 || self.log.is_of_deleted_bucket(&path.bucket, finding);
-            match (&finding.held, is_gone || !self.may_be_version(path, finding, bucket, choices)) {
+            let is_replaced = bucket.certainty == Certainty::Logged && findings.writes.is_replaced(finding, rules);
+            match (&finding.held, is_gone || is_replaced || !self.may_be_version(path, finding, bucket, choices)) {
                 (Some(held), true) => plan.removed.push((held.record.version, is_gone)),
                 (None, true) => plan.left_out.push(blob),
                 (_, false) => _ = living.insert(blob, finding),
@@ -166,7 +181,10 @@ impl Survey<'_> {
         for (at, (mut held, number)) in versions.iter().cloned().enumerate() {
             let (finding, from) = (living[&held.record.blob], held.record.clone());
             if finding.held.is_some() {
-                let is_displaced = Some(at) < last_restored || !retention.keeps(versions.len() - 1 - at);
+                let later = versions.len() - 1 - at;
+                let is_displaced = Some(at) < last_restored
+                    || !retention.keeps(later)
+                    || findings.writes.explain(finding, later, rules);
                 let mut listed = held.holders.iter().chain(&held.retired);
                 let are_all_read = listed.all(|entry| self.options.read.contains(&Holder::of(entry).server));
                 let is_lost = finding.copies.is_empty() && are_all_read;
@@ -188,6 +206,12 @@ impl Survey<'_> {
                 plan.logged.push(Change { subject: Subject::of_version(path.clone(), number, field), revision });
             }
             (plan.versions, highest) = (plan.versions + 1, highest.max(Some(number)));
+            plan.null_markers.extend(finding.is_null_marker.then_some(number));
+            let refers = matches!(&held.record.state, State::Object(of) if of.metadata.properties().pieces().is_some());
+            if refers || path.bucket.is_hidden() {
+                let holders = finding.copies.iter().map(|copy| copy.on.clone()).collect();
+                plan.of_uploads.push(HeldBlob { holders, ..held.clone() });
+            }
             if finding.held.is_none() {
                 plan.without_copy.extend((!finding.is_readable()).then_some(number));
                 plan.restored.push((held, finding.label().is_none_or(|label| label.version != number)));
@@ -245,7 +269,7 @@ impl Survey<'_> {
     }
 
     /// The versions that the copies of these blobs make, ordered by blob.
-    fn versions_of(
+    pub(super) fn versions_of(
         &self,
         findings: &Findings,
         blobs: &BTreeMap<BlobId, &Finding>,

@@ -20,7 +20,8 @@ use crate::catalog::stale::CatalogId;
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{
     BlobId, Bucket, BucketSettings, CatalogAnswer, CatalogRequest, Fate, HeldBlob, KeyRequest, Lock, LockChange,
-    LockRequest, ObjectPath, Properties, Retention, State, UploadRequest, Version, VersionRecord, query, tagging,
+    LockRequest, ObjectPath, Properties, Retention, State, UploadRequest, Version, VersionRecord, Versioning, query,
+    tagging,
 };
 use crate::id::Incarnation;
 use crate::s3::access::{AccessKey, KeyId};
@@ -44,6 +45,7 @@ impl Survey<'_> {
             Ok(())
         })
         .await?;
+        self.settle_parts(true).await?;
         self.report_buckets(&buckets);
         self.changes_of_keys().await.map(drop)
     }
@@ -95,6 +97,7 @@ impl Survey<'_> {
             plans.iter().for_each(|plan| self.report(plan));
         }
 
+        self.settle_parts(false).await?;
         // Not before their parts are there: the next attempt would take a missing part for one that was removed.
         outside.adopt_states("sharing", 0).await?;
         outside.restore_uploads().await?;
@@ -203,7 +206,9 @@ impl Survey<'_> {
             let bucket = buckets.get(&path.bucket).unwrap_or(&unknown);
             let findings = Findings::of_lines(path, &lines).ok_or_else(garbled)?;
             blobs += findings.count();
-            plans.push(self.plan_key(&findings, bucket, choices));
+            let mut plan = self.plan_key(&findings, bucket, choices);
+            self.set_parts_aside(&findings, &mut plan, pass)?;
+            plans.push(plan);
         }
         self.outside.0.report(Event::Progress { pass, blobs });
         Ok(plans)
@@ -371,7 +376,7 @@ impl Outside<'_> {
     }
 
     /// Puts versions into the catalog. One that it does not take would be deleted as soon as it is no longer stale.
-    async fn restore(self, versions: &[HeldBlob]) -> Result<(), RecoveryError> {
+    pub(super) async fn restore(self, versions: &[HeldBlob]) -> Result<(), RecoveryError> {
         let refused = self.try_to_restore(versions).await?;
         if refused.is_empty() {
             return Ok(());
@@ -410,6 +415,10 @@ impl Outside<'_> {
         for (from, to) in &plan.changed {
             let (State::Object(old), State::Object(new)) = (&from.state, &to.state) else { continue };
             self.set_properties(&plan.path, to.version, old.metadata.properties(), new.metadata.properties()).await?;
+        }
+        for &version in &plan.null_markers {
+            let (name, value) = (Properties::VERSIONING, Some(Versioning::Suspended.as_str().into()));
+            self.write(CatalogRequest::ChangeProperty { path: plan.path.clone(), version, name, value }).await?;
         }
         match plan.last {
             Some((version, blob)) => self.use_up(&plan.path, version, blob).await,

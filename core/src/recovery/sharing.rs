@@ -9,7 +9,10 @@
 //! Changes of tags, ACLs and locks belong to the version, whichever of the two blobs it had when they were logged.
 //!
 //! A blob that was shared before and after a restore is the same part both times, but has two manifests. One of them becomes
-//! the version, with all that was logged about either.
+//! the version, with all that was logged about either. If the catalog has the other one, it is [exchanged](share::exchanging).
+//!
+//! A restored catalog that removes the version, or the part, does not know of later copies. So the [part](super::parts) outlives
+//! that.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -54,11 +57,14 @@ impl Survey<'_> {
     /// Tells the findings about the blobs of each sharing what they are now.
     pub(super) async fn follow_sharings(&self) -> Result<(), RecoveryError> {
         let (outside, mut logged) = (self.outside, self.outside.groups("sharing"));
-        while let entries @ [_, ..] = &*logged.next_states()? {
-            for entry in entries {
-                if let Some(Sharing { manifest, part, .. }) = Sharing::of(entry.clone()) {
-                    outside.keep(&format!("shared {}\0{manifest}", part.record.blob), &entry.to_string())?;
-                }
+        while let Some((_, lines)) = logged.next()? {
+            let entries = lines.iter().map(|line| line.parse().map_err(|_| garbled()));
+            let entries = entries.collect::<Result<Vec<Entry>, _>>()?;
+            // The revision does not rise when the catalog drops the part.
+            let latest = entries.last().map(|entry| entry.change.revision);
+            let mut counting = entries.iter().rev().take_while(|entry| Some(entry.change.revision) == latest);
+            if let Some((of, entry)) = counting.find_map(|entry| Some((Sharing::of(entry.clone())?, entry))) {
+                outside.keep(&format!("shared {}\0{}", of.part.record.blob, of.manifest), &entry.to_string())?;
             }
         }
         let mut by_blob = outside.groups("shared");
@@ -70,23 +76,30 @@ impl Survey<'_> {
                 let is_better = self.rank(&sharing).await? > self.rank(&best).await?;
                 others.push(if is_better { core::mem::replace(&mut best, sharing) } else { sharing });
             }
-            others.iter().try_for_each(|other| outside.replace_manifest(other, &best))?;
+            for other in &others {
+                outside.replace_manifest(other, &best)?;
+                outside.plan_exchange(other, &best).await?;
+            }
             outside.follow(best).await?;
         }
         Ok(())
     }
 
-    /// The manifest that the catalog has comes first, unless an earlier recovery has had it deleted.
-    async fn rank(&self, sharing: &Sharing) -> Result<(bool, bool, u64), RecoveryError> {
-        let is_held = self.outside.held(sharing.manifest).await?.is_some();
+    /// The manifest that the catalog has comes first, unless an earlier recovery has had it deleted. Earlier releases
+    /// have named parts at random, and a part in the catalog keeps its name.
+    async fn rank(&self, sharing: &Sharing) -> Result<(bool, bool, bool, u64), RecoveryError> {
+        let is_part = self.outside.held_at(&sharing.part.path, sharing.part.record.blob).await?.is_some();
+        let is_held = self.outside.held_at(&sharing.path, sharing.manifest).await?.is_some();
         let is_found = !self.outside.holders_of(sharing.manifest)?.is_empty();
-        Ok((is_found || (is_held && self.options.lacks_servers), is_held, sharing.revision))
+        Ok((is_part, is_found || (is_held && self.options.lacks_servers), is_held, sharing.revision))
     }
 }
 
 impl Outside<'_> {
-    async fn held(self, blob: BlobId) -> Result<Option<HeldBlob>, RecoveryError> {
-        Ok(self.fetch(query::blobs(None, blob.before(), 1)).await?.pop().filter(|held| held.record.blob == blob))
+    /// The version of this key that has this blob in the catalog.
+    async fn held_at(self, path: &ObjectPath, blob: BlobId) -> Result<Option<HeldBlob>, RecoveryError> {
+        let next = self.fetch(query::blobs(None, blob.before(), 1)).await?.pop();
+        Ok(next.filter(|held| held.record.blob == blob && held.path == *path))
     }
 
     /// Notes that this manifest stands for the version that was shared.
@@ -99,11 +112,23 @@ impl Outside<'_> {
     fn replace_manifest(self, of: &Sharing, by: &Sharing) -> Result<(), RecoveryError> {
         self.file_manifest(by.manifest, of)?;
         self.hand_over_entries(of.manifest, by.manifest, &by.pieces)?;
-        // Only the log tells that a client has removed it. The garbage of the catalog may be from a recovery.
-        if !self.clues(of.manifest, "gone by")?.is_empty() {
-            self.file(by.manifest, "gone", &Clue::Gone)?;
-        }
         self.file(of.manifest, "gone", &Clue::Gone)
+    }
+
+    /// A locked version cannot be removed and restored with another blob. So it gets the other manifest where it is.
+    async fn plan_exchange(self, of: &Sharing, by: &Sharing) -> Result<(), RecoveryError> {
+        let Some(held) = self.held_at(&of.path, of.manifest).await? else { return Ok(()) };
+        let Some(path) = share::place_of_exchanged(by.manifest) else { return Ok(()) };
+        if of.pieces != by.pieces || self.held_at(&by.path, by.manifest).await?.is_some() {
+            return Ok(());
+        }
+        let (record, holders) =
+            (VersionRecord { blob: by.manifest, ..held.record.clone() }, self.holders_of(by.manifest)?);
+        let source = Clue::Held(HeldBlob { path: held.path, record, holders, retired: Vec::new() });
+        self.keep(&format!("exchanged {}", by.manifest), &source.to_line())?;
+        self.file(by.manifest, "held", &source)?;
+        let part = HeldBlob { path, record: held.record, holders: Vec::new(), retired: Vec::new() };
+        self.file(of.manifest, "held", &Clue::Held(part))
     }
 
     async fn follow(self, sharing: Sharing) -> Result<(), RecoveryError> {
@@ -113,7 +138,7 @@ impl Outside<'_> {
         self.file(blob, "part", &Clue::Part(part.clone()))?;
         self.hand_over_entries(blob, manifest, &pieces)?;
 
-        let Some(held) = self.held(blob).await?.filter(|held| held.path == path) else { return Ok(()) };
+        let Some(held) = self.held_at(&path, blob).await? else { return Ok(()) };
         let refused = || RecoveryError::Refused { path: path.clone(), version: held.record.version };
         let source = Clue::Held(HeldBlob {
             path: held.path,
@@ -128,6 +153,10 @@ impl Outside<'_> {
 
     /// Gives the manifest the entries that were logged while its version had this other blob.
     fn hand_over_entries(self, other: BlobId, manifest: BlobId, pieces: &Pieces) -> Result<(), RecoveryError> {
+        // Only the log tells that a client has removed it. The garbage of the catalog may be from a recovery.
+        if !self.clues(other, "gone by")?.is_empty() {
+            self.file(manifest, "gone", &Clue::Gone)?;
+        }
         for (name, line) in self.clues(other, "logged")? {
             let Some(Clue::Logged(Entry { change, fact: Fact::Version(record) })) = Clue::of_line(&line) else {
                 return Err(garbled());
@@ -146,32 +175,39 @@ impl Outside<'_> {
 
     /// The lines about a blob whose names begin with this word, each with the rest of its name.
     fn clues(self, blob: BlobId, word: &str) -> Result<Vec<(String, String)>, RecoveryError> {
-        let (prefix, mut clues) = (format!("blob {blob}\0{word} "), Vec::<(String, String)>::new());
+        self.lines(&format!("blob {blob}\0{word} "))
+    }
+
+    /// The lines whose names begin like this, each with the rest of its name.
+    pub(super) fn lines(self, prefix: &str) -> Result<Vec<(String, String)>, RecoveryError> {
+        let mut clues = Vec::<(String, String)>::new();
         loop {
             let (before, last) = (clues.len(), clues.last().map_or("", |(name, _)| name));
             let page = self.0.kept(&format!("{prefix}{last}"), CLUES).map_err(RecoveryError::Sorting)?;
-            clues.extend(page.into_iter().map_while(|(name, line)| Some((name.strip_prefix(&prefix)?.into(), line))));
+            clues.extend(page.into_iter().map_while(|(name, line)| Some((name.strip_prefix(prefix)?.into(), line))));
             if clues.len() < before + CLUES {
                 return Ok(clues);
             }
         }
     }
 
-    /// Shares the blobs that the catalog still has as versions.
+    /// Shares the blobs that the catalog still has as versions, and exchanges manifests.
     pub(super) async fn share_again(self) -> Result<(), RecoveryError> {
-        let mut unshared = self.groups("unshared");
-        while let Some((_, lines)) = unshared.next()? {
-            let Some(Clue::Held(source)) = lines.first().and_then(|line| Clue::of_line(line)) else {
-                return Err(garbled());
-            };
-            self.share(source).await?;
+        for (word, conditions) in [("unshared", Conditions::default()), ("exchanged", share::exchanging())] {
+            let mut sources = self.groups(word);
+            while let Some((_, lines)) = sources.next()? {
+                let Some(Clue::Held(source)) = lines.first().and_then(|line| Clue::of_line(line)) else {
+                    return Err(garbled());
+                };
+                self.share(source, conditions.clone()).await?;
+            }
         }
         Ok(())
     }
 
-    async fn share(self, HeldBlob { path, record, holders, .. }: HeldBlob) -> Result<(), RecoveryError> {
-        let VersionRecord { version, blob, state, .. } = record;
-        let manifest = Commit { path: path.clone(), blob, state, holders, conditions: Conditions::default() };
+    async fn share(self, source: HeldBlob, conditions: Conditions) -> Result<(), RecoveryError> {
+        let HeldBlob { path, record: VersionRecord { version, blob, state, .. }, holders, .. } = source;
+        let manifest = Commit { path: path.clone(), blob, state, holders, conditions };
         let request = CatalogRequest::ShareBlob { manifest, version };
         let mut answer = self.write(request.clone()).await?;
         if !matches!(answer, CatalogAnswer::Written(_)) {

@@ -147,7 +147,10 @@ impl Log {
             Subject::Sharing { .. } => outside.keep_state("sharing", &entry, origin)?,
             Subject::Version { .. } => outside.file_version(entry, None, origin)?,
             Subject::VersionField { field, .. } => outside.file_version(entry, Some(field), origin)?,
-            Subject::Removal { path, blob, .. } => {
+            Subject::Removal { path, version, blob, .. } => {
+                if origin != Origin::DataServers {
+                    outside.keep(&format!("key {path}\0seen {version}"), &format!("seen {version}"))?;
+                }
                 outside.file(blob, "gone by the log", &Clue::Gone)?;
                 // One that tells more does not replace one that tells less, nor the other way round.
                 let line = entry.to_string();
@@ -161,7 +164,7 @@ impl Log {
 impl Outside<'_> {
     /// Keeps an entry with the others about the blob of its version, in the order in which they apply.
     fn file_version(self, entry: Entry, field: Option<VersionField>, origin: Origin) -> Result<(), RecoveryError> {
-        let Fact::Version(record) = &entry.fact else { return Ok(()) };
+        let (Fact::Version(record) | Fact::NullMarker(record)) = &entry.fact else { return Ok(()) };
         let (revision, field) = (entry.change.revision, field.map_or(0, |field| 1 + field as u8));
         self.file(record.blob, &format!("logged {revision:020} {field} {}", origin as u8), &Clue::Logged(entry))
     }

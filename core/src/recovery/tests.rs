@@ -1,6 +1,8 @@
 //! What operators do around a recovery. The simulator checks recoveries of whole runs.
 
+mod displaced;
 mod guesses;
+mod parts;
 mod shards;
 mod sharing;
 
@@ -36,7 +38,9 @@ struct Store {
     lines: Mutex<BTreeMap<String, String>>,
     /// What the data servers hold of these blobs in the place of their copies.
     converted: Mutex<BTreeMap<BlobId, Vec<FoundCopy>>>,
-    without_copy: Mutex<Vec<Version>>,
+    without_copy: Mutex<Vec<ObjectPath>>,
+    /// The catalog fails a recovery after so many more requests.
+    requests_left: Mutex<Option<usize>>,
 }
 
 fn server() -> ServerAddress {
@@ -76,21 +80,29 @@ impl Store {
 
     /// Each of the properties begins with a space.
     fn put_with(&self, path: ObjectPath, content: String, properties: &str) -> Version {
+        self.put_if(path, content, properties, Conditions::default())
+    }
+
+    fn put_if(&self, path: ObjectPath, content: String, properties: &str, conditions: Conditions) -> Version {
+        let record = self.settings(path.bucket.clone()).record;
+        let properties: crate::catalog::Properties =
+            format!("bucket-created={}{properties}", record.created.unwrap().as_millis()).parse().unwrap();
+        let metadata = Metadata::default().with_properties(properties.with_versioning(record.rules().mark()));
+        let stored = Stored::of_blob(content.len() as u64, Checksum::new([1; 32]), None, metadata);
+        self.commit(path, State::Object(stored), content, conditions)
+    }
+
+    fn commit(&self, path: ObjectPath, state: State, content: String, conditions: Conditions) -> Version {
         let (mut blobs, mut ids) = (self.blobs.lock().unwrap(), OperationIds::new(Incarnation::new(7)));
         let blob = core::iter::repeat_with(|| BlobId::of_upload(ids.fresh())).nth(blobs.len()).unwrap();
-        let properties = self
-            .settings(path.bucket.clone())
-            .record
-            .created
-            .map(|created| alloc::format!("bucket-created={}{properties}", created.as_millis()).parse().unwrap());
-        let metadata = Metadata::default().with_properties(properties.unwrap());
         let (size_bytes, checksum) = (content.len() as u64, Checksum::new([1; 32]));
-        let state = State::Object(Stored { size_bytes, checksum, content_type: None, metadata: metadata.clone() });
-        let commit =
-            Commit { path: path.clone(), blob, state, holders: vec![server()], conditions: Conditions::default() };
-        let CatalogAnswer::Written(written) = self.answer(CatalogRequest::Commit(commit)) else { panic!() };
-        let (version, stored) = (written.version, written.written.unwrap());
-        let description = Description { path, what: Described::Object { content_type: None, metadata } };
+        let what = match &state {
+            State::Object(stored) => Described::Object { content_type: None, metadata: stored.metadata.clone() },
+            State::Tombstone => Described::Tombstone,
+        };
+        let commit = Commit { path: path.clone(), blob, state, holders: vec![server()], conditions };
+        let CatalogAnswer::Written(written) = self.answer(CatalogRequest::CommitMarker(commit)) else { panic!() };
+        let (version, stored, description) = (written.version, written.written.unwrap(), Description { path, what });
         let label = Some(VersionLabel { version, written: stored });
         blobs.insert(
             blob,
@@ -123,6 +135,17 @@ impl Store {
         let backup = self.catalog.lock().unwrap().0.clone();
         later();
         self.catalog.lock().unwrap().0 = backup;
+    }
+
+    /// Removes the garbage of the catalog from the data servers.
+    fn collect(&self) {
+        let garbage = at_once(Outside(self).fetch(query::garbage(None, PAGE))).unwrap();
+        self.converted.lock().unwrap().extend(garbage.into_iter().map(|garbage| (garbage.blob, Vec::new())));
+    }
+
+    /// Latest first.
+    fn versions_of(&self, path: ObjectPath) -> Vec<VersionRecord> {
+        at_once(Outside(self).fetch(query::versions(path, None, 9))).unwrap()
     }
 
     fn lose_catalog(&self) {
@@ -170,7 +193,14 @@ fn mend(survey: Survey<'_>) {
 
 impl Driver for Store {
     fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
-        Box::pin(core::future::ready(Ok(self.answer(request))))
+        let outcome = match &mut *self.requests_left.lock().unwrap() {
+            Some(0) => Err(CatalogFailure::Unavailable { reason: "it is interrupted".into() }),
+            left => {
+                *left = left.map(|left| left - 1);
+                Ok(self.answer(request))
+            }
+        };
+        Box::pin(core::future::ready(outcome))
     }
 
     fn read(&self, blob: BlobId, _: Vec<ServerAddress>) -> BoxFuture<'_, Result<Vec<u8>, String>> {
@@ -193,8 +223,8 @@ impl Driver for Store {
     }
 
     fn report(&self, event: Event<'_>) {
-        if let Event::WithoutCopy { version, .. } = event {
-            self.without_copy.lock().unwrap().push(version);
+        if let Event::WithoutCopy { path, .. } = event {
+            self.without_copy.lock().unwrap().push(path.clone());
         }
     }
 }
@@ -390,8 +420,7 @@ fn the_removal_of_a_version_spares_an_earlier_one_that_had_its_number() {
     }
     for _ in 0..2 {
         store.recover();
-        let versions = at_once(Outside(&store).fetch(query::versions(path(), None, 9))).unwrap();
-        assert_eq!((versions.len(), store.object().size_bytes), (2, 8));
+        assert_eq!((store.versions_of(path()).len(), store.object().size_bytes), (2, 8));
         store.lose_catalog();
     }
 }
@@ -444,8 +473,6 @@ fn a_restored_catalog_cannot_weaken_a_lock_that_an_earlier_release_has_logged() 
     let store = Store::with_bucket();
     store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
     let whole = Subject::Version { path: path(), version: store.put(path(), "body".into()) };
-    // The commit has marked the version, too.
-    store.logged(CatalogRequest::Buckets);
     store.set_back(|| store.logged_as(lock(retention("COMPLIANCE", 2040)), Some(whole)));
     store.logged(lock(retention("GOVERNANCE", 2030)));
     store.recover();

@@ -14,6 +14,7 @@ use lode_tests::cluster::Cluster;
 use lode_tests::curl::Curl;
 use lode_tests::python::python;
 use lode_tests::scratch::Scratch;
+use lode_tests::upkeep::held;
 use lode_tests::wait;
 use lode_tests::{content, lode};
 
@@ -430,4 +431,48 @@ fn deleted_objects_leave_nothing_behind() {
     send("PUT", "/photos/again", 200);
     send("GET", "/photos/again", 200);
     send("GET", "/photos/gone", 404);
+}
+
+/// The completion drops the copied part, because the object refers to the source itself.
+#[test]
+fn nothing_counts_as_lost_if_an_upload_with_a_copied_part_was_completed_after_the_backup() {
+    let (folder, body) = (Scratch::new(), content::bytes("source", 16 << 20));
+    let (mut cluster, s3) = hurried(&folder, "2s");
+    let send = |method: &str, target: &str, more: &[&str]| {
+        let url = format!("http://{s3}/objects/copy{target}");
+        Curl::run(&[&SIGNED[..], &["--user", "tester:tester-secret", "--request", method, &url], more].concat())
+            .expect(200)
+            .text()
+    };
+    let element = |text: &str, name: &str| text.split(name).nth(1).expect(name).trim_end_matches("</").to_owned();
+    let _ = cluster.apis[0].put("/objects/source", &body).expect(200);
+    let id = element(&send("POST", "?uploads=", &[]), "UploadId>");
+    let copied = send("PUT", &format!("?partNumber=1&uploadId={id}"), &["-H", "x-amz-copy-source: /objects/source"]);
+    let (url, backup) = (cluster.catalog(), folder.join("backup.db"));
+    assert!(lode::run(&["catalog", "backup", "--catalog", &url, &backup.display().to_string()]).status.success());
+    let versions = |file: &Path| {
+        let catalog = SqliteCatalog::open(file).expect("the catalog opens");
+        let all = smol::block_on(catalog.ask(CatalogRequest::Blobs { on: None, after: None, limit: 99 }));
+        catalog.close();
+        let Ok(CatalogAnswer::Blobs(all)) = all else { panic!("{all:?}") };
+        all
+    };
+    let part = versions(&backup).into_iter().find(|held| held.path.key.as_str().starts_with(&id)).expect("a part");
+
+    let list = format!("<Part><PartNumber>1</PartNumber><ETag>{}</ETag></Part>", element(&copied, "ETag>"));
+    let list = format!("<CompleteMultipartUpload>{list}</CompleteMultipartUpload>");
+    send("POST", &format!("?uploadId={id}"), &["--data-binary", &list]);
+    wait::until_true(wait::LIMIT, "the part is gone", || !held(&cluster).contains_key(&part.record.blob.to_string()));
+    cluster.apis[0].stop();
+    let file = Path::new(url.trim_start_matches("sqlite:"));
+    std::fs::copy(&backup, file).expect("the backup is restored");
+    let (data, key) = (cluster.datas[0].address.to_string(), folder.join("key").display().to_string());
+    let ran = lode::run(&["catalog", "recover", "--json", "--catalog", &url, "--data", &data, "--s3-key-file", &key]);
+    let told: serde_json::Value = serde_json::from_slice(&ran.stdout).expect("it tells JSON");
+    assert_eq!(told["without_copy"], serde_json::json!([]), "{ran:?}");
+    let hidden: Vec<_> = versions(file).into_iter().filter(|held| held.path.bucket == Bucket::uploads()).collect();
+    assert!(matches!(&hidden[..], [shared] if shared.path != part.path), "{hidden:?}");
+    cluster.apis[0].start_again();
+    cluster.wait_until_ready();
+    content::assert_same(&cluster.apis[0].get("/objects/copy").expect(200).body, &body, "the copy");
 }

@@ -10,9 +10,10 @@ use super::{Change, ChangePage, KEPT_FOR, Subject};
 use crate::access_key::AccessKey;
 use crate::catalog::query::{self, Query};
 use crate::catalog::settings_copy::Series;
+use crate::catalog::version_listing::WhichVersion;
 use crate::catalog::{
-    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Completion, Found, Upload, UploadRecord, Version,
-    VersionRecord, share,
+    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Completion, Found, State, Upload, UploadRecord,
+    Version, VersionRecord, share,
 };
 use crate::time::WallTime;
 
@@ -52,6 +53,8 @@ pub enum Fact {
     Key(LoggedKey),
     /// For a sharing, this is the part.
     Version(VersionRecord),
+    /// The version is a delete marker with the id `null`. Earlier releases read this as `Version`.
+    NullMarker(VersionRecord),
     /// The upload is open.
     Upload(Box<UploadRecord>),
     /// The upload was completed, and a client may still repeat that.
@@ -79,6 +82,7 @@ impl Entry {
             (Fact::Gone, Subject::Key(_)) => false,
             (Fact::Gone | Fact::GoneAfter(_), _) => WallTime::from_millis(self.change.revision) + KEPT_FOR <= now,
             (Fact::Bucket(_) | Fact::Key(_) | Fact::Version(_) | Fact::Upload(_) | Fact::Completion(_), _) => false,
+            (Fact::NullMarker(_), _) => false,
         }
     }
 }
@@ -121,7 +125,13 @@ async fn fact_of(subject: &Subject, is_partial: bool, source: &impl Source) -> R
             None => None,
         },
         Subject::Version { path, version: number } | Subject::VersionField { path, version: number, .. } => {
-            version(fetch(source, query::version(path, Some(number))).await?)
+            match fetch(source, query::version(path.clone(), Some(number))).await? {
+                Some(Found { record, .. }) if record.state == State::Tombstone => {
+                    let listed = fetch(source, query::listed_version(path, WhichVersion::Number(number))).await?;
+                    listed.filter(|listed| listed.is_null).map(|_| Fact::NullMarker(record))
+                }
+                found => version(found),
+            }
         }
         Subject::Upload(id) => match fetch(source, query::upload(id)).await? {
             Some(Upload { record, ended: None, .. }) => Some(Fact::Upload(record.into())),

@@ -47,6 +47,11 @@ impl fmt::Display for Entry {
             Fact::Bucket(settings) => Some(("bucket", bucket_to_json(settings))),
             Fact::Key(key) => Some(("key", json!({ "enabled": key.is_enabled, "sealed": key.sealed }))),
             Fact::Version(record) => Some(("version", record_to_json(record))),
+            Fact::NullMarker(record) => {
+                let mut marker = record_to_json(record);
+                marker["null"] = true.into();
+                Some(("version", marker))
+            }
             Fact::Upload(record) => Some(("upload", json!(record.to_string()))),
             Fact::Completion(completion) => Some(("completion", completion_to_json(completion))),
         };
@@ -106,7 +111,10 @@ fn entry_of(entry: &Value) -> Option<Entry> {
             }
         }
         Subject::Version { version, .. } | Subject::VersionField { version, .. } | Subject::Sharing { version, .. } => {
-            Fact::Version(record_of(entry.get("version")?).filter(|record| record.version == *version)?)
+            let value = entry.get("version")?;
+            let record = record_of(value).filter(|record| record.version == *version)?;
+            let is_null = record.state == State::Tombstone && value["null"] == true;
+            if is_null { Fact::NullMarker(record) } else { Fact::Version(record) }
         }
     };
     Some(Entry { change: Change { subject, revision }, fact })

@@ -49,6 +49,10 @@ impl Clearing {
         }
     }
 
+    pub(super) fn forget_references(&mut self, blob: BlobId) {
+        self.references.retain(|(_, of)| *of != blob);
+    }
+
     /// A version was restored. The upload that it belongs to may have ended before.
     pub(super) fn restored(&mut self, path: &ObjectPath) {
         if let Some(OfUpload::Itself(upload) | OfUpload::Part(upload)) = OfUpload::at(path) {

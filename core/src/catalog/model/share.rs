@@ -27,6 +27,8 @@ impl Catalog {
         if let Some(blob) = self.blobs.by_id.get_mut(&part.blob) {
             blob.state = BlobState::Kept { path: path.clone(), version };
         }
+        // An exchanged manifest refers to nothing any more.
+        self.clearing.forget_references(part.blob);
         self.clearing.added(&source);
         let written = Some(source.written);
         for (path, record) in [(manifest.path.clone(), source), (path, part)] {

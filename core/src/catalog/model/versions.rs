@@ -10,7 +10,7 @@ use crate::catalog::version_listing::{
 };
 use crate::catalog::{
     Bucket, CatalogAnswer, Key, ObjectPath, Properties, State, Version, VersionRecord, VersionRules, Versioning, lock,
-    tagging,
+    tagging, versioning,
 };
 use crate::time::WallTime;
 
@@ -94,6 +94,12 @@ impl Catalog {
             return CatalogAnswer::Locked;
         }
         let record = self.keys.get_mut(path).and_then(|versions| versions.kept.get_mut(&version));
+        if let Some(VersionRecord { state: State::Tombstone, blob, .. }) = &record
+            && versioning::makes_null(name, value)
+        {
+            self.null_markers.insert(*blob);
+            return CatalogAnswer::Done;
+        }
         let Some(VersionRecord { state: State::Object(stored), .. }) = record else {
             return CatalogAnswer::NoSuchVersion;
         };

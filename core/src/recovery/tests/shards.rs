@@ -138,10 +138,7 @@ fn a_version_with_too_few_shards_keeps_them_and_is_reported() {
     let before = store.found(path());
     for _ in 0..2 {
         store.recover();
-        assert_eq!(
-            (store.found(path()), store.without_copy.lock().unwrap().pop()),
-            (before.clone(), Some(Version::FIRST))
-        );
+        assert_eq!((store.found(path()), store.without_copy.lock().unwrap().pop()), (before.clone(), Some(path())));
         store.lose_catalog();
     }
 }

@@ -1,18 +1,23 @@
 //! Sharing a blob undoes no change of its version.
 
+use super::parts::copy_path;
 use super::*;
 use crate::catalog::pieces::Pieces;
 use crate::catalog::share::{SHARES, part_of};
-use crate::catalog::uploads::single::upload_sharing;
+use crate::catalog::uploads::single::{single_upload, upload_sharing};
 
 impl Store {
     /// Shares the blob of the object, as its first copy does. Returns the path of the part.
     pub(super) fn share(&self) -> ObjectPath {
+        self.share_as(upload_sharing(self.found(path()).record.blob).unwrap())
+    }
+
+    fn share_as(&self, upload: UploadId) -> ObjectPath {
         self.answer(CatalogRequest::CreateBucket { bucket: Bucket::uploads() });
-        let (VersionRecord { version, written, blob: shared, .. }, old) = (self.found(path()).record, self.object());
+        let (VersionRecord { version, written, .. }, old) = (self.found(path()).record, self.object());
         let blob = format!("0000000000000007-{:016x}", 0x1000 + self.blobs.lock().unwrap().len()).parse().unwrap();
         let (size_bytes, checksum) = (5, Checksum::new([2; 32]));
-        let pieces = Pieces::new(old.size_bytes, size_bytes, vec![upload_sharing(shared).unwrap()]).unwrap();
+        let pieces = Pieces::new(old.size_bytes, size_bytes, vec![upload]).unwrap();
         let pieces = pieces.with_content(old.checksum, checksum);
         let mut properties = old.metadata.properties().clone().with_pieces(&pieces).unwrap();
         let state = State::Object(Stored { metadata: Metadata::default().with_properties(properties.clone()), ..old });
@@ -31,8 +36,7 @@ impl Store {
 
     /// The versions of the object, without the ids of their blobs.
     fn versions(&self) -> Vec<(Version, WallTime, State)> {
-        let all = at_once(Outside(self).fetch(query::versions(path(), None, 9))).unwrap();
-        all.into_iter().map(|record| (record.version, record.written, record.state)).collect()
+        self.versions_of(path()).into_iter().map(|record| (record.version, record.written, record.state)).collect()
     }
 }
 
@@ -121,4 +125,81 @@ fn a_blob_that_is_shared_twice_keeps_the_parts_of_both_and_gains_no_version() {
             assert_eq!(*store.without_copy.lock().unwrap(), [], "{story}");
         }
     }
+}
+
+#[test]
+fn a_copy_keeps_its_data_if_its_source_goes_in_a_restored_catalog() {
+    for (is_in_backup, is_removed) in [(false, false), (false, true), (true, false), (true, true)] {
+        let store = Store::with_bucket();
+        let (version, blob) = (store.put(path(), "body".into()), store.found(path()).record.blob);
+        let mut part = is_in_backup.then(|| store.share());
+        store.set_back(|| store.refer(copy_path(), part.get_or_insert_with(|| store.share()), false));
+        if is_removed {
+            store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+        } else {
+            store.put(path(), "later".into());
+        }
+        store.answer(CatalogRequest::Clear { limit: 9 });
+        let (source, part) = (store.versions(), part.unwrap());
+        for is_lost in [false, false, true] {
+            if is_lost {
+                store.lose_catalog();
+            }
+            store.recover();
+            store.answer(CatalogRequest::Clear { limit: 9 });
+            let blobs: Vec<_> = store.versions_of(part.clone()).iter().map(|record| record.blob).collect();
+            assert_eq!(
+                (blobs, store.versions()),
+                (vec![blob], source.clone()),
+                "{is_in_backup} {is_removed} {is_lost}"
+            );
+            assert_eq!((store.versions_of(copy_path()).len(), store.without_copy.lock().unwrap().len()), (1, 0));
+        }
+    }
+}
+
+#[test]
+fn a_locked_version_gets_its_other_manifest_if_its_own_is_gone() {
+    let (store, mut other) = (Store::with_bucket(), None);
+    store.put(path(), "body".into());
+    store.logged(lock(retention("COMPLIANCE", 2040)));
+    store.set_back(|| other = Some((store.share(), store.found(path()).record.blob)));
+    store.share();
+    store.converted.lock().unwrap().insert(store.found(path()).record.blob, Vec::new());
+    let (versions, (part, manifest)) = (store.versions(), other.unwrap());
+    let (backup, removal) = (
+        store.catalog.lock().unwrap().0.clone(),
+        CatalogRequest::RemoveVersion { path: path(), version: Version::FIRST },
+    );
+    // The first attempt ends after each number of requests in turn.
+    for requests in 0.. {
+        store.catalog.lock().unwrap().0 = backup.clone();
+        let survey = store.survey(false).unwrap();
+        *store.requests_left.lock().unwrap() = Some(requests);
+        let is_done = at_once(survey.mend(Choices::default(), CatalogId::new(98))).is_ok();
+        *store.requests_left.lock().unwrap() = None;
+        if !is_done {
+            store.recover();
+        }
+        assert_eq!((store.versions(), store.found(path()).record.blob), (versions.clone(), manifest));
+        assert_eq!(store.answer(removal.clone()), CatalogAnswer::Locked);
+        let all = at_once(Outside(&store).fetch(query::blobs(None, None, PAGE))).unwrap();
+        let parts = all.into_iter().map(|held| held.path).filter(|path| path.bucket == part.bucket);
+        assert_eq!((parts.collect(), store.without_copy.lock().unwrap().len()), (vec![part.clone()], 0));
+        if is_done {
+            break;
+        }
+    }
+}
+
+/// Earlier releases have drawn the name of the part at random.
+#[test]
+fn a_blob_with_two_names_keeps_the_one_in_the_catalog_and_copies_of_the_other_are_listed() {
+    let store = Store::with_bucket();
+    store.put(path(), "body".into());
+    store.set_back(|| store.refer(copy_path(), &store.share_as(single_upload(WallTime::EPOCH, 0).unwrap()), false));
+    let (part, versions) = (store.share(), store.versions());
+    store.recover();
+    assert_eq!((store.versions(), store.versions_of(part).len()), (versions, 1));
+    assert_eq!(*store.without_copy.lock().unwrap(), [copy_path()]);
 }

@@ -133,6 +133,10 @@ impl Service {
             // The client may remove the version `null` next, so an old answer about the versioning will not do.
             Some(Versioning::Suspended) => {
                 let found = self.find_version(&path, WhichVersion::Number(version)).await?;
+                // Only the log tells a recovery that the marker is `null`.
+                if found.as_ref().is_some_and(|found| found.is_null) {
+                    self.try_to_log_changes().await;
+                }
                 found.map(|found| VersionId::of(version, found.is_null))
             }
         };

@@ -168,7 +168,7 @@ pub(super) async fn commit(
         if rules.replaces_null() { versioning::remove_null(session, &commit.path, rules).await? } else { Vec::new() };
     let mut written = write(session, commit, &found, version).await?;
     written.garbage.splice(..0, replaced);
-    if *found.state_of(commit) != commit.state {
+    if *found.state_of(commit) != commit.state || rules.makes_null_marker(&commit.state) {
         change_log::mark(session, &[Subject::Version { path: commit.path.clone(), version }]).await?;
     }
     uploads::refer(session, commit, &needed).await?;

@@ -1,6 +1,7 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
 
 use lode_core::catalog::version_listing::VersionRow;
+use lode_core::catalog::versioning::makes_null;
 use lode_core::catalog::{
     Bucket, CatalogAnswer, Garbage, ObjectPath, Properties, Version, VersionRules, lock, tagging,
 };
@@ -38,11 +39,11 @@ const REMOVE: &str = concat!(
     RETURNING l.blob, l.version, l.holders"
 );
 
-/// Runs after the key is locked, so that it shows what another change of the properties has left.
+/// Runs after the key is locked, so that it shows what another change of the properties has left. `$4` allows a tombstone.
 const READ_PROPERTIES: &str = "
     SELECT v.blob, p.properties FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id
     LEFT JOIN lode.properties p ON p.blob = v.blob
-    WHERE k.bucket = $1 AND k.key = $2 AND v.version = $3 AND v.size_bytes IS NOT NULL";
+    WHERE k.bucket = $1 AND k.key = $2 AND v.version = $3 AND (v.size_bytes IS NOT NULL OR $4)";
 
 const WRITE_PROPERTIES: &str = "
     INSERT INTO lode.properties (blob, properties) VALUES ($1, $2)
@@ -120,7 +121,7 @@ pub(super) async fn change_property(
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await?;
     let read = sqlx::query(READ_PROPERTIES).bind(bucket).bind(key).bind(bind::version(version));
-    let rows = session.rows(read).await?;
+    let rows = session.rows(read.bind(makes_null(name, value))).await?;
     let Some(row) = rows.first().map(Reading) else {
         session.roll_back().await?;
         return Ok(CatalogAnswer::NoSuchVersion);

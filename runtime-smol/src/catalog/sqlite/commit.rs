@@ -81,7 +81,7 @@ impl<'a> Commits<'a> {
         let not_before = current.map(|current| current.written).max(bucket.created).max(rules.not_before());
         let written = not_before.map_or(now, |not_before| now.max(not_before));
         let state = lock::with_default(commit.state.marked(rules.mark()), bucket.lock).into_owned();
-        if state != commit.state {
+        if state != commit.state || rules.makes_null_marker(&state) {
             change_log::mark(connection, now, &Subject::Version { path: commit.path.clone(), version })?;
         }
         let record = VersionRecord { version, blob: commit.blob, state, written };

@@ -38,6 +38,8 @@ pub(super) fn share_blob(
         params![old, new, row::properties(stored.metadata.properties()), row::holders(&holders)],
     )?;
     connection.execute("UPDATE locks SET blob = ?2 WHERE blob = ?1", [old, new])?;
+    // An exchanged manifest refers to nothing any more.
+    clearing::release(connection, part.blob)?;
     clearing::added(connection, &source)?;
     holders.iter().try_for_each(|server| held::add(connection, server, IdRange::of(source.blob)))?;
 

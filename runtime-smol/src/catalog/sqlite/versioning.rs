@@ -3,6 +3,7 @@
 use lode_core::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan, WhichVersion,
 };
+use lode_core::catalog::versioning::makes_null;
 use lode_core::catalog::{
     Bucket, CatalogAnswer, Garbage, Key, ObjectPath, Properties, State, Version, VersionRecord, VersionRules, lock,
     tagging,
@@ -77,10 +78,11 @@ pub(super) fn change_property(
         return Ok(CatalogAnswer::Locked);
     }
     let found = read::found(connection, path, Some(version))?.map(|found| found.record);
-    let Some(VersionRecord { blob, state: State::Object(stored), .. }) = found else {
-        return Ok(CatalogAnswer::NoSuchVersion);
+    let (blob, mut properties) = match found.map(|record| (record.blob, record.state)) {
+        Some((blob, State::Object(stored))) => (blob, stored.metadata.properties().clone()),
+        Some((blob, State::Tombstone)) if makes_null(name, new) => (blob, Properties::default()),
+        Some((_, State::Tombstone)) | None => return Ok(CatalogAnswer::NoSuchVersion),
     };
-    let mut properties = stored.metadata.properties().clone();
     if tagging::change(&mut properties, name, new).is_err() {
         return Ok(CatalogAnswer::TooLong);
     }

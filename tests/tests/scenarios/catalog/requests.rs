@@ -217,6 +217,9 @@ fn about_versions() -> impl Strategy<Value = CatalogRequest> {
         1 => (path(), version(), tags).prop_map(|(path, version, value)| {
             CatalogRequest::ChangeProperty { path, version, name: "s3-tagging", value }
         }),
+        1 => (path(), version()).prop_map(|(path, version)| {
+            CatalogRequest::ChangeProperty { path, version, name: "versioning", value: Some("Suspended".to_owned()) }
+        }),
         3 => list_versions(),
     ]
 }

@@ -44,7 +44,7 @@ pub(crate) fn agree_with_the_model(cases: u32, new_and_empty: impl Fn() -> Box<d
     traps::all()
         .into_iter()
         .chain(uploads::traps())
-        .chain([sharing::trap(), shards::trap()])
+        .chain([sharing::trap(), sharing::exchange(), shards::trap()])
         .try_for_each(agree)
         .unwrap_or_else(|error| panic!("{error}"));
     let config = Config { cases, source_file: Some(file!()), max_shrink_iters: 2000, ..Config::default() };

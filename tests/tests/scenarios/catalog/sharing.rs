@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lode_core::address::ServerAddress;
 use lode_core::catalog::pieces::Pieces;
-use lode_core::catalog::share::part_of;
+use lode_core::catalog::share::{exchanging, part_of};
 use lode_core::catalog::uploads::single::single_upload;
 use lode_core::catalog::{
     Bucket, CatalogAnswer, CatalogRequest, Commit, LockChange, LockRequest, Metadata, ObjectPath, Properties,
@@ -51,6 +51,28 @@ pub(crate) fn trap() -> Vec<CatalogRequest> {
         CatalogRequest::Clear { limit: 9 },
         CatalogRequest::Blobs { on: Some(server(1)), after: None, limit: 9 },
         retire(0),
+    ]
+}
+
+/// A locked version gets another manifest. Its lock holds, and the old manifest keeps no part alive.
+pub(crate) fn exchange() -> Vec<CatalogRequest> {
+    let (held, version) = ("s3-legal-hold=ON", Version::FIRST);
+    let manifest = Commit { conditions: exchanging(), ..commit("a", BLOBS + 1, state(held, Some(0))) };
+    let (old, remove) = (part_of(&manifest).expect("a part"), |path| CatalogRequest::RemoveVersion { path, version });
+    let exchange = CatalogRequest::ShareBlob { manifest, version };
+    vec![
+        CatalogRequest::CreateBucket { bucket: Bucket::uploads() },
+        CatalogRequest::Commit(commit("a", 0, state(held, None))),
+        exchange.clone(),
+        share("a", version, BLOBS, state(held, Some(0))),
+        exchange,
+        remove(old),
+        remove(path("a")),
+        CatalogRequest::Clear { limit: 9 },
+        CatalogRequest::Blobs { on: None, after: None, limit: 9 },
+        hold(path("a"), version, false),
+        remove(path("a")),
+        CatalogRequest::Clear { limit: 9 },
     ]
 }
 

@@ -1,0 +1,61 @@
+//! Finds versions that a write has displaced from below later ones. The log has no entry about that, nor does the
+//! [gap](crate::catalog::changes::Fact::GoneAfter) below a removal reach them.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+
+use super::finding::Finding;
+use crate::catalog::changes::{Entry, Subject};
+use crate::catalog::{Version, VersionRules, Versioning};
+use crate::time::WallTime;
+
+/// The writes to one key that can have displaced earlier versions.
+#[derive(Default)]
+pub(super) struct Writes {
+    /// Versions that were removed again, and that the catalog has never seen. The lowest comes first.
+    unseen: Vec<Version>,
+    /// The last delete marker `null`, and the last object that was written while the versioning was suspended.
+    null_marker: Option<(WallTime, Version)>,
+    null_object: Option<(WallTime, Version)>,
+}
+
+impl Writes {
+    /// `seen` are the versions that the catalog has removed itself.
+    pub(super) fn of(blobs: &[Finding], removals: &[Entry], mut seen: BTreeSet<Version>) -> Self {
+        seen.extend(blobs.iter().filter_map(|finding| Some(finding.held.as_ref()?.record.version)));
+        let removed = removals.iter().filter_map(|Entry { change, .. }| {
+            if let Subject::Removal { version, .. } = change.subject { Some(version) } else { None }
+        });
+        let last = |is_one: fn(&&Finding) -> bool| blobs.iter().filter(is_one).filter_map(place).max();
+        Self {
+            unseen: removed.collect::<BTreeSet<_>>().difference(&seen).copied().collect(),
+            null_marker: last(|finding| finding.is_null_marker),
+            null_object: last(|finding| mark(finding) == Some(Versioning::Suspended)),
+        }
+    }
+
+    /// Whether a delete marker `null` has replaced this version, or it is such a marker and was replaced.
+    pub(super) fn is_replaced(&self, finding: &Finding, rules: VersionRules) -> bool {
+        let last = if finding.is_null_marker { self.null_marker.max(self.null_object) } else { self.null_marker };
+        place(finding).is_some_and(|place| Some(place) < last) && is_null(finding, rules)
+    }
+
+    /// Whether writes that the catalog has never seen explain why this version is gone. `later` versions follow it.
+    pub(super) fn explain(&self, finding: &Finding, later: usize, rules: VersionRules) -> bool {
+        let Some(label) = finding.label() else { return false };
+        let unseen = self.unseen.len() - self.unseen.partition_point(|version| *version <= label.version);
+        unseen > 0 && (is_null(finding, rules) || !rules.retention.keeps(later + unseen))
+    }
+}
+
+fn place(finding: &Finding) -> Option<(WallTime, Version)> {
+    finding.label().map(|label| (label.written, label.version))
+}
+
+fn mark(finding: &Finding) -> Option<Versioning> {
+    finding.properties()?.versioning()
+}
+
+fn is_null(finding: &Finding, rules: VersionRules) -> bool {
+    finding.is_null_marker || rules.is_null(mark(finding), finding.time())
+}

@@ -1,0 +1,88 @@
+//! Versions that a write has displaced, without an entry in the log.
+
+use super::*;
+use crate::catalog::version_listing::WhichVersion;
+
+impl Store {
+    fn set_versioning(&self, versioning: Versioning) {
+        self.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning });
+    }
+
+    /// The object has the version `null`, and a later one. The versioning is suspended.
+    fn with_null_below() -> Self {
+        let store = Self::with_bucket();
+        store.put(path(), "null".into());
+        store.set_versioning(Versioning::Enabled);
+        store.put(path(), "second".into());
+        store.set_versioning(Versioning::Suspended);
+        store
+    }
+
+    fn mark_deleted(&self) {
+        self.commit(path(), State::Tombstone, String::new(), Conditions::default());
+        self.logged(CatalogRequest::Buckets);
+    }
+
+    /// The numbers of the versions, latest first, and whether each is `null`.
+    fn ids(&self) -> Vec<(u64, bool)> {
+        let id = |record: VersionRecord| {
+            let listed = query::listed_version(path(), WhichVersion::Number(record.version));
+            (record.version.number(), at_once(Outside(self).fetch(listed)).unwrap().unwrap().is_null)
+        };
+        self.versions_of(path()).into_iter().map(id).collect()
+    }
+}
+
+#[test]
+fn what_a_write_has_displaced_stays_gone_when_that_write_is_removed() {
+    for is_by_limit in [false, true] {
+        let store = Store::with_null_below();
+        if is_by_limit {
+            store.set_versioning(Versioning::Enabled);
+            store.logged(CatalogRequest::SetRetention { bucket: bucket(), retention: Retention::Old(1) });
+        }
+        store.set_back(|| {
+            let version = store.put(path(), "third".into());
+            store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+            store.collect();
+        });
+        store.recover();
+        assert_eq!((store.ids(), store.without_copy.lock().unwrap().len()), (vec![(2, false)], 0));
+    }
+}
+
+#[test]
+fn a_removal_that_the_catalog_knows_hides_no_loss() {
+    let store = Store::with_null_below();
+    store.set_versioning(Versioning::Enabled);
+    let version = store.put(path(), "third".into());
+    store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+    store.converted.lock().unwrap().insert(store.versions_of(path())[1].blob, Vec::new());
+    store.recover();
+    assert_eq!((store.ids().len(), store.without_copy.lock().unwrap().clone()), (2, vec![path()]));
+}
+
+/// The copies of what is replaced stay on the data servers.
+#[test]
+fn a_delete_marker_keeps_the_id_null() {
+    for story in ["last", "hidden by a number", "replaced"] {
+        let (store, mut ids) = (Store::with_null_below(), Vec::new());
+        store.set_back(|| {
+            store.mark_deleted();
+            if story == "replaced" {
+                store.put(path(), "null again".into());
+            }
+            store.set_versioning(Versioning::Enabled);
+            if story == "hidden by a number" {
+                store.mark_deleted();
+            }
+            ids = store.ids();
+        });
+        assert_eq!(ids.iter().filter(|(_, is_null)| *is_null).count(), 1);
+        for _ in 0..2 {
+            store.recover();
+            assert_eq!(store.ids(), ids, "{story}");
+            store.lose_catalog();
+        }
+    }
+}
