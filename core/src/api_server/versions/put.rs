@@ -47,6 +47,7 @@
 mod coding;
 mod sending;
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
@@ -109,7 +110,7 @@ enum Progress {
     Sending,
     Committing(Durable),
     Settling(Durable),
-    Clearing(Clearing),
+    Clearing(Box<Clearing>),
 }
 
 impl PutVersion {
@@ -360,7 +361,8 @@ impl PutVersion {
         }
         if self.is_tombstone() && !is_marker && Clearing::is_due(&durable.holders, context) {
             let path = self.description.path.clone();
-            self.state = Progress::Clearing(Clearing::begin(self.request, path, version, written.garbage, context));
+            self.state =
+                Progress::Clearing(Clearing::begin(self.request, path, version, written.garbage, context).into());
             return self.leave_uploads(Some(Committed { size_bytes, checksum, note }), context);
         }
         for garbage in written.garbage {
