@@ -36,7 +36,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-pub(crate) use self::guesses::Guesses;
+pub(crate) use self::guesses::{Guesses, above_all};
 pub(crate) use self::shards::is_readable;
 use super::settings_copy::{self, FoundSettings, Series};
 use super::versioning::{Versioning, versioned_bucket};

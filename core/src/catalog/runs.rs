@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::upkeep::{LeaseRequest, UpkeepAnswer};
-use super::{BlobId, CatalogAnswer, CatalogRequest};
+use super::{BlobId, Bucket, CatalogAnswer, CatalogRequest, Version};
 use crate::id::Incarnation;
 use crate::time::WallTime;
 
@@ -94,7 +94,7 @@ impl Lease {
     }
 }
 
-/// A request about runs. [`records::leases`](super::records::leases) carries out the first three. It answers the other two with
+/// A request about runs. [`records::leases`](super::records::leases) carries out the first three. It answers the others with
 /// `Done`, and then nothing is settled.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
@@ -109,6 +109,8 @@ pub enum RunRequest {
     Fence(BlobId),
     /// Marks these ranges for the log, unless it has them. None may occur twice. Answered by [`UpkeepAnswer::Voided`].
     Void(Vec<BlobRange>),
+    /// Runs may have given out the version numbers up to `last` in this bucket, so new versions get higher ones. Answered by `Done`.
+    SkipNumbers { bucket: Bucket, last: Version },
 }
 
 impl From<RunRequest> for CatalogRequest {

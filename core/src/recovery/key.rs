@@ -168,7 +168,7 @@ impl Survey<'_> {
         let keeps_all = retention == Retention::Unlimited && !wanted.record.rules().replaces_null();
         let expects_more_shards = self.options.lacks_servers
             && (keeps_all || living.values().filter(|finding| self.may_have_data(finding)).count() == 1);
-        let found = self.versions_of(findings, &living, retention, expects_more_shards);
+        let found = self.versions_of(findings, &living, (retention, wanted.record.created), expects_more_shards);
         let is_surplus = |blob: &BlobId| found.binary_search_by_key(blob, |held| held.record.blob).is_err();
         plan.left_out
             .extend(living.iter().filter(|(blob, of)| of.held.is_none() && is_surplus(blob)).map(|(blob, _)| blob));
@@ -228,6 +228,11 @@ impl Survey<'_> {
         plan
     }
 
+    /// When anything was last stored.
+    pub(super) fn end(&self) -> WallTime {
+        self.ends.values().max().copied().unwrap_or(WallTime::EPOCH)
+    }
+
     /// Whether a blob that nothing says to be gone may be a version of the bucket that the catalog gets.
     fn may_be_version(&self, path: &ObjectPath, finding: &Finding, bucket: &BucketPlan, choices: Choices) -> bool {
         let Some(wanted) = bucket.wanted.as_ref().filter(|_| !finding.is_unused_manifest()) else { return false };
@@ -273,15 +278,15 @@ impl Survey<'_> {
         &self,
         findings: &Findings,
         blobs: &BTreeMap<BlobId, &Finding>,
-        retention: Retention,
+        (retention, created): (Retention, Option<WallTime>),
         expects_more_shards: bool,
     ) -> Vec<HeldBlob> {
         let labelled = findings.blobs.iter().filter_map(|finding| Some(finding.label()?.version));
         let removed = findings.removals.iter().filter_map(|Entry { change, .. }| {
             if let Subject::Removal { version, .. } = change.subject { Some(version) } else { None }
         });
-        let end = self.ends.values().max().copied().unwrap_or(WallTime::EPOCH);
-        let (path, guesses) = (&findings.path, Guesses { used: labelled.chain(removed).collect(), end });
+        let (used, lacks_servers) = (labelled.chain(removed).collect(), self.options.lacks_servers);
+        let (path, guesses) = (&findings.path, Guesses { used, end: self.end(), created, lacks_servers });
         let mut rebuild = Rebuild::default().keeping_earlier_buckets().guessing(guesses);
         if self.options.is_of_one_server {
             rebuild = rebuild.of_one_server();

@@ -15,13 +15,14 @@ use super::finding::path_of;
 use super::key::{Findings, KeyPlan};
 use super::{Choices, Event, Groups, Outside, PAGE, Pass, RecoveryError, Survey, UNFINISHED, garbled};
 use crate::catalog::changes::{self, Change, ChangeRequest, Entry, Fact, Subject};
+use crate::catalog::rebuild::above_all;
 use crate::catalog::runs::RunRequest;
 use crate::catalog::stale::CatalogId;
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{
-    BlobId, Bucket, BucketSettings, CatalogAnswer, CatalogRequest, Fate, HeldBlob, KeyRequest, Lock, LockChange,
-    LockRequest, ObjectPath, Properties, Retention, State, UploadRequest, Version, VersionRecord, Versioning, query,
-    tagging,
+    BlobId, Bucket, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, Fate, HeldBlob, KeyRequest, Lock,
+    LockChange, LockRequest, ObjectPath, Properties, Retention, State, UploadRequest, Version, VersionRecord,
+    Versioning, query, tagging,
 };
 use crate::id::Incarnation;
 use crate::s3::access::{AccessKey, KeyId};
@@ -102,6 +103,7 @@ impl Survey<'_> {
         outside.adopt_states("sharing", 0).await?;
         outside.restore_uploads().await?;
         self.keep_void_blobs().await?;
+        self.skip_forgotten_numbers(&buckets).await?;
         outside.ask_for_checkpoint().await?;
         outside.write(CatalogRequest::HoldPieces { hold: self.options.lacks_servers }).await?;
         outside.write(CatalogRequest::NoteReading { servers: self.options.read.iter().cloned().collect() }).await?;
@@ -154,6 +156,20 @@ impl Survey<'_> {
             for lease in leases {
                 self.outside.0.ask(RunRequest::Forget(lease).into()).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// The log may have forgotten removals from an old bucket with versioning, and clients may still have their ids. But while
+    /// data servers are missing, a number that the catalog has not given must show that they have more.
+    async fn skip_forgotten_numbers(&self, buckets: &Buckets) -> Result<(), RecoveryError> {
+        let (end, records) = (self.end(), buckets.values().filter_map(|plan| Some(&plan.wanted.as_ref()?.record)));
+        let since =
+            |record: &BucketRecord| record.versioning.map(|set| set.since.max(record.created.unwrap_or(set.since)));
+        let is_old = |record: &&BucketRecord| since(record).is_some_and(|since| since + changes::KEPT_FOR <= end);
+        for record in records.filter(is_old).filter(|_| self.is_lost && !self.options.lacks_servers) {
+            let skip = RunRequest::SkipNumbers { bucket: record.bucket.clone(), last: above_all(end) };
+            self.outside.0.ask(skip.into()).await?;
         }
         Ok(())
     }

@@ -63,7 +63,7 @@ impl Survey<'_> {
         let Some(own) = own else { return Ok(()) };
         let dropped = of.blobs.iter().filter(|finding| finding.is_gone && finding.is_readable());
         let dropped: BTreeMap<_, &Finding> = dropped.filter_map(|finding| Some((finding.blob()?, finding))).collect();
-        for mut held in self.versions_of(of, &dropped, Retention::Unlimited, false) {
+        for mut held in self.versions_of(of, &dropped, (Retention::Unlimited, None), false) {
             plan.left_out.retain(|blob| *blob != held.record.blob);
             held.record.state = dropped.get(&held.record.blob).and_then(|of| of.state()).unwrap_or(held.record.state);
             keep(&own, DROPPED, held)?;

@@ -22,6 +22,10 @@ impl Catalog {
                 let revisions = ranges.iter().map(|ids| self.changes.add(now.as_millis(), Subject::Void(*ids)));
                 voided(now, (!self.standing.is_stale).then(|| revisions.collect()))
             }
+            UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::SkipNumbers { bucket, last })) => {
+                self.buckets.raise_floor(bucket, *last);
+                CatalogAnswer::Done
+            }
             UpkeepRequest::Lease(request) => self.run(now, records::leases(request)),
             UpkeepRequest::Redundancy => CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(self.buckets.redundancy())),
         }

@@ -5,12 +5,16 @@
 //! | is older than a version, and the numbers right below that are unexplained | the highest of these: lower ones go first  |
 //! | was surely replaced by a later version otherwise                          | nothing                                    |
 //! | is none of these                                                          | a number above all that were given so far  |
+//!
+//! With versioning, such a blob was hardly ever acknowledged, so it may come last. It then takes an unexplained number only if no
+//! other version can have had that.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::{FoundBlob, LATE, Numbered};
-use crate::catalog::{BlobId, Retention, Version};
+use crate::catalog::changes::KEPT_FOR;
+use crate::catalog::{BlobId, Retention, Version, Versioning};
 use crate::time::WallTime;
 
 /// What is known of the numbers of one key.
@@ -20,6 +24,16 @@ pub(crate) struct Guesses {
     pub(crate) used: BTreeSet<Version>,
     /// When anything was last stored.
     pub(crate) end: WallTime,
+    /// When the bucket was created, if that is known.
+    pub(crate) created: Option<WallTime>,
+    /// Whether versions may be on data servers that were not read.
+    pub(crate) lacks_servers: bool,
+}
+
+/// A number above all that were given until this time. Numbers count writes, and no key is written every microsecond. So it also
+/// lies above the guesses of earlier recoveries.
+pub(crate) fn above_all(end: WallTime) -> Version {
+    Version::after(Version::new(end.as_millis().saturating_mul(1000).min(1 << 61)))
 }
 
 impl Guesses {
@@ -37,14 +51,19 @@ impl Guesses {
         let newest = labelled.last().map(|(_, found)| found.noted_at());
         let is_replaced =
             |found: &FoundBlob| found.is_overtaken || newest.is_some_and(|newest| found.stored + LATE < newest);
-        let (mut numbered, mut last) = (Vec::new(), None);
+        let has_ids =
+            labelled.iter().any(|(_, found)| found.description.properties().versioning() == Some(Versioning::Enabled));
+        let (mut numbered, mut last, mut since) = (Vec::new(), None, self.created);
         for (label, blob, found) in labelled.into_iter().filter_map(|(blob, found)| Some((found.label?, blob, found))) {
             let between = (Version::after(last).number()..label.version.number()).rev().filter_map(Version::new);
             let mut free = between.filter(|version| !self.used.contains(version));
-            let mut earlier = Vec::new();
-            for at in (0..others.partition_point(|(_, found)| found.stored <= label.written)).rev() {
+            let (older, mut earlier) = (others.partition_point(|(_, found)| found.stored <= label.written), Vec::new());
+            let knows_removals = !self.lacks_servers && since.is_some_and(|since| since + KEPT_FOR > self.end);
+            let is_certain = knows_removals && free.clone().take(older + 1).count() == older;
+            since = Some(label.written);
+            for at in (0..older).rev() {
                 // Without old versions, free numbers tell nothing.
-                if retention.keeps(1) || is_replaced(&others[at].1) {
+                if (retention.keeps(1) && (is_certain || !has_ids)) || is_replaced(&others[at].1) {
                     let Some(version) = free.next() else { break };
                     let (blob, found) = others.remove(at);
                     earlier.push(Numbered { version, blob, found });
@@ -55,10 +74,7 @@ impl Guesses {
             numbered.push(Numbered { version, blob, found });
             last = Some(version);
         }
-        // Numbers count writes, and no key is written every microsecond. This also lies above the guesses of earlier recoveries.
-        last = last
-            .max(self.used.last().copied())
-            .max(Version::new(self.end.as_millis().saturating_mul(1000).min(1 << 61)));
+        last = last.max(self.used.last().copied()).max(Some(above_all(self.end)));
         for (blob, mut found) in others {
             if is_replaced(&found) && Some(found.stored) <= newest {
                 left_out.push(blob);

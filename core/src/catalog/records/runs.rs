@@ -23,7 +23,9 @@ pub(super) fn runs(request: &RunRequest) -> Procedure<'_, CatalogAnswer> {
                 leases.contains(&lease).then_some((lease.run(), Some(Lease { is_closed: true, ..lease })))
             }
             RunRequest::Forget(lease) => leases.contains(&lease).then_some((lease.run(), None)),
-            RunRequest::Fence(_) | RunRequest::Void(_) => return Some(CatalogAnswer::Done),
+            RunRequest::Fence(_) | RunRequest::Void(_) | RunRequest::SkipNumbers { .. } => {
+                return Some(CatalogAnswer::Done);
+            }
         };
         if let Some((run, new)) = change {
             records.write(&run.to_string(), new.map(write));

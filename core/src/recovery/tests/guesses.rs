@@ -8,11 +8,24 @@ impl Store {
         let store = Self::with_bucket();
         store.answer(CatalogRequest::SetRetention { bucket: changes::path().bucket, retention: Retention::Unlimited });
         store.logged(CatalogRequest::SetRetention { bucket: bucket(), retention: Retention::Unlimited });
+        store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
         store
     }
 
+    fn put_version(&self, content: &str) -> Version {
+        self.put_with(path(), content.into(), " versioning=Enabled")
+    }
+
+    /// Lets so much time pass that a checkpoint drops the removals. All blobs after this one are gone then.
+    fn forget_removals_after(&self, blob: BlobId) {
+        for later in self.blobs.lock().unwrap().keys().filter(|later| **later > blob) {
+            self.converted.lock().unwrap().insert(*later, Vec::new());
+        }
+        self.catalog.lock().unwrap().1 += 31 * 24 * 3_600_000;
+    }
+
     fn put_unlabelled(&self, content: &str) -> BlobId {
-        self.put(path(), content.into());
+        self.put_version(content);
         let mut blobs = self.blobs.lock().unwrap();
         let (blob, (copy, _)) = blobs.last_key_value().map(|(blob, found)| (*blob, found.clone())).unwrap();
         blobs.insert(blob, (FoundCopy { label: None, ..copy }, content.into()));
@@ -59,6 +72,29 @@ fn a_label_counts_more_than_a_void_range() {
     assert_eq!(store.history(), [(1, "acknowledged".into())]);
 }
 
+#[test]
+fn the_id_of_a_version_that_was_removed_long_ago_goes_neither_to_an_interrupted_write_nor_to_a_new_one() {
+    for is_interrupted in [false, true] {
+        let store = Store::keeping_versions();
+        store.put_version("first");
+        let first = store.found(path()).record.blob;
+        store.put_version("removed");
+        store.remove(2);
+        store.forget_removals_after(first);
+        if is_interrupted {
+            store.set_back(|| _ = store.put_unlabelled("interrupted"));
+            store.put_version("third");
+        } else {
+            store.put(ObjectPath { key: "other".parse().unwrap(), ..path() }, String::new());
+        }
+        store.lose_catalog();
+        store.recover();
+        store.put_version("new");
+        let numbers: Vec<u64> = store.history().into_iter().map(|(number, _)| number).collect();
+        assert!(!numbers.contains(&2) && numbers.contains(&3) == is_interrupted, "{numbers:?}");
+    }
+}
+
 proptest::proptest! {
     /// Each version has a label or not, and is removed or not.
     #[test]
@@ -66,7 +102,7 @@ proptest::proptest! {
         let store = Store::keeping_versions();
         for (number, (has_label, _)) in (1_u64..).zip(&plan) {
             let content = alloc::format!("{number}");
-            if *has_label { _ = store.put(path(), content) } else { _ = store.put_unlabelled(&content) }
+            if *has_label { _ = store.put_version(&content) } else { _ = store.put_unlabelled(&content) }
         }
         (1..).zip(&plan).filter(|(_, (_, is_removed))| *is_removed).for_each(|(number, _)| store.remove(number));
         let before = store.history();

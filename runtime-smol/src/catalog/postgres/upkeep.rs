@@ -30,6 +30,11 @@ const FENCE: &str = "
     INSERT INTO lode.forgotten AS f (uploader, last) VALUES (left($1::text, 16), $1)
     ON CONFLICT (uploader) DO UPDATE SET last = greatest(f.last, excluded.last)";
 
+/// The new floor is that of [`raised_floor`](lode_core::catalog::tombstones::raised_floor).
+const SKIP_NUMBERS: &str = "
+    INSERT INTO lode.bucket_creations AS c (bucket, floor) SELECT bucket, $2 + 1 FROM lode.buckets WHERE bucket = $1
+    ON CONFLICT (bucket) DO UPDATE SET floor = greatest(c.floor + 1, excluded.floor)";
+
 #[derive(Clone, PartialEq)]
 struct Row {
     copies: NotedCopies,
@@ -48,6 +53,10 @@ pub(super) async fn answer(session: &mut Session, request: &UpkeepRequest) -> Re
         }
         UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(ranges))) => {
             super::change_log::void(session, ranges).await
+        }
+        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::SkipNumbers { bucket, last })) => {
+            session.write(sqlx::query(SKIP_NUMBERS).bind(bucket.as_str()).bind(bind::version(*last))).await?;
+            Ok(CatalogAnswer::Done)
         }
         UpkeepRequest::Lease(request) => run(session, records::leases(request)).await,
         UpkeepRequest::Redundancy => {

@@ -1,13 +1,14 @@
 //! The requests of the [upkeep](lode_core::catalog::upkeep). Those that write run inside a transaction.
 
 use lode_core::catalog::runs::RunRequest;
+use lode_core::catalog::tombstones::raised_floor;
 use lode_core::catalog::upkeep::{LeaseRequest, RepairStep, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{CatalogAnswer, records};
 use lode_core::time::WallTime;
 use rusqlite::Connection;
 
 use super::records::run;
-use super::{change_log, copies, garbage, settings};
+use super::{bucket, change_log, copies, garbage, read, settings};
 
 pub(super) const fn rows_of(request: &UpkeepRequest) -> usize {
     match request {
@@ -36,6 +37,12 @@ pub(super) fn answer(
             garbage::note_last(connection, "forgotten", *last).map(|()| CatalogAnswer::Upkeep(UpkeepAnswer::Fenced))
         }
         UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(ranges))) => change_log::void(connection, now, ranges),
+        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::SkipNumbers { bucket, last })) => {
+            if let Some(row) = read::bucket(connection, bucket)? {
+                bucket::note(connection, read::BucketRow { floor: Some(raised_floor(row.floor, *last)), ..row })?;
+            }
+            Ok(CatalogAnswer::Done)
+        }
         UpkeepRequest::Lease(request) => run(connection, now, records::leases(request)),
         UpkeepRequest::Redundancy => {
             Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings::redundancy(connection)?)))

@@ -96,6 +96,9 @@ fn about_upkeep() -> impl Strategy<Value = UpkeepRequest> {
     prop_oneof![
         (incarnation(), vec((noted_blob(), step), 0..40)).prop_map(|(by, steps)| UpkeepRequest::Repairs { by, steps }),
         lease.prop_map(UpkeepRequest::Lease),
+        (bucket(), version()).prop_map(|(bucket, last)| UpkeepRequest::Lease(LeaseRequest::Run(
+            RunRequest::SkipNumbers { bucket, last }
+        ))),
         about_runs().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Run(request))),
     ]
 }
