@@ -27,7 +27,7 @@ pub enum CatalogLoss {
     DiskGone,
     #[error("{0}")]
     DiskFailed(DiskTrouble),
-    #[error("its file was removed or replaced, or cannot be reached")]
+    #[error("its file was removed, replaced or set aside, or cannot be reached or synced")]
     FileGone,
     #[error("its file is empty")]
     Empty,

@@ -146,6 +146,11 @@ impl SqliteCatalog {
         Some(CatalogId::new(id.cast_unsigned()))
     }
 
+    /// Why nothing can be read or written any more, if the writer has ended.
+    fn end(&self) -> Option<String> {
+        self.writer.orders.is_closed().then(|| checkpoint::SYNC_FAILED.to_owned())
+    }
+
     fn noting_failure(&self, outcome: Outcome) -> Outcome {
         if matches!(outcome, Err(CatalogFailure::Unavailable { .. } | CatalogFailure::Unknown { .. })) {
             self.has_failed.store(true, Ordering::Relaxed);
@@ -166,6 +171,9 @@ impl SqliteCatalog {
 impl Catalog for SqliteCatalog {
     fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
         Box::pin(async move {
+            if let Some(reason) = self.end() {
+                return Err(CatalogFailure::Unavailable { reason });
+            }
             self.noting_failure(match way_of(&request) {
                 Way::AtOnce | Way::Apart => match self.readers.ask_at_once(&request) {
                     Some(told) => told,
@@ -177,15 +185,17 @@ impl Catalog for SqliteCatalog {
     }
 
     fn write_obstacle(&self) -> BoxFuture<'_, Option<String>> {
-        Box::pin(async { place::if_replaced(&self.path, self.file) })
+        Box::pin(async { self.end().or_else(|| place::if_replaced(&self.path, self.file)) })
     }
 
     fn ask_at_once(&self, request: &CatalogRequest) -> Option<Result<CatalogAnswer, CatalogFailure>> {
-        self.readers.ask_at_once(request).map(|outcome| self.noting_failure(outcome))
+        self.end().is_none().then(|| self.readers.ask_at_once(request))?.map(|outcome| self.noting_failure(outcome))
     }
 
     fn close(&self) {
-        if FileId::at(&self.path) == self.file {
+        if self.end().is_some() {
+            tracing::warn!(catalog = %self.path.display(), "a sync of the catalog has failed, so its journal is kept");
+        } else if FileId::at(&self.path) == self.file {
             backup::write_journal_back(&self.path);
         } else {
             // The current file may be a backup that was just restored, and the journal does not belong to it.

@@ -7,7 +7,8 @@
 //! that deletions make.
 //!
 //! After a checkpoint whose sync has failed, there is no other one. Linux reports lost pages once, and SQLite does not copy again
-//! what an earlier checkpoint has left unsynced. So the journal keeps everything, and the next start copies all of it.
+//! what an earlier checkpoint has left unsynced. It also reads these pages from the file. So the catalog answers
+//! nothing more, the journal keeps everything, and the next start copies all of it.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -38,6 +39,8 @@ const WAIT_FOR_READERS: Duration = Duration::from_millis(100);
 
 /// How long to wait after a failure before the next attempt.
 const PAUSE: Duration = Duration::from_secs(1);
+
+pub(super) const SYNC_FAILED: &str = "a sync of the catalog failed, and nothing is lost yet: check its disk, stop all servers that use it, and start them again";
 
 /// Decides when to run a checkpoint.
 #[derive(Debug)]
@@ -142,13 +145,16 @@ fn run(connection: &Connection, pragma: &str) -> Result<bool, rusqlite::Error> {
     is_busy.map(|is_busy| !is_busy).or_else(|error| note_failure(connection, &error).and(Err(error)))
 }
 
+/// Whether a sync of this connection has failed.
+pub(super) fn has_lost_pages(connection: &Connection) -> bool {
+    connection.db_config(KEEPS_JOURNAL) == Ok(true)
+}
+
 /// Ends all checkpoints of this connection, also the one at its close, if a sync has failed.
 pub(super) fn note_failure(connection: &Connection, error: &rusqlite::Error) -> Result<(), rusqlite::Error> {
     if error.sqlite_error().is_some_and(|error| error.extended_code == SQLITE_IOERR_FSYNC) {
         connection.set_db_config(KEEPS_JOURNAL, true)?;
-        tracing::error!(
-            "a sync of the catalog failed, so its journal keeps growing: check the disk, then restart this server"
-        );
+        tracing::error!("{SYNC_FAILED}");
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use rusqlite::{Connection, TransactionBehavior};
 use smol::channel::{Receiver, Sender};
 
 use super::change_log::carry_out;
-use super::checkpoint::Checkpoints;
+use super::checkpoint::{Checkpoints, SYNC_FAILED, has_lost_pages};
 use super::commit::Commits;
 use super::failure::{lack_of_room, reason};
 use super::journal::has_surely_forgotten;
@@ -143,6 +143,11 @@ impl Writer {
                 } else {
                     Checkpoints::begin_anew(&self.connection);
                 }
+            }
+            if has_lost_pages(&self.connection) {
+                orders.close();
+                let waiting = std::iter::from_fn(|| orders.try_recv().ok()).collect();
+                tell_all(waiting, &CatalogFailure::Unavailable { reason: SYNC_FAILED.to_owned() });
             }
         }
     }

@@ -56,3 +56,22 @@ fn after_a_failed_sync_the_journal_is_kept_until_the_next_start() {
     drop(connection);
     assert!(journal_bytes(&file) > 0);
 }
+
+#[test]
+fn after_a_failed_sync_nothing_is_answered_and_the_close_keeps_the_journal() {
+    use crate::catalog::sqlite::{checkpoint, open::for_writing, place::FileId, writer::Writer};
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog.db");
+    let mut catalog = open(&file);
+    let connection = for_writing(&file).unwrap();
+    let failure = rusqlite::Error::SqliteFailure(rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_IOERR_FSYNC), None);
+    checkpoint::note_failure(&connection, &failure).unwrap();
+    catalog.writer = Writer::new(connection, &file, &file, FileId::at(&file)).spawn().unwrap();
+    let write = || CatalogRequest::Register { uploader: lode_core::id::Incarnation::new(1) };
+    smol::block_on(catalog.ask(write())).unwrap();
+    for request in [write(), CatalogRequest::Buckets] {
+        assert!(smol::block_on(catalog.ask(request)).is_err());
+    }
+    catalog.close();
+    assert!(journal_bytes(&file) > 0);
+}
