@@ -325,6 +325,7 @@ impl<'a> World<'a> {
             }
             Event::Seed { node, run, step } => self.seed_step(node, run, step),
             Event::S3 { step, .. } => self.s3_breaks_off(step),
+            Event::Logs { node, run } => self.logs_changes(node, run),
             Event::FinalReads if self.history.calm == Instant::START => self.wait_for_quiet(),
             Event::FinalReads => self.next_last_call(),
         }
@@ -360,6 +361,7 @@ fn target_of(event: &Event, world: &World<'_>) -> Option<Node> {
         | Event::Api { node, .. }
         | Event::Data { node, .. }
         | Event::S3 { node, .. }
+        | Event::Logs { node, .. }
         | Event::Seed { node, .. } => Some(*node),
         Event::Catalog { request, step: CatalogStep::Answers(_) | CatalogStep::GivenUp } => {
             Some(world.catalog.as_ref()?.asker(*request)?.node)
@@ -400,11 +402,6 @@ fn stored_checksum(file: disk::File) -> Checksum {
         hash[4..8].copy_from_slice(&file.name.0.to_be_bytes());
     }
     Checksum::new(hash)
-}
-
-/// Rebuilding a lost catalog is a separate command, which is not simulated.
-fn no_rebuild() -> ! {
-    unreachable!("nobody here rebuilds a catalog")
 }
 
 /// The content with this checksum, if the checksum belongs to one.

@@ -111,6 +111,7 @@ impl World<'_> {
         if let Some(api) = self.apis.get_mut(slot) {
             *api = ApiNode { machine, ..ApiNode::default() };
         }
+        self.begin_logging(node);
     }
 
     pub(crate) fn api_ends(&mut self, node: Node) {

@@ -234,7 +234,9 @@ impl World<'_> {
             DataEffect::Check { check, blobs, .. } => self.disk_works_much(node, BulkStep::Check { check, blobs }),
             DataEffect::Label { blobs } => self.disk_works_much(node, BulkStep::Label { blobs }),
             DataEffect::List { list, query, .. } => self.disk_works_much(node, BulkStep::List { list, query }),
-            DataEffect::Describe { .. } => super::no_rebuild(),
+            DataEffect::Describe { describe, query, .. } => {
+                self.disk_works_much(node, BulkStep::Describe { describe, query })
+            }
             DataEffect::KeepDraining { keep, draining, .. } => {
                 self.disk_works_much(node, BulkStep::KeepDraining { keep, draining });
             }
@@ -409,9 +411,9 @@ impl World<'_> {
                 Answer::Stored { content: super::content_of(checksum), version: None }
             }
             DataResponse::Removed => Answer::Removed,
-            DataResponse::FullInventory(_) => super::no_rebuild(),
             response @ (DataResponse::Held(_)
             | DataResponse::Inventory(_)
+            | DataResponse::FullInventory(_)
             | DataResponse::Drain(_)
             | DataResponse::Scrub { .. }) => Answer::OfDataServer(Box::new(response)),
             DataResponse::Refused(refusal) => Answer::Refused(refusal),

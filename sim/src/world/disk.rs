@@ -79,6 +79,10 @@ pub(crate) enum BulkStep {
         list: OperationId,
         query: InventoryQuery,
     },
+    Describe {
+        describe: OperationId,
+        query: InventoryQuery,
+    },
     KeepDraining {
         keep: OperationId,
         draining: bool,

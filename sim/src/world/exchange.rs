@@ -113,6 +113,8 @@ pub(crate) enum Keeping {
     Held(OperationId),
     /// Asks for a list of all blobs that the server holds.
     List(OperationId),
+    /// Asks for that list with keys and labels.
+    Describe(OperationId),
     /// Asks for the latest commits.
     Commits(OperationId),
     /// Fetches the blob that is to be copied.

@@ -99,6 +99,11 @@ pub(crate) enum Event {
     },
     /// The cluster has had the time to recover. Each name is read once more.
     FinalReads,
+    /// An API server looks for changes that the change log lacks.
+    Logs {
+        node: Node,
+        run: u32,
+    },
 }
 
 /// All scheduled events.

@@ -4,6 +4,7 @@
 //! exchange of the server with itself, which takes no time and has no faults. A handler is dropped when its process ends,
 //! and often when its client is gone.
 
+mod change_log;
 mod client;
 mod ending;
 mod host;
@@ -60,6 +61,7 @@ pub(crate) struct S3World {
     /// The task of each request that a server has accepted.
     handlers: BTreeMap<(Node, RequestId), u64>,
     open: BTreeMap<u64, OpenStep>,
+    loggers: BTreeMap<Node, change_log::Logger>,
     ending: Ending,
 }
 
@@ -154,8 +156,8 @@ impl World<'_> {
                 Subject::Version { .. } => !log.calls.iter().any(changes_commits),
                 Subject::VersionField { .. } | Subject::Deletion { .. } | Subject::Key(_) => true,
                 // A completed upload is not waited for, nor is a sharing whose copy has failed.
-                Subject::Upload(_) | Subject::Sharing { .. } => false,
-                other @ (Subject::All | _) => unreachable!("nobody has marked {other}"),
+                Subject::Upload(_) | Subject::Sharing { .. } | Subject::Void(_) | Subject::All => false,
+                other => unreachable!("nobody has marked {other}"),
             }
     }
 

@@ -54,7 +54,11 @@ impl World<'_> {
                 let owner = Owner::Upkeep(Keeping::Commits(exchange));
                 self.open_exchange(asker, target, ask, owner, Some(patience));
             }
-            UpkeepEffect::ListVersions { .. } => unreachable!("no catalog is rebuilt or reconciled here"),
+            UpkeepEffect::ListVersions { ask, server, after, limit, patience } => {
+                let (target, question) =
+                    (self.owner_of(&server), DataOperation::FullInventory(InventoryQuery { after, limit }));
+                self.ask_data_server(asker, target, question, Keeping::Describe(ask), patience);
+            }
             UpkeepEffect::Request { ask, operation } => self.s3_upkeep_asks(asker.node, ask, *operation),
             UpkeepEffect::ReadUpload { read, path, version, size_bytes } => {
                 self.s3_upkeep_reads(asker.node, read, (path, version, size_bytes));
@@ -133,6 +137,11 @@ impl World<'_> {
                     .and_then(|told| if let DataResponse::Inventory(page) = told { Some(page) } else { None });
                 UpkeepInput::Listed { ask, outcome: told.cloned().ok_or_else(failure) }
             }
+            Keeping::Describe(ask) => {
+                let told = told(answer)
+                    .and_then(|told| if let DataResponse::FullInventory(page) = told { Some(page) } else { None });
+                UpkeepInput::ListedVersions { ask, outcome: told.cloned().ok_or_else(failure) }
+            }
             Keeping::Commits(exchange) => {
                 let known =
                     told(answer).and_then(|told| if let DataResponse::Held(known) = told { Some(known) } else { None });
@@ -180,7 +189,9 @@ impl World<'_> {
             Keeping::Verify(verify) => {
                 return self.feed_api(node, UpkeepInput::Verified { verify, outcome: Ok(true) }.into());
             }
-            Keeping::Held(_) | Keeping::List(_) | Keeping::Commits(_) | Keeping::CopyTo(_) => return,
+            Keeping::Held(_) | Keeping::List(_) | Keeping::Describe(_) | Keeping::Commits(_) | Keeping::CopyTo(_) => {
+                return;
+            }
         };
         let copying = self.copying(node).and_then(|all| all.get(&copy));
         let Some((target, patience)) = copying.and_then(|copying| Some((copying.target?.0, copying.patience))) else {
@@ -207,6 +218,9 @@ impl World<'_> {
         match keeping {
             Keeping::Held(ask) => self.feed_api(node, UpkeepInput::Held { ask, outcome: Err(failure) }.into()),
             Keeping::List(ask) => self.feed_api(node, UpkeepInput::Listed { ask, outcome: Err(failure) }.into()),
+            Keeping::Describe(ask) => {
+                self.feed_api(node, UpkeepInput::ListedVersions { ask, outcome: Err(failure) }.into())
+            }
             Keeping::Commits(exchange) => {
                 self.feed_api(node, UpkeepInput::Commits { exchange, outcome: Err(failure) }.into());
             }

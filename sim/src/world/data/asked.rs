@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use lode_core::catalog::stale::{CatalogId, remember};
 use lode_core::catalog::{BlobId, VersionLabel};
-use lode_core::data_server::messages::{Checked, Counts, DataInput, DataResponse, DiskFailure};
+use lode_core::data_server::messages::{Checked, Counts, DataInput, DataResponse, DescribedPage, DiskFailure};
 use lode_core::data_server::scrub::{SCRUB_PAGE, ScrubPart, ScrubPlace, ScrubRecord};
-use lode_core::inventory::{CommittedBlob, InventoryEntry, InventoryPage};
+use lode_core::inventory::{CommittedBlob, FullEntry, FullPage, InventoryEntry, InventoryPage};
 use lode_core::refusal::Refusal;
 use lode_core::resource::data::InventoryQuery;
 use lode_core::wire::DiskTrouble;
@@ -55,6 +55,10 @@ impl World<'_> {
             BulkStep::List { list, query } => {
                 let page = self.inventory(node, query);
                 DataInput::Listed { list, outcome: if is_readable { Ok(page) } else { Err(unreadable()) } }
+            }
+            BulkStep::Describe { describe, query } => {
+                let page = DescribedPage { page: self.full_inventory(node, query), damaged: Vec::new() };
+                DataInput::Described { describe, outcome: if is_readable { Ok(page) } else { Err(unreadable()) } }
             }
             BulkStep::KeepDraining { keep, draining } => {
                 let outcome = if self.sync_fails(node) { Err(super::super::store::write_error()) } else { Ok(()) };
@@ -138,6 +142,24 @@ impl World<'_> {
         let blobs: Vec<_> = data.disk.blobs.range(first..).filter_map(entry).take(query.limit).collect();
         let next = blobs.last().filter(|_| blobs.len() == query.limit).map(|last| last.blob);
         InventoryPage { blobs, next }
+    }
+
+    /// The same page with all that is known of its blobs, except those that were found damaged.
+    fn full_inventory(&self, node: Node, query: InventoryQuery) -> FullPage {
+        let InventoryPage { blobs, next } = self.inventory(node, query);
+        let entry = |entry: InventoryEntry| {
+            let (name, disk) = (self.known_blob(&entry.blob.name())?, &self.data(node)?.disk);
+            let blob = disk.blobs.get(&name).filter(|blob| blob.rot_found_at.is_none())?;
+            Some(FullEntry {
+                blob: entry.blob,
+                size_bytes: blob.file.size_bytes,
+                checksum: crate::world::stored_checksum(blob.file),
+                stored: wall_time(blob.stored_wall_us),
+                label: disk.labels.get(&name).copied(),
+                description: self.description_of(name)?,
+            })
+        };
+        FullPage { blobs: blobs.into_iter().filter_map(entry).collect(), next }
     }
 
     fn count(&self, node: Node) -> Counts {

@@ -6,8 +6,8 @@
 //! | `removed_stays_removed` | no key has another current version if a disk from the middle of the run is read, too |
 //! | `acknowledged_is_logged` | without faults, no change of a client waits for the change log |
 //!
-//! Each recovery is interrupted once, and begun again. What is still marked for the log is left out: the simulator has no task
-//! that logs changes which no client waits for. A blob on the disks that is no version may come back as one
+//! Each recovery is interrupted once, and begun again. What is still marked for the log is left out.
+//! A blob on the disks that is no version may come back as one
 //! (`lode_core::catalog::rebuild`), so its key is left out. Versions are ordered by time, so nothing is promised if a clock was
 //! set back. A disk that has failed takes no labels, so a version that is only on such disks may get another number.
 
@@ -262,7 +262,8 @@ impl Content {
                 | Subject::Removal { path, .. }
                 | Subject::Sharing { path, .. } => _ = paths.insert(path),
                 Subject::Key(id) => _ = keys.insert(id.to_string()),
-                other @ (Subject::All | _) => unreachable!("nobody has marked {other}"),
+                Subject::Void(_) | Subject::All => {}
+                other => unreachable!("nobody has marked {other}"),
             }
         }
         for id in self.keys.keys().chain(recovered.keys.keys()).filter(|id| !keys.contains(*id)) {

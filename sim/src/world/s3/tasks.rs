@@ -229,6 +229,10 @@ impl Tasks {
         self.running.retain(|number, task| !is_meant(*number, task.node));
     }
 
+    pub(super) fn is_running(&self, number: u64) -> bool {
+        self.running.contains_key(&number)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.running.is_empty()
     }
