@@ -590,6 +590,12 @@ impl Tasks {
         if let Ok(CatalogAnswer::Compared(standing)) = &outcome {
             self.staleness.stands(ask, *standing, context);
         }
+        // These began with a catalog that was checked. One that has taken its place since may not know living blobs.
+        let outcome = if matches!(task, Task::Sweep | Task::Settling) && !self.relies_on_catalog() {
+            Err(CatalogFailure::Unavailable { reason: "it is not known to be up to date".into() })
+        } else {
+            outcome
+        };
         match task {
             Task::CatalogCheck => self.check.catalogued(ask, outcome, context),
             Task::Audit => {

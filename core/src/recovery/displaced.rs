@@ -17,6 +17,8 @@ pub(super) struct Writes {
     /// The last delete marker `null`, and the last object that was written while the versioning was suspended.
     null_marker: Option<(WallTime, Version)>,
     null_object: Option<(WallTime, Version)>,
+    /// The writes without a mark of versioning, in order. Those from before it was set are the version `null`, too.
+    unmarked: Vec<(WallTime, Version)>,
 }
 
 impl Writes {
@@ -27,16 +29,22 @@ impl Writes {
             if let Subject::Removal { version, .. } = change.subject { Some(version) } else { None }
         });
         let last = |is_one: fn(&&Finding) -> bool| blobs.iter().filter(is_one).filter_map(place).max();
+        let unmarked: BTreeSet<_> = blobs.iter().filter(|finding| mark(finding).is_none()).filter_map(place).collect();
         Self {
+            unmarked: unmarked.into_iter().collect(),
             unseen: removed.collect::<BTreeSet<_>>().difference(&seen).copied().collect(),
             null_marker: last(|finding| finding.is_null_marker),
             null_object: last(|finding| mark(finding) == Some(Versioning::Suspended)),
         }
     }
 
-    /// Whether a delete marker `null` has replaced this version, or it is such a marker and was replaced.
+    /// Whether a delete marker `null`, or a write from before the versioning, has replaced this version; or it is such a marker
+    /// and was replaced.
     pub(super) fn is_replaced(&self, finding: &Finding, rules: VersionRules) -> bool {
         let last = if finding.is_null_marker { self.null_marker.max(self.null_object) } else { self.null_marker };
+        let early =
+            self.unmarked.partition_point(|(written, _)| rules.versioning.is_some() && rules.is_null(None, *written));
+        let last = last.max(self.unmarked[..early].last().copied());
         place(finding).is_some_and(|place| Some(place) < last) && is_null(finding, rules)
     }
 

@@ -71,7 +71,7 @@ pub(super) struct Staleness {
 #[derive(Debug, Clone)]
 enum Step {
     Resting { until: Instant },
-    Asking { server: ServerAddress },
+    Asking { server: ServerAddress, catalog: CatalogId },
     Comparing { server: Option<ServerAddress> },
     Learning { catalog: CatalogId },
     Recalling { server: ServerAddress, former: CatalogId },
@@ -160,7 +160,7 @@ impl Staleness {
                 let others = context.servers().filter(|(_, member)| !member.is_draining());
                 let others = others.map(|(other, _)| other.clone()).take(MAX_SERVERS_AT_A_TIME).collect();
                 context.exchange_commits(Task::Staleness, server.clone(), standing.id, Vec::new(), others);
-                Step::Asking { server }
+                Step::Asking { server, catalog: standing.id }
             }
         };
     }
@@ -193,7 +193,12 @@ impl Staleness {
         if let Step::Recalling { server, former } = self.step.clone() {
             return self.recalled(server, former, outcome, context);
         }
-        let Step::Asking { server } = &self.step else { return };
+        let Step::Asking { server, catalog } = &self.step else { return };
+        // A catalog that was recovered meanwhile rightly lacks commits to its former id.
+        if Some(*catalog) != context.state.last_commits.catalog() {
+            self.step = Step::Resting { until: context.now };
+            return;
+        }
         let server = server.clone();
         match outcome {
             // Nothing new, and the regular comparison is not due yet.

@@ -5,6 +5,7 @@ use crate::address::ServerAddress;
 use crate::api_server::context::Context;
 use crate::api_server::pending::Owner;
 use crate::catalog::BlobId;
+use crate::catalog::rebuild::LATE;
 use crate::id::RequestId;
 use crate::inventory::CommittedBlob;
 use crate::time::Instant;
@@ -34,6 +35,12 @@ impl Context<'_> {
     /// A data server may keep this blob without a label. The catalog is asked whether it is a version.
     pub(in crate::api_server) fn doubt(&mut self, blob: BlobId) {
         self.keep_up(|tasks, context| tasks.settling.doubt(context.now, blob));
+    }
+
+    /// A data server may keep this version without a label. If it is replaced within [`LATE`], a recovery could take it for the
+    /// later one.
+    pub(in crate::api_server) fn doubt_later(&mut self, blob: BlobId) {
+        self.keep_up(|tasks, context| tasks.settling.doubt(context.now + LATE, blob));
     }
 
     /// Removes a copy or a shard of a write that has failed, and doubts the blob if that fails, too.

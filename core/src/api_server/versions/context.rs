@@ -41,7 +41,9 @@ impl Context<'_> {
     /// is known to be up to date.
     pub(in crate::api_server) fn ask_catalog(&mut self, request: RequestId, what: CatalogRequest) {
         let ask = self.await_for(request);
-        if changes_objects(&what) && self.catalog_refusal().is_some() {
+        // An empty catalog with an uploader no longer looks lost. And it would call a blob condemned that is a version.
+        let relies_on_it = matches!(what, CatalogRequest::Register { .. } | CatalogRequest::Settle { .. });
+        if (relies_on_it || changes_objects(&what)) && self.catalog_refusal().is_some() {
             self.held.writes.push((ask, what));
         } else {
             self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
@@ -81,6 +83,16 @@ impl Context<'_> {
         match self.upkeep.as_mut().filter(|upkeep| upkeep.catalog_standing().is_some()) {
             Some(upkeep) => upkeep.displace(garbage),
             None => garbage.holders.into_iter().for_each(|entry| self.remove_copy(garbage.blob, entry)),
+        }
+    }
+
+    /// An upload of a version has failed. Its server may have the copy all the same, and gets no label.
+    pub(super) fn copy_has_failed(&mut self, blob: BlobId, failure: &TransferFailure) {
+        if !matches!(
+            failure,
+            TransferFailure::Unreachable { .. } | TransferFailure::Full | TransferFailure::Distrusted { .. }
+        ) {
+            self.doubt_later(blob);
         }
     }
 

@@ -57,8 +57,9 @@ impl LateCopy {
         if committed.is_none() {
             return context.abandon_copy(blob, entry, failure);
         }
-        if failure.is_none() {
-            context.remove_copy(blob, entry);
+        match failure {
+            Some(failure) => context.copy_has_failed(blob, failure),
+            None => context.remove_copy(blob, entry),
         }
         context.look_at_blob(blob);
     }

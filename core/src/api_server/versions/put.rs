@@ -356,6 +356,7 @@ impl PutVersion {
         if !held.is_empty() || !gone.is_empty() {
             context.tell_catalog(CatalogRequest::NoteHolders { blob, held, gone });
         }
+        self.write.failures().for_each(|(_, failure)| context.copy_has_failed(blob, failure));
         for server in self.write.mangled() {
             context.remove_copy(blob, self.write.entry(&server));
         }

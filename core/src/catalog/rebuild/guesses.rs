@@ -51,19 +51,28 @@ impl Guesses {
         let newest = labelled.last().map(|(_, found)| found.noted_at());
         let is_replaced =
             |found: &FoundBlob| found.is_overtaken || newest.is_some_and(|newest| found.stored + LATE < newest);
-        let has_ids =
-            labelled.iter().any(|(_, found)| found.description.properties().versioning() == Some(Versioning::Enabled));
+        let has_id = |found: &FoundBlob| found.description.properties().versioning() == Some(Versioning::Enabled);
+        let has_ids = labelled.iter().any(|(_, found)| has_id(found));
         let (mut numbered, mut last, mut since) = (Vec::new(), None, self.created);
         for (label, blob, found) in labelled.into_iter().filter_map(|(blob, found)| Some((found.label?, blob, found))) {
             let between = (Version::after(last).number()..label.version.number()).rev().filter_map(Version::new);
             let mut free = between.filter(|version| !self.used.contains(version));
-            let (older, mut earlier) = (others.partition_point(|(_, found)| found.stored <= label.written), Vec::new());
+            let (stored_before, mut earlier) =
+                (others.partition_point(|(_, found)| found.stored <= label.written), Vec::new());
+            let (mut older, room) = (Vec::from_iter(0..stored_before), free.clone().take(stored_before + 1).count());
+            if room < older.len() {
+                // With versioning, the answer waits for the label. So these are the writes that have failed.
+                older.retain(|at| !has_id(&others[*at].1));
+            }
             let knows_removals = !self.lacks_servers && since.is_some_and(|since| since + KEPT_FOR > self.end);
-            let is_certain = knows_removals && free.clone().take(older + 1).count() == older;
+            let is_certain = knows_removals && room == older.len();
             since = Some(label.written);
-            for at in (0..older).rev() {
+            for at in older.into_iter().rev() {
+                // A number is no id for the version `null`. And one right below a guessed number was itself guessed, or never given.
+                let is_harmless =
+                    !has_id(&others[at].1) || (knows_removals && above_all(others[at].1.stored) < label.version);
                 // Without old versions, free numbers tell nothing.
-                if (retention.keeps(1) && (is_certain || !has_ids)) || is_replaced(&others[at].1) {
+                if (retention.keeps(1) && (is_certain || !has_ids || is_harmless)) || is_replaced(&others[at].1) {
                     let Some(version) = free.next() else { break };
                     let (blob, found) = others.remove(at);
                     earlier.push(Numbered { version, blob, found });

@@ -34,6 +34,17 @@ impl Store {
 }
 
 #[test]
+fn what_was_replaced_before_the_versioning_does_not_become_an_old_version() {
+    let store = Store::with_bucket();
+    store.put(path(), "replaced".into());
+    store.put(path(), "null".into());
+    store.set_versioning(Versioning::Enabled);
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.ids(), [(2, true)]);
+}
+
+#[test]
 fn what_a_write_has_displaced_stays_gone_when_that_write_is_removed() {
     for is_by_limit in [false, true] {
         let store = Store::with_null_below();

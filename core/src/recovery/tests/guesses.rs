@@ -95,6 +95,36 @@ fn the_id_of_a_version_that_was_removed_long_ago_goes_neither_to_an_interrupted_
     }
 }
 
+#[test]
+fn a_write_that_was_never_answered_does_not_get_the_number_of_an_earlier_one() {
+    let store = Store::with_bucket();
+    store.put(path(), "first".into());
+    store.blobs.lock().unwrap().last_entry().unwrap().get_mut().0.label = None;
+    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.set_back(|| _ = store.put_unlabelled("failed"));
+    store.put_version("second");
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.history()[..2], [(1, "first".into()), (2, "second".into())]);
+}
+
+#[test]
+fn the_version_null_stays_below_later_ones_without_its_label() {
+    let store = Store::with_bucket();
+    for content in ["replaced", "null"] {
+        store.put(path(), content.into());
+    }
+    store.blobs.lock().unwrap().last_entry().unwrap().get_mut().0.label = None;
+    store.blobs.lock().unwrap().values_mut().filter(|(_, content)| content == "replaced").for_each(|(copy, _)| {
+        copy.description.path.key = "elsewhere".parse().unwrap();
+    });
+    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.put_version("current");
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.history(), [(2, "null".into()), (3, "current".into())]);
+}
+
 proptest::proptest! {
     /// Each version has a label or not, and is removed or not.
     #[test]

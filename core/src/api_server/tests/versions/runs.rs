@@ -9,7 +9,9 @@ use crate::api_server::messages::versions::{NewVersion, VersionOperation, Versio
 use crate::api_server::messages::{ApiInput, ApiResponse};
 use crate::api_server::tests::bench::of_ours;
 use crate::catalog::changes::{ChangeRequest, Subject};
+use crate::catalog::model::Catalog;
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
+use crate::catalog::stale::CatalogId;
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{BlobId, CatalogAnswer, CatalogRequest, Metadata, Properties, Versioning};
 use crate::conditions::Conditions;
@@ -144,6 +146,35 @@ fn a_failed_write_is_void_at_once_if_a_copy_may_be_left() {
     cluster.put("a", &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::NotStored { .. }));
     assert_eq!([kept, kept.after().unwrap()].map(|blob| is_void(&mut cluster, blob)), [false, true]);
+}
+
+#[test]
+fn a_replaced_version_is_void_if_a_copy_may_be_left_without_a_label() {
+    let mut cluster = Cluster::kept_up(3);
+    cluster.uploads = [Trouble::AnswerLost].into();
+    cluster.put("a", &[]);
+    let replaced = newest_blob(&cluster);
+    cluster.put("a", &[]);
+    pass(&mut cluster, 31);
+    assert!(is_void(&mut cluster, replaced));
+}
+
+fn empty_catalog(cluster: &Cluster) -> Catalog {
+    let mut empty = Catalog::new();
+    empty.answer(cluster.clock, &CatalogRequest::Renew { id: CatalogId::new(7) });
+    empty
+}
+
+#[test]
+fn a_write_that_has_begun_does_not_register_in_a_lost_catalog() {
+    let mut cluster = Cluster::kept_up(3);
+    cluster.put("a", &[]);
+    pass(&mut cluster, 2);
+    cluster.fails_over_to(empty_catalog(&cluster));
+    cluster.put("a", &[("if-none-match", "*")]);
+    pass(&mut cluster, 2);
+    assert_eq!(cluster.last_refusal(), &Refusal::LostCatalog);
+    assert_eq!(cluster.catalog.answer(cluster.clock, &CatalogRequest::Uploaders), CatalogAnswer::Uploaders(Vec::new()));
 }
 
 #[test]
