@@ -57,7 +57,7 @@ pub mod whole_bodies;
 
 use self::facts::Facts;
 use self::verdict::Verdict;
-use crate::history::{Catalogued, History, Violation};
+use crate::history::{Catalogued, History, Recovered, Violation};
 
 /// All checkers for histories without a catalog. The first one checks the history itself. If it fails, the results of
 /// the others may be wrong.
@@ -123,7 +123,13 @@ pub fn history(history: &History) -> Vec<Violation> {
 /// The verdict of each checker on this run, in the order of [`ALL`], [`VERSIONED`] or [`SET_BACK`].
 #[must_use]
 pub fn verdicts(history: &History) -> Vec<Verdict> {
-    let facts = Facts::of(history);
+    verdicts_across(history, &[])
+}
+
+/// The same for a run in which recoveries have changed these names.
+pub(crate) fn verdicts_across(history: &History, recovered: &[Recovered]) -> Vec<Verdict> {
+    let mut facts = Facts::of(history);
+    facts.recovered = recovered;
     let checkers = match &history.catalog {
         None => ALL.as_slice(),
         Some(Catalogued { set_back: None, .. }) => VERSIONED.as_slice(),

@@ -17,6 +17,7 @@ mod lanes;
 mod lasting;
 mod mix;
 mod operations;
+mod recoveries;
 mod s3;
 mod source;
 mod stage;
@@ -48,6 +49,7 @@ pub const LASTING_SEEDS: Range<u64> = 1_000_000_000_000..2_000_000_000_000;
 pub fn from_seed(seed: u64) -> Plan {
     let mut plan = without_codes(seed);
     codes::add_to(&mut plan, &mut SeedStreams::new(seed).stream("codes", 0));
+    recoveries::add_to(&mut plan, &mut SeedStreams::new(seed).stream("recoveries", 0));
     plan
 }
 

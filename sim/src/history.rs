@@ -352,6 +352,14 @@ pub struct Committed {
     pub holders: Vec<Node>,
 }
 
+/// The versions that a recovery has given a name, oldest first, if they may differ from those before.
+#[derive(Debug, Clone)]
+pub(crate) struct Recovered {
+    pub(crate) at: Instant,
+    pub(crate) name: NameId,
+    pub(crate) kept: Vec<Committed>,
+}
+
 /// A version that was removed for good.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Gone {

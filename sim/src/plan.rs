@@ -369,4 +369,12 @@ pub enum FaultKind {
     CatalogSetBack { node: Node },
     /// Each transaction of the catalog takes longer.
     SlowCatalog { node: Node, up_to_us: u64 },
+    /// An empty catalog takes the place of the real one. When this fault ends, an operator recovers it from the disks. This
+    /// and the next two need upkeep.
+    CatalogLost { node: Node },
+    /// Like [`FaultKind::CatalogSetBack`], but an operator recovers the backup before any API server uses it.
+    CatalogRestored { node: Node },
+    /// The catalog no longer finds a blob by its id, or lists it as garbage. When this fault ends, an operator sets it aside
+    /// and recovers an empty one.
+    CatalogDamaged { node: Node },
 }

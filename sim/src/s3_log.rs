@@ -19,7 +19,7 @@ pub(crate) const NULL: &str = "null";
 pub(crate) const DAY: Duration = Duration::from_secs(3);
 
 /// All calls of a run, and what the checkers must know about its faults.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Log {
     /// In the order in which they began.
     pub(crate) calls: Vec<Call>,
@@ -33,6 +33,8 @@ pub(crate) struct Log {
     pub(crate) has_lost_blobs: bool,
     /// Whether the catalog was restored from a backup.
     pub(crate) is_set_back: bool,
+    /// When a recovery first changed what S3 shows, by what it could not know.
+    pub(crate) changed_at: Option<Instant>,
 }
 
 /// A point in time. Of two events at the same instant, the later one has the higher tick.

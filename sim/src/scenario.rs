@@ -41,6 +41,7 @@ mod lasting;
 mod membership;
 mod mixed;
 mod rebalancing;
+mod recovery;
 mod s3;
 mod seen;
 mod story;
@@ -206,6 +207,8 @@ pub const ALL: &[Scenario] = &[
     lasting::ZONES_ARE_KEPT,
     lasting::SET_BACK,
     lasting::LAGGING_STANDBY,
+    recovery::TWICE,
+    recovery::INTERRUPTED,
     s3::TWICE,
     s3::ABORTED,
     s3::REMOVED_MEANWHILE,

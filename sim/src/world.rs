@@ -24,6 +24,7 @@ mod members;
 mod names;
 mod process;
 mod queue;
+mod recovery;
 mod s3;
 mod seed;
 mod store;
@@ -53,6 +54,7 @@ use self::faults::Faults;
 use self::names::{address_text, last_reader, object_names, servers_of, shared, twins_of};
 use self::process::Process;
 use self::queue::{Event, Lane, Queue};
+use self::recovery::Recoveries;
 use self::s3::S3World;
 use self::seed::SeedNode;
 use self::window::Window;
@@ -85,6 +87,7 @@ pub(crate) struct World<'a> {
     seeds: Vec<SeedNode>,
     broker: Broker,
     catalog: Option<CatalogNode>,
+    recoveries: Recoveries,
     s3: S3World,
     exchanges: Window<Exchange>,
     next_exchange: u64,
@@ -171,6 +174,7 @@ impl<'a> World<'a> {
             seeds: (0..servers.len() - apis - datas).map(|_| SeedNode::default()).collect(),
             broker: Broker::default(),
             catalog: CatalogNode::of(plan),
+            recoveries: Recoveries::default(),
             s3: S3World::default(),
             exchanges: Window::default(),
             next_exchange: 0,
@@ -227,10 +231,11 @@ impl<'a> World<'a> {
         }
         self.history.end = self.now;
         let s3_log = self.take_s3_log();
-        let Self { mut violations, trace, history, mut coverage, steps, now, traffic, .. } = self;
+        let Self { mut violations, trace, history, mut coverage, steps, now, traffic, recoveries, .. } = self;
         // After a failed assertion the history means nothing, so it is not judged.
         if !has_failed {
-            for verdict in crate::check::verdicts(&history).into_iter().chain(crate::check::s3::verdicts(&s3_log)) {
+            let verdicts = crate::check::verdicts_across(&history, &recoveries.changed);
+            for verdict in verdicts.into_iter().chain(crate::check::s3::verdicts(&s3_log)) {
                 coverage.judged(verdict.checker, verdict.judged, verdict.undecided);
                 violations.extend(verdict.violations);
             }

@@ -46,10 +46,19 @@ const LASTING_SEEDS: [u64; 19] = [
 const CODED_SEEDS: [u64; 12] =
     [9_628, 2_223, 998, 8_429, 138, 7_186, 7_384, 15_715, 7_701_261, 7_702_808, 1_000_000_002_142, 1_000_000_003_413];
 
+/// Seeds with recoveries. They revealed:
+/// - A write that had begun registered in a lost catalog, or asked it whether its commit had happened. So did a sweep.
+/// - Commits to the former id of a recovered catalog made it stale.
+/// - A copy whose answer was lost, or a write that had failed, came back in the place of an acknowledged version.
+/// - An old version without a label became the current one, and one that was replaced came back with the versioning.
+const RECOVERED_SEEDS: [u64; 9] = [1_663, 922, 1_627, 554, 943, 1_884, 294, 668, 1_041];
+
 #[test]
 fn seeds_that_once_failed_hold() {
     let uncoded = SEEDS.into_iter().chain(LASTING_SEEDS.map(|seed| 1_000_000_000_000 + seed));
-    for plan in uncoded.map(draw::without_codes).chain(CODED_SEEDS.map(draw::from_seed)) {
+    for plan in
+        uncoded.map(draw::without_codes).chain(CODED_SEEDS.into_iter().chain(RECOVERED_SEEDS).map(draw::from_seed))
+    {
         let violations = run::run(&plan, Keep::Nothing).violations;
         assert!(violations.is_empty(), "seed {}: {violations:?}", plan.seed);
     }

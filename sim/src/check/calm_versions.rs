@@ -11,11 +11,11 @@
 //! A copy at a shared address does not count, because it may belong to a process that is gone. A copy on a server
 //! outside the healthy core does not count either.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::facts::{Facts, content_seen, is_our_data_server};
 use super::verdict::{Span, Verdict};
-use crate::history::{Asked, Call, Catalogued, Committed, NameId, Outcome};
+use crate::history::{Asked, Call, Catalogued, Committed, NameId, Outcome, Recovered};
 use crate::survival::is_readable;
 
 /// Checks the final reads.
@@ -25,7 +25,7 @@ pub fn check(facts: &Facts<'_>) -> Verdict {
     let Some(catalogued) = facts.history.catalog.as_ref().filter(|_| facts.history.promises_calm) else {
         return verdict;
     };
-    let current = current(catalogued);
+    let current = current(catalogued, facts.recovered);
     let is_last_read = |call: &&Call| call.operation.is_none() && matches!(call.asked, Asked::Get { .. });
     for call in facts.history.calls.iter().filter(is_last_read) {
         if let Some(span) = Span::of(call) {
@@ -55,9 +55,12 @@ fn judge(facts: &Facts<'_>, current: Option<&Committed>, call: &Call, span: Span
 }
 
 /// The current version of each name after the last write.
-fn current(catalogued: &Catalogued) -> BTreeMap<NameId, &Committed> {
-    let gone: BTreeSet<NameId> = catalogued.gone.iter().map(|gone| gone.blob).collect();
-    let kept = catalogued.commits.iter().filter(|commit| !gone.contains(&commit.blob));
+fn current<'a>(catalogued: &'a Catalogued, recovered: &'a [Recovered]) -> BTreeMap<NameId, &'a Committed> {
+    let gone: BTreeMap<NameId, _> = catalogued.gone.iter().map(|gone| (gone.blob, gone.at)).collect();
+    let recovered: BTreeMap<NameId, _> = recovered.iter().map(|recovered| (recovered.name, recovered)).collect();
+    let counts = |commit: &&Committed| recovered.get(&commit.name).is_none_or(|recovered| recovered.at < commit.at);
+    let all = recovered.values().flat_map(|recovered| &recovered.kept).chain(catalogued.commits.iter().filter(counts));
+    let kept = all.filter(|commit| gone.get(&commit.blob).is_none_or(|gone| *gone < commit.at));
     // The list is in order of commit, so the latest version of a name comes last.
     kept.map(|commit| (commit.name, commit)).collect()
 }

@@ -25,7 +25,8 @@ pub fn check(facts: &Facts<'_>) -> Verdict {
     let mut verdict = Verdict::of("copies_are_kept");
     let Some(catalogued) = &facts.history.catalog else { return verdict };
     let made_for: BTreeMap<NameId, ContentId> = catalogued.blobs.iter().copied().collect();
-    let gone: BTreeMap<NameId, Instant> = catalogued.gone.iter().map(|gone| (gone.blob, gone.at)).collect();
+    // A blob that a recovery has brought back goes twice. Its commit counts until the first time.
+    let gone: BTreeMap<NameId, Instant> = catalogued.gone.iter().rev().map(|gone| (gone.blob, gone.at)).collect();
     for commit in &catalogued.commits {
         for holder in commit.holders.iter().filter(|holder| !facts.is_shared(**holder)) {
             verdict.judged += 1;

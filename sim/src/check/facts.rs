@@ -12,6 +12,7 @@ use crate::node::Node;
 #[derive(Debug, Clone)]
 pub struct Facts<'a> {
     pub(super) history: &'a History,
+    pub(super) recovered: &'a [crate::history::Recovered],
     names: BTreeMap<NameId, Name<'a>>,
     /// The shards of each blob that were on disks.
     shards: BTreeMap<NameId, Vec<&'a Holding>>,
@@ -80,6 +81,7 @@ impl<'a> Facts<'a> {
     pub fn of(history: &'a History) -> Self {
         let mut facts = Self {
             history,
+            recovered: &[],
             names: BTreeMap::new(),
             shards: BTreeMap::new(),
             puts: BTreeMap::new(),

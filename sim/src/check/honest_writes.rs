@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use super::facts::Facts;
 use super::verdict::Verdict;
-use crate::history::{Asked, Call, Committed, ContentId, NameId, Outcome};
+use crate::history::{Asked, Call, Committed, ContentId, Outcome};
 
 /// Checks every PUT, and every DELETE that wrote a tombstone.
 #[must_use]
@@ -18,8 +18,6 @@ pub fn check(facts: &Facts<'_>) -> Verdict {
     let Some(catalogued) = &facts.history.catalog else { return verdict };
     let by_content: BTreeMap<ContentId, &Committed> =
         catalogued.commits.iter().filter_map(|commit| Some((commit.content?, commit))).collect();
-    let by_version: BTreeMap<(NameId, u64), &Committed> =
-        catalogued.commits.iter().map(|commit| ((commit.name, commit.version), commit)).collect();
     for call in &facts.history.calls {
         if let (Asked::Put { content, .. }, Outcome::Refused { code, .. }) = (call.asked, &call.outcome)
             && *code != "outcome_unknown"
@@ -30,8 +28,13 @@ pub fn check(facts: &Facts<'_>) -> Verdict {
             verdict.judge_call(call, judge_written(call, by_content.get(&content).copied(), Some(content)));
         }
         if let (Asked::Delete, Outcome::Removed, None) = (call.asked, &call.outcome, call.version) {
-            let version = (call.name, call.told_version.unwrap_or(0));
-            verdict.judge_call(call, judge_written(call, by_version.get(&version).copied(), None));
+            // A recovery that lacks a version may give its number again.
+            let numbered = catalogued
+                .commits
+                .iter()
+                .filter(|commit| commit.name == call.name && Some(commit.version) == call.told_version);
+            let commit = numbered.clone().find(|commit| commit.at >= call.began).or_else(|| numbered.clone().next());
+            verdict.judge_call(call, judge_written(call, commit, None));
         }
     }
     verdict

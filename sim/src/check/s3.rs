@@ -16,7 +16,7 @@ mod writes;
 
 use self::facts::Facts;
 use super::verdict::Verdict;
-use crate::s3_log::{Call, Log};
+use crate::s3_log::{Call, Log, Moment, Told};
 
 /// `None` if the rule says nothing about the call.
 type Judgement = Option<Result<(), String>>;
@@ -33,7 +33,22 @@ const CHECKERS: [(&str, &[Rule]); 6] = [
     ("s3_access", &[access::keys_work, access::policies_work, access::quotas_work]),
 ];
 
+/// If a recovery has changed something, all rules hold until then, and the first one for the whole run.
 pub(crate) fn verdicts(log: &Log) -> Vec<Verdict> {
+    let Some(changed_at) = log.changed_at else { return judge(log) };
+    let (mut before, mut whole) = (log.clone(), Log { is_set_back: true, ..log.clone() });
+    before.calls.retain(|call| call.began.at <= changed_at);
+    for call in before.calls.iter_mut().filter(|call| call.ended.at >= changed_at) {
+        (call.ended, call.told) = (Moment::NEVER, Told::Unknown(String::new()));
+    }
+    // What a refused write has left on the disks may have been in doubt.
+    for call in whole.calls.iter_mut().filter(|call| call.written().is_some() && !call.may_act()) {
+        call.told = Told::Unknown(String::new());
+    }
+    [judge(&before), judge(&whole)].into_iter().flatten().collect()
+}
+
+fn judge(log: &Log) -> Vec<Verdict> {
     let facts = Facts::of(log);
     let judge = |(name, rules): &(&'static str, &[Rule])| {
         let mut verdict = Verdict::of(name);

@@ -24,6 +24,8 @@
 //! A condition is checked at the instant at which the write takes effect. So if several clients write on the condition
 //! that there is no object, only one succeeds. Since answers contain version numbers, there is little to search.
 //!
+//! A recovery changes nothing, or replaces all versions at its instant. `recovery_is_whole` judges whether it may.
+//!
 //! If the outcome of a DELETE of a version is unknown, the API server asks the catalog again. Then "no such version"
 //! counts as success (core/src/api_server/versions/remove.rs), because the first attempt may have removed the version.
 //! So the model accepts the answer "removed" for a version that is not kept.
@@ -32,11 +34,11 @@ mod model;
 #[cfg(test)]
 mod tests;
 
-use self::model::{Op, Versions};
+use self::model::{Op, Row, Versions};
 use super::facts::{Facts, Name, content_seen};
 use super::linearize::{Entry, Search, linearize};
 use super::verdict::{Span, Told, Verdict};
-use crate::history::{Asked, Call, Catalogued, NameId, Outcome};
+use crate::history::{Asked, Call, Catalogued, NameId, Outcome, Recovered};
 
 /// As in `linearizable`: the search takes some tenths of a second at most.
 const MAX_CONFIGURATIONS: usize = 20_000;
@@ -50,16 +52,23 @@ pub fn check(facts: &Facts<'_>) -> Verdict {
     if let Some(catalogued) = &facts.history.catalog {
         for name in facts.names().filter(|name| !name.id.is_blob()) {
             verdict.judged += 1;
-            judge(catalogued, name, &pages, &mut verdict);
+            judge(catalogued, facts.recovered, name, &pages, &mut verdict);
         }
     }
     verdict
 }
 
-fn judge(catalogued: &Catalogued, name: &Name<'_>, pages: &[&Call], verdict: &mut Verdict) {
+fn judge(catalogued: &Catalogued, recovered: &[Recovered], name: &Name<'_>, pages: &[&Call], verdict: &mut Verdict) {
     let own = name.calls.iter().filter_map(|call| Some((*call, event(call)?)));
     let listings = pages.iter().filter_map(|call| Some((*call, listed(call, name.id)?)));
-    let (calls, entries): (Vec<_>, Vec<_>) = own.chain(listings).unzip();
+    let (calls, mut entries): (Vec<_>, Vec<_>) = own.chain(listings).unzip();
+    for Recovered { at, kept, .. } in recovered.iter().filter(|recovered| recovered.name == name.id) {
+        // `ids_are_kept` judges where the numbers go on.
+        let next = catalogued.commits.iter().find(|commit| commit.name == name.id && commit.at > *at);
+        let last = next.map(|next| next.version - 1).max(kept.last().map(|last| last.version)).unwrap_or(0);
+        let kept = kept.iter().map(|commit| (commit.version, commit.content)).collect();
+        entries.push(Entry { op: Op::Recover(Row { last, kept }), began: *at, ended: Some(*at) });
+    }
     let model = Versions { retention: catalogued.setup.retention() };
     match linearize(&model, &entries, MAX_CONFIGURATIONS) {
         Search::Found { .. } => {}

@@ -189,6 +189,11 @@ pub(super) fn fault(kind: &FaultKind) -> String {
                                               off, and for a while all others are refused.".to_owned(),
         FaultKind::CatalogSetBack { .. } => "A backup of the catalog is made at the beginning of this, and restored at \
                                              the end.".to_owned(),
+        FaultKind::CatalogLost { .. } => "The catalog is lost. At the end of this, it is recovered from the disks.".to_owned(),
+        FaultKind::CatalogRestored { .. } => "A backup of the catalog is made at the beginning of this. At the end it is \
+                                              restored and recovered.".to_owned(),
+        FaultKind::CatalogDamaged { .. } => "The catalog is wrong about one blob. At the end of this, an empty one is \
+                                             recovered in its place.".to_owned(),
         FaultKind::SlowCatalog { up_to_us, .. } => format!("Each transaction of the catalog takes up to {} longer.", time(*up_to_us)),
         FaultKind::WallClockStep { node, by_us } => format!("The wall clock of {node} is set {} by {}.", if *by_us < 0 { "back" } else { "forward" }, time(by_us.unsigned_abs())),
     }

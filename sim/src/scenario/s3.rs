@@ -164,7 +164,9 @@ pub(super) const TOMBSTONES_EXPIRE: Scenario = Scenario {
         let stored = run.coverage.hits(Point::S3Stored);
         ensure(stored == 100, || format!("{stored} of 100 objects were stored"))?;
         let commits = run.history.catalog.iter().flat_map(|catalogued| &catalogued.commits);
-        let late = commits.filter(|commit| commit.content.is_some() && commit.version > 2).count();
+        // Batches of the log are committed in between.
+        let puts = (40..90).filter_map(|at| commits.clone().find(|commit| commit.at >= super::second(f64::from(at))));
+        let late = puts.filter(|commit| commit.content.is_some() && commit.version > 2).count();
         ensure(late == 50, || format!("{late} of 50 objects got a higher number than their tombstones"))
     },
 };

@@ -201,7 +201,8 @@ pub(super) const TAKEN_FOR_OLD: Scenario = Scenario {
     plan: || {
         let hour_us = 3_600_000_000;
         cluster(2, 3)
-            .at(7.0)
+            // A server that is idle would ask the catalog before it uploads.
+            .at(25.0)
             .put(Api(1), 2, SMALL)
             .fault_of_each([1, 2, 3].map(Data), 30.0, 30.1, |node| FaultKind::WallClockStep { node, by_us: hour_us })
             .fault(29.8, 33.0, FaultKind::Partition { a: Api(1), b: Catalog })

@@ -54,11 +54,13 @@ const BEGINNING: WallTime = WallTime::from_millis(1_764_000_000_000);
 /// The catalog of a cluster, and all requests to it that are in progress.
 #[derive(Debug)]
 pub(crate) struct CatalogNode {
-    model: Catalog,
+    pub(super) model: Catalog,
     /// How often the catalog has failed over or was restored.
     generation: u64,
+    /// The generation with which it has replaced another catalog.
+    first_generation: u64,
     /// The last backup.
-    backup: Option<Catalog>,
+    pub(super) backup: Option<Catalog>,
     /// How many more commits come before the snapshot for the check of recoveries, and that snapshot.
     snapshot: (u64, Option<Snapshot>),
     /// Blobs that were garbage until a backup was restored in which they belong to versions. Requests to remove them may
@@ -175,6 +177,7 @@ impl CatalogNode {
         Some(Self {
             model,
             generation: 0,
+            first_generation: 0,
             backup: None,
             snapshot: (1 + plan.seed % 23, None),
             revived: BTreeSet::new(),
@@ -194,9 +197,19 @@ impl CatalogNode {
         })
     }
 
-    /// The catalog as it is, and the snapshot. That can be taken once.
-    pub(super) fn for_recovery(&mut self) -> (Catalog, Option<Snapshot>) {
-        (self.model.clone(), self.snapshot.1.take())
+    pub(super) const fn take_snapshot(&mut self) -> Option<Snapshot> {
+        self.snapshot.1.take()
+    }
+
+    /// Nothing that was sent so far reaches the catalog that now takes the place of this one.
+    pub(super) const fn is_replaced(&mut self) {
+        self.first_generation = self.generation;
+    }
+
+    /// Goes on with a recovered catalog. Earlier backups do not belong to it.
+    pub(super) fn go_on_with(&mut self, recovered: Catalog) {
+        (self.model, self.backup, self.snapshot) = (recovered, None, (2, None));
+        self.claims.values_mut().for_each(|claim| claim.released = true);
     }
 
     pub(crate) const fn setup(&self) -> CatalogSetup {
@@ -281,8 +294,14 @@ impl World<'_> {
         wall_time(self.wall_with(self.catalog.as_ref().map_or(0, |catalog| catalog.wall_offset_us)))
     }
 
-    /// Carries out a request at this instant.
+    /// Carries out a request at this instant. `None` if the catalog fails at it.
     fn catalog_acts(&mut self, what: &CatalogRequest) -> Option<CatalogAnswer> {
+        if self.recoveries.is_lost() {
+            return self.ask_empty_catalog(what);
+        }
+        if self.meets_damage(what) {
+            return None;
+        }
         let before = matches!(what, CatalogRequest::ExpireTombstones { .. }).then(|| self.kept_blobs());
         let answer = self.look_into_catalog(what)?;
         self.note_transaction(what, &answer);
@@ -292,6 +311,7 @@ impl World<'_> {
         for held in before.unwrap_or_default() {
             if self.kept_after(held.record.blob.before(), 1).first() != Some(&held) {
                 self.hit(Point::S3TombstoneExpired);
+                self.recoveries.blurred.insert(held.path.clone());
                 let snapshot = self.catalog.as_mut().and_then(|catalog| catalog.snapshot.1.as_mut());
                 snapshot.map(|snapshot| snapshot.outlived.insert(held.path));
             }
@@ -358,10 +378,17 @@ impl World<'_> {
     }
 
     fn kept_after(&mut self, after: Option<BlobId>, limit: usize) -> Vec<HeldBlob> {
-        match self.look_into_catalog(&CatalogRequest::Blobs { on: None, after, limit }) {
-            Some(CatalogAnswer::Blobs(blobs)) => blobs,
-            Some(_) | None => Vec::new(),
+        let Some(CatalogAnswer::Blobs(mut blobs)) =
+            self.look_into_catalog(&CatalogRequest::Blobs { on: None, after, limit })
+        else {
+            return Vec::new();
+        };
+        if let Some(damaged) = self.recoveries.damaged.as_ref().filter(|damaged| Some(damaged.record.blob) > after)
+            && let Err(at) = blobs.binary_search_by_key(&damaged.record.blob, |held| held.record.blob)
+        {
+            blobs.insert(at, damaged.clone());
         }
+        blobs
     }
 }
 

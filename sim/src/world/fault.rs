@@ -35,6 +35,7 @@ impl World<'_> {
         let plan = self.plan;
         let Some(Fault { kind, .. }) = plan.faults.get(index) else { return };
         self.faults.end(index);
+        self.recoveries.disturbed = Some(self.now);
         self.mark(kind.subject().ends().0, MarkKind::FaultEnded, || format!("fault {index} ends: {kind:?}"));
         self.fault_acts(kind, Edge::Ends);
     }
@@ -90,7 +91,12 @@ impl World<'_> {
             }
             (Kind::ClockDrift | Kind::ClockPause, Begins | Ends) => self.set_clock_by_faults(node),
             (Kind::CatalogFailover, Begins) => self.catalog_fails_over(),
-            (Kind::CatalogSetBack, Begins) => self.catalog_is_backed_up(),
+            (Kind::CatalogSetBack | Kind::CatalogRestored, Begins) => self.catalog_is_backed_up(),
+            (Kind::CatalogLost, Begins) => self.catalog_is_lost(),
+            (Kind::CatalogDamaged, Begins) => self.catalog_is_damaged(),
+            (kind @ (Kind::CatalogLost | Kind::CatalogRestored | Kind::CatalogDamaged), Ends) => {
+                self.operator_recovers(kind)
+            }
             (Kind::CatalogSetBack, Ends) => self.catalog_is_set_back(),
             (Kind::WallClockStep, Begins) => self.wall_clock_steps(node, i64::try_from(fault.strength()).unwrap_or(0)),
             (Kind::StartsLate, Begins)
@@ -155,6 +161,7 @@ impl World<'_> {
         } else {
             self.ends(node, End::PowerLost);
         }
+        self.check_lost_catalog("a catalog that is lost at a power cut", None);
     }
 
     fn servers(&self) -> Vec<Node> {

@@ -6,6 +6,7 @@
 
 mod change_log;
 mod client;
+mod encryption;
 mod ending;
 mod host;
 mod http;
@@ -118,6 +119,7 @@ impl World<'_> {
             records: Rc::clone(&self.s3.records),
             servers: from.into_iter().chain(before).collect(),
             key,
+            seed: self.plan.seed,
             signer: Signer::Root,
             chance: Rc::new(RefCell::new(stream(self.plan.seed, &format!("s3/{key}/{name}")))),
             is_last: false,
@@ -133,7 +135,8 @@ impl World<'_> {
     pub(crate) fn take_s3_log(&self) -> Log {
         let has = |kind| self.plan.faults.iter().any(|fault| fault.kind.kind() == kind);
         let slowness = (!has(Kind::ClockPause)).then(|| 1 + u32::from(has(Kind::ClockDrift)));
-        Log { clock_error: self.clock_error(), slowness, is_set_back: self.is_set_back(), ..self.s3.records.log.take() }
+        let (is_set_back, changed_at) = (self.is_set_back(), self.recoveries.changed_s3);
+        Log { clock_error: self.clock_error(), slowness, is_set_back, changed_at, ..self.s3.records.log.take() }
     }
 
     /// Whether a client has waited until this subject was in the change log. Nobody waits for what lifecycle rules remove, for
@@ -334,6 +337,9 @@ impl World<'_> {
         for point in self.s3.records.points.take() {
             self.hit(point);
         }
+        for (node, text) in self.s3.records.leaks.take() {
+            self.violated("s3_encryption", node, text);
+        }
         while let Some((node, step, order)) = self.s3.tasks.desk.next_order() {
             self.carry_out_s3(Party { node, run: self.run_of(node).unwrap_or(0) }, step, order);
         }
@@ -386,6 +392,15 @@ impl World<'_> {
             Received::S3(response) => response.status,
             Received::Operator(_) => 200,
         };
+        if let (Received::S3(response), Some(Ask::Versioned(VersionedAsk::S3(sent)))) =
+            (&response, self.exchanges.get(client.0).map(|open| &open.ask))
+            && let Sent::S3(request) = &**sent
+            && let Some(version) = response.header("x-amz-version-id").and_then(|id| Version::new(id.parse().ok()?))
+            && let Some((bucket, key)) = request.path[1..].split_once('/')
+        {
+            let is_new = request.method != "GET" && request.query.iter().all(|(name, _)| *name == "uploadId");
+            self.id_is_told(ObjectPath { bucket: parsed(bucket), key: parsed(key) }, version, is_new);
+        }
         if let Some(step) = self.step_of(client) {
             step.outcome = Outcome::Http(response);
         }

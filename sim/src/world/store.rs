@@ -59,6 +59,7 @@ impl World<'_> {
 
     /// A blob was durably removed, or did not exist.
     pub(crate) fn blob_removed(&mut self, node: Node, removal: OperationId, name: NameId) {
+        self.recoveries.removals.remove(&(node, self.process(node).run, name));
         if self.sync_fails(node) {
             return self.feed_data(node, DataInput::Removed { removal, outcome: Err(write_error()) });
         }

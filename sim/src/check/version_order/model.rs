@@ -16,9 +16,9 @@ pub(super) struct Versions {
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Row {
     /// The last version number that was assigned; 0 before the first.
-    last: u64,
+    pub(super) last: u64,
     /// The versions that are kept; `None` for a tombstone.
-    kept: BTreeMap<u64, Option<ContentId>>,
+    pub(super) kept: BTreeMap<u64, Option<ContentId>>,
 }
 
 /// An operation on the versions.
@@ -28,6 +28,8 @@ pub(super) enum Op {
     Write { content: Option<ContentId>, only_if: Option<Required>, version: Option<u64> },
     /// Removes a version, if it is kept.
     Remove(u64),
+    /// A recovery leaves these versions.
+    Recover(Row),
     /// The current version is this one, with this content if it is known.
     ReadCurrent { version: u64, content: Option<ContentId> },
     /// The answer to a request for version `asked` was this version.
@@ -93,6 +95,7 @@ impl Model for Versions {
                 let may_be = row.meets(*only_if) && !deletes_nothing && numbered;
                 return may_be.then(|| row.written(*content, self.retention));
             }
+            Op::Recover(row) => return Some(row.clone()),
             Op::Remove(version) => {
                 let mut row = row.clone();
                 row.kept.remove(version);
@@ -115,7 +118,7 @@ impl Model for Versions {
 
     fn only_reads(&self, op: &Op) -> bool {
         match op {
-            Op::Write { .. } | Op::Remove(_) => false,
+            Op::Write { .. } | Op::Remove(_) | Op::Recover(_) => false,
             Op::ReadCurrent { .. }
             | Op::ReadVersion { .. }
             | Op::ReadNone
@@ -129,16 +132,14 @@ impl Model for Versions {
     fn can_still_come<'o>(&self, row: &Row, op: &Op, mut left: impl Iterator<Item = &'o Op>) -> bool {
         match op {
             Op::ReadCurrent { version, content } | Op::ReadVersion { version, content, .. } => {
-                if *version > row.last {
-                    left.any(
-                        |left| matches!(left, Op::Write { content: new, .. } if content.is_none() || new == content),
-                    )
-                } else {
-                    row.has(*version, *content)
-                }
+                let writes_it =
+                    |left: &Op| matches!(left, Op::Write { content: new, .. } if content.is_none() || new == content);
+                row.has(*version, *content)
+                    || left.any(|left| matches!(left, Op::Recover(_)) || (*version > row.last && writes_it(left)))
             }
             Op::Write { .. }
             | Op::Remove(_)
+            | Op::Recover(_)
             | Op::ReadNone
             | Op::ReadNoObject(_)
             | Op::ReadNotKept(_)

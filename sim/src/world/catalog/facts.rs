@@ -27,12 +27,15 @@ impl World<'_> {
                 CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit),
                 CatalogAnswer::Written(written),
             ) => {
+                self.watch_number(commit, written.version);
                 self.note_commit(commit, written);
             }
             (CatalogRequest::ShareBlob { manifest, .. }, CatalogAnswer::Written(written)) => {
                 self.hit(Point::S3Shared);
+                self.note_number(&manifest.path, written.version, manifest.blob);
                 self.note_commit(manifest, written);
             }
+            (CatalogRequest::DeleteBucket { bucket }, CatalogAnswer::BucketDeleted) => self.forget_numbers(bucket),
             (CatalogRequest::ShareBlob { .. }, CatalogAnswer::PreconditionFailed) => self.hit(Point::S3NotShared),
             (CatalogRequest::RemoveVersion { .. } | CatalogRequest::Lock(_), CatalogAnswer::Removed(Some(garbage))) => {
                 self.note_gone(garbage);
@@ -135,9 +138,9 @@ impl World<'_> {
         }
     }
 
-    /// A server logs at level error that its catalog is stale. This is only allowed after a backup was restored.
+    /// A server logs at level error that its catalog is stale. This is only allowed after a backup was restored, or with damage.
     fn check_alarm(&mut self, commits: &[BlobId]) {
-        if !self.is_set_back() {
+        if !self.is_set_back() && self.recoveries.damaged.is_none() {
             let text = format!(
                 "an API server considers the catalog stale, but it was never restored from a backup; it was asked \
                  about {commits:?}"

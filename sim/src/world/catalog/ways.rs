@@ -160,7 +160,7 @@ impl World<'_> {
         if let Some(doing) = breaks_off {
             return self.catalog_breaks_off(request, doing);
         }
-        let Some(answer) = self.catalog_acts(&what) else { return };
+        let Some(answer) = self.catalog_acts(&what) else { return self.catalog_refuses(request) };
         if let Some(request) = self.catalog_request(request) {
             request.stage = Stage::Done;
         }
@@ -196,8 +196,10 @@ impl World<'_> {
         let what = open.what.clone();
         // The request has been carried out, whatever its API server was told.
         open.acts_later = false;
-        let told = open.told;
-        let _nobody_hears = self.catalog_acts(&what);
+        let (told, generation) = (open.told, open.generation);
+        if self.catalog.as_ref().is_some_and(|catalog| generation >= catalog.first_generation) {
+            let _nobody_hears = self.catalog_acts(&what);
+        }
         if told {
             self.forget_catalog_request(request);
         }
@@ -243,6 +245,7 @@ impl World<'_> {
                 Waiter::Machine(ask) => self.feed_api(asker.node, VersionInput::Catalogued { ask, outcome }.into()),
                 Waiter::Handler(step) => self.s3_catalogued(step, outcome),
             }
+            self.watch_damage(asker.node);
         }
     }
 

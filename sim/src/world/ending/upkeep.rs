@@ -133,7 +133,7 @@ impl World<'_> {
 
     /// Whether the rules can be promised at all. They cannot if disks are too small for everything, if two servers
     /// share an address, or if the timeouts are too short for storing a copy.
-    fn promises_upkeep(&self) -> bool {
+    pub(crate) fn promises_upkeep(&self) -> bool {
         let is_promised =
             self.promises_final_reads() && self.keeps_members() && self.twins.is_empty() && !self.is_set_back();
         self.upkeep_setup().is_some() && is_promised && self.has_room() && self.is_patient()
@@ -235,10 +235,10 @@ impl World<'_> {
         for server in servers.iter().filter(|server| !server.disk_has_failed) {
             let Some(disk) = self.data(server.node).map(|data| &data.disk) else { continue };
             let Some(copy) = disk.blobs.get(&name).filter(|copy| !copy.is_doubtful) else { continue };
-            let label = disk.labels.get(&name).map(|label| (label.version, label.written));
+            let label = disk.labels.get(&name);
             if copy.rotten && counting.len() >= most {
                 complain("rot_is_mended", server.node, "has a flipped bit".to_owned());
-            } else if !copy.rotten && label != Some((held.record.version, held.record.written)) {
+            } else if !copy.rotten && !label.is_some_and(|label| self.label_fits(label, &held.record)) {
                 complain("labels_are_told", server.node, format!("has the label {label:?}"));
             }
         }
@@ -269,7 +269,10 @@ impl World<'_> {
             let now_us = self.wall_us(server.node);
             let old = disk.blobs.iter().filter(|(name, blob)| {
                 let is_young_for_us = garbage_age_us - (now_us - blob.stored_wall_us);
-                name.is_blob() && !known.contains(&name.whole()) && is_young_for_us <= in_time_us
+                name.is_blob()
+                    && !known.contains(&name.whole())
+                    && !self.recoveries.foreign.contains(&name.whole())
+                    && is_young_for_us <= in_time_us
             });
             let blobs = old.filter_map(|(name, _)| BlobId::of_name(self.blob_name(*name)?));
             for blob in blobs {

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
+use super::encryption::Protection;
 use super::http::{Received, Sent};
 use super::tasks::{Desk, Order, Outcome};
 use super::{requests, responses};
@@ -35,6 +36,8 @@ const LONGEST_PAUSE_US: u64 = 2_000_000;
 pub(super) struct Records {
     pub(super) log: RefCell<Log>,
     pub(super) points: RefCell<Vec<Point>>,
+    /// The servers that have sent an object for a wrong key.
+    pub(super) leaks: RefCell<Vec<(Node, String)>>,
     counter: Cell<u64>,
 }
 
@@ -46,6 +49,8 @@ pub(super) struct Client {
     /// The API servers, in the order in which the client asks them.
     pub(super) servers: Vec<Node>,
     pub(super) key: u16,
+    /// That of the plan.
+    pub(super) seed: u64,
     pub(super) signer: Signer,
     pub(super) chance: Rc<RefCell<Rng>>,
     /// Whether all faults are over.
@@ -69,8 +74,10 @@ impl Client {
     pub(super) async fn call(&self, asked: Asked) -> Told {
         let index = self.begin(self.key, asked.clone());
         let (mut page, mut entries) = (Vec::new(), Vec::new());
+        let protection = Protection::of(self.seed, self.key);
         let told = loop {
-            let (told, next) = match self.send(requests::request(self.signer, self.key, &asked, page)).await {
+            let request = protection.protect(self.seed, &asked, requests::request(self.signer, self.key, &asked, page));
+            let (told, next) = match self.send(request).await {
                 Some(Received::S3(response)) => responses::read(&asked, bucket_of(self.key), &response),
                 Some(Received::Operator(told)) => break told,
                 None => break unanswered(),
@@ -83,7 +90,25 @@ impl Client {
             page = next;
         };
         self.end(index, told.clone());
+        if matches!(told, Told::Object(_)) && protection != Protection::None {
+            self.hit(Point::S3Decrypted);
+        }
+        if let (Told::Object(_), Protection::Client(right)) = (&told, protection) {
+            self.read_with([Protection::None, Protection::Client(1 - right)][self.number(0..=1)], &asked).await;
+        }
         told
+    }
+
+    /// Repeats a read with a wrong key.
+    async fn read_with(&self, wrong: Protection, asked: &Asked) {
+        let request = wrong.protect(self.seed, asked, requests::request(self.signer, self.key, asked, Vec::new()));
+        let Some(Received::S3(response)) = self.send(request).await else { return };
+        if response.status < 300 {
+            let text = format!("{asked:?} of k{} is answered for the key {wrong:?}", self.key);
+            self.records.leaks.borrow_mut().push((self.servers[0], text));
+        } else if response.status == 403 {
+            self.hit(Point::S3WrongKey);
+        }
     }
 
     /// Makes a call until it is answered for good.

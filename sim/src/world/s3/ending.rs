@@ -83,6 +83,7 @@ impl World<'_> {
 
     fn check_blobs(&mut self) {
         let is_set_back = self.is_set_back();
+        self.s3.records.log.borrow_mut().has_lost_blobs |= self.recoveries.has_lacked_blobs;
         for held in self.kept_blobs() {
             let name = self.blob_id(held.record.blob);
             let sound =
@@ -113,7 +114,9 @@ impl World<'_> {
             }
         }
         // Dead parts stay for a while by the catalog's clock.
-        match states.first().filter(|_| self.kept_up_since.is_some() && self.clock_error().is_zero()) {
+        let is_cleared =
+            self.kept_up_since.is_some() && self.clock_error().is_zero() && self.recoveries.changed_s3.is_none();
+        match states.first().filter(|_| is_cleared) {
             Some(state) => {
                 let dead = dead_bodies(&log.calls, state).map(|body| self.s3.tasks.desk.number_of(body));
                 Ending::Clearing(dead.collect(), self.now + self.longest_upkeep())

@@ -1,6 +1,6 @@
 //! An API server as the [`Host`] of the core's rules of S3, and the connection to a client as their [`Exchange`].
 //!
-//! Unlike the runtime, this has a body completely before it passes it on, and it does not encrypt.
+//! Unlike the runtime, this has a body completely before it passes it on.
 
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
@@ -16,7 +16,7 @@ use lode_core::refusal::Refusal;
 use lode_core::s3::access::AccessKey;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
-use lode_core::s3::encryption::Salt;
+use lode_core::s3::encryption::{OperatorKeys, Salt};
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::lifecycle::Calendar;
 use lode_core::s3::request::RequestHead;
@@ -26,7 +26,8 @@ use lode_core::s3::service::{
 };
 use lode_core::time::{Instant, WallTime};
 
-use super::http::{HttpRequest, HttpResponse, ROOT, access_key};
+use super::encryption;
+use super::http::{HttpRequest, HttpResponse, ROOT, access_key, parsed};
 use super::tasks::{Desk, Order, Outcome, locked};
 use crate::plan::COPIED_BYTES;
 use crate::s3_log::{Bytes, DAY};
@@ -51,6 +52,8 @@ pub(super) fn settings(seed: u64) -> Settings {
     settings.max_copied_bytes = COPIED_BYTES >> chance.u32(0..4);
     settings.large_object_bytes = chance.u64(100..=COPIED_BYTES);
     settings.max_listed_uploads = chance.usize(0..=2);
+    settings.max_encrypted_blob_bytes = chance.u64(0..=COPIED_BYTES);
+    settings.operator_keys = Some(Arc::new(parsed(&OperatorKeys::text_of(&[7; 32]).to_string())));
     settings
 }
 
@@ -97,7 +100,10 @@ impl Server {
         if let Outcome::Content(_, content) = &outcome
             && content.0.len() as u64 == length_bytes
         {
-            return Ok(content.0.to_vec());
+            let opened = source
+                .encrypted
+                .map_or_else(|| Some(content.0.to_vec()), |source| encryption::open(&source, &content.0));
+            return opened.ok_or(Refusal::NoCopy { failing: Vec::new() });
         }
         if let Outcome::Response(response) = outcome
             && let ApiResponse::Refused(refusal) = *response
@@ -108,9 +114,14 @@ impl Server {
     }
 
     /// Stores a body. One without checksums has broken off.
-    async fn put(&self, new: NewVersion, body: Vec<u8>, sums: Option<&BodySums>) -> ApiResponse {
-        let put = Box::new(S3Put { new, described: sums.map(|sums| describe_body(sums, &[])) });
-        answered(self.desk.order(Order::Put { put, body: Bytes(body.into()), is_cut: sums.is_none() }).await)
+    async fn put(&self, new: NewVersion, body: Vec<u8>, sums: Option<BodySums>, sealing: Option<Sealing>) -> Stored {
+        let ((body, tags), sums) = match &sealing {
+            Some(sealing) => (encryption::seal(sealing, body), sums.map(|sums| sealing.sums_for_client(&sums))),
+            None => ((body, Vec::new()), sums),
+        };
+        let put = Box::new(S3Put { new, described: sums.map(|sums| describe_body(&sums, &tags)) });
+        let outcome = self.desk.order(Order::Put { put, body: Bytes(body.into()), is_cut: sums.is_none() }).await;
+        Stored { response: answered(outcome), sums, refused: None }
     }
 }
 
@@ -151,7 +162,7 @@ impl Host for Server {
         new: NewVersion,
         sources: Vec<Source>,
         algorithms: Vec<ChecksumAlgorithm>,
-        _: Option<Sealing>,
+        sealing: Option<Sealing>,
     ) -> BoxFuture<'_, Stored> {
         Box::pin(async move {
             let content = self.read_all(SourceQueue::new(sources)).await;
@@ -160,7 +171,7 @@ impl Host for Server {
                 let md5 = sums.next_if(|sum| sum.algorithm() == ChecksumAlgorithm::Md5);
                 BodySums { md5: md5.and_then(|md5| md5.as_bytes().try_into().ok()), checksum: sums.next() }
             });
-            Stored { response: self.put(new, content.unwrap_or_default(), sums.as_ref()).await, sums, refused: None }
+            self.put(new, content.unwrap_or_default(), sums, sealing).await
         })
     }
 
@@ -197,9 +208,8 @@ impl Host for Server {
         locked(&self.chance).u64(..)
     }
 
-    /// Without one, nothing is encrypted.
     fn salt(&self) -> Option<Salt> {
-        None
+        Some(locked(&self.chance).u128(..).to_be_bytes())
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()> {
@@ -243,14 +253,16 @@ impl Exchange for Connection<'_> {
         Ok(())
     }
 
-    fn receive(&mut self, new: NewVersion, mut body: ReceivedBody, _: Option<Sealing>) -> BoxFuture<'_, Stored> {
+    fn receive(&mut self, new: NewVersion, mut body: ReceivedBody, sealing: Option<Sealing>) -> BoxFuture<'_, Stored> {
         Box::pin(async move {
             let (mut content, mut piece) = (Vec::new(), [0; 512]);
             while let Ok(count @ 1..) = body.take(self, &mut piece).await {
                 content.extend_from_slice(&piece[..count]);
             }
-            let response = self.server.put(new, content, body.sums()).await;
-            Stored { response, sums: body.sums().copied(), refused: body.refused().cloned() }
+            Stored {
+                refused: body.refused().cloned(),
+                ..self.server.put(new, content, body.sums().copied(), sealing).await
+            }
         })
     }
 

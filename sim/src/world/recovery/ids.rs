@@ -1,0 +1,70 @@
+//! Checker `ids_are_kept`: a version id that a client was told never goes to other bytes. If it is the answer to a write in a
+//! bucket with versioning, a recovery keeps it from that moment on, unless faults have kept its label from the disks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use lode_core::catalog::{BlobId, Bucket, Commit, ObjectPath, Version};
+
+use super::content::Content;
+use super::doubts::Doubts;
+use crate::coverage::Point;
+use crate::node::Node;
+use crate::world::World;
+use crate::world::exchange::STALL_LIMIT;
+
+#[derive(Debug, Default)]
+pub(super) struct Ids {
+    /// The blobs that each version has had, in order. Sharing gives it a second one.
+    blobs: BTreeMap<(ObjectPath, Version), Vec<BlobId>>,
+    told_through_s3: BTreeSet<(ObjectPath, Version)>,
+}
+
+impl World<'_> {
+    pub(crate) fn note_number(&mut self, path: &ObjectPath, version: Version, blob: BlobId) {
+        self.recoveries.ids.blobs.entry((path.clone(), version)).or_default().push(blob);
+    }
+
+    /// The ids of a bucket end with it: a recovery does not know them.
+    pub(crate) fn forget_numbers(&mut self, bucket: &Bucket) {
+        self.recoveries.ids.blobs.retain(|(path, _), _| path.bucket != *bucket);
+        self.recoveries.ids.told_through_s3.retain(|(path, _)| path.bucket != *bucket);
+    }
+
+    /// The catalog has given this number.
+    pub(crate) fn watch_number(&mut self, commit: &Commit, version: Version) {
+        if self.recoveries.count > 0 && !self.is_set_back() {
+            self.check_number("a write after a recovery", &commit.path, version, commit.blob);
+        }
+        self.note_number(&commit.path, version, commit.blob);
+    }
+
+    /// A response of S3 has this id. `is_new` if it answers the write.
+    pub(crate) fn id_is_told(&mut self, path: ObjectPath, version: Version, is_new: bool) {
+        let id = (path, version);
+        let blob = self.recoveries.ids.blobs.get(&id).and_then(|blobs| blobs.last().copied());
+        self.recoveries.ids.told_through_s3.insert(id);
+        if is_new && self.can_recover() {
+            self.hit(Point::CheckedIdIsKept);
+            let promised = blob.filter(|_| self.is_calm_for(STALL_LIMIT) && self.broken_disks().is_empty());
+            self.check_lost_catalog("a catalog that is lost at an answer", promised);
+        }
+    }
+
+    pub(super) fn check_numbers(&mut self, case: &str, recovered: &Content, doubts: &Doubts) {
+        for (path, all) in recovered.versions.iter().filter(|(path, _)| !doubts.keys.contains(path)) {
+            all.iter().for_each(|record| self.check_number(case, path, record.version, record.blob));
+        }
+    }
+
+    fn check_number(&mut self, case: &str, path: &ObjectPath, version: Version, blob: BlobId) {
+        let (id, name) = ((path.clone(), version), self.name_of_key(&path.key));
+        let Some(had) = self.recoveries.ids.blobs.get(&id).filter(|had| !had.contains(&blob)) else { return };
+        let mut calls = self.history.calls.iter().filter(|_| path.bucket == Bucket::objects());
+        let is_told = self.recoveries.ids.told_through_s3.contains(&id)
+            || calls.any(|call| call.name == name && call.told_version == Some(version.number()));
+        if is_told && !self.recoveries.blurred.contains(path) {
+            let text = format!("{case}: version {version} of {path} was {had:?}, and is {blob}");
+            self.violated("ids_are_kept", Node::Catalog, text);
+        }
+    }
+}
