@@ -58,10 +58,10 @@ pub fn held(cluster: &Cluster) -> BTreeMap<String, BTreeSet<usize>> {
     held
 }
 
-/// The blobs of the change log on this data server.
+/// The blobs of the change log on this data server. None if it cannot read its disk.
 #[must_use]
 pub fn batches_on(data: SocketAddr) -> BTreeSet<String> {
-    let told = http::get(data, "/blobs/?full=1").expect(200).text();
+    let told = http::get(data, "/blobs/?full=1").text();
     let batches = told.lines().filter(|line| line.contains("lode.buckets"));
     batches.filter_map(|line| Some(line.split_once(' ')?.0.to_owned())).collect()
 }
