@@ -364,7 +364,9 @@ impl World<'_> {
             }
             Action::SetRedundancy { of, to } => return self.operator_sets(operation, of, to),
             action @ (Action::PauseRebalancing | Action::ResumeRebalancing) => {
-                self.look_into_catalog(&LeaseRequest::PauseRebalancing(action == Action::PauseRebalancing).into());
+                let is_paused = action == Action::PauseRebalancing;
+                self.recoveries.pause = Some(is_paused);
+                self.look_into_catalog(&LeaseRequest::PauseRebalancing(is_paused).into());
                 return;
             }
             Action::Put { .. }

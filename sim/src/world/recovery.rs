@@ -19,6 +19,7 @@ use lode_core::catalog::changes::Subject;
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::stale::CatalogId;
+use lode_core::catalog::upkeep::LeaseRequest;
 use lode_core::catalog::{
     BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, State, VersionLabel, VersionRecord,
 };
@@ -66,6 +67,8 @@ pub(crate) struct Recoveries {
     pub(super) changed_s3: Option<Instant>,
     /// Whether one has lacked a version, a part or a batch of the log.
     pub(super) has_lacked_blobs: bool,
+    /// What the operator has last said about a pause of rebalancing. Only the catalog keeps that.
+    pub(super) pause: Option<bool>,
 }
 
 /// What a recovery reads.
@@ -189,6 +192,14 @@ impl World<'_> {
         if backup.is_some() {
             truth.leave_out(self.recoveries.blurred.clone());
         }
+        if let Some(empty) = &self.recoveries.empty {
+            // An operator's setting can reach the empty catalog before it is seen as lost. Its outcome is unknown.
+            let marked = Content::of(empty.clone(), self.catalog_wall()).marked;
+            truth
+                .real
+                .marked
+                .extend(marked.into_iter().filter(|subject| matches!(subject, Subject::BucketField { .. })));
+        }
         let catalog = self.recoveries.empty.take().or(backup).unwrap_or_default();
         if let Some(recovered) =
             self.check_recovered("recovery_is_whole", "the operator's recovery", catalog, &disks, &truth)
@@ -213,9 +224,14 @@ impl World<'_> {
     fn go_on_with(&mut self, mut recovered: Catalog, Truth { real, doubts }: &Truth) {
         let (now, Some(catalog)) = (self.catalog_wall(), &mut self.catalog) else { return };
         let (back, retention) = (Content::of(recovered.clone(), now), catalog.setup().retention());
-        // The log may have lacked this setting. The operator knows it.
+        // The log may have lacked these settings. The operator knows them.
         recovered.answer(now, &CatalogRequest::SetBucket { bucket: Bucket::objects(), retention });
+        if let Some(is_paused) = self.recoveries.pause {
+            recovered.answer(now, &LeaseRequest::PauseRebalancing(is_paused).into());
+        }
         catalog.go_on_with(recovered);
+        // An old disk can bring back a version that faults had destroyed.
+        doubts.keys.iter().for_each(|path| catalog.outlives_snapshot(path.clone()));
         self.note_settings();
         self.mark(Node::Catalog, MarkKind::Version, || "the catalog is recovered".to_owned());
         self.hit(if self.recoveries.count == 0 { Point::CheckedGoingOn } else { Point::CheckedSecondRecovery });

@@ -39,8 +39,8 @@ impl Doubts {
         self.numbers.contains(&earlier) && times.is_some_and(|(earlier, later)| earlier.1 >= later.0)
     }
 
-    /// Whether two blobs without labels fit one free number below a version with a label. The disks do not tell which of them
-    /// had it. A blob that was written with versioning does not count: without a label, it was not acknowledged.
+    /// Whether a blob without a label fits a free number below a version with a label, which another has had. The disks do not
+    /// tell whose it was. A blob that was written with versioning does not count: without a label, it was not acknowledged.
     fn is_ambiguous(&self, path: &ObjectPath, versions: &[VersionRecord], copies: &[FoundCopy]) -> bool {
         let Some(last) = versions.iter().rposition(|record| !self.numbers.contains(&record.blob)) else { return false };
         let is_rival = |blob: BlobId| {
@@ -48,6 +48,12 @@ impl Doubts {
             copy.is_some_and(|copy| copy.description.properties().versioning() != Some(Versioning::Enabled))
                 && self.stored.get(&blob).is_some_and(|stored| stored.0 <= versions[last].written)
         };
+        let labelled = versions[..=last].iter().filter(|record| !self.numbers.contains(&record.blob)).count();
+        if versions[last].version.number() > labelled as u64
+            && versions[last + 1..].iter().any(|late| is_rival(late.blob))
+        {
+            return true;
+        }
         let has_failed_rival = self.blobs.iter().any(|(blob, of)| of == path && is_rival(*blob));
         versions[..last].iter().enumerate().filter(|(_, record)| self.numbers.contains(&record.blob)).any(
             |(at, record)| {
