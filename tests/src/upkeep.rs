@@ -47,11 +47,21 @@ pub fn hurried(bus: &str, catalog: Option<&str>, datas: u8) -> Cluster {
 /// grows when a write has failed.
 #[must_use]
 pub fn held(cluster: &Cluster) -> BTreeMap<String, BTreeSet<usize>> {
+    held_but(cluster, batches_on)
+}
+
+/// Like [`held`], with the blobs of the change log.
+#[must_use]
+pub fn held_with_log(cluster: &Cluster) -> BTreeMap<String, BTreeSet<usize>> {
+    held_but(cluster, |_| BTreeSet::new())
+}
+
+fn held_but(cluster: &Cluster, left_out: fn(SocketAddr) -> BTreeSet<String>) -> BTreeMap<String, BTreeSet<usize>> {
     let mut held: BTreeMap<String, BTreeSet<usize>> = BTreeMap::new();
     for (index, data) in cluster.datas.iter().enumerate().filter(|(_, data)| data.is_alive()) {
         let told = http::get(data.address, "/blobs/").expect(200).text();
-        let (blobs, batches) = (told.lines().filter_map(|line| line.split(' ').next()), batches_on(data.address));
-        for blob in blobs.filter(|word| word.len() == 33 && !batches.contains(*word)) {
+        let (blobs, left_out) = (told.lines().filter_map(|line| line.split(' ').next()), left_out(data.address));
+        for blob in blobs.filter(|word| word.len() == 33 && !left_out.contains(*word)) {
             held.entry(blob.to_owned()).or_default().insert(index);
         }
     }

@@ -7,7 +7,7 @@ use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, State};
 use lode_core::etag::ETag;
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
 use lode_tests::cluster::Cluster;
-use lode_tests::upkeep::{LIMIT, held};
+use lode_tests::upkeep::{LIMIT, held_with_log};
 use lode_tests::wait;
 
 const COPIES: usize = 3;
@@ -43,7 +43,7 @@ pub(super) fn wait_until_in_order(cluster: &Cluster, catalog: &str) -> usize {
         last == Disorder::default()
     });
     let kept = kept(&catalog);
-    for (blob, on) in held(cluster) {
+    for (blob, on) in held_with_log(cluster) {
         for index in on {
             let reply = cluster.datas[index].get(&format!("/objects/{blob}")).expect(200);
             let etag = kept.get(&blob).and_then(etag);
@@ -55,7 +55,7 @@ pub(super) fn wait_until_in_order(cluster: &Cluster, catalog: &str) -> usize {
 
 impl Disorder {
     fn of(cluster: &Cluster, catalog: &PostgresCatalog) -> Self {
-        let (kept, held) = (kept(catalog), held(cluster));
+        let (kept, held) = (kept(catalog), held_with_log(cluster));
         let on = |blob: &String| held.get(blob).cloned().unwrap_or_default();
         let off = kept.iter().filter(|(blob, _)| on(blob).len() != COPIES);
         let is_orphan = |(blob, _): &(&String, &BTreeSet<usize>)| !kept.contains_key(*blob);
