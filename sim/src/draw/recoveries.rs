@@ -17,7 +17,8 @@ pub(super) fn add_to(plan: &mut Plan, source: &mut impl Source) {
             || matches!(fault.kind.kind(), Kind::WallClockStep | Kind::CatalogSetBack | Kind::SharedAddress)
     };
     let Some(mut upkeep) = plan.cluster.catalog.and_then(|setup| setup.upkeep) else { return };
-    if plan.faults.iter().any(is_unfit) {
+    // Some checks need a run without any fault.
+    if plan.faults.iter().any(is_unfit) || plan.faults.is_empty() {
         return;
     }
     if source.chance(400) {

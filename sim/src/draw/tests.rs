@@ -225,7 +225,7 @@ fn what_happens_to_one_node_does_not_depend_on_another() {
     let mut changed = 0;
     for seed in 0..500 {
         let subject = Subject::Node(Node::Data(1));
-        let (before, after) = (from_seed(seed), draw(seed, &mut OneOther { seed, subject }));
+        let (before, after) = (without_codes(seed), draw(seed, &mut OneOther { seed, subject }));
         let others = |plan: &Plan| -> BTreeSet<String> {
             let faults = plan.faults.iter().filter(|fault| !is_about(fault, Node::Data(1)));
             faults.map(|fault| format!("{fault:?}")).collect()
@@ -255,7 +255,7 @@ fn faults_do_not_depend_on_the_operations() {
         }
     }
     for seed in 0..100 {
-        let (before, after) = (from_seed(seed), draw(seed, &mut OtherOperations(SeedStreams::new(seed))));
+        let (before, after) = (without_codes(seed), draw(seed, &mut OtherOperations(SeedStreams::new(seed))));
         assert_eq!(before.faults, after.faults);
     }
 }

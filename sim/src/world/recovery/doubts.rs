@@ -42,13 +42,16 @@ impl Doubts {
     /// Whether a blob without a label fits a free number below a version with a label, which another has had. The disks do not
     /// tell whose it was. A blob that was written with versioning does not count: without a label, it was not acknowledged.
     fn is_ambiguous(&self, path: &ObjectPath, versions: &[VersionRecord], copies: &[FoundCopy]) -> bool {
-        let Some(last) = versions.iter().rposition(|record| !self.numbers.contains(&record.blob)) else { return false };
+        let has_label = |record: &VersionRecord| {
+            copies.iter().any(|copy| copy.blob.split_shard().0 == record.blob && copy.label.is_some())
+        };
+        let Some(last) = versions.iter().rposition(has_label) else { return false };
         let is_rival = |blob: BlobId| {
             let copy = copies.iter().find(|copy| copy.blob.split_shard().0 == blob);
             copy.is_some_and(|copy| copy.description.properties().versioning() != Some(Versioning::Enabled))
                 && self.stored.get(&blob).is_some_and(|stored| stored.0 <= versions[last].written)
         };
-        let labelled = versions[..=last].iter().filter(|record| !self.numbers.contains(&record.blob)).count();
+        let labelled = versions[..=last].iter().filter(|record| has_label(record)).count();
         if versions[last].version.number() > labelled as u64
             && versions[last + 1..].iter().any(|late| is_rival(late.blob))
         {
