@@ -23,9 +23,9 @@ use super::seal::{self, PAGE_BYTES};
 use super::vfs::{self, Seals};
 
 /// How each message about damage ends.
-pub(super) const ADVICE: &str = "the file of the catalog is damaged. `lode server` recovers it by itself. Otherwise stop all \
-                                 API servers, move the file and its `-wal` file aside, and run `lode catalog recover` with the \
-                                 same --catalog";
+pub(super) const ADVICE: &str = "the file of the catalog is damaged. `lode server` ends, and its next start recovers it. \
+                                 Otherwise stop all API servers, move the file and its `-wal` file aside, and run \
+                                 `lode catalog recover` with the same --catalog";
 
 const WRONG_SEAL: &str =
     "a page has a wrong checksum, from a fault of the disk or because another program has written to it";

@@ -126,9 +126,7 @@ fn text(report: &Report, copied: Option<&Copied>, is_lost: bool, dry_run: bool) 
         lines.push(format!("{would}brought up to date: the access keys {}", listed(&report.access_keys)));
     }
     lines.extend(copied.map(|copied| format!("read from the data servers: {copied}")));
-    if report.guessed > 0 {
-        lines.push(format!("written in the last seconds, so that their ids may differ: {}", versions(report.guessed)));
-    }
+    lines.extend(report.guesses());
     if !report.unknown_buckets.is_empty() {
         let buckets = listed(&report.unknown_buckets);
         lines

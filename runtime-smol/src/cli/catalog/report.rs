@@ -30,7 +30,9 @@ pub(in crate::cli) struct Report {
     pub(in crate::cli) of_clients: usize,
     pub(in crate::cli) tombstones: usize,
     pub(in crate::cli) guessed: usize,
-    /// How many keys they have, and the last of these.
+    /// The key of each such guess, without those of the internal buckets.
+    guessed_keys: Counted<ObjectPath>,
+    /// How many keys the restored versions have, and the last of these.
     pub(in crate::cli) keys: (usize, Option<ObjectPath>),
     pub(in crate::cli) removed: Counted<(ObjectPath, Version)>,
     /// With the new number and the old one.
@@ -98,6 +100,9 @@ impl<'a> Reporter<'a> {
                 report.of_clients += usize::from(!is_tombstone && !held.path.bucket.is_hidden());
                 report.tombstones += usize::from(is_tombstone);
                 report.guessed += usize::from(is_guessed);
+                if is_guessed && !held.path.bucket.is_hidden() {
+                    report.guessed_keys.add(NAMED + 1, || held.path.clone());
+                }
                 report.keys.0 += usize::from(report.keys.1.replace(held.path.clone()).as_ref() != Some(&held.path));
                 report.lacks_locks |= lock::is_lost_with(held, now());
             }
@@ -147,6 +152,15 @@ impl Counted<(ObjectPath, Version)> {
 }
 
 impl Report {
+    /// Says which versions of clients may have other ids than before, if any.
+    pub(in crate::cli) fn guesses(&self) -> Option<String> {
+        let Counted { count, first } = &self.guessed_keys;
+        let keys = first.iter().map(|path| format!("{:?}", path.to_string())).collect();
+        let versions = versions(*count);
+        (*count > 0)
+            .then(|| format!("the id of {versions} was on no disk yet, and may be another now: {}", listed(&keys)))
+    }
+
     pub(in crate::cli) fn renumbered_to_json(&self) -> Vec<Value> {
         let moved = self.renumbered.first.iter().map(|((path, to), from)| {
             json!({ "bucket": path.bucket.as_str(), "name": path.key.as_str(), "from": from.number(), "to": to.number() })

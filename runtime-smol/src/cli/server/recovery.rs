@@ -27,7 +27,7 @@ use super::redundancy::{self, Wish};
 use super::store::{Disk, Store};
 use super::survey::cannot_write;
 use super::systemd;
-use crate::cli::catalog::report::{Report, Reporter, listed, versions};
+use crate::cli::catalog::report::{Report, Reporter, listed};
 use crate::cli::failure::Failure;
 use crate::cli::settings_copy::source_of;
 
@@ -265,11 +265,7 @@ async fn mend(
             describe(&report),
         );
     }
-    report.damage().into_iter().for_each(|damage| tracing::warn!("{damage}"));
-    if report.guessed > 0 {
-        let versions = versions(report.guessed);
-        tracing::warn!("{versions} were written in the last seconds before a failure, and may have other ids now");
-    }
+    report.damage().into_iter().chain(report.guesses()).for_each(|warning| tracing::warn!("{warning}"));
     if !report.unknown_buckets.is_empty() {
         let buckets = listed(&report.unknown_buckets);
         tracing::warn!(
