@@ -22,9 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lode_core::catalog::model::Catalog;
-use lode_core::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Description, HeldBlob, ObjectPath,
-};
+use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Description, HeldBlob};
 use lode_core::erasure::Settings;
 use lode_core::id::{Incarnation, OperationId};
 use lode_core::name::ObjectName;
@@ -203,13 +201,6 @@ impl CatalogNode {
         self.snapshot.1.take()
     }
 
-    /// The snapshot knows more of this key than the store still does.
-    pub(super) fn outlives_snapshot(&mut self, path: ObjectPath) {
-        if let Some(snapshot) = &mut self.snapshot.1 {
-            snapshot.outlived.insert(path);
-        }
-    }
-
     /// Nothing that was sent so far reaches the catalog that now takes the place of this one.
     pub(super) const fn is_replaced(&mut self) {
         self.first_generation = self.generation;
@@ -321,7 +312,8 @@ impl World<'_> {
             if self.kept_after(held.record.blob.before(), 1).first() != Some(&held) {
                 self.hit(Point::S3TombstoneExpired);
                 self.recoveries.blurred.insert(held.path.clone());
-                self.catalog.iter_mut().for_each(|catalog| catalog.outlives_snapshot(held.path.clone()));
+                let snapshot = self.catalog.as_mut().and_then(|catalog| catalog.snapshot.1.as_mut());
+                snapshot.map(|snapshot| snapshot.outlived.insert(held.path));
             }
         }
         Some(answer)

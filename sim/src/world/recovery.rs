@@ -230,8 +230,6 @@ impl World<'_> {
             recovered.answer(now, &LeaseRequest::PauseRebalancing(is_paused).into());
         }
         catalog.go_on_with(recovered);
-        // An old disk can bring back a version that faults had destroyed.
-        doubts.keys.iter().for_each(|path| catalog.outlives_snapshot(path.clone()));
         self.note_settings();
         self.mark(Node::Catalog, MarkKind::Version, || "the catalog is recovered".to_owned());
         self.hit(if self.recoveries.count == 0 { Point::CheckedGoingOn } else { Point::CheckedSecondRecovery });

@@ -23,8 +23,7 @@ pub(crate) struct Snapshot {
     pub(crate) catalog: Catalog,
     pub(crate) copies: Vec<FoundCopy>,
     pub(crate) batches: BTreeMap<BlobId, Vec<u8>>,
-    /// The keys whose tombstones have expired since, or of which a recovery has lacked something. For them, the snapshot is
-    /// older than the manual allows.
+    /// The keys whose tombstones have expired since. For them, the snapshot is older than the manual allows.
     pub(crate) outlived: BTreeSet<ObjectPath>,
 }
 
