@@ -53,7 +53,7 @@ pub(crate) struct Recoveries {
     ids: ids::Ids,
     /// What the log lacked when a catalog was lost. A batch that was on its way, or an old disk, may still tell it.
     pub(super) unlogged: Vec<Subject>,
-    /// The blobs of runs of which a recovery has found nothing. They look like those of another store.
+    /// The blobs of runs that the last recovery did not find on any disk. They look like those of another store.
     pub(super) foreign: BTreeSet<NameId>,
     /// The copies that a run of a data server has begun to remove.
     pub(super) removals: BTreeSet<(Node, u32, NameId)>,

@@ -387,7 +387,7 @@ impl PutVersion {
             VersionResponse::Written { version, size_bytes, checksum }
         };
         let Some(label) = awaited else { return context.respond(self.request, response) };
-        // Whichever copy or shards can be read later, one of them must have the label.
+        // Every set of copies or shards that a recovery can read must contain a label.
         let needed =
             self.write.code().map_or(self.write.quorum(), |code| (holders.len() + 1).saturating_sub(code.data()));
         let answer = HeldAnswer { response: response.into(), needed: needed.max(1), awaited: entries.len() };

@@ -1,4 +1,4 @@
-//! Tests that no flipped bit is believed, and that pages keep their seals whoever copies them.
+//! Tests that each flipped bit is found, and that copies of the file keep the checksums of their pages.
 
 use super::*;
 use crate::catalog::sqlite::change_log::carry_out;
