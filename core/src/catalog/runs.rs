@@ -109,7 +109,8 @@ pub enum RunRequest {
     Fence(BlobId),
     /// Marks these ranges for the log, unless it has them. None may occur twice. Answered by [`UpkeepAnswer::Voided`].
     Void(Vec<BlobRange>),
-    /// Runs may have given out the version numbers up to `last` in this bucket, so new versions get higher ones. Answered by `Done`.
+    /// Runs may have given out the version numbers up to `last` in this bucket, so new versions get higher ones. `last` is
+    /// at most 2^62, which leaves numbers for them. Answered by `Done`.
     SkipNumbers { bucket: Bucket, last: Version },
 }
 

@@ -96,7 +96,7 @@ fn about_upkeep() -> impl Strategy<Value = UpkeepRequest> {
     prop_oneof![
         (incarnation(), vec((noted_blob(), step), 0..40)).prop_map(|(by, steps)| UpkeepRequest::Repairs { by, steps }),
         lease.prop_map(UpkeepRequest::Lease),
-        (bucket(), version()).prop_map(|(bucket, last)| UpkeepRequest::Lease(LeaseRequest::Run(
+        (bucket(), version_up_to(1 << 62)).prop_map(|(bucket, last)| UpkeepRequest::Lease(LeaseRequest::Run(
             RunRequest::SkipNumbers { bucket, last }
         ))),
         about_runs().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Run(request))),
@@ -374,7 +374,11 @@ fn key() -> impl Strategy<Value = Key> {
 }
 
 fn version() -> impl Strategy<Value = Version> {
-    let number = prop_oneof![12 => 1_u64..6, 1 => Just(i64::MAX.cast_unsigned())];
+    version_up_to(i64::MAX.cast_unsigned())
+}
+
+fn version_up_to(highest: u64) -> impl Strategy<Value = Version> {
+    let number = prop_oneof![12 => 1_u64..6, 1 => Just(highest)];
     number.prop_map(|number| Version::new(number).expect("a version"))
 }
 
