@@ -116,7 +116,7 @@ impl ApiServer {
                 upkeep.joined(&address, context);
             }
             if is_draining != was_draining || damaged > known_damaged {
-                upkeep.is_to_be_moved(&address);
+                upkeep.is_to_be_moved(&address, context);
             }
             upkeep.review(&address, context);
         });

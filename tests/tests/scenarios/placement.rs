@@ -126,6 +126,22 @@ fn a_drained_server_is_missed_by_no_recovery() {
 }
 
 #[test]
+fn the_end_of_a_drain_reaches_the_servers_that_have_just_joined() {
+    let mut cluster = cluster(&[&[]], 1);
+    let _ = cluster.apis[0].put("/objects/o", b"content").expect(200);
+    wait_until_remembered(&cluster);
+    for index in 1..3 {
+        cluster.add_data_in(&cluster.root(index), &owned(&["--heartbeat-period", "1s"]));
+    }
+    cluster.wait_until_ready();
+    let drained = cluster.datas[0].address.to_string();
+    let knows = |index: usize, list| cluster.datas[index].get(list).expect(200).text().contains(&drained);
+    wait::until_true(LIMIT, "they know the first", || (1..3).all(|index| knows(index, "/catalogs/0000000000000000")));
+    succeeded(&lode::run(&["drain", &drained]));
+    assert!((1..3).all(|index| knows(index, "/forget")));
+}
+
+#[test]
 fn a_drain_that_nobody_watches_ends_the_membership_until_it_is_cancelled() {
     let cluster = cluster(&[&[], &[]], 1);
     let drained = cluster.datas[1].address.to_string();

@@ -22,7 +22,7 @@ use crate::api_server::messages::ApiEffect;
 use crate::api_server::messages::upkeep::UpkeepEffect;
 use crate::api_server::messages::versions::{VersionEffect, VersionOperation};
 use crate::api_server::pending::{Owner, Pending};
-use crate::catalog::stale::CatalogId;
+use crate::catalog::stale::{CatalogId, MAX_SERVERS_AT_A_TIME};
 use crate::catalog::{BlobId, CatalogRequest, ObjectPath, Version};
 use crate::config::{ApiConfig, UpkeepConfig};
 use crate::id::{Incarnation, OperationId, OperationIds};
@@ -223,6 +223,14 @@ impl<'a> UpkeepContext<'a> {
         self.effects
             .push(UpkeepEffect::ExchangeCommits { exchange, server, catalog, commits, servers, patience }.into());
         exchange
+    }
+
+    /// Tells a data server the addresses of the others. It answers with the commits that it remembers.
+    pub(super) fn tell_of_servers(&mut self, task: Task, server: ServerAddress, catalog: CatalogId) {
+        // A drained server must not be brought to mind again once it is forgotten.
+        let others = self.servers().filter(|(_, member)| !member.is_draining());
+        let others = others.map(|(other, _)| other.clone()).take(MAX_SERVERS_AT_A_TIME).collect();
+        self.exchange_commits(task, server, catalog, Vec::new(), others);
     }
 
     /// Starts removing copies.

@@ -2,8 +2,8 @@
 
 use alloc::vec::Vec;
 
-use super::Tasks;
 use super::context::UpkeepContext;
+use super::{Task, Tasks};
 use crate::address::ServerAddress;
 use crate::erasure::Redundancy;
 use crate::membership::Trust;
@@ -77,8 +77,13 @@ impl Tasks {
     }
 
     /// Copies on this server must be replaced elsewhere, because it is being drained or has found damage.
-    pub(in crate::api_server) fn is_to_be_moved(&mut self, server: &ServerAddress) {
+    pub(in crate::api_server) fn is_to_be_moved(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
         self.audit.look_at(server.clone());
+        // At its end, `lode drain` asks this server whom to tell. It may not have heard of those that joined after it.
+        let leaves = context.is_asked(server) && !context.stays(server);
+        if let Some(catalog) = context.state.last_commits.catalog().filter(|_| leaves) {
+            context.tell_of_servers(Task::Commits, server.clone(), catalog);
+        }
     }
 
     /// A sick member gets a probe. While the bus is down, this is the only occasion to review a dead one: it sends no

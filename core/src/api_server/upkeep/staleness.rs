@@ -36,7 +36,7 @@ pub(super) use self::last_commits::LastCommits;
 use super::Task;
 use super::context::UpkeepContext;
 use crate::address::ServerAddress;
-use crate::catalog::stale::{CatalogId, CatalogStanding, HeldVersion, MAX_SERVERS_AT_A_TIME};
+use crate::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
 use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
 use crate::id::OperationId;
 use crate::inventory::FullPage;
@@ -156,10 +156,7 @@ impl Staleness {
                 Step::Listing { server }
             }
             None => {
-                // A drained server must not be brought to mind again once it is forgotten.
-                let others = context.servers().filter(|(_, member)| !member.is_draining());
-                let others = others.map(|(other, _)| other.clone()).take(MAX_SERVERS_AT_A_TIME).collect();
-                context.exchange_commits(Task::Staleness, server.clone(), standing.id, Vec::new(), others);
+                context.tell_of_servers(Task::Staleness, server.clone(), standing.id);
                 Step::Asking { server, catalog: standing.id }
             }
         };
