@@ -20,6 +20,7 @@ use super::messages::versions::VersionResponse;
 use super::messages::{ApiEffect, ApiOperation, ApiResponse};
 use super::pending::Owner;
 use super::requests::Completion;
+use super::versions::stops;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, State};
 use crate::id::{OperationId, RequestId};
 use crate::machine::Effects;
@@ -100,7 +101,7 @@ impl ApiServer {
                 self.context(now, effects).respond(request, response);
             }
             for (ask, what) in writes {
-                match self.upkeep.as_ref().and_then(|upkeep| upkeep.refusal()) {
+                match self.upkeep.as_ref().and_then(|upkeep| upkeep.refusal()).filter(|refusal| stops(refusal, &what)) {
                     None => _ = self.ask_again(now, ask, what, effects),
                     Some(refusal) => {
                         self.completed(now, ask, Completion::Catalogued(Err(failure_of(refusal))), effects)

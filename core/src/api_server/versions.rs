@@ -23,6 +23,7 @@ use self::remove::RemoveVersion;
 use super::context::Context;
 use super::messages::versions::VersionOperation;
 use super::requests::ActiveRequest;
+use crate::catalog::changes::Watched;
 use crate::catalog::{BucketLock, CatalogRequest, UploadRequest};
 use crate::id::RequestId;
 use crate::refusal::Refusal;
@@ -83,6 +84,14 @@ pub(super) fn is_write(operation: &VersionOperation) -> bool {
         | VersionOperation::Locate { .. }
         | VersionOperation::SetBucket { .. } => false,
     }
+}
+
+/// Whether this trouble of the catalog keeps a running request from asking it that.
+pub(super) fn stops(refusal: &Refusal, what: &CatalogRequest) -> bool {
+    // An empty catalog with an uploader no longer looks lost. And it would call a blob condemned that is a version.
+    let relies_on_it = matches!(what, CatalogRequest::Register { .. } | CatalogRequest::Settle { .. });
+    // A key or a setting in an empty catalog would survive the recovery.
+    relies_on_it || changes_objects(what) || (*refusal == Refusal::LostCatalog && Watched::of(what).is_some())
 }
 
 /// Like [`is_write`], for a request to the catalog. Keys and most settings are left out: it must always be possible to revoke

@@ -5,7 +5,7 @@ use core::time::Duration;
 use super::super::context::Context;
 use super::super::messages::ApiEffect;
 use super::super::messages::versions::VersionEffect;
-use super::changes_objects;
+use super::stops;
 use crate::address::ServerAddress;
 use crate::catalog::{BlobId, CatalogFailure, CatalogRequest, Garbage};
 use crate::config::ApiConfig;
@@ -41,9 +41,9 @@ impl Context<'_> {
     /// is known to be up to date.
     pub(in crate::api_server) fn ask_catalog(&mut self, request: RequestId, what: CatalogRequest) {
         let ask = self.await_for(request);
-        // An empty catalog with an uploader no longer looks lost. And it would call a blob condemned that is a version.
-        let relies_on_it = matches!(what, CatalogRequest::Register { .. } | CatalogRequest::Settle { .. });
-        if (relies_on_it || changes_objects(&what)) && self.catalog_refusal().is_some() {
+        let is_stopped = self.catalog_refusal().is_some_and(|refusal| stops(&refusal, &what));
+        let may_be_lost = || self.upkeep.as_ref().is_some_and(|upkeep| upkeep.holds(self.now, false));
+        if is_stopped || (may_be_lost() && stops(&Refusal::LostCatalog, &what)) {
             self.held.writes.push((ask, what));
         } else {
             self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
