@@ -12,6 +12,7 @@ use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use core::time::Duration;
 
 use futures_util::future::try_join_all;
 
@@ -21,7 +22,8 @@ use super::uploads::{AT_A_TIME, Layout};
 use super::{Context, ReceivedBody, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::catalog::pieces::parts_prefix;
-use crate::catalog::{CompletedUpload, ObjectPath, State, Upload, UploadParts, VersionRecord, query};
+use crate::catalog::s3_properties::COMPLETED;
+use crate::catalog::{CompletedUpload, ObjectPath, State, Upload, UploadParts, Version, VersionRecord, query};
 use crate::conditions::{Access, Conditions, Current, Evaluated};
 use crate::s3::answer as documents;
 use crate::s3::body::{CompleteUpload, CompletedPart, MAX_XML_BYTES};
@@ -43,6 +45,9 @@ const CHECKSUM: &str = "x-amz-checksum-";
 
 /// The header in which a client says how large the object must be.
 const OBJECT_SIZE: &str = "x-amz-mp-object-size";
+
+/// By then a version has its labels, also if its server has died and another one had to settle the run.
+const LABELLED_AFTER: Duration = Duration::from_secs(90);
 
 /// The request's headers for the new object.
 pub(super) struct Completion {
@@ -102,7 +107,7 @@ struct WantedPart {
 /// The version that an upload has become.
 struct Finished {
     made: CompletedUpload,
-    /// `None` if only the catalog knows it.
+    /// `None` if this request has written it. Only the catalog knows the time then.
     written: Option<WallTime>,
 }
 
@@ -133,6 +138,9 @@ impl Service {
             let message = "The upload has been completed with another list of parts.";
             return Err(S3Error::new(ErrorCode::NoSuchUpload).with_message(message));
         }
+        if made.has_id && written.is_some_and(|written| written + LABELLED_AFTER > self.host.time_of_day()) {
+            self.log_number(&path, &upload, made.version).await;
+        }
         let checksum = kept::checksum(&made.properties);
         let document = documents::upload_completed(&completion.location, &path, &etag, checksum.as_ref());
         let encryption = Encryption::of(&made.properties).ok().flatten();
@@ -140,6 +148,18 @@ impl Service {
         let expiration = self.expiration_of_completed(&path, &made, written).await;
         let id = made.has_id.then(|| VersionId::of(made.version, false));
         Ok(Document::new(document, id).expiring(expiration).encrypted(encryption.unwrap_or_default()))
+    }
+
+    /// Makes the id of a version durable that another request has written. That one may still wait for the labels, or be dead.
+    /// A change to the same value puts the version into the change log.
+    async fn log_number(&self, path: &ObjectPath, upload: &UploadId, version: Version) {
+        let found = self.query(query::version(path.clone(), Some(version))).await;
+        let is_there = found.ok().flatten().is_some_and(|found| is_made_by(&found.record, upload));
+        let change = query::change_property(path.clone(), version, COMPLETED, Some(upload.as_str().into()));
+        // The version is committed, so its client cannot be refused.
+        if is_there && self.in_steps().query(change).await.is_ok() {
+            self.try_to_log_changes().await;
+        }
     }
 
     /// What has become of the upload, if it was completed.
