@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use super::finding::Finding;
 use super::survey::{Log, Origin};
 use super::{Choices, Event, SettingsSource, Survey};
-use crate::catalog::changes::{BucketField, Change, Entry, Fact, Subject};
+use crate::catalog::changes::{BucketField, Change, Entry, Fact, MIGRATED, Subject};
 use crate::catalog::lock::{self, BucketLock};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::catalog::versioning::NOTES;
@@ -193,6 +193,10 @@ impl Survey<'_> {
             return;
         }
         let entry = self.log.buckets.get(name).map(|(entry, _)| entry).filter(|entry| !self.is_foreign(entry, copied));
+        // An earlier recovery may have logged a retention without knowing the other settings.
+        let is_of_recovery =
+            |change: &Change| change.revision == MIGRATED && matches!(change.subject, Subject::BucketField { .. });
+        let entry = entry.filter(|entry| copied.is_none() || !is_of_recovery(&entry.change));
         if let Some(Entry { change, fact: Fact::Bucket(logged) }) = entry {
             let (mut wanted, revision) = self.log.with_fields(logged, change);
             wanted.record.created = wanted.record.created.max(evidence.created());

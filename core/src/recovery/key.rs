@@ -285,8 +285,11 @@ impl Survey<'_> {
         let removed = findings.removals.iter().filter_map(|Entry { change, .. }| {
             if let Subject::Removal { version, .. } = change.subject { Some(version) } else { None }
         });
+        let removed: BTreeSet<_> = removed.collect();
+        let gone = findings.blobs.iter().filter(|finding| finding.is_gone).filter_map(Finding::label);
+        let displaced = gone.filter(|label| !removed.contains(&label.version)).map(|label| label.written).max();
         let (used, lacks_servers) = (labelled.chain(removed).collect(), self.options.lacks_servers);
-        let (path, guesses) = (&findings.path, Guesses { used, end: self.end(), created, lacks_servers });
+        let (path, guesses) = (&findings.path, Guesses { used, end: self.end(), created, displaced, lacks_servers });
         let mut rebuild = Rebuild::default().keeping_earlier_buckets().guessing(guesses);
         if self.options.is_of_one_server {
             rebuild = rebuild.of_one_server();

@@ -14,7 +14,7 @@ use super::buckets::{BucketPlan, Certainty};
 use super::finding::path_of;
 use super::key::{Findings, KeyPlan};
 use super::{Choices, Event, Groups, Outside, PAGE, Pass, RecoveryError, Survey, UNFINISHED, garbled};
-use crate::catalog::changes::{self, Change, ChangeRequest, Entry, Fact, Subject};
+use crate::catalog::changes::{self, BucketField, Change, ChangeRequest, Entry, Fact, Subject};
 use crate::catalog::rebuild::above_all;
 use crate::catalog::runs::RunRequest;
 use crate::catalog::stale::CatalogId;
@@ -85,6 +85,7 @@ impl Survey<'_> {
             outside.write(CatalogRequest::AccessKeys(request)).await?;
         }
         outside.adopt(self.logged_settings().await?, 0).await?;
+        outside.adopt(self.unlogged_retention(&buckets).into_iter().collect(), 0).await?;
 
         let (mut keys, mut runs) = (outside.groups("key"), self.options.runs.clone());
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &planned, choices, Pass::Writing)? {
@@ -272,6 +273,16 @@ impl Survey<'_> {
             self.outside.0.report(Event::Key(id));
         }
         Ok(requests)
+    }
+
+    /// A log that is silent about the bucket `objects` says that it keeps no old versions. So it must get a retention that only
+    /// the operator, a backup or the blobs have told.
+    fn unlogged_retention(&self, buckets: &Buckets) -> Option<Change> {
+        let bucket = Bucket::objects();
+        let plan =
+            buckets.get(&bucket).filter(|plan| plan.certainty != Certainty::Logged && !self.options.lacks_servers)?;
+        let subject = Subject::BucketField { bucket, field: BucketField::Retention };
+        plan.wanted.as_ref()?.record.retention.keeps(1).then_some(Change { subject, revision: changes::MIGRATED })
     }
 
     /// The subjects about buckets and keys that the next checkpoint must have. A key that could not be read is not deleted.

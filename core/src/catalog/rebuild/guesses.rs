@@ -7,7 +7,8 @@
 //! | is none of these                                                          | a number above all that were given so far  |
 //!
 //! With versioning, such a blob was hardly ever acknowledged, so it may come last. It then takes an unexplained number only if no
-//! other version can have had that.
+//! other version can have had that. One that was written together with the latest version takes none: either may be the later
+//! one, and the number may be that of a version whose removal had just begun.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -26,6 +27,9 @@ pub(crate) struct Guesses {
     pub(crate) end: WallTime,
     /// When the bucket was created, if that is known.
     pub(crate) created: Option<WallTime>,
+    /// When the last version was written that the catalog has dropped for another one. An earlier attempt of the recovery does
+    /// that for a blob without a note.
+    pub(crate) displaced: Option<WallTime>,
     /// Whether versions may be on data servers that were not read.
     pub(crate) lacks_servers: bool,
 }
@@ -53,6 +57,9 @@ impl Guesses {
             |found: &FoundBlob| found.is_overtaken || newest.is_some_and(|newest| found.stored + LATE < newest);
         let has_id = |found: &FoundBlob| found.description.properties().versioning() == Some(Versioning::Enabled);
         let has_ids = labelled.iter().any(|(_, found)| has_id(found));
+        let latest_stored = labelled.last().map(|(_, found)| found.stored);
+        let may_be_last =
+            |found: &FoundBlob| has_id(found) && !is_replaced(found) && Some(found.stored) >= latest_stored;
         let (mut numbered, mut last, mut since) = (Vec::new(), None, self.created);
         for (label, blob, found) in labelled.into_iter().filter_map(|(blob, found)| Some((found.label?, blob, found))) {
             let between = (Version::after(last).number()..label.version.number()).rev().filter_map(Version::new);
@@ -74,6 +81,10 @@ impl Guesses {
                 // Without old versions, free numbers tell nothing.
                 if (retention.keeps(1) && (is_certain || !has_ids || is_harmless)) || is_replaced(&others[at].1) {
                     let Some(version) = free.next() else { break };
+                    // It may have had this number, so no other blob gets that.
+                    if may_be_last(&others[at].1) {
+                        continue;
+                    }
                     let (blob, found) = others.remove(at);
                     earlier.push(Numbered { version, blob, found });
                 }
@@ -89,11 +100,14 @@ impl Guesses {
                 left_out.push(blob);
                 continue;
             }
-            // The times of versions rise with their numbers.
-            found.stored = found.stored.max(newest.unwrap_or(found.stored));
+            found.stored = found.stored.max(self.displaced.unwrap_or(found.stored));
             let version = Version::after(last);
             numbered.push(Numbered { version, blob, found });
             last = Some(version);
+        }
+        // Versions are ordered by time. A guess that seems older than its predecessor would give that another number.
+        for at in 1..numbered.len() {
+            numbered[at].found.stored = numbered[at].found.stored.max(numbered[at - 1].found.noted_at());
         }
         numbered
     }

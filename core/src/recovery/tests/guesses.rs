@@ -32,6 +32,13 @@ impl Store {
         blob
     }
 
+    /// Lets a blob seem stored so long before its commit.
+    fn backdate(&self, blob: BlobId, millis: u64) {
+        let mut blobs = self.blobs.lock().unwrap();
+        let stored = &mut blobs.get_mut(&blob).unwrap().0.stored;
+        *stored = WallTime::from_millis(stored.as_millis() - millis);
+    }
+
     fn remove(&self, number: u64) {
         self.logged(CatalogRequest::RemoveVersion { path: path(), version: Version::new(number).unwrap() });
     }
@@ -123,6 +130,64 @@ fn the_version_null_stays_below_later_ones_without_its_label() {
     store.lose_catalog();
     store.recover();
     assert_eq!(store.history(), [(2, "null".into()), (3, "current".into())]);
+}
+
+#[test]
+fn a_guess_that_was_stored_before_its_predecessor_moves_no_other_number() {
+    let store = Store::keeping_versions();
+    store.put_version("first");
+    store.backdate(store.put_unlabelled("slow"), 3000);
+    store.put_version("third");
+    let before = store.history();
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.history(), before);
+}
+
+#[test]
+fn a_write_in_progress_does_not_get_the_number_of_a_removal_in_progress() {
+    let store = Store::keeping_versions();
+    store.put_version("removed");
+    store.answer(CatalogRequest::RemoveVersion { path: path(), version: Version::FIRST });
+    store.collect();
+    store.put_version("second");
+    store.backdate(store.put_unlabelled("at the same time"), 2000);
+    store.lose_catalog();
+    store.recover();
+    assert_eq!((store.history()[0].clone(), store.history().len()), ((2, "second".into()), 2));
+}
+
+#[test]
+fn a_retention_that_only_the_operator_knew_lasts_through_the_next_recovery() {
+    let store = Store::default();
+    let choices = Choices { least_retention: Some(Retention::Old(3)), ..Choices::default() };
+    at_once(store.survey(false).unwrap().mend(choices, CatalogId::new(98))).unwrap();
+    store.logged(CatalogRequest::CreateBucket { bucket: changes::path().bucket });
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.settings(Bucket::objects()).record.retention, Retention::Old(3));
+
+    let mut copied = store.settings(Bucket::objects());
+    copied.values.insert("plain-interface-key".parse().unwrap(), "required".parse().unwrap());
+    store.lose_catalog();
+    let (series, buckets) = ("0000000000000001".parse().unwrap(), vec![copied.clone()]);
+    mend(
+        at_once(store.begin(false).unwrap().survey(SettingsSource::Copy { series, keys: Vec::new(), buckets }))
+            .unwrap(),
+    );
+    assert_eq!(store.settings(Bucket::objects()), copied, "a copy of the settings knows more");
+}
+
+#[test]
+fn a_failed_write_does_not_get_the_number_of_one_in_progress() {
+    let store = Store::keeping_versions();
+    store.set_back(|| _ = store.put_unlabelled("failed"));
+    store.put_unlabelled("in progress");
+    store.put_version("second");
+    store.backdate(store.found(path()).record.blob, 2000);
+    store.lose_catalog();
+    store.recover();
+    assert!(!store.history().contains(&(1, "failed".into())), "{:?}", store.history());
 }
 
 proptest::proptest! {
