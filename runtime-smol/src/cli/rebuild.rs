@@ -46,6 +46,7 @@ pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
         commits: &[],
         settings,
         believed_for,
+        believes_void_blobs: false,
         skips_damaged_log: false,
         output,
     };

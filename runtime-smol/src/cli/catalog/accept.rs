@@ -46,6 +46,7 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
             commits,
             settings: None,
             believed_for: None,
+            believes_void_blobs: false,
             skips_damaged_log: true,
             output,
         };

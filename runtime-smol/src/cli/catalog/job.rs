@@ -47,6 +47,8 @@ pub(in crate::cli) struct Job<'a> {
     pub(in crate::cli) settings: Option<&'a SettingsReader>,
     /// `None` for the default.
     pub(in crate::cli) believed_for: Option<Duration>,
+    /// Whether data that was set aside comes back, although the log says that it is no version.
+    pub(in crate::cli) believes_void_blobs: bool,
     pub(in crate::cli) skips_damaged_log: bool,
     pub(in crate::cli) output: Output,
 }
@@ -136,7 +138,7 @@ impl Job<'_> {
         options.lacks_servers = !self.servers.without.is_empty();
         options.runs = self.commits.iter().map(|blob| blob.uploader()).collect::<BTreeSet<_>>();
         options.skips_damaged_log = self.skips_damaged_log;
-        options.believes_void_blobs = self.believed_for.is_some();
+        options.believes_void_blobs = self.believes_void_blobs;
         options.believed_for = self.believed_for.unwrap_or(options.believed_for);
         let (mut recovery, mut copies) = (Recovery::begin(driver, options).await?, 0);
         let told = |found| {

@@ -77,6 +77,7 @@ async fn mend(
         commits,
         settings: Some(reader),
         believed_for,
+        believes_void_blobs: args.set_aside,
         skips_damaged_log: args.skip_damaged_log,
         output,
     };

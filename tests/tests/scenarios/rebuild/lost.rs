@@ -33,6 +33,25 @@ fn what_was_acknowledged_right_before_is_not_lost_with_postgresql() {
     acknowledged_right_before(Stage::on_postgres());
 }
 
+/// `server::power_cuts` shows how such a blob and such an entry come about.
+#[test]
+fn a_blob_that_the_log_calls_void_is_left_out() {
+    let mut stage = Stage::on_sqlite();
+    stage.stop_apis();
+    stage.destroy_catalog();
+    let blob = |number: u64| format!("00000000000000ab-{number:016x}");
+    let store = |number, description, body: &str| {
+        let (target, headers) = (&format!("/objects/{}", blob(number)), &[("lode-description", description)]);
+        let put = Request { method: "PUT", target, headers, body: body.as_bytes() };
+        let _ = http::request(stage.cluster.datas[0].address, &put).expect("it answers").expect(200);
+    };
+    store(1, "object objects interrupted", "bytes");
+    assert_eq!(stage.rebuilt(&["--dry-run"])["versions"], 1);
+    let entry = serde_json::json!({ "subject": format!("void {0} {0}", blob(1)), "revision": 5 });
+    store(2, "object lode.buckets all/changes", &format!("lode-changes 1\n{entry}\n"));
+    assert_eq!(stage.rebuilt(&[])["versions"], 0);
+}
+
 #[test]
 fn who_is_stopped_has_told_the_holders_before() {
     stop_after_writes();
