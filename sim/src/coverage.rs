@@ -1,17 +1,40 @@
 //! Coverage of a swarm: how often each fault, effect, outcome and marked branch was reached. If one is never reached in
 //! ten thousand seeds, the workload does not test what it should.
 
+mod inner;
+
+use std::collections::BTreeMap;
 use std::fmt;
+
+pub(crate) use self::inner::InnerPoint;
 
 /// How often each [`Point`] was hit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Coverage {
     hits: Vec<u64>,
+    inner_hits: BTreeMap<InnerPoint, u64>,
+}
+
+/// A line of the table of coverage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
+pub struct Row {
+    pub group: &'static str,
+    pub name: &'static str,
+    pub hits: u64,
+}
+
+impl Row {
+    /// Whether runs should have hit it, and have not.
+    #[must_use]
+    pub fn is_missed(&self) -> bool {
+        self.hits == 0 && self.group != Point::Undecided.group()
+    }
 }
 
 impl Default for Coverage {
     fn default() -> Self {
-        Self { hits: vec![0; Point::ALL.len()] }
+        Self { hits: vec![0; Point::ALL.len()], inner_hits: BTreeMap::new() }
     }
 }
 
@@ -20,6 +43,25 @@ impl Coverage {
         if let Some(hits) = self.hits.get_mut(point as usize) {
             *hits += 1;
         }
+    }
+
+    pub(crate) fn count(&mut self, point: InnerPoint) {
+        if let InnerPoint::Public(point) = point {
+            self.hit(point)
+        } else {
+            *self.inner_hits.entry(point).or_default() += 1
+        }
+    }
+
+    pub(crate) fn row(&self, point: InnerPoint) -> Row {
+        let (group, name) = point.group_and_name();
+        let inner = self.inner_hits.get(&point).copied().unwrap_or(0);
+        Row { group, name, hits: if let InnerPoint::Public(point) = point { self.hits(point) } else { inner } }
+    }
+
+    /// All that is counted: each [`Point`], and then the points that have only a name.
+    pub fn rows(&self) -> impl Iterator<Item = Row> + '_ {
+        InnerPoint::all().map(|point| self.row(point))
     }
 
     /// Records how many things a checker has judged, and how many it could not decide.
@@ -43,6 +85,9 @@ impl Coverage {
         for (mine, others) in self.hits.iter_mut().zip(&other.hits) {
             *mine += others;
         }
+        for (point, hits) in &other.inner_hits {
+            *self.inner_hits.entry(*point).or_default() += hits;
+        }
     }
 
     /// The points that were never hit.
@@ -57,10 +102,9 @@ impl Coverage {
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{:<12} {:<44} {:>14}", "group", "what", "hits")?;
-        for point in Point::ALL {
-            let hits = self.hits(*point);
-            let never = if hits == 0 && *point != Point::Undecided { "   NEVER HIT" } else { "" };
-            writeln!(f, "{:<12} {:<44} {hits:>14}{never}", point.group(), point.name())?;
+        for row @ Row { group, name, hits } in self.rows() {
+            let never = if row.is_missed() { "   NEVER HIT" } else { "" };
+            writeln!(f, "{group:<12} {name:<44} {hits:>14}{never}")?;
         }
         Ok(())
     }
@@ -146,9 +190,6 @@ points! {
         FaultCatalogReconnected = "connected to the catalog again",
         FaultCatalogSetBack = "catalog restored from a backup, something lost",
         FaultSlowCatalog = "slow catalog",
-        FaultCatalogLost = "catalog lost, and an empty one asked",
-        FaultCatalogIndexDamaged = "catalog damaged: a blob not found by its id",
-        FaultCatalogGarbageDamaged = "catalog damaged: a version listed as garbage",
         FaultLasting = "permanent fault",
     }
     "world": {
@@ -179,8 +220,6 @@ points! {
         S3Copied = "an object copied",
         S3Shared = "the blob of a version shared for a copy",
         S3NotShared = "a version changed before its blob was shared",
-        S3Decrypted = "an encrypted object read",
-        S3WrongKey = "a read with a wrong key refused",
         S3Deleted = "an object or a version deleted",
         S3VersionChanged = "the tags or the ACL of a version changed",
         S3LockChanged = "the lock of a version changed",
@@ -461,13 +500,6 @@ points! {
         CheckedS3Access = "s3_access",
         CheckedS3State = "two servers were compared through S3",
         CheckedRebuild = "a catalog was recovered from the disks",
-        CheckedIdIsKept = "recovered at the answer with a version id",
-        CheckedVoidBlob = "recovered beside a blob whose doubt has ended",
-        CheckedGoingOn = "servers went on with a recovered catalog",
-        CheckedSecondRecovery = "servers went on after a second recovery",
-        CheckedGuess = "servers went on with a guessed version",
-        CheckedS3GoingOn = "all rules of S3 hold across a recovery",
-        CheckedDamage = "a server told of damage in the catalog",
         CheckedSetBack = "nothing_lost",
         CheckedCore = "the core was asked while other servers stayed broken",
         CheckedRemoval = "a copy of a version was removed",

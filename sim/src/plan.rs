@@ -6,6 +6,7 @@
 //! and by the purpose. So removing one entry does not change the random numbers of the others.
 
 mod catalog;
+mod catalog_loss;
 pub mod kind;
 mod outside;
 mod redundancy;
@@ -17,6 +18,7 @@ use lode_core::erasure::Redundancy;
 use serde::{Deserialize, Serialize};
 
 pub use self::catalog::{CatalogSetup, Condition, UpkeepSetup};
+pub(crate) use self::catalog_loss::CatalogLoss;
 pub use self::outside::{Ability, Demands, FOREVER_US};
 pub(crate) use self::redundancy::CODED_FROM_BYTES;
 pub use self::redundancy::Scope;
@@ -267,6 +269,10 @@ pub struct Fault {
 }
 
 /// The kinds of faults. Probabilities are in thousandths.
+///
+/// [`BlankDisk`](Self::BlankDisk), [`PowerLoss`](Self::PowerLoss) and [`BitRot`](Self::BitRot) can also strike
+/// [`Node::Catalog`]. It then loses everything, the commits during the fault, or one entry. An operator recovers it when the
+/// fault ends.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FaultKind {
@@ -369,12 +375,4 @@ pub enum FaultKind {
     CatalogSetBack { node: Node },
     /// Each transaction of the catalog takes longer.
     SlowCatalog { node: Node, up_to_us: u64 },
-    /// An empty catalog takes the place of the real one. When this fault ends, an operator recovers it from the disks. This
-    /// and the next two need upkeep.
-    CatalogLost { node: Node },
-    /// Like [`FaultKind::CatalogSetBack`], but an operator recovers the backup before any API server uses it.
-    CatalogRestored { node: Node },
-    /// The catalog no longer finds a blob by its id, or lists it as garbage. When this fault ends, an operator sets it aside
-    /// and recovers an empty one.
-    CatalogDamaged { node: Node },
 }

@@ -60,7 +60,7 @@ use self::seed::SeedNode;
 use self::window::Window;
 use crate::assertion;
 use crate::chance::Chance;
-use crate::coverage::{Coverage, Point};
+use crate::coverage::{Coverage, InnerPoint};
 use crate::history::{Catalogued, ContentId, History, Violation};
 use crate::node::Node;
 use crate::plan::kind::Kind;
@@ -347,8 +347,8 @@ impl<'a> World<'a> {
         Duration::from_micros(self.plan.pace.bus_us.1)
     }
 
-    pub(crate) fn hit(&mut self, point: Point) {
-        self.coverage.hit(point);
+    pub(crate) fn hit(&mut self, point: impl Into<InnerPoint>) {
+        self.coverage.count(point.into());
     }
 }
 

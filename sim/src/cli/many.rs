@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lode_sim::coverage::Coverage;
+use lode_sim::coverage::{Coverage, Row};
 use lode_sim::draw::LASTING_SEEDS;
 use lode_sim::run::Run;
 use lode_sim::swarm::{Progress, Report, Swarm};
@@ -85,5 +85,5 @@ fn missed(found: &Report) -> Vec<&'static str> {
 }
 
 fn names(coverage: &Coverage) -> Vec<&'static str> {
-    coverage.missed().map(|point| point.name()).collect()
+    coverage.rows().filter(Row::is_missed).map(|row| row.name).collect()
 }

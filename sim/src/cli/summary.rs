@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lode_sim::coverage::{Coverage, Point};
+use lode_sim::coverage::Row;
 use lode_sim::history::Violation;
 use lode_sim::node::Node;
 use lode_sim::plan::Plan;
@@ -28,7 +28,7 @@ pub(super) struct RunSummary<'a> {
     trace_hash: String,
     #[serde(flatten)]
     made: MadeSummary<'a>,
-    coverage: Vec<PointSummary>,
+    coverage: Vec<Row>,
 }
 
 impl<'a> RunSummary<'a> {
@@ -46,7 +46,7 @@ impl<'a> RunSummary<'a> {
             simulated_us: run.lasted.as_micros(),
             trace_hash: format!("{:016x}", run.trace.hash()),
             made: MadeSummary::of(outcome),
-            coverage: coverage(&run.coverage),
+            coverage: run.coverage.rows().collect(),
         }
     }
 }
@@ -83,7 +83,7 @@ pub(super) struct SwarmSummary<'a> {
     wall_us: u128,
     #[serde(flatten)]
     made: MadeSummary<'a>,
-    coverage: Vec<PointSummary>,
+    coverage: Vec<Row>,
 }
 
 impl<'a> SwarmSummary<'a> {
@@ -106,7 +106,7 @@ impl<'a> SwarmSummary<'a> {
             simulated_us: totals.simulated.as_micros(),
             wall_us: totals.wall.as_micros(),
             made: first.map(MadeSummary::of).unwrap_or_default(),
-            coverage: coverage(&found.coverage),
+            coverage: found.coverage.rows().collect(),
         }
     }
 }
@@ -199,17 +199,4 @@ impl<'a> ShrunkSummary<'a> {
         let plan = PlanSummary::of(&case.plan);
         Self { file: path, command: &case.command, plan, attempts: *attempts, exhausted: *exhausted }
     }
-}
-
-#[derive(Debug, Serialize)]
-struct PointSummary {
-    group: &'static str,
-    name: &'static str,
-    hits: u64,
-}
-
-fn coverage(coverage: &Coverage) -> Vec<PointSummary> {
-    let summary =
-        |point: &Point| PointSummary { group: point.group(), name: point.name(), hits: coverage.hits(*point) };
-    Point::ALL.iter().map(summary).collect()
 }

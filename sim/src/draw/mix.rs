@@ -62,8 +62,6 @@ fn kinds_of(stage: &Stage) -> Vec<Kind> {
     let befalls = |kind: &Kind| match kind.place() {
         // Only servers with upkeep check whether the catalog was restored from a backup.
         Place::Catalog if *kind == Kind::CatalogSetBack => has_upkeep,
-        // `recoveries` adds these.
-        Place::Catalog if super::recoveries::KINDS.contains(kind) => false,
         Place::Catalog => stage.cluster.catalog.is_some(),
         Place::Broker
         | Place::Link

@@ -1,12 +1,9 @@
 //! Gives plans with upkeep the faults that end with a recovery of the catalog, and the kills that make one difficult.
 
 use super::{MOST_FAULTS, Source};
-use crate::node::Node;
 use crate::plan::kind::{Kind, Subject};
 use crate::plan::validate::validate;
-use crate::plan::{Action, Fault, Plan};
-
-pub(super) const KINDS: [Kind; 3] = [Kind::CatalogLost, Kind::CatalogRestored, Kind::CatalogDamaged];
+use crate::plan::{Action, CatalogLoss, Fault, FaultKind, Plan};
 
 /// With this `garbage_age`, the sweep comes long after a run must be settled, and cannot hide that it was not.
 const LATE_SWEEP_US: u64 = 120_000_000;
@@ -27,15 +24,16 @@ pub(super) fn add_to(plan: &mut Plan, source: &mut impl Source) {
     }
     let count = source.odds(0, &[(300, 1), (300, 2)]);
     for nth in 0..count {
-        let (kind, share_us) = (source.among(&KINDS).unwrap_or(Kind::CatalogLost), plan.calm_at_us / count);
+        let (loss, share_us) =
+            (source.among(&CatalogLoss::ALL).unwrap_or(CatalogLoss::Everything), plan.calm_at_us / count);
         let from_us = nth * share_us + source.between(share_us / 8, share_us / 2);
         let left_us = (nth + 1) * share_us - from_us;
-        if kind == Kind::CatalogDamaged {
+        if loss == CatalogLoss::OneEntry {
             // The sweep must meet the damage.
             upkeep.garbage_age_us = upkeep.garbage_age_us.min(left_us / 3).max(2_000_000);
         }
-        let share = if kind == Kind::CatalogLost { 8 } else { 2 };
-        add(plan, kind, Node::Catalog, from_us, source.between(left_us / share, left_us * 2 / share));
+        let share = if loss == CatalogLoss::Everything { 8 } else { 2 };
+        add(plan, loss.fault(), from_us, source.between(left_us / share, left_us * 2 / share));
     }
     plan.cluster.catalog.iter_mut().for_each(|setup| setup.upkeep = Some(upkeep));
 }
@@ -49,13 +47,13 @@ fn kill_a_writer(plan: &mut Plan, source: &mut impl Source) {
     };
     let takes_us = 6 * plan.pace.link_us.1 + 3 * plan.pace.disk_us.1;
     let kind = source.odds(Kind::Kill, &[(300, Kind::PowerLoss)]);
-    add(plan, kind, node, at_us + source.between(0, takes_us), source.spread(1_000, 3_000_000));
+    add(plan, kind.on(Subject::Node(node), 0), at_us + source.between(0, takes_us), source.spread(1_000, 3_000_000));
 }
 
 /// Adds a fault, unless it collides with another one or ends too late.
-fn add(plan: &mut Plan, kind: Kind, node: Node, from_us: u64, lasts_us: u64) {
+fn add(plan: &mut Plan, kind: FaultKind, from_us: u64, lasts_us: u64) {
     let at = plan.faults.partition_point(|fault| fault.from_us <= from_us);
-    plan.faults.insert(at, Fault { from_us, until_us: from_us + lasts_us, kind: kind.on(Subject::Node(node), 0) });
+    plan.faults.insert(at, Fault { from_us, until_us: from_us + lasts_us, kind });
     if plan.faults.len() as u64 > MOST_FAULTS || validate(plan).is_err() {
         plan.faults.remove(at);
     }

@@ -1,5 +1,6 @@
 //! Numbers, faults and operations in plain words.
 
+use crate::node::Node;
 use crate::plan::{Action, BodyFlaw, Condition, FaultKind, Operation};
 
 /// Escapes the text for HTML, including attributes.
@@ -171,6 +172,9 @@ pub(super) fn fault(kind: &FaultKind) -> String {
         FaultKind::DiskHangs { node } => format!("The disk of {node} hangs, but its process continues to send \
                                                   heartbeats."),
         FaultKind::SlowDisk { node, up_to_us } => format!("Each step of the disk of {node} takes up to {} longer.", time(*up_to_us)),
+        FaultKind::BlankDisk { node: Node::Catalog } => "The catalog is lost. At the end of this, it is recovered from the disks.".to_owned(),
+        FaultKind::PowerLoss { node: Node::Catalog } => "At the end of this, the catalog loses all commits since its beginning, and is recovered.".to_owned(),
+        FaultKind::BitRot { node: Node::Catalog } => "The catalog is wrong about one blob. At the end of this, an empty one is recovered in its place.".to_owned(),
         FaultKind::BitRot { node } => format!("A bit of an object on the disk of {node} flips."),
         FaultKind::Kill { node } => format!("The process of {node} is killed, and starts again when this is over."),
         FaultKind::KillBetweenEffects { node, after_effects } => format!("The process of {node} is killed in the middle of a step: after {} more.", count(*after_effects, "effect")),
@@ -189,11 +193,6 @@ pub(super) fn fault(kind: &FaultKind) -> String {
                                               off, and for a while all others are refused.".to_owned(),
         FaultKind::CatalogSetBack { .. } => "A backup of the catalog is made at the beginning of this, and restored at \
                                              the end.".to_owned(),
-        FaultKind::CatalogLost { .. } => "The catalog is lost. At the end of this, it is recovered from the disks.".to_owned(),
-        FaultKind::CatalogRestored { .. } => "A backup of the catalog is made at the beginning of this. At the end it is \
-                                              restored and recovered.".to_owned(),
-        FaultKind::CatalogDamaged { .. } => "The catalog is wrong about one blob. At the end of this, an empty one is \
-                                             recovered in its place.".to_owned(),
         FaultKind::SlowCatalog { up_to_us, .. } => format!("Each transaction of the catalog takes up to {} longer.", time(*up_to_us)),
         FaultKind::WallClockStep { node, by_us } => format!("The wall clock of {node} is set {} by {}.", if *by_us < 0 { "back" } else { "forward" }, time(by_us.unsigned_abs())),
     }

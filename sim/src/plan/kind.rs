@@ -154,9 +154,6 @@ kinds! {
     CatalogFailover = "catalog-failover" at Catalog(node) claims Catalog counted FaultCatalogFailover;
     CatalogSetBack = "catalog-set-back" at Catalog(node);
     SlowCatalog = "slow-catalog" at Catalog(node) by Micros(up_to_us) counted FaultSlowCatalog;
-    CatalogLost = "catalog-lost" at Catalog(node);
-    CatalogRestored = "catalog-restored" at Catalog(node);
-    CatalogDamaged = "catalog-damaged" at Catalog(node);
 }
 
 impl fmt::Display for Kind {

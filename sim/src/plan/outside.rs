@@ -123,9 +123,6 @@ impl Fault {
             | Kind::CatalogBreaksOff
             | Kind::CatalogFailover
             | Kind::CatalogSetBack
-            | Kind::CatalogLost
-            | Kind::CatalogRestored
-            | Kind::CatalogDamaged
             | Kind::SlowCatalog => Ability::Poor,
         }
     }

@@ -1,7 +1,7 @@
 //! Catalogs that are lost, and recovered from the disks.
 
 use super::{Scenario, Seen, Story};
-use crate::coverage::Point;
+use crate::coverage::InnerPoint;
 use crate::node::Node::{Api, Catalog, Data};
 use crate::plan::{CatalogSetup, FaultKind, UpkeepSetup};
 
@@ -19,12 +19,12 @@ pub(super) const TWICE: Scenario = Scenario {
             .at(8.0)
             .put(Api(1), 2, BYTES)
             .fault(9.0, 20.0, FaultKind::Kill { node: Api(1) })
-            .fault(10.0, 15.0, FaultKind::CatalogLost { node: Catalog })
+            .fault(10.0, 15.0, FaultKind::BlankDisk { node: Catalog })
             .at(13.0)
             .get(Api(2), 1)
             .at(30.0)
             .put(Api(2), 1, BYTES)
-            .fault(32.0, 35.0, FaultKind::CatalogLost { node: Catalog })
+            .fault(32.0, 35.0, FaultKind::BlankDisk { node: Catalog })
             .at(50.0)
             .get(Api(1), 1)
             .at(51.0)
@@ -33,7 +33,7 @@ pub(super) const TWICE: Scenario = Scenario {
     },
     expect: |run| {
         let seen = Seen::of(run);
-        seen.touched(Point::CheckedSecondRecovery)?;
+        seen.reached(InnerPoint::CheckedSecondRecovery)?;
         seen.refused(13.0, 503, "lost_catalog")?;
         seen.whole(50.0, 30.0)?;
         seen.whole(51.0, 8.0)
@@ -55,14 +55,14 @@ pub(super) const INTERRUPTED: Scenario = Scenario {
             .at(20.0)
             .put(Api(1), 1, BYTES)
             .fault(20.3, 23.0, FaultKind::Kill { node: Api(1) })
-            .fault(120.0, 122.0, FaultKind::CatalogLost { node: Catalog })
+            .fault(120.0, 122.0, FaultKind::BlankDisk { node: Catalog })
             .at(140.0)
             .get(Api(1), 1)
             .plan()
     },
     expect: |run| {
         let seen = Seen::of(run);
-        seen.touched(Point::CheckedGoingOn)?;
+        seen.reached(InnerPoint::CheckedGoingOn)?;
         super::ensure(!seen.copies_at(20.0, 122.0)?.is_empty(), || "the write has left no copy".to_owned())?;
         seen.whole(140.0, 7.0)
     },

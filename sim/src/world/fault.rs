@@ -6,7 +6,7 @@ use crate::chance::Purpose;
 use crate::coverage::Point;
 use crate::node::Node;
 use crate::plan::kind::Kind;
-use crate::plan::{FOREVER_US, Fault, FaultKind};
+use crate::plan::{CatalogLoss, FOREVER_US, Fault, FaultKind};
 use crate::trace::MarkKind;
 
 /// The two instants at which a fault may act, besides its effect while it is active.
@@ -22,7 +22,7 @@ impl World<'_> {
         let Some(Fault { until_us, kind, .. }) = plan.faults.get(index) else { return };
         self.faults.begin(index, super::at(*until_us), kind);
         self.mark(kind.subject().ends().0, MarkKind::FaultBegan, || format!("fault {index} begins: {kind:?}"));
-        if let Some(point) = kind.kind().point() {
+        if let Some(point) = kind.kind().point().filter(|_| CatalogLoss::of(kind).is_none()) {
             self.hit(point);
         }
         if *until_us >= FOREVER_US {
@@ -44,6 +44,14 @@ impl World<'_> {
     /// disks and processes checks whether they are active.
     fn fault_acts(&mut self, fault: &FaultKind, edge: Edge) {
         use Edge::{Begins, Ends};
+        if let Some(loss) = CatalogLoss::of(fault) {
+            return match (loss, edge) {
+                (CatalogLoss::Everything, Begins) => self.catalog_is_lost(),
+                (CatalogLoss::LatestCommits, Begins) => self.catalog_is_backed_up(),
+                (CatalogLoss::OneEntry, Begins) => self.catalog_is_damaged(),
+                (_, Ends) => self.operator_recovers(loss),
+            };
+        }
         let (node, other) = fault.subject().ends();
         match (fault.kind(), edge) {
             (Kind::QueueLost, Begins) => self.queue_is_lost(node),
@@ -91,12 +99,7 @@ impl World<'_> {
             }
             (Kind::ClockDrift | Kind::ClockPause, Begins | Ends) => self.set_clock_by_faults(node),
             (Kind::CatalogFailover, Begins) => self.catalog_fails_over(),
-            (Kind::CatalogSetBack | Kind::CatalogRestored, Begins) => self.catalog_is_backed_up(),
-            (Kind::CatalogLost, Begins) => self.catalog_is_lost(),
-            (Kind::CatalogDamaged, Begins) => self.catalog_is_damaged(),
-            (kind @ (Kind::CatalogLost | Kind::CatalogRestored | Kind::CatalogDamaged), Ends) => {
-                self.operator_recovers(kind)
-            }
+            (Kind::CatalogSetBack, Begins) => self.catalog_is_backed_up(),
             (Kind::CatalogSetBack, Ends) => self.catalog_is_set_back(),
             (Kind::WallClockStep, Begins) => self.wall_clock_steps(node, i64::try_from(fault.strength()).unwrap_or(0)),
             (Kind::StartsLate, Begins)

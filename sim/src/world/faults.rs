@@ -92,6 +92,10 @@ impl Faults {
         Some(Duration::from_micros(u64::try_from(strongest).unwrap_or(0)))
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.active.len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.active.is_empty()
     }

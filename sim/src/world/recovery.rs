@@ -15,13 +15,14 @@ mod ids;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lode_core::catalog::changes::Subject;
+use lode_core::catalog::changes::{Subject, Watched};
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::upkeep::LeaseRequest;
 use lode_core::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, ObjectPath, State, VersionLabel, VersionRecord,
+    BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, LockRequest, ObjectPath, State, VersionLabel,
+    VersionRecord,
 };
 use lode_core::time::{Instant, WallTime};
 
@@ -31,16 +32,20 @@ use super::exchange::Ask;
 use super::process::End;
 use super::{World, content_of};
 use crate::chance::Purpose;
-use crate::coverage::Point;
+use crate::coverage::InnerPoint;
 use crate::history::{Committed, Gone, NameId, Recovered};
 use crate::node::Node;
+use crate::plan::CatalogLoss;
 use crate::plan::kind::Kind;
+use crate::survival::is_readable;
 use crate::trace::MarkKind;
 
 #[derive(Debug, Default)]
 pub(crate) struct Recoveries {
     /// What the API servers ask while the catalog is lost. The checkers still look into the real one.
     empty: Option<Catalog>,
+    /// Whether it has taken a change while an API server could not check it. The root key may do that.
+    has_unchecked_change: bool,
     /// The version about which the catalog is wrong.
     pub(super) damaged: Option<HeldBlob>,
     ever_damaged: BTreeSet<BlobId>,
@@ -121,7 +126,10 @@ impl World<'_> {
         if self.datas.iter().any(|data| data.disk.blobs.is_empty()) {
             return None;
         }
-        self.hit(Point::FaultCatalogLost);
+        self.hit(InnerPoint::FaultCatalogLost);
+        let mut machines = (1..=self.plan.cluster.apis).filter_map(|api| self.api(Node::Api(api))?.machine.as_ref());
+        let is_hindered = self.faults.len() > 1 || machines.any(|machine| machine.membership().is_empty());
+        self.recoveries.has_unchecked_change |= is_hindered && Watched::of(what).is_some();
         let now = self.catalog_wall();
         Some(self.recoveries.empty.as_mut()?.answer(now, what))
     }
@@ -138,7 +146,7 @@ impl World<'_> {
         } else {
             catalog.model.damage_garbage(blob)
         }
-        self.hit(if in_index { Point::FaultCatalogIndexDamaged } else { Point::FaultCatalogGarbageDamaged });
+        self.hit(if in_index { InnerPoint::FaultCatalogIndexDamaged } else { InnerPoint::FaultCatalogGarbageDamaged });
         self.mark(Node::Catalog, MarkKind::Version, || format!("the entry of {blob} is damaged"));
         self.recoveries.ever_damaged.insert(blob);
         self.recoveries.damaged = Some(held);
@@ -158,16 +166,19 @@ impl World<'_> {
     pub(super) fn watch_damage(&mut self, node: Node) {
         let Some(how) = self.api(node).and_then(|api| api.machine.as_ref()?.catalog_damage()) else { return };
         if self.recoveries.ever_damaged.iter().any(|blob| how.contains(&blob.to_string())) {
-            self.hit(Point::CheckedDamage);
+            self.hit(InnerPoint::CheckedDamage);
         } else {
             self.violated("damage_is_real", node, format!("it says that the catalog is damaged: {how}"));
         }
     }
 
     /// The operator recovers the catalog, and the servers go on with it.
-    pub(super) fn operator_recovers(&mut self, kind: Kind) {
-        let backup =
-            self.catalog.as_ref().and_then(|catalog| catalog.backup.clone()).filter(|_| kind == Kind::CatalogRestored);
+    pub(super) fn operator_recovers(&mut self, loss: CatalogLoss) {
+        let backup = self
+            .catalog
+            .as_ref()
+            .and_then(|catalog| catalog.backup.clone())
+            .filter(|_| loss == CatalogLoss::LatestCommits);
         let was_lost = self.recoveries.is_lost();
         if !was_lost && !self.can_recover() {
             return;
@@ -185,32 +196,45 @@ impl World<'_> {
         let stopped: Vec<Node> = (1..=self.plan.cluster.apis).map(Node::Api).filter(is_stopped).collect();
         stopped.iter().for_each(|node| self.ends(*node, End::Killed));
         let (mut disks, mut truth) = self.truth();
-        // Such a removal ends before the disk is read, too.
-        disks.copies.retain(|copy| {
-            !(truth.doubts.blobs.contains_key(&copy.blob.split_shard().0) && self.is_being_removed(copy))
-        });
+        // A removal of garbage that has begun ends before the disk is read, too.
+        let versions: BTreeSet<_> = truth.real.versions.values().flatten().map(|record| record.blob).collect();
+        disks.copies.retain(|copy| versions.contains(&copy.blob.split_shard().0) || !self.is_being_removed(copy));
         if backup.is_some() {
             truth.leave_out(self.recoveries.blurred.clone());
         }
-        if let Some(empty) = &self.recoveries.empty {
-            // An operator's setting can reach the empty catalog before it is seen as lost. Its outcome is unknown.
-            let marked = Content::of(empty.clone(), self.catalog_wall()).marked;
-            truth
-                .real
-                .marked
-                .extend(marked.into_iter().filter(|subject| matches!(subject, Subject::BucketField { .. })));
-        }
         let catalog = self.recoveries.empty.take().or(backup).unwrap_or_default();
-        if let Some(recovered) =
+        if std::mem::take(&mut self.recoveries.has_unchecked_change) {
+            let marked = Content::of(catalog.clone(), self.catalog_wall()).marked;
+            truth.real.marked.extend(marked.into_iter().filter(Subject::is_setting));
+        }
+        if let Some(mut recovered) =
             self.check_recovered("recovery_is_whole", "the operator's recovery", catalog, &disks, &truth)
         {
             let runs: BTreeSet<_> = disks.copies.iter().map(|copy| copy.blob.uploader()).collect();
             let all = self.history.catalog.iter().flat_map(|catalogued| &catalogued.blobs).map(|(name, _)| *name);
             let run_of = |name: &NameId| Some(BlobId::of_name(self.blob_name(*name)?)?.uploader());
             self.recoveries.foreign = all.filter(|name| run_of(name).is_some_and(|run| !runs.contains(&run))).collect();
+            self.repeat_removals(&mut recovered, &disks, &truth);
             self.go_on_with(recovered, &truth);
         }
         stopped.into_iter().for_each(|node| self.starts(node));
+    }
+
+    /// A removal that was not in the log yet may have taken the copies of a version in the backup. The recovery lists that, and
+    /// the operator removes it.
+    fn repeat_removals(&self, recovered: &mut Catalog, disks: &Disks, truth: &Truth) {
+        for subject in &truth.real.marked {
+            let Subject::Removal { path, blob, .. } = subject else { continue };
+            let found = disks.copies.iter().filter(|copy| copy.blob.split_shard().0 == *blob);
+            if is_readable(found.filter_map(|copy| self.known_blob(&copy.blob.name()))) {
+                continue;
+            }
+            let back = Content::of(recovered.clone(), self.catalog_wall());
+            if let Some(record) = back.of_key(path).iter().find(|record| record.blob == *blob) {
+                let remove = LockRequest::Remove { path: path.clone(), version: record.version };
+                recovered.answer(self.catalog_wall(), &CatalogRequest::Lock(remove));
+            }
+        }
     }
 
     fn is_being_removed(&self, copy: &FoundCopy) -> bool {
@@ -232,7 +256,11 @@ impl World<'_> {
         catalog.go_on_with(recovered);
         self.note_settings();
         self.mark(Node::Catalog, MarkKind::Version, || "the catalog is recovered".to_owned());
-        self.hit(if self.recoveries.count == 0 { Point::CheckedGoingOn } else { Point::CheckedSecondRecovery });
+        self.hit(if self.recoveries.count == 0 {
+            InnerPoint::CheckedGoingOn
+        } else {
+            InnerPoint::CheckedSecondRecovery
+        });
         let all = &mut self.recoveries;
         (all.count, all.last, all.damaged) = (all.count + 1, Some(now), None);
         all.guessed.extend(doubts.numbers.iter().chain(doubts.blobs.keys()));
@@ -249,7 +277,7 @@ impl World<'_> {
         if doubts.lacks_hidden || !real.is_same_through_s3(&back) {
             all.changed_s3.get_or_insert(self.now);
         } else if all.changed_s3.is_none() && !super::s3::keys(self.plan).is_empty() {
-            self.hit(Point::CheckedS3GoingOn);
+            self.hit(InnerPoint::CheckedS3GoingOn);
         }
         let paths = real.versions.keys().chain(back.versions.keys()).chain(&self.recoveries.blurred);
         for path in paths.cloned().collect::<BTreeSet<_>>() {
@@ -270,7 +298,7 @@ impl World<'_> {
             return;
         }
         if !is_same {
-            self.hit(Point::CheckedGuess);
+            self.hit(InnerPoint::CheckedGuess);
         }
         let kept = back.iter().map(|record| {
             let content =
@@ -335,12 +363,14 @@ impl World<'_> {
         Disks { copies, batches }: &Disks,
         Truth { real, doubts }: &Truth,
     ) -> Option<Catalog> {
+        let unlogged_backup = batches.is_empty().then(|| Content::of(catalog.clone(), self.catalog_wall()));
         let recovered = self.recover(catalog, copies, batches);
         let text = match &recovered {
             Ok(_) if doubts.lacks_hidden => None,
             Ok(recovered) => {
-                let back = Content::of(recovered.clone(), self.catalog_wall());
+                let mut back = Content::of(recovered.clone(), self.catalog_wall());
                 self.check_numbers(case, &back, doubts);
+                unlogged_backup.iter().for_each(|backup| back.drop_spared(backup, real, copies));
                 real.difference(&back, doubts, !batches.is_empty(), checker == "recovery_is_whole")
             }
             Err(error) => Some(error.to_string()),

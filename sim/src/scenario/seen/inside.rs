@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use lode_core::time::Instant;
 
 use super::{Seen, ensure, second};
-use crate::coverage::Point;
+use crate::coverage::{InnerPoint, Point};
 use crate::history::{Belief, Holding, NameId};
 use crate::node::Node;
 use crate::trace::{MarkKind, MessageKind, Record};
@@ -138,7 +138,12 @@ impl<'a> Seen<'a> {
 
     /// Checks that this coverage point was reached. If the event never happened, the scenario proves nothing.
     pub fn touched(self, point: Point) -> Result<(), String> {
-        ensure(self.run.coverage.hits(point) > 0, || format!("this never happened: {}", point.name()))
+        self.reached(point.into())
+    }
+
+    pub(crate) fn reached(self, point: InnerPoint) -> Result<(), String> {
+        let row = self.run.coverage.row(point);
+        ensure(row.hits > 0, || format!("this never happened: {}", row.name))
     }
 
     /// All records of the trace.

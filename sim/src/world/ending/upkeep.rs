@@ -147,7 +147,7 @@ impl World<'_> {
             if let Action::ResizeDisk { total_bytes } = operation.action { Some(total_bytes) } else { None }
         });
         let disk_bytes = sizes.fold(disk_bytes, u64::min);
-        let rots = self.plan.faults.iter().any(|fault| fault.kind.kind() == Kind::BitRot);
+        let rots = self.plan.faults.iter().any(|fault| fault.kind.kind() == Kind::BitRot && fault.server().is_some());
         self.put_bytes() * (1 + u64::from(rots) + u64::from(self.plan.sets_redundancy())) + reserve_bytes + FINAL_BYTES
             <= disk_bytes
     }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use lode_core::catalog::changes::{ChangeRequest, Subject};
 use lode_core::catalog::model::Catalog;
+use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::{
     Bucket, BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, ObjectPath, Retention, State,
     UploadQuery, UploadRecord, UploadRequest, VersionRecord,
@@ -121,6 +122,19 @@ impl Content {
             }
         }
         self.missing_piece(recovered)
+    }
+
+    /// Without any log, a recovery cannot know that a bucket still keeps as few old versions as its backup says. So it spares
+    /// those of the backup that have a copy left, until the next write. This takes them out.
+    pub(super) fn drop_spared(&mut self, backup: &Self, real: &Self, copies: &[FoundCopy]) {
+        for (path, versions) in &mut self.versions {
+            let current = versions.pop();
+            versions.retain(|old| {
+                let is_in = |content: &Self| content.of_key(path).iter().any(|record| record.blob == old.blob);
+                is_in(real) || !is_in(backup) || copies.iter().all(|copy| copy.blob.split_shard().0 != old.blob)
+            });
+            versions.extend(current);
+        }
     }
 
     pub(super) fn of_key(&self, path: &ObjectPath) -> &[VersionRecord] {

@@ -9,7 +9,7 @@ use lode_core::catalog::{BlobId, ObjectPath, VersionRecord, Versioning};
 use lode_core::time::WallTime;
 
 use super::content::Content;
-use crate::coverage::Point;
+use crate::coverage::InnerPoint;
 use crate::survival::is_readable;
 use crate::world::World;
 
@@ -106,7 +106,7 @@ impl World<'_> {
                 continue;
             }
             if has_ended {
-                self.hit(Point::CheckedVoidBlob);
+                self.hit(InnerPoint::CheckedVoidBlob);
             } else {
                 doubts.blobs.insert(blob, path);
             }

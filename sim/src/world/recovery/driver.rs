@@ -30,6 +30,7 @@ struct InMemory<'a> {
     catalog: Mutex<Catalog>,
     now: WallTime,
     batches: &'a BTreeMap<BlobId, Vec<u8>>,
+    manifests: BTreeMap<BlobId, Vec<u8>>,
     lines: Mutex<BTreeMap<String, String>>,
     /// The catalog fails when this has counted down to 1.
     requests_left: AtomicU64,
@@ -52,7 +53,9 @@ impl World<'_> {
     ) -> Result<Catalog, RecoveryError> {
         let requests_left = AtomicU64::new(2 + self.plan.seed % 61);
         let (now, lines) = (self.catalog_wall(), Mutex::default());
-        let driver = InMemory { catalog: Mutex::new(catalog), now, batches, lines, requests_left };
+        let manifests = copies.iter().filter(|copy| copy.description.properties().pieces().is_some());
+        let manifests = manifests.filter_map(|copy| Some((copy.blob, self.s3_content(copy.checksum)?))).collect();
+        let driver = InMemory { catalog: Mutex::new(catalog), now, batches, manifests, lines, requests_left };
         let mut options =
             Options::new((1..=self.plan.cluster.datas).map(|data| self.address_of(Node::Data(data))).collect());
         options.believed_for = BELIEVED_FOR;
@@ -78,7 +81,7 @@ impl World<'_> {
     }
 
     /// The data servers that no longer write to their disks.
-    pub(super) fn broken_disks(&self) -> BTreeSet<ServerAddress> {
+    pub(in crate::world) fn broken_disks(&self) -> BTreeSet<ServerAddress> {
         let datas = (1..=self.plan.cluster.datas).map(Node::Data);
         let is_broken = |node: &Node| {
             let machine = self.data(*node).and_then(|data| data.machine.as_ref());
@@ -120,7 +123,8 @@ impl Driver for InMemory<'_> {
     }
 
     fn read(&self, blob: BlobId, _: Vec<ServerAddress>) -> BoxFuture<'_, Result<Vec<u8>, String>> {
-        Box::pin(std::future::ready(self.batches.get(&blob).cloned().ok_or_else(|| "nobody has stored it".to_owned())))
+        let content = self.batches.get(&blob).or_else(|| self.manifests.get(&blob));
+        Box::pin(std::future::ready(content.cloned().ok_or_else(|| "nobody has stored it".to_owned())))
     }
 
     fn open(&self, sealed: &str) -> Option<AccessKey> {

@@ -7,7 +7,7 @@ use lode_core::catalog::{BlobId, Bucket, Commit, ObjectPath, Version};
 
 use super::content::Content;
 use super::doubts::Doubts;
-use crate::coverage::Point;
+use crate::coverage::InnerPoint;
 use crate::node::Node;
 use crate::world::World;
 use crate::world::exchange::STALL_LIMIT;
@@ -44,7 +44,7 @@ impl World<'_> {
         let blob = self.recoveries.ids.blobs.get(&id).and_then(|blobs| blobs.last().copied());
         self.recoveries.ids.told_through_s3.insert(id);
         if is_new && self.can_recover() {
-            self.hit(Point::CheckedIdIsKept);
+            self.hit(InnerPoint::CheckedIdIsKept);
             let promised = blob.filter(|_| self.is_calm_for(STALL_LIMIT) && self.broken_disks().is_empty());
             self.check_lost_catalog("a catalog that is lost at an answer", promised);
         }

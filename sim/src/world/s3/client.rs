@@ -15,7 +15,7 @@ use super::encryption::Protection;
 use super::http::{Received, Sent};
 use super::tasks::{Desk, Order, Outcome};
 use super::{requests, responses};
-use crate::coverage::Point;
+use crate::coverage::InnerPoint;
 use crate::node::Node;
 use crate::s3_log::{Asked, Bytes, Call, Entry, Listing, Log, Marks, Moment, Signer, Told, bucket_of};
 
@@ -35,7 +35,7 @@ const LONGEST_PAUSE_US: u64 = 2_000_000;
 #[derive(Default)]
 pub(super) struct Records {
     pub(super) log: RefCell<Log>,
-    pub(super) points: RefCell<Vec<Point>>,
+    pub(super) points: RefCell<Vec<InnerPoint>>,
     /// The servers that have sent an object for a wrong key.
     pub(super) leaks: RefCell<Vec<(Node, String)>>,
     counter: Cell<u64>,
@@ -91,7 +91,7 @@ impl Client {
         };
         self.end(index, told.clone());
         if matches!(told, Told::Object(_)) && protection != Protection::None {
-            self.hit(Point::S3Decrypted);
+            self.hit(InnerPoint::S3Decrypted);
         }
         if let (Told::Object(_), Protection::Client(right)) = (&told, protection) {
             self.read_with([Protection::None, Protection::Client(1 - right)][self.number(0..=1)], &asked).await;
@@ -107,7 +107,7 @@ impl Client {
             let text = format!("{asked:?} of k{} is answered for the key {wrong:?}", self.key);
             self.records.leaks.borrow_mut().push((self.servers[0], text));
         } else if response.status == 403 {
-            self.hit(Point::S3WrongKey);
+            self.hit(InnerPoint::S3WrongKey);
         }
     }
 
@@ -187,8 +187,8 @@ impl Client {
         Bytes((0..length_bytes).map(|_| chance.u8(..)).collect())
     }
 
-    fn hit(&self, point: Point) {
-        self.records.points.borrow_mut().push(point);
+    fn hit(&self, point: impl Into<InnerPoint>) {
+        self.records.points.borrow_mut().push(point.into());
     }
 
     async fn pause(&self, longest_us: u64) {

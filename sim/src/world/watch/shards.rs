@@ -76,9 +76,14 @@ impl World<'_> {
         let before = [left.as_slice(), &[(node, name)]].concat();
         // What an upload has left behind without a confirmation has never counted.
         let has_counted = retiring.is_some() || self.places_of(blob, &held.holders).contains(&place);
-        // Unless the number of copies is exact, a drain lowers it in a cluster that has no other server for them.
-        let shrinks =
-            name.shard().is_none() && matches!(self.api_config.copies, Copies::UpTo(_)) && self.was_drained(place.0);
+        // Unless the number of copies is exact, a drain lowers it in a cluster that has no other server for them. Shards
+        // keep it from that, unless they count on a broken disk.
+        let broken = self.broken_disks();
+        let needs_broken =
+            left.iter().any(|(node, other)| other.shard().is_some() && broken.contains(&self.address_of(*node)));
+        let shrinks = (name.shard().is_none() || needs_broken)
+            && matches!(self.api_config.copies, Copies::UpTo(_))
+            && self.was_drained(place.0);
         let room = retiring.filter(|_| shrinks).map_or(usize::MAX, |repair| repair.servers);
         let promised = if has_counted { self.weaker_form(held, &before, name, began).min(room) } else { 1 };
         let (fatal, promised) = (fatal_to_best_form(&left), promised.min(fatal_to_best_form(&before)));

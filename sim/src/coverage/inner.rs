@@ -1,0 +1,46 @@
+//! The place for new coverage points. Programs may match on all of [`Point`], so that cannot grow.
+
+use super::Point;
+
+macro_rules! inner_points {
+    ($($group:literal: { $($point:ident = $name:literal,)* })*) => {
+        /// Any coverage point.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub(crate) enum InnerPoint { Public(Point), $($($point,)*)* }
+
+        impl InnerPoint {
+            pub(super) fn all() -> impl Iterator<Item = Self> {
+                Point::ALL.iter().copied().map(Self::Public).chain([$($(Self::$point,)*)*])
+            }
+
+            pub(super) const fn group_and_name(self) -> (&'static str, &'static str) {
+                match self { Self::Public(point) => (point.group(), point.name()), $($(Self::$point => ($group, $name),)*)* }
+            }
+        }
+    };
+}
+
+impl From<Point> for InnerPoint {
+    fn from(point: Point) -> Self {
+        Self::Public(point)
+    }
+}
+
+inner_points! {
+    "encryption": {
+        S3Decrypted = "an encrypted object read",
+        S3WrongKey = "a read with a wrong key refused",
+    }
+    "recovery": {
+        FaultCatalogLost = "catalog lost, and an empty one asked",
+        FaultCatalogIndexDamaged = "catalog damaged: a blob not found by its id",
+        FaultCatalogGarbageDamaged = "catalog damaged: a version listed as garbage",
+        CheckedIdIsKept = "recovered at the answer with a version id",
+        CheckedVoidBlob = "recovered beside a blob whose doubt has ended",
+        CheckedGoingOn = "servers went on with a recovered catalog",
+        CheckedSecondRecovery = "servers went on after a second recovery",
+        CheckedGuess = "servers went on with a guessed version",
+        CheckedS3GoingOn = "all rules of S3 hold across a recovery",
+        CheckedDamage = "a server told of damage in the catalog",
+    }
+}
