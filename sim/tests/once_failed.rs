@@ -54,10 +54,32 @@ const CODED_SEEDS: [u64; 12] =
 /// - A guess moved the numbers of other versions, took that of a removed one, or was older than the version that it displaced.
 /// - A repeated completion told an id that no disk had yet.
 /// - A key that was on its way reached an empty catalog, and a retention from the operator was not logged.
-/// - The simulator read no manifests, and read copies that were being removed.
-const RECOVERED_SEEDS: [u64; 23] = [
-    1_663, 922, 1_627, 554, 943, 1_884, 294, 668, 1_041, 8_805, 10_066, 13_923, 12_007, 5_037, 6_237, 18_046, 8_682,
-    17_700, 8_565, 14_331, 16_104, 10_556, 10_967,
+/// - The simulator read no manifests, and read copies that were being removed. It waited for the log of a suspended server.
+const RECOVERED_SEEDS: [u64; 24] = [
+    1_663,
+    922,
+    1_627,
+    554,
+    943,
+    1_884,
+    294,
+    668,
+    1_041,
+    8_805,
+    10_066,
+    13_923,
+    12_007,
+    5_037,
+    6_237,
+    18_046,
+    8_682,
+    17_700,
+    8_565,
+    14_331,
+    16_104,
+    10_556,
+    10_967,
+    1_000_000_001_236,
 ];
 
 #[test]

@@ -56,8 +56,10 @@ impl World<'_> {
         self.s3_goes_on();
     }
 
+    /// A server that is suspended does not count: it may never go on.
     pub(crate) fn is_logging(&self) -> bool {
-        self.s3.loggers.values().filter_map(|logger| logger.task).any(|task| self.s3.tasks.is_running(task))
+        let running = self.s3.loggers.iter().filter(|(node, _)| self.process(**node).paused.is_none());
+        running.filter_map(|(_, logger)| logger.task).any(|task| self.s3.tasks.is_running(task))
     }
 
     /// What waits for the log.
