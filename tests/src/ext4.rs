@@ -28,7 +28,17 @@ impl Ext4 {
     /// If that fails. It needs root and a loop device.
     #[must_use]
     pub fn mount(mounted_on: &Path) -> Self {
-        let disk = Self { mounted_on: mounted_on.to_owned(), pool: SmallDisk::mount(POOL_BYTES) };
+        Self::in_pool(mounted_on, POOL_BYTES)
+    }
+
+    /// Like [`mount`](Self::mount), with all the space that it claims. Deleted files give nothing back to the pool.
+    #[must_use]
+    pub fn mount_thick(mounted_on: &Path) -> Self {
+        Self::in_pool(mounted_on, SIZE_BYTES)
+    }
+
+    fn in_pool(mounted_on: &Path, pool_bytes: u64) -> Self {
+        let disk = Self { mounted_on: mounted_on.to_owned(), pool: SmallDisk::mount(pool_bytes) };
         File::create(disk.image()).and_then(|file| file.set_len(SIZE_BYTES)).expect("the image can be created");
         fs::create_dir_all(mounted_on).expect("the mount point can be created");
         // All metadata is written now, so that only the content of files fails when the pool is full.

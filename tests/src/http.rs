@@ -117,6 +117,7 @@ pub struct Connection {
     stream: TcpStream,
     received: Vec<u8>,
     deadline: Instant,
+    stall_limit: Option<Duration>,
 }
 
 impl Connection {
@@ -127,7 +128,12 @@ impl Connection {
     pub fn open(address: SocketAddr, limit: Duration) -> Result<Self, Failure> {
         let stream = TcpStream::connect_timeout(&address, limit).map_err(Failure::Connect)?;
         stream.set_nodelay(true).map_err(Failure::Connect)?;
-        Ok(Self { stream, received: Vec::new(), deadline: Instant::now() + limit })
+        Ok(Self { stream, received: Vec::new(), deadline: Instant::now() + limit, stall_limit: None })
+    }
+
+    /// From now on, `limit` applies to each read by itself. So a long body may take any time while it makes progress.
+    pub const fn limit_stalls(&mut self, limit: Duration) {
+        self.stall_limit = Some(limit);
     }
 
     /// Resets the deadline of this connection to `limit` from now.
@@ -288,7 +294,7 @@ impl Connection {
     /// Returns the number of bytes received. Zero means the end of the connection, also after a reset: either way, no
     /// more data will come.
     fn receive(&mut self) -> Result<usize, Failure> {
-        let left = self.deadline.saturating_duration_since(Instant::now());
+        let left = self.stall_limit.unwrap_or_else(|| self.deadline.saturating_duration_since(Instant::now()));
         if left.is_zero() {
             return Err(Failure::TimedOut);
         }

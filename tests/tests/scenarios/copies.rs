@@ -86,6 +86,7 @@ fn a_large_get_goes_on_elsewhere_when_its_data_server_stands_still() {
     // It is not predictable which copy is read, so each holder is stopped in turn.
     let mut times = holders.iter().cycle().take(30).map(|&stopped| {
         let mut connection = Connection::open(api, wait::BEFORE_TIMEOUTS).expect("the API server listens");
+        connection.limit_stalls(wait::BEFORE_TIMEOUTS);
         connection.send(b"GET /objects/large HTTP/1.1\r\nHost: lode\r\n\r\n").expect("it takes the request");
         let head = connection.read_head().expect("it answers");
         cluster.datas[stopped].process().signal(Signal::STOP);

@@ -12,10 +12,11 @@ use super::{buckets, crashes, garbage, races, sequences, setback, tombstones, up
 
 #[test]
 fn answers_are_those_of_the_model() {
-    let (folder, number) = (Scratch::new(), std::cell::Cell::new(0));
+    let folder = std::cell::RefCell::new(Scratch::new());
     sequences::agree_with_the_model(some_or_all(10, 300), || {
-        number.set(number.get() + 1);
-        Box::new(open(&folder.join(&format!("{}", number.get()))))
+        // All catalogs together would take 20 GB with their reserves.
+        folder.replace(Scratch::new());
+        Box::new(open(&folder.borrow().join("catalog")))
     });
 }
 

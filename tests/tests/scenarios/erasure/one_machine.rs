@@ -11,7 +11,8 @@ use lode_tests::{folder, lode, wait};
 use super::{LIMIT, await_form, large_blobs, not_in_form};
 
 fn six_disks() -> OneMachine {
-    let mut store = OneMachine::with_folders(6);
+    // On a busy machine, a copy can arrive after its upload was given up. Only a sweep finds that.
+    let mut store = OneMachine::with_folders(6).and(&["--garbage-age", "45s"]);
     let key = String::from_utf8_lossy(&lode::run(&["encryption-key"]).stdout).trim().to_owned();
     store.variables.push(("LODE_ENCRYPTION_KEY".into(), key));
     store

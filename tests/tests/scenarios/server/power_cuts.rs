@@ -54,7 +54,7 @@ fn cut_power(store: &mut OneMachine, disks: &[Ext4]) {
 
 fn on_ext4(disks: usize) -> (OneMachine, Vec<Ext4>) {
     let mut store = OneMachine::with_folders(disks);
-    let disks = store.folders.iter().map(|folder| Ext4::mount(folder)).collect();
+    let disks = store.folders.iter().map(|folder| Ext4::mount_thick(folder)).collect();
     start_open(&mut store);
     (store, disks)
 }
