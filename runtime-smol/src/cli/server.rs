@@ -8,6 +8,7 @@ mod buckets;
 mod disk_file;
 mod disks;
 mod folder;
+mod guesses;
 mod kept_key;
 mod minio;
 mod new_disks;

@@ -23,6 +23,7 @@ use lode_smol::recovery::{Recoverer, new_id};
 
 use super::buckets::{self, Wanted};
 use super::folder::{Dir, UNCHECKED};
+use super::guesses::Guesses;
 use super::redundancy::{self, Wish};
 use super::store::{Disk, Store};
 use super::survey::cannot_write;
@@ -214,7 +215,11 @@ async fn mend(
             .report(|| format!("recovering the catalog, {what}: {done}"));
     };
     let reporter = Reporter::new(false, &tell);
-    let note = |event: Event<'_>| reporter.note(event);
+    let guesses = Guesses::default();
+    let note = |event: Event<'_>| {
+        guesses.note(event);
+        reporter.note(event);
+    };
     let folder = roomy_disk(store).or(store.disks.first()).map(|disk| disk.dir.path().to_owned()).unwrap_or_default();
     let driver = Recoverer::new(&catalog, client, &folder, &note)?.with_settings_key(store.settings_key.clone());
 
@@ -234,6 +239,10 @@ async fn mend(
     choices.keeps_earlier_buckets = true;
     let id = new_id();
     recovery.survey(source).await?.mend(choices, id).await?;
+    // An absent disk may know the true numbers.
+    if store.missing().is_empty() {
+        guesses.label(client).await;
+    }
 
     let report = reporter.take();
     if let Some((disk, dir, lost)) = new {
