@@ -72,6 +72,8 @@ class Images(unittest.TestCase):
         container.await_health(["CMD", "mc", "ready", "local"])
         fill(container.volume)
         container.process.until("it takes no writes", lambda: not container.passes(["CMD", "mc", "ready", "local"]))
+        # In its first moments, a server that takes no writes counts as still starting.
+        container.await_health(["CMD", "lode", "health"])
         self.assertIn("serves clients, but cannot store objects", run(*container.command(["lode", "health"])))
 
     def test_host_names_are_found_without_glibc(self):
