@@ -11,6 +11,7 @@
 //! health, pending work and queries. A common machine would need a branch for the mode in nearly every state, and the
 //! four small ones have 400 lines in all.
 
+mod admission;
 mod bus_events;
 mod capacity;
 mod context;
@@ -35,7 +36,9 @@ mod readiness;
 mod redundancy;
 mod requests;
 mod setting_check;
+mod twins;
 pub mod upkeep;
+pub mod verdict;
 mod versions;
 
 use alloc::boxed::Box;
@@ -61,6 +64,7 @@ use self::probe::probe;
 use self::put::Put;
 pub use self::redundancy::{ShardShortfall, Shortfall, Survival};
 use self::requests::{ActiveRequest, Completion};
+use self::twins::Twins;
 use self::upkeep::report::{CodingReport, ForeignCopies, Rebalancing, UpkeepReport};
 use self::upkeep::{Tasks, Upkeep, UpkeepContext};
 use crate::catalog::stale::CatalogStanding;
@@ -78,6 +82,7 @@ pub struct ApiServer {
     config: ApiConfig,
     ids: OperationIds,
     gate: Gate,
+    twins: Twins,
     membership: Membership,
     disks: KnownDisks,
     own_disks: Option<OwnDisks>,
@@ -90,6 +95,8 @@ pub struct ApiServer {
     second_tries: SecondTries,
     held: Held,
     generation: Generation,
+    /// When the catalog last had no room for a request.
+    catalog_full: Option<Instant>,
     upkeep: Option<Box<Upkeep>>,
     /// The earliest deadline of all parts above, computed at the end of each step. Asking every part each time would be
     /// a large share of the cost of a small request.
@@ -111,6 +118,8 @@ impl ApiServer {
             membership: Membership::new(config.timing.expiry(), config.max_members),
             disks: KnownDisks::new(),
             own_disks: None,
+            twins: Twins::default(),
+            catalog_full: None,
             locate_queries: LocateQueries::new(&config),
             requests: BTreeMap::new(),
             headroom: 0,
@@ -385,6 +394,9 @@ impl ApiServer {
         outcome: Result<CatalogAnswer, CatalogFailure>,
         effects: &mut Effects<ApiEffect>,
     ) {
+        if matches!(outcome, Err(CatalogFailure::Full { .. })) {
+            self.catalog_full = Some(now);
+        }
         // The tasks of the upkeep have their own pauses after a failure.
         if outcome.is_err() && !matches!(self.pending.owner(ask), Some(Owner::Upkeep(_))) {
             self.keep_up(now, effects, |upkeep, context| upkeep.catalog_has_failed(context.now));
@@ -420,6 +432,7 @@ impl ApiServer {
         for expired in self.membership.expire(now) {
             self.counters.expired += 1;
             self.gate.forget(&expired);
+            self.twins.forget(&expired);
             self.keep_up(now, effects, |upkeep, context| upkeep.expired(expired, context));
         }
         self.keep_up(now, effects, |upkeep, context| upkeep.wake(context));
@@ -555,11 +568,7 @@ impl Machine for ApiServer {
                     self.keep_up(now, effects, |upkeep, context| upkeep.heard(task, input, context));
                 }
             }
-            ApiInput::Forget { server } => {
-                if self.membership.forget(&server) {
-                    self.keep_up(now, effects, |upkeep, context| upkeep.forgotten(server, context));
-                }
-            }
+            ApiInput::Forget { server } => self.forget(now, server, effects),
             ApiInput::RebalancingPaused { is_paused } => {
                 self.keep_up(now, effects, |upkeep, _| upkeep.rebalancing_paused(is_paused, now));
             }
@@ -572,6 +581,7 @@ impl Machine for ApiServer {
                 self.completed(now, removal, Completion::Removed(outcome), effects);
             }
         }
+        self.follow_owners(now, effects);
         self.release_held(now, effects);
         self.note_work(now, first, effects);
         self.deadline = self.earliest_deadline();

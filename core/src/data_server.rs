@@ -53,7 +53,7 @@ use crate::refusal::Refusal;
 use crate::select::{ObjectHead, Selection};
 use crate::space::Space;
 use crate::time::{Instant, earliest};
-use crate::wire::Whereabouts;
+use crate::wire::{DiskOwner, Whereabouts};
 
 /// The state machine of one data server.
 #[derive(Debug, Clone)]
@@ -64,6 +64,8 @@ pub struct DataServer {
     heartbeat: HeartbeatSender,
     hardware: Option<Hardware>,
     dead_bytes: u64,
+    owner: DiskOwner,
+    lacks_inodes: bool,
     whereabouts: Option<Whereabouts>,
     guard: Option<ClusterGuard>,
     /// How many heartbeats were sealed with the cluster key. Each gets a number of its own, on the bus and over HTTP.
@@ -145,6 +147,8 @@ impl DataServer {
             heartbeat: HeartbeatSender::new(config.heartbeat_period),
             hardware: None,
             dead_bytes: 0,
+            owner: DiskOwner::Untold,
+            lacks_inodes: false,
             whereabouts: None,
             guard: None,
             sealed: Cell::new(0),
@@ -245,6 +249,18 @@ impl DataServer {
     #[must_use]
     pub fn damaged_blobs(&self) -> usize {
         self.damaged.len()
+    }
+
+    /// How many blobs were found damaged since the start, or since the last scrub that found none. Replaced ones count, too.
+    #[must_use]
+    pub const fn rotten_blobs(&self) -> u64 {
+        self.damaged.total()
+    }
+
+    /// Notes whether the file system has no inode left. It then has no free space either, and this only names the cause.
+    #[doc(hidden)]
+    pub const fn note_inodes(&mut self, are_lacking: bool) {
+        self.lacks_inodes = are_lacking;
     }
 
     fn fire_timers(&mut self, now: Instant, effects: &mut Effects<DataEffect>) {
@@ -376,6 +392,20 @@ impl DataServer {
         self.holdings.looked_up(lookup, outcome, &mut self.damaged, effects);
     }
 
+    fn files_found(
+        &mut self,
+        now: Instant,
+        find: OperationId,
+        outcome: Result<Vec<messages::ScrubPlace>, DiskFailure>,
+        effects: &mut Effects<DataEffect>,
+    ) {
+        self.scrubber.found(now, find, outcome, effects);
+        let report = self.scrubber.report();
+        if report.ended == Some(now) && report.damaged + report.unreadable == 0 {
+            self.damaged.count_anew();
+        }
+    }
+
     fn part_scrubbed(
         &mut self,
         now: Instant,
@@ -443,7 +473,7 @@ impl Machine for DataServer {
             DataInput::Described { describe, outcome } => self.described(now, describe, outcome, effects),
             DataInput::DrainingKept { keep, outcome } => self.draining_kept(now, keep, &outcome, effects),
             DataInput::Counted { count, outcome } => self.counted(now, count, outcome, effects),
-            DataInput::FilesFound { find, outcome } => self.scrubber.found(now, find, outcome, effects),
+            DataInput::FilesFound { find, outcome } => self.files_found(now, find, outcome, effects),
             DataInput::PartRead { read, outcome } => self.part_scrubbed(now, read, outcome, effects),
             DataInput::SpaceMeasured { measurement, outcome } => self.space_measured(now, measurement, outcome),
         }

@@ -233,6 +233,19 @@ impl DiskSet {
         self.disks.keys().filter(is_missing).copied().collect()
     }
 
+    /// Lets a folder take the place of a disk while the server runs. `random` draws its id. Nothing changes unless the folder's
+    /// role is [`New`](Role::New).
+    pub fn replace(&mut self, disk: DiskId, folder: &Folder, mut random: impl FnMut() -> u64) -> Role {
+        let absent = self.disks.get(&disk).map(|place| (disk, place.clone())).into_iter().collect();
+        let role = role_of(folder, &absent, true, &mut random).unwrap_or(Role::Unusable);
+        if let Role::New(new) = role {
+            self.disks.insert(new, folder.place.clone());
+            self.replaced.insert(disk);
+            self.revision += 1;
+        }
+        role
+    }
+
     /// Takes these disks out of the store.
     pub fn remove(&mut self, disks: &BTreeSet<DiskId>) {
         self.revision += u64::from(disks.iter().any(|disk| self.disks.contains_key(disk)));

@@ -291,6 +291,13 @@ impl Health {
         self.ailment.as_ref().filter(|_| self.is_sick()).map(|ailment| ailment.since)
     }
 
+    /// Whether its work keeps failing, or has stalled for longer than that of a busy server does.
+    pub(crate) fn is_out_of_reach(&self, now: Instant) -> bool {
+        let lasts =
+            |ailment: &Ailment| matches!(ailment.symptom, Symptom::Fails(_)) || now - ailment.since >= DOUBT_LASTS;
+        self.condition == Condition::Sick && self.ailment.as_ref().is_some_and(lasts)
+    }
+
     /// Why the server and this one do not accept each other, if that is why it is sick. Until this is changed, it can do
     /// nothing for us.
     #[must_use]

@@ -27,13 +27,13 @@ pub use self::member::Member;
 use crate::address::ServerAddress;
 pub use crate::health::Trust;
 use crate::health::{Health, Pace, Symptom, Work};
-use crate::placement::hardware::Hardware;
+use crate::placement::hardware::{Hardware, HardwareName};
 use crate::placement::position::Position;
 use crate::placement::sampler::Sampler;
 use crate::placement::spread::Spot;
 use crate::time::{Instant, earliest};
 use crate::transfer::TransferFailure;
-use crate::wire::{DiskTrouble, Heartbeat, HeartbeatDetails};
+use crate::wire::{DiskTrouble, Heartbeat, HeartbeatDetails, Warnings};
 
 /// The data servers from which an API server has recently received heartbeats. It can be used on its own: feed it
 /// heartbeats and the state of the bus, and call [`expire`](Membership::expire) at
@@ -71,7 +71,7 @@ struct Missed {
     is_of_the_seed: bool,
 }
 
-/// A server that sends heartbeats and is no member, because it and this one do not accept each other.
+/// A server that sends heartbeats and is no member, because it cannot be reached, or it and this one do not accept each other.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TurnedAway {
     /// Since when.
@@ -151,8 +151,8 @@ impl Membership {
         // A new process starts with a clean record.
         let health = if heard == Heard::Restarted { Health::default() } else { known.clone() };
         self.sick -= usize::from(known.is_sick() && !health.is_sick());
-        let hardware = member.hardware.take();
-        let renewed = Member { number, last_heard: now, expires, health, details, hardware, ..*member };
+        let (hardware, told_disk) = (member.hardware.take(), member.told_disk.take());
+        let renewed = Member { number, last_heard: now, expires, health, details, hardware, told_disk, ..*member };
         if member.weighted() != renewed.weighted() {
             self.sampler.take();
         }
@@ -267,12 +267,40 @@ impl Membership {
         }
     }
 
-    /// Records the machine and the disk that a server reports with each heartbeat.
-    pub fn hardware_told(&mut self, address: &ServerAddress, hardware: Option<Hardware>) {
-        if let Some(member) = self.members.get_mut(address).filter(|member| member.hardware != hardware) {
-            member.hardware = hardware;
-            self.sampler.take();
+    pub(crate) fn warnings_told(&mut self, address: &ServerAddress, warnings: Warnings) {
+        if let Some(member) = self.members.get_mut(address) {
+            member.warnings = warnings;
         }
+    }
+
+    /// Records the machine and the disk that a server reports with each heartbeat. Volumes that
+    /// [share a device](HardwareName::unite) get one name.
+    pub fn hardware_told(&mut self, address: &ServerAddress, mut hardware: Option<Hardware>) {
+        let Some(member) = self.members.get_mut(address) else { return };
+        let united = member.hardware().and_then(|known| known.disk.clone());
+        let told = hardware.as_mut().and_then(|told| core::mem::replace(&mut told.disk, united));
+        if (&member.hardware, &member.told_disk) == (&hardware, &told) {
+            return;
+        }
+        hardware.iter_mut().for_each(|hardware| hardware.disk.clone_from(&told));
+        let machine = hardware.as_ref().map(|hardware| hardware.machine.clone());
+        (member.hardware, member.told_disk) = (hardware, told);
+        self.sampler.take();
+        let disks =
+            self.members.values_mut().filter_map(|member| member.hardware.as_mut().zip(member.told_disk.clone()));
+        let (all, mut names): (Vec<_>, Vec<_>) =
+            disks.filter(|(other, _)| Some(&other.machine) == machine.as_ref()).unzip();
+        HardwareName::unite(&mut names);
+        all.into_iter().zip(names).for_each(|(hardware, name)| hardware.disk = Some(name));
+    }
+
+    /// Removes a member, which is not missed. Returns whether it was one.
+    pub(crate) fn dismiss(&mut self, address: &ServerAddress) -> bool {
+        let Some(member) = self.members.remove(address) else { return false };
+        self.expiries.remove(&(member.expires, member.number));
+        self.sick -= usize::from(member.health.is_sick());
+        self.sampler.take();
+        true
     }
 
     /// The server no longer belongs to the cluster: it was drained, or is lost. It is not missed from now on. Returns
@@ -452,8 +480,7 @@ impl Membership {
         self.missed.iter().filter(|(_, missed)| !missed.is_of_the_seed).map(|(address, _)| address)
     }
 
-    /// A server has sent a heartbeat, but it and this one do not accept each other. An earlier run of it may still be a
-    /// member.
+    /// A server has sent a heartbeat, but has failed its challenge. An earlier run of it may still be a member.
     pub(crate) fn turn_away(&mut self, now: Instant, server: ServerAddress, failure: TransferFailure) {
         let expiry = self.expiry;
         self.turned_away.retain(|_, known| now < known.last_heard + expiry);
@@ -463,8 +490,7 @@ impl Membership {
         }
     }
 
-    /// The servers that have sent heartbeats recently and are no members, because they and this one do not accept each
-    /// other.
+    /// The servers that have sent heartbeats recently and are no members, because they have failed their challenge.
     pub fn turned_away(&self, now: Instant) -> impl Iterator<Item = (&ServerAddress, &TurnedAway)> {
         let lately = move |known: &TurnedAway| now < known.last_heard + self.expiry;
         let known = self.turned_away.iter().filter(move |(_, known)| lately(known));
@@ -475,7 +501,8 @@ impl Membership {
     /// not, and why.
     pub fn distrusted(&self, now: Instant) -> impl Iterator<Item = (&ServerAddress, &TransferFailure)> {
         let members = self.members.iter().filter_map(|(server, member)| Some((server, member.health.distrust()?)));
-        members.chain(self.turned_away(now).map(|(server, known)| (server, &known.failure)))
+        let others = self.turned_away(now).map(|(server, known)| (server, &known.failure));
+        members.chain(others.filter(|(_, failure)| failure.is_distrust()))
     }
 
     /// The number of members.
@@ -543,6 +570,8 @@ impl Membership {
             hardware: None,
             dead_bytes: 0,
             kept_free_bytes: 0,
+            warnings: Warnings::default(),
+            told_disk: None,
         };
         self.expiries.insert((expires, self.joins), address.clone());
         self.members.insert(address, member);

@@ -82,8 +82,8 @@ pub enum Refusal {
     },
     /// A [lock](crate::catalog::lock) forbids this.
     #[error(
-        "S3 Object Lock forbids this: the version has a retention or a legal hold, or the bucket must keep versions; nothing \
-         was changed"
+        "S3 Object Lock forbids this: the version has a retention or a legal hold, the bucket must keep versions, or absent disks \
+         may know of locks (see `lode status`); nothing was changed"
     )]
     Locked,
     /// At least one copy may not have been removed.
@@ -121,7 +121,8 @@ pub enum Refusal {
     #[error(
         "the catalog is empty, but the data servers hold objects of another one, so nothing is served. Check --catalog. If \
          that catalog is lost, run `lode catalog recover`. To begin with \
-         the empty one instead, run `lode catalog start-afresh`; it deletes nothing"
+         the empty one instead, run `lode catalog start-afresh`; it deletes nothing, and writes to the same disks. A second \
+         store needs a vhost of its own in --bus"
     )]
     LostCatalog,
     /// The connection to the catalog broke, and it was not possible to find out whether the change was made.

@@ -38,13 +38,18 @@ mod header;
 mod heartbeat;
 mod hello;
 mod locate;
+mod owner;
 pub mod seal;
 mod text;
+mod warnings;
 mod whereabouts;
 
 pub use error::WireError;
 pub use heartbeat::{DiskTrouble, Heartbeat, HeartbeatDetails, SoftwareVersion};
 pub use hello::Hello;
 pub use locate::{Answerer, Echo, Held, LocateAnswer, LocateQuery, ReceivedQuery};
+#[doc(hidden)]
+pub use owner::{DiskOwner, OwnerId};
 pub use text::{MAX_TEXT_BYTES, TextError, decode_text, encode_text};
+pub(crate) use warnings::Warnings;
 pub use whereabouts::{FolderName, Whereabouts};

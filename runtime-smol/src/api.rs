@@ -25,6 +25,7 @@ mod maintenance;
 mod members;
 pub(crate) mod node;
 mod places;
+mod readiness;
 mod redundancy;
 mod relay;
 mod replies;
@@ -49,7 +50,6 @@ use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::config::ApiConfig;
 use lode_core::disk_set::DiskSet;
-use lode_core::membership::BusState;
 use lode_core::proxy::TrustedProxies;
 use lode_core::s3::encryption::OperatorKeys;
 use lode_core::s3::health::HealthCheck;
@@ -57,6 +57,7 @@ use lode_core::wire::FolderName;
 use smol::{Async, Executor};
 
 pub use self::console::ConsoleEndpoint;
+pub use self::readiness::Readiness;
 #[doc(hidden)]
 pub use self::redundancy::json as redundancy_json;
 pub(crate) use self::upkeep::{exchange_former, exchange_memory};
@@ -173,6 +174,7 @@ pub struct ApiServerBuilder {
     expected_disks: Vec<(DiskId, FolderName)>,
     disk_set: Option<DiskSet>,
     catalog_scrub: Option<CatalogScrub>,
+    replace_disk: Option<Arc<node::ReplaceDisk>>,
 }
 
 impl ApiServerBuilder {
@@ -372,6 +374,14 @@ impl ApiServerBuilder {
         self
     }
 
+    /// Lets operators replace disks. `replace` may block. It returns the new disk, or what the operator has to do first.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn replace_disk(mut self, replace: impl Fn(DiskId) -> Result<DiskId, String> + Send + Sync + 'static) -> Self {
+        self.replace_disk = Some(Arc::new(replace));
+        self
+    }
+
     /// Starts listening on the address, without serving requests yet.
     ///
     /// # Errors
@@ -426,6 +436,7 @@ impl ApiServerBuilder {
             local: self.local,
             catalog: self.catalog,
             catalog_scrub: self.catalog_scrub,
+            replace_disk: self.replace_disk,
             catalog_reads: 0.into(),
             held: HeldMemory::new(self.held_memory_bytes),
             decoding: HeldMemory::new(held::decoding_bytes(self.held_memory_bytes)),
@@ -493,6 +504,7 @@ impl ApiServer {
             expected_disks: Vec::new(),
             disk_set: None,
             catalog_scrub: None,
+            replace_disk: None,
         }
     }
 
@@ -596,6 +608,7 @@ impl ApiServer {
             };
             let beside = smol::future::or(members::watch(&engine), heartbeats::ask_when_none_come(&engine));
             let beside = smol::future::or(beside, departures::watch(&engine));
+            let beside = smol::future::or(beside, health::log_changes(&engine));
             let beside = smol::future::or(beside, lifecycle::watch(&engine));
             let beside = smol::future::or(beside, auth.watch(address));
             let beside = smol::future::or(beside, places::watch_keys(&engine.own));
@@ -630,52 +643,6 @@ impl ApiServer {
         tracing::info!(%address, "the API server is listening");
         Arc::clone(&engine).run(bus_work, Box::pin(serving)).await;
         tracing::info!(%address, "the API server has stopped");
-    }
-}
-
-/// Reports whether a running API server is ready.
-#[derive(Clone)]
-pub struct Readiness {
-    engine: Arc<Engine<Node>>,
-}
-
-impl Readiness {
-    /// Whether a PUT could succeed now, which requires enough known data servers that accept objects.
-    #[must_use]
-    pub fn is_ready(&self) -> bool {
-        !self.engine.driver.has_failed() && self.engine.driver.look(Machine::obstacle).is_none()
-    }
-
-    /// Whether the bus is connected, so that heartbeats can arrive.
-    #[must_use]
-    pub fn bus_is_up(&self) -> bool {
-        self.engine.driver.look(|machine, _| matches!(machine.membership().bus(), BusState::Up { .. }))
-    }
-
-    /// See [`Machine::is_filled`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_filled(&self, disk: DiskId) -> bool {
-        self.engine.driver.look(|machine, _| machine.is_filled(disk))
-    }
-
-    /// Whether this disk was drained, or an operator has given it up.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_forgotten(&self, disk: DiskId) -> bool {
-        self.engine.driver.look(|machine, _| machine.membership().is_forgotten(&disk.into()))
-    }
-
-    /// How the catalog has contradicted itself, if it has. See [`lode_core::api_server::ApiServer::catalog_damage`].
-    #[must_use]
-    pub fn catalog_damage(&self) -> Option<String> {
-        self.engine.driver.look(|machine, _| machine.catalog_damage().map(str::to_owned))
-    }
-
-    /// The number of known data servers.
-    #[must_use]
-    pub fn data_servers(&self) -> usize {
-        self.engine.driver.look(|machine, _| machine.membership().len())
     }
 }
 

@@ -5,7 +5,8 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::fd::AsFd as _;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -106,7 +107,8 @@ impl AuditLog {
     /// # Errors
     /// If the system refuses a thread.
     pub fn on_stdout() -> io::Result<Self> {
-        Self::start(io::stdout())
+        // Without its lock, which a pipe that nobody reads would keep for ever.
+        Self::start(File::from(io::stdout().as_fd().try_clone_to_owned()?))
     }
 
     fn start(into: impl Write + Send + 'static) -> io::Result<Self> {
@@ -262,7 +264,9 @@ impl Write for LogFile {
 }
 
 fn open(path: &Path) -> io::Result<File> {
-    OpenOptions::new().append(true).create(true).mode(0o600).open(path)
+    // To open a pipe only for writing would wait for its reader.
+    let is_pipe = path.metadata().is_ok_and(|file| file.file_type().is_fifo());
+    OpenOptions::new().read(is_pipe).append(true).create(true).mode(0o600).open(path)
 }
 
 #[cfg(test)]

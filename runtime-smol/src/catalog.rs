@@ -55,6 +55,11 @@ pub trait Catalog: Send + Sync + 'static {
         Box::pin(std::future::ready(None))
     }
 
+    /// Whether its disk is known to have no room for new objects.
+    fn is_full(&self) -> bool {
+        false
+    }
+
     /// What the operator should change about the database, although it works.
     fn advice(&self) -> Option<&'static str> {
         None

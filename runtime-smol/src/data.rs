@@ -1,6 +1,7 @@
 //! The data server. It stores files on a disk, serves them over HTTP, and sends heartbeats and answers over the bus.
 //! The state machine of the core connects these parts.
 
+mod advertised;
 mod batches;
 mod catalogs;
 mod disks;
@@ -24,10 +25,11 @@ use futures::future::BoxFuture;
 use lode_core::address::ServerAddress;
 use lode_core::config::DataConfig;
 use lode_core::placement::hardware::HardwareName;
-use lode_core::wire::FolderName;
+use lode_core::wire::{DiskOwner, FolderName};
 use smol::{Async, Executor};
 
-pub use self::disks::{DISKS_TARGET, DiskWatch, Disks, DisksBuilder};
+use self::advertised::Advertised;
+pub use self::disks::{DISKS_TARGET, DiskBay, DiskWatch, Disks, DisksBuilder};
 use self::door::Door;
 pub use self::hardware::disk as disk_of;
 pub use self::local::LocalDisks;
@@ -63,6 +65,7 @@ use crate::workers::Workers;
 pub struct DataServer {
     engine: Arc<Engine<Node>>,
     folder: FolderName,
+    check: Advertised,
     listener: Async<TcpListener>,
     address: SocketAddr,
     tls: Option<ServerTls>,
@@ -83,6 +86,7 @@ pub struct DataServerBuilder {
     credentials: Option<Credentials>,
     tls: Option<ServerTls>,
     trust: Option<Trust>,
+    owner: DiskOwner,
     config: DataConfig,
     limits: Limits,
     executor: Arc<Executor<'static>>,
@@ -142,6 +146,14 @@ impl DataServerBuilder {
         self
     }
 
+    /// Serves only one store: the one that has stored something here before, or else this one. By default it serves all.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn owner(mut self, owner: DiskOwner) -> Self {
+        self.owner = owner;
+        self
+    }
+
     /// The limits for clients.
     #[must_use]
     pub fn limits(mut self, limits: Limits) -> Self {
@@ -177,6 +189,12 @@ impl DataServerBuilder {
             tls.set_host(advertised.host());
         }
         let client = batches::pulling_client(self.credentials.as_ref(), self.tls.is_some(), self.trust.as_ref());
+        let check = Advertised::new(
+            advertised.clone(),
+            address,
+            self.credentials.as_ref(),
+            self.tls.as_ref().and(self.trust.as_ref()),
+        );
         let door = self.credentials.map(|credentials| Door::new(credentials, advertised.clone()));
         let folder = FolderName::new(self.root.as_os_str().as_encoded_bytes());
         let opening = Opening {
@@ -188,11 +206,13 @@ impl DataServerBuilder {
             door,
             client,
             config: self.config,
+            owner: self.owner,
         };
         let (engine, bus_work) = opening.open(&self.executor, &*self.bus)?;
         Ok(DataServer {
             engine,
             folder,
+            check,
             listener,
             address,
             tls: self.tls,
@@ -218,6 +238,7 @@ impl DataServer {
             credentials: None,
             tls: None,
             trust: None,
+            owner: DiskOwner::Untold,
             config: DataConfig::default(),
             limits: Limits::default(),
             executor: Arc::new(Executor::new()),
@@ -240,11 +261,14 @@ impl DataServer {
     /// Serves requests until the shutdown. Then it accepts no more connections, finishes the current requests, and
     /// leaves the bus.
     pub async fn run(self, shutdown: Shutdown) {
-        let Self { engine, folder, listener, address, tls, limits, executor, workers, bus_work } = self;
-        let service = Service { engine: Arc::clone(&engine), workers: None };
+        let Self { engine, folder, check, listener, address, tls, limits, executor, workers, bus_work } = self;
+        let service = Service { engine: Arc::clone(&engine), workers: None, in_progress: Arc::default() };
         let serving = serve_tls(listener, Arc::new(service), limits, (executor, workers), shutdown, tls);
+        let serving = smol::future::or(serving, check.watch(Some(&engine)));
         tracing::info!(%address, "the data server is listening");
-        Arc::clone(&engine).run(bus_work, Box::pin(smol::future::or(serving, node::log_hangs(&engine, &folder)))).await;
+        Arc::clone(&engine)
+            .run(bus_work, Box::pin(smol::future::or(serving, node::log_troubles(&engine, &folder))))
+            .await;
         engine.own.errands.close();
         tracing::info!(%address, "the data server has stopped");
     }

@@ -1,6 +1,7 @@
 //! The requests to data servers that both API servers and other data servers make.
 
 pub(crate) mod failure;
+mod heartbeat;
 pub(crate) mod shard;
 pub(crate) mod source;
 
@@ -14,6 +15,7 @@ use lode_core::name::ObjectName;
 use lode_core::transfer::TransferFailure;
 
 use self::failure::{failure_of_status, nonsense, transfer_failure};
+pub(crate) use self::heartbeat::fetch_heartbeat;
 use crate::http::client::{HttpClient, Request, Response};
 use crate::http::deadline::Deadline;
 

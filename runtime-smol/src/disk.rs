@@ -57,7 +57,6 @@ mod positioned;
 mod reader;
 mod scrub;
 mod sync;
-mod verified;
 mod writer;
 
 use std::path::Path;
@@ -77,9 +76,8 @@ use smol::lock::RwLock;
 
 pub use self::checksums::WantedDigests;
 pub use self::error::{Damage, Doing, StoreError};
-pub use self::layout::{OpenReport, missing_mount};
+pub use self::layout::{OpenReport, missing_mount, resolved};
 pub(crate) use self::packed::MAX_BODY_BYTES as MAX_PACKED_BYTES;
-pub(crate) use self::reader::LentFile;
 pub use self::reader::{BlobReader, BlobStream};
 pub use self::sync::FolderSyncCounts;
 pub use self::writer::{BlobWriter, Written};
@@ -96,7 +94,6 @@ use self::layout::{BlobPath, Layout};
 use self::packed::{Appender, Packed};
 use self::pool::Pool;
 use self::sync::{SyncCalls, Syncer, SystemCalls, sync_outcome};
-use self::verified::VerifiedParts;
 
 /// The blobs under one folder. Clones share the same store. The folder stays locked until the last clone and the last
 /// writer are dropped.
@@ -130,8 +127,9 @@ struct Shared {
     changing_form: RwLock<()>,
     /// Held while the label of a file is looked at and synced, by the last byte of its blob. So nobody sees one that is not durable.
     labeling: [smol::lock::Mutex<()>; 256],
+    /// Held while a file in `catalogs` is updated. Otherwise one of two updates would be lost.
+    remembering: Arc<smol::lock::Mutex<()>>,
     kept_open: KeptOpen,
-    verified: Arc<VerifiedParts>,
     health: Arc<Health>,
     /// Whether we have already logged that the folder is unusable.
     is_told: AtomicBool,
@@ -241,8 +239,7 @@ impl BlobStore {
     /// # Errors
     /// If the disk fails.
     pub async fn keep_draining(&self, draining: bool) -> Result<(), StoreError> {
-        let shared = Arc::clone(&self.shared);
-        smol::unblock(move || shared.layout.keep_draining(draining)).await
+        self.shared.on_pool(move |shared| shared.layout.keep_draining(draining)).await
     }
 
     /// Returns the total and free space of the file system. If the folder is unusable, the reason is logged once.
@@ -264,6 +261,20 @@ impl BlobStore {
                 space.free_bytes.saturating_sub(self.shared.packed.checkpoint_room.load(Ordering::Relaxed));
             if self.is_failing() { Err(StoreError::Failing) } else { Ok(Space { free_bytes, ..space }) }
         }))
+    }
+
+    /// Runs work that may block on a thread of this store.
+    pub(crate) async fn unblock<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let store = self.clone();
+        self.shared.health.pool.run(move || work(&store)).await
+    }
+
+    /// Whether the file system has no room for another file, although it may have free bytes. Blocks.
+    pub(crate) fn lacks_inodes(&self) -> bool {
+        self.shared.layout.lacks_inodes()
     }
 
     /// Whether a sync has failed. If so, the store no longer writes anything, but existing blobs can still be read.
@@ -335,7 +346,7 @@ impl BlobStore {
             changing_form: RwLock::new(()),
             labeling: std::array::from_fn(|_| smol::lock::Mutex::new(())),
             kept_open: KeptOpen::new(),
-            verified: Arc::default(),
+            remembering: Arc::default(),
             health,
             is_told: AtomicBool::new(false),
             kept_free_bytes: AtomicU64::new(0),

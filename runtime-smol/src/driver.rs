@@ -97,6 +97,11 @@ impl<M: Machine> Driver<M> {
         &self.liveness
     }
 
+    /// Tells the machine a fact that has no effects, and moves no deadline.
+    pub(crate) fn note(&self, fact: impl FnOnce(&mut M)) {
+        fact(&mut self.lock().machine);
+    }
+
     /// Gives read access to the machine.
     pub(crate) fn look<R>(&self, look: impl FnOnce(&M, Instant) -> R) -> R {
         let state = self.lock();

@@ -70,4 +70,5 @@ pub mod shutdown;
 mod small_disk;
 pub mod start;
 pub mod tls;
+mod url_text;
 pub mod workers;

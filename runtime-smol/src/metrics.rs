@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use lode_core::address::ServerAddress;
+use lode_core::api_server::verdict::{Cause, Finding, Severity};
 use lode_core::catalog::{Bucket, BucketSize};
 use lode_core::space::Space;
 use lode_core::wire::FolderName;
@@ -75,6 +76,7 @@ pub(crate) struct Figures {
     figures: Vec<Figure>,
     requests: Option<Requests>,
     buckets: Option<Arc<BucketMetrics>>,
+    verdict: BTreeSet<(Cause, Severity)>,
     troubles: Vec<Trouble>,
     disks: Vec<DiskState>,
 }
@@ -144,6 +146,11 @@ impl Figures {
     /// Adds a series for each data server that is not healthy.
     pub(crate) fn of_troubles(self, troubles: Vec<Trouble>) -> Self {
         Self { troubles, ..self }
+    }
+
+    /// Adds a series for each cause.
+    pub(crate) fn of_verdict(self, findings: &[Finding]) -> Self {
+        Self { verdict: findings.iter().map(|finding| (finding.cause, finding.severity)).collect(), ..self }
     }
 
     /// Adds the series of each disk.
@@ -261,6 +268,18 @@ impl Collector for Figures {
                     let gauge = ConstGauge::new(value);
                     gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)?;
                 }
+            }
+        }
+        if !self.verdict.is_empty() {
+            let mut family = encoder.encode_descriptor(
+                "lode_verdict",
+                "1 for each thing that is wrong.",
+                None,
+                MetricType::Gauge,
+            )?;
+            for (cause, severity) in &self.verdict {
+                ConstGauge::new(1_u64)
+                    .encode(family.encode_family(&[("cause", cause.as_str()), ("level", severity.as_str())])?)?;
             }
         }
         if !self.troubles.is_empty() {

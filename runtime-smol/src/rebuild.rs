@@ -45,6 +45,6 @@ pub use self::lineage::{Lineage, lineage, tell_successor};
 pub use self::put_back::{PutBackError, Scope, assert_new, put_back};
 pub use self::reconcile::{
     accept, declare_stale, former_ids, hold_pieces, is_any_unread, known_servers, memory, memory_of_some, note_reading,
-    reconcile, standing, start_afresh,
+    owner_of_new_disks, reconcile, share_disks, standing, start_afresh,
 };
 pub use self::settings::{ReadSettingsError, later_settings, read_settings, read_settings_with};

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use rustls::{Connection, ServerConnection};
 
 pub use self::certificate::{TlsError, TlsFiles};
+pub use self::reread::read_again;
 pub use self::session::Session;
 pub(crate) use self::stream::TlsStream;
 pub use self::trouble::explain;

@@ -15,7 +15,11 @@ use crate::process::Process;
 use crate::scratch::Scratch;
 use crate::wait;
 
-const PROGRAMS: &str = "/usr/lib/rabbitmq/bin";
+/// `LODE_RABBITMQ` names those of another release, whose Erlang is first in `PATH`.
+fn path_of(program: &str) -> String {
+    format!("{}/{program}", std::env::var("LODE_RABBITMQ").as_deref().unwrap_or("/usr/lib/rabbitmq/bin"))
+}
+
 const START_LIMIT: Duration = Duration::from_secs(240);
 const STOP_LIMIT: Duration = Duration::from_secs(60);
 /// Evaluates an expression in a running broker within milliseconds. `rabbitmqctl` starts a new Erlang runtime for each
@@ -60,7 +64,7 @@ impl Broker {
     /// If RabbitMQ is not installed.
     #[must_use]
     pub fn stopped() -> Self {
-        let program = format!("{PROGRAMS}/rabbitmq-server");
+        let program = path_of("rabbitmq-server");
         assert!(
             Path::new(&program).exists(),
             "{program} is missing: run `apt-get install rabbitmq-server`, or tests/run"
@@ -222,6 +226,25 @@ impl Broker {
         self.evaluate(&format!("[$x || _ <- rabbit_binding:list_for_source({source})].")).len()
     }
 
+    /// Sets what the user may configure, write and read in the vhost of this URL.
+    pub fn permit(&self, url: &str, [configure, write, read]: [&str; 3]) {
+        self.evaluate(&format!(
+            "rabbit_auth_backend_internal:set_permissions(\
+            <<\"guest\">>, <<{:?}>>, <<{configure:?}>>, <<{write:?}>>, <<{read:?}>>, <<\"tests\">>), \"\".",
+            vhost_of(url)
+        ));
+    }
+
+    /// Also speaks TLS at this address, with the files `STEM.crt` and `STEM.key`.
+    pub fn listen_with_tls(&self, address: SocketAddr, stem: &str) {
+        self.evaluate(&format!(
+            "application:ensure_all_started(ssl), ok = rabbit_networking:start_ssl_listener(\
+            {{\"{}\", {}}}, [{{certfile, \"{stem}.crt\"}}, {{keyfile, \"{stem}.key\"}}], 1), \"\".",
+            address.ip(),
+            address.port()
+        ));
+    }
+
     /// Evaluates an Erlang expression in the running broker and returns the resulting text.
     fn evaluate(&self, expression: &str) -> String {
         // Each call uses its own node name: two nodes with the same name cannot be connected at the same time.
@@ -252,7 +275,7 @@ impl Broker {
         // A start takes seconds of one processor, which lasts minutes beside the threads of a load. Linux shares the
         // processors among sessions, but within a control group among threads. Without root, `nice` only warns.
         let mut command = Command::new("setsid");
-        command.args(["nice", "-n", "-7"]).arg(format!("{PROGRAMS}/{program}"));
+        command.args(["nice", "-n", "-7"]).arg(path_of(program));
         let folder = |name: &str| self.folder.join(name);
         command
             .env("HOME", self.folder.path())
@@ -330,7 +353,7 @@ fn write_files(folder: &Scratch, claim: &Claim) {
 /// Makes a folder of plugins with only what the broker itself needs. A start loads all of them, also those that are off.
 fn link_libraries(folder: &Path) {
     fs::create_dir(folder).expect("a test's own folder can be written");
-    let server = fs::canonicalize(format!("{PROGRAMS}/rabbitmq-server")).expect("RabbitMQ is installed");
+    let server = fs::canonicalize(path_of("rabbitmq-server")).expect("RabbitMQ is installed");
     let plugins = server.ancestors().nth(2).expect("the script is in `sbin`").join("plugins");
     for entry in fs::read_dir(&plugins).unwrap_or_else(|error| panic!("{}: {error}", plugins.display())).flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();

@@ -111,7 +111,9 @@ impl Ext4 {
         run(Command::new("mount").args(["-o", "loop,errors=remount-ro"]).arg(self.image()).arg(&self.mounted_on));
     }
 
-    fn image(&self) -> PathBuf {
+    /// The file that stands for its device.
+    #[must_use]
+    pub fn image(&self) -> PathBuf {
         self.pool.path().join("image")
     }
 

@@ -32,4 +32,5 @@ pub mod scratch;
 pub mod server;
 mod stop;
 pub mod upkeep;
+pub mod verdict;
 pub mod wait;

@@ -15,7 +15,7 @@ use crate::placement::hardware::Hardware;
 use crate::time::Instant;
 use crate::transfer::TransferFailure;
 use crate::wire::seal::Sealed;
-use crate::wire::{DiskTrouble, Heartbeat, Hello, Whereabouts};
+use crate::wire::{DiskTrouble, Heartbeat, Hello, OwnerId, Warnings, Whereabouts};
 
 impl ApiServer {
     /// Handles a message, or a change of the connection to the bus.
@@ -25,11 +25,7 @@ impl ApiServer {
                 self.membership.bus_up(now);
                 self.locate_queries.bus_up(now);
                 self.keep_up(now, effects, |_, context| context.state.absences.bus_up(context.now));
-                let mut message = Hello { incarnation: self.incarnation() }.to_message();
-                if let Some(guard) = self.gate.guard() {
-                    guard.seal(Sealed::Question, &mut message);
-                }
-                effects.push(ApiEffect::Bus(BusCommand::Query { route: ReplyRoute::Shared, message }));
+                self.say_hello(None, effects);
             }
             BusEvent::Down => {
                 self.membership.bus_down(now);
@@ -43,13 +39,27 @@ impl ApiServer {
         }
     }
 
+    /// Asks all data servers for a heartbeat, or claims those without an owner.
+    pub(super) fn say_hello(&self, claim: Option<OwnerId>, effects: &mut Effects<ApiEffect>) {
+        let mut message = Hello { incarnation: self.incarnation() }.to_message();
+        claim.inspect(|owner| owner.claim(&mut message));
+        if let Some(guard) = self.gate.guard() {
+            guard.seal(Sealed::Question, &mut message);
+        }
+        effects.push(ApiEffect::Bus(BusCommand::Query { route: ReplyRoute::Shared, message }));
+    }
+
     fn heard(&mut self, now: Instant, message: &Arc<BusMessage>, effects: &mut Effects<ApiEffect>) {
         let parsed = Heartbeat::parse(message).ok();
         let Some((claim, heartbeat)) = parsed.and_then(|parsed| Some((Claim::of(message, &parsed)?, parsed))) else {
             self.counters.malformed_messages += 1;
             return;
         };
-        match self.gate.judge(now, message, &heartbeat, &claim) {
+        let verdict = self.gate.judge(now, message, &heartbeat, &claim);
+        if verdict != Verdict::Ignore {
+            self.twins.heard(now, &heartbeat, &self.membership, &self.config);
+        }
+        match verdict {
             Verdict::Use => self.take_in(now, heartbeat, message, effects),
             Verdict::Ignore => {}
             Verdict::Challenge => {
@@ -78,20 +88,34 @@ impl ApiServer {
                     self.take_in(now, heartbeat, &message, effects);
                 }
             }
-            Err(failure) if failure.is_distrust() => self.membership.turn_away(now, claim.server, failure),
-            Err(_) => {}
+            Err(mut failure) => {
+                if let (TransferFailure::Unreachable { reason }, Some(endpoint)) = (&mut failure, claim.endpoint) {
+                    *reason = alloc::format!("at {endpoint}: {reason}");
+                }
+                self.membership.turn_away(now, claim.server, failure);
+            }
         }
     }
 
     /// Uses a heartbeat.
-    fn take_in(&mut self, now: Instant, heartbeat: Heartbeat, message: &BusMessage, effects: &mut Effects<ApiEffect>) {
+    pub(super) fn take_in(
+        &mut self,
+        now: Instant,
+        heartbeat: Heartbeat,
+        message: &BusMessage,
+        effects: &mut Effects<ApiEffect>,
+    ) {
         self.counters.heartbeats += 1;
         let address = heartbeat.address.clone();
+        if !self.admits(now, &address, message, effects) {
+            return;
+        }
         let (was_draining, known_damaged) = self.to_be_moved(&address);
         let heard = self.membership.heard(now, heartbeat);
         let (is_draining, damaged) = self.to_be_moved(&address);
         self.membership.disk_told(now, &address, DiskTrouble::told_by(message));
         self.membership.hardware_told(&address, Hardware::told_by(message));
+        self.membership.warnings_told(&address, Warnings::told_by(message));
         self.membership.space_told(
             &address,
             Heartbeat::dead_bytes_told_by(message),
@@ -110,6 +134,7 @@ impl ApiServer {
             && let Some(whereabouts) = Whereabouts::told_by(message)
         {
             self.disk_found(disk, whereabouts, effects);
+            self.own_disks.iter_mut().for_each(|disks| disks.add(disk));
         }
         self.keep_up(now, effects, |upkeep, context| {
             if heard != Heard::Renewed {

@@ -30,7 +30,10 @@ impl ApiServer {
     /// seed, which do not tell their space.
     #[must_use]
     pub fn capacity(&self, now: Instant) -> Capacity {
-        let counts = |member: &Member| !member.is_draining() && self.membership.trust_in(now, member) != Trust::Sick;
+        let counts = |member: &Member| {
+            let has_failed = member.health().sick_by_own_word().is_some();
+            !member.is_draining() && !has_failed && self.membership.trust_in(now, member) != Trust::Sick
+        };
         let folders = self.membership.members().filter(|(_, member)| counts(member)).filter_map(|(address, member)| {
             let space = member.details()?.space;
             let free_bytes = if member.accepts_writes() { member.room_bytes() } else { 0 };

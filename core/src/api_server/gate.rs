@@ -9,7 +9,7 @@
 //!
 //! The last rule makes recorded heartbeats of an earlier run useless, whether the server is dead or was restarted: over HTTP,
 //! it must prove on the spot that it knows the key, and says which run it is. A run is forgotten when the server is, so the
-//! rule applies again when it returns. A server that cannot be asked because of TLS or the key is reported
+//! rule applies again when it returns. A server that cannot be asked is reported
 //! ([`Membership::turned_away`](crate::membership::Membership::turned_away)).
 //!
 //! A disk is challenged at the endpoint that the heartbeat names, and must name the same one in its answer. So a recorded

@@ -6,7 +6,7 @@ use alloc::format;
 use super::ApiServer;
 use crate::address::{DiskId, ServerAddress};
 use crate::disk_set::{DiskSet, may_write};
-use crate::membership::Membership;
+use crate::membership::{Member, Membership};
 use crate::refusal::Refusal;
 
 /// The disks of a store whose catalog is on one of them.
@@ -26,16 +26,32 @@ impl ApiServer {
         self
     }
 
+    /// The disk with the store's own catalog, if it hangs.
+    pub(super) fn hung_catalog_disk(&self) -> Option<&ServerAddress> {
+        let home = &self.own_disks.as_ref()?.home;
+        self.membership.member(home)?.health().has_stuck_disk().then_some(home)
+    }
+
     /// Whether this new disk holds all that it should: it works, and a current count has found all copies.
     #[must_use]
     pub fn is_filled(&self, disk: DiskId) -> bool {
         let audited = self.upkeep().and_then(|upkeep| upkeep.audited).filter(|audited| !audited.is_outdated);
         let is_complete = audited.is_some_and(|audited| audited.tally.short == 0 && audited.tally.awaited == 0);
-        is_complete && self.relies_on_catalog() && works(&self.membership, &disk.into())
+        // Until a disk is given up, its copies may count.
+        let is_awaited = |(_, member): (_, &Member)| member.health().sick_by_own_word().is_some();
+        is_complete
+            && !self.membership.members().any(is_awaited)
+            && self.relies_on_catalog()
+            && works(&self.membership, &disk.into())
     }
 }
 
 impl OwnDisks {
+    /// A disk may take the place of another one while the server runs.
+    pub(super) fn add(&mut self, disk: DiskId) {
+        self.all.insert(disk.into());
+    }
+
     /// Why nothing may be written, if too few of them work.
     pub(super) fn refusal(&self, membership: &Membership) -> Option<Refusal> {
         let counted = || self.all.iter().filter(|disk| !membership.is_forgotten(disk));

@@ -1,5 +1,7 @@
 //! The answers to [MinIO's health checks](crate::s3::health).
 
+use alloc::string::String;
+
 use super::ApiServer;
 use super::readiness::copies_now;
 use super::redundancy::{takes_versions, usual_copies};
@@ -25,6 +27,12 @@ pub enum Unhealthy {
     /// The cluster works, but is not known to survive without one of its machines.
     #[error("no machine can be switched off now: `lode status` does not show that the cluster survives that")]
     NeedsEveryMachine,
+    /// The catalog fails, for this reason.
+    #[error("the catalog is unavailable: {0}")]
+    CatalogDown(String),
+    /// The disk of the catalog has no room for new objects.
+    #[error("the catalog has no space left")]
+    CatalogFull,
 }
 
 impl ApiServer {
@@ -62,7 +70,7 @@ impl ApiServer {
 
     /// Why a PUT would fail, while that may only be because this server has just started. Scripts create buckets and
     /// objects as soon as it is ready.
-    fn obstacle_of_start(&self, now: Instant) -> Option<Refusal> {
+    pub(super) fn obstacle_of_start(&self, now: Instant) -> Option<Refusal> {
         let all_were_heard = self.membership.longest_up(now) >= self.config.timing.introduction();
         let of_catalog = self.upkeep.as_ref().and_then(|upkeep| upkeep.refusal());
         let is_unchecked = matches!(of_catalog, Some(Refusal::CatalogUnavailable { .. }));
@@ -77,7 +85,7 @@ impl ApiServer {
         (!self.membership.members().any(|(_, member)| can_be_read(member))).then_some(Refusal::NoDataServer)
     }
 
-    fn lack_of_copies(&self) -> Option<Unhealthy> {
+    pub(super) fn lack_of_copies(&self) -> Option<Unhealthy> {
         let weakest =
             self.redundancy().map_or(self.config.copies, |settings| settings.fewest_copies(self.config.copies));
         let copies = usual_copies(weakest, &self.membership, &self.upkeep.as_ref()?.state.absent_holders);

@@ -55,8 +55,6 @@ pub(super) struct LateCopy {
     pub(super) entry: ServerAddress,
     /// `None` if the version was not committed.
     pub(super) committed: Option<Committed>,
-    /// If the commit names this server: until when its copy need not be recorded again.
-    pub(super) named_until: Option<Instant>,
 }
 
 /// The content of a committed blob, and the label for its holders. `note` is `None` if they have already received it.

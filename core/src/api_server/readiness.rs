@@ -46,11 +46,12 @@ fn lack(now: Instant, config: &ApiConfig, copies: Copies, membership: &Membershi
     let has_versions = config.upkeep.is_some();
     // Seed nodes hold no versions.
     let fits = |member: &Member| member.accepts_writes() && !(has_versions && member.is_of_the_seed());
-    // A PUT wants copies on distrusted servers too, and fails without them.
-    let known = membership.members().filter(|(_, member)| fits(member) && member.health().distrust().is_none()).count();
+    let fitting = || membership.members().filter(|(_, member)| fits(member)).map(|(_, member)| member.health());
+    // A PUT wants copies on these servers too, and fails without them.
+    let known = fitting().filter(|health| health.distrust().is_none() && !health.is_out_of_reach(now)).count();
     let needed = if has_versions { quorum_of(copies_now(now, config, copies, membership, fits)) } else { 1 };
     match known {
-        0 => Some(Refusal::NoSpace),
+        0 if fitting().next().is_none() => Some(Refusal::NoSpace),
         known if known < needed => Some(Refusal::TooFewDataServers { known, needed }),
         _ => None,
     }

@@ -149,6 +149,11 @@ impl ApiServer {
 }
 
 impl Context<'_> {
+    /// A version was written without all of its copies or shards.
+    pub(super) fn note_weak_write(&mut self) {
+        self.upkeep.iter_mut().for_each(|upkeep| upkeep.state.weak_write = Some(self.now));
+    }
+
     /// A version was written that was to have this many copies.
     pub(super) fn note_written(&mut self, copies: usize, wanted: Copies) {
         if copies < wanted.most()

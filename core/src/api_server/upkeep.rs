@@ -19,6 +19,7 @@
 //! * `telling` sends the latest commits to data servers. With them, `staleness` finds out whether the catalog has lost
 //!   commits. While it has, no garbage is collected.
 //! * `catalog_check` finds that out at once when the catalog may have been replaced, and also whether it is lost.
+//! * `ownership` tells the disks of this store from those of others.
 //!
 //! The `throttle` makes these tasks rest, so that clients come first. Every API server that has a catalog schedules all of them,
 //! and `leases` keep it from repeating the long passes of others. A blob is claimed in the catalog before it is repaired, and
@@ -47,6 +48,7 @@ mod leases;
 mod lifecycle;
 mod members;
 pub mod need;
+pub(super) mod ownership;
 pub mod pace;
 mod plan;
 mod rebalance;
@@ -158,6 +160,7 @@ pub(super) enum Task {
     /// Sends the latest commits to data servers.
     Commits,
     Agreement,
+    Ownership,
     Settings,
 }
 
@@ -195,6 +198,8 @@ impl Upkeep {
             stored_codes: BTreeSet::new(),
             absent_holders: BTreeSet::new(),
             short_writes: 0,
+            weak_write: None,
+            ownership: ownership::Ownership::default(),
             settings: KnownSettings::new(first_at),
             pace: Pace::new(upkeep.repair_bytes_per_second),
             throttle: Throttle::default(),
@@ -314,11 +319,24 @@ impl Upkeep {
         if staleness.is_stale() {
             return Some(Refusal::StaleCatalog);
         }
+        if self.state.ownership.is_catalog_lost() {
+            return Some(Refusal::LostCatalog);
+        }
         match check.verdict() {
             Verdict::Checked => None,
             Verdict::Lost => Some(Refusal::LostCatalog),
             Verdict::Unchecked => Some(Refusal::CatalogUnavailable { reason: check.delay().into() }),
         }
+    }
+
+    /// Whether the catalog has yet to pass its check, or cannot take part in one.
+    pub(super) fn is_unchecked(&self) -> bool {
+        self.tasks.check.verdict() != Verdict::Checked || self.catalog_standing().is_none()
+    }
+
+    /// Whether something was stored with the catalog, and it can be relied on.
+    pub(super) fn is_in_use(&self) -> bool {
+        (self.is_registered() || !self.tasks.check.may_be_lost()) && self.refusal().is_none()
     }
 
     /// Whether the catalog is being checked, and the result is expected in a moment.
@@ -386,6 +404,7 @@ impl Upkeep {
         let deadlines = [
             self.state.absences.next_deadline(),
             self.state.agreement.next_deadline(),
+            self.state.ownership.next_deadline(),
             self.state.leases.next_deadline(),
             self.state.settings.next_deadline(),
             pages.into_iter().flatten().min().map(|at| at.max(self.state.throttle.free_at())),
@@ -444,6 +463,11 @@ impl Tasks {
     pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
         for server in context.state.absences.give_up(context.now) {
             self.audit.look_at(server);
+        }
+        let (now, members, expiry) = (context.now, context.membership, context.config.timing.expiry());
+        let is_alive = |server: &_, heard| now < heard + expiry || members.member(server).is_some();
+        if let Some(question) = context.state.ownership.wake(now, is_alive) {
+            context.ask_catalog(Task::Ownership, question);
         }
         context.report_sick();
         context.renew_leases();
@@ -570,6 +594,7 @@ impl Tasks {
                 | Task::CatalogCheck
                 | Task::Commits
                 | Task::Settings
+                | Task::Ownership
                 | Task::Agreement,
                 _,
             ) => {
@@ -632,6 +657,11 @@ impl Tasks {
                 context.state.settings.answered(context.now, settings);
             }
             Task::Agreement => context.sick_reported(outcome),
+            Task::Ownership => {
+                if let Some(question) = context.state.ownership.catalogued(context.now, outcome.ok()) {
+                    context.ask_catalog(task, question);
+                }
+            }
             Task::Labels | Task::Commits => unreachable!("these effects only inform data servers"),
         }
         // Any task may have learned that the catalog has another id.
@@ -671,6 +701,7 @@ impl Tasks {
             | Task::CatalogCheck
             | Task::Commits
             | Task::Settings
+            | Task::Ownership
             | Task::Agreement => {
                 unreachable!("none of these effects removes anything")
             }

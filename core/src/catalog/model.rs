@@ -231,7 +231,7 @@ impl Catalog {
         if state == State::Tombstone && rules.replaces_null() {
             self.null_markers.insert(commit.blob);
         }
-        let written = rules.not_before().max(Some(now)).unwrap_or(now);
+        let written = write::not_before(now, &state, None, (None, rules)).max(Some(now)).unwrap_or(now);
         let record = VersionRecord { version, blob: commit.blob, state, written };
         self.clearing.added(&record);
         let replaced = if rules.replaces_null() { self.take_null(now, &commit.path, rules) } else { Vec::new() };

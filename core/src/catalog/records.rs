@@ -11,6 +11,7 @@
 //! | `upkeep`      | the task                 | `lease`, the last `result`, `is_paused`                 |
 //! | `run`         | the run of an API server | `first` and `last` blob, `renewals`, `is_closed`        |
 //! | `recovery`    | `last`                   | `servers` that were read, `at` which time, `former_ids` |
+//! | `store`       | `owners`                 | the `ids` on its disks, `for_new_disks`, `shares_all`   |
 //!
 //! Times are milliseconds since 1970 by the catalog's clock.
 
@@ -31,6 +32,7 @@ use serde_json::{Value, json};
 
 pub use self::leases::leases;
 use super::stale::{CatalogId, Reading};
+use super::upkeep::{Owners, UpkeepAnswer};
 use super::{CatalogAnswer, KeyAnswer, KeyRequest, SickReport};
 use crate::access_key::{AccessKey, SecretKey};
 use crate::address::ServerAddress;
@@ -247,6 +249,28 @@ pub fn note_former_id(id: CatalogId) -> Procedure<'static, CatalogAnswer> {
             last.former_ids.insert(id);
         }
         CatalogAnswer::Done
+    })
+}
+
+fn add_owners(more: &Owners) -> Procedure<'_, CatalogAnswer> {
+    const KEY: &str = "owners";
+    Procedure::new("store", Some(KEY), move |records| {
+        let read = |_: &str, value: &Value| {
+            Some(Owners {
+                ids: set(&value["ids"])?,
+                shares_all: value["shares_all"].as_bool()?,
+                for_new_disks: text(&value["for_new_disks"]),
+            })
+        };
+        let before = records.all(read)?.pop().unwrap_or_default();
+        let mut all = before.clone();
+        all.add(more);
+        let for_new_disks = all.for_new_disks.map(|id| id.to_string());
+        records.write(
+            KEY,
+            Some(json!({ "ids": texts(&all.ids), "shares_all": all.shares_all, "for_new_disks": for_new_disks })),
+        );
+        Some(CatalogAnswer::Upkeep(UpkeepAnswer::Owners(before)))
     })
 }
 

@@ -31,6 +31,7 @@ use super::{BlobId, ObjectPath, Version};
 use crate::address::ServerAddress;
 use crate::id::{Incarnation, ParseIdError};
 use crate::inventory::MAX_BLOBS_AT_A_TIME;
+use crate::wire::OwnerId;
 
 /// How many commits are remembered for one run of an API server. Commits that run at the same time may be answered in
 /// another order than the catalog carried them out; more than this many rarely run at once.
@@ -52,6 +53,13 @@ impl CatalogId {
     #[must_use]
     pub const fn number(self) -> u64 {
         self.0.number()
+    }
+
+    /// The name under which its store claims disks. `None` while a lost catalog is being recovered.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_owner(self) -> Option<OwnerId> {
+        (self != crate::recovery::UNFINISHED).then_some(OwnerId(self.0))
     }
 
     /// The id under which data servers remember the ids that replaced this one, each as an [entry](Self::as_entry).

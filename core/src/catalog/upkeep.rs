@@ -1,5 +1,6 @@
 //! What API servers ask the catalog in order to repair many blobs at a time, and to divide the upkeep among them.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -9,6 +10,7 @@ use super::{BlobId, CatalogAnswer, CatalogRequest};
 use crate::address::ServerAddress;
 use crate::erasure::Settings;
 use crate::id::Incarnation;
+use crate::wire::OwnerId;
 
 /// A request of the upkeep.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,6 +68,34 @@ pub enum LeaseRequest {
     PauseRebalancing(bool),
     #[doc(hidden)]
     Run(RunRequest),
+    /// Adds to the owners whose disks this store uses. Answered by [`UpkeepAnswer::Owners`], as they were before.
+    #[doc(hidden)]
+    AddOwners(Owners),
+}
+
+/// Whose disks a store uses.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Owners {
+    pub(crate) ids: BTreeSet<OwnerId>,
+    pub(crate) shares_all: bool,
+    /// New disks get the id that the first ones have, because older backups know that one.
+    pub for_new_disks: Option<OwnerId>,
+}
+
+impl Owners {
+    /// The operator's word that the store may use all disks on its bus.
+    pub const ALL: Self = Self { ids: BTreeSet::new(), shares_all: true, for_new_disks: None };
+
+    pub(crate) fn add(&mut self, other: &Self) {
+        self.ids.extend(&other.ids);
+        self.shares_all |= other.shares_all;
+        self.for_new_disks = self.for_new_disks.or(other.for_new_disks);
+    }
+
+    pub(crate) fn contains(&self, id: OwnerId) -> bool {
+        self.shares_all || self.ids.contains(&id)
+    }
 }
 
 /// What a pass over many blobs has found.
@@ -103,6 +133,8 @@ pub enum UpkeepAnswer {
     /// All leases of runs, as they were before the request.
     #[doc(hidden)]
     Runs(Vec<Lease>),
+    #[doc(hidden)]
+    Owners(Owners),
     #[doc(hidden)]
     Fenced,
     /// How long ago each range was first named. `None` if the catalog is stale.

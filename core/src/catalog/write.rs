@@ -1,6 +1,7 @@
 //! Decides the outcome of a write, within the transaction that carries it out.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::{CatalogAnswer, Commit, Fate, Retention, State, Version, VersionRecord, VersionRules, Written};
 use crate::conditions::{Access, Current, Evaluated};
@@ -111,4 +112,31 @@ pub fn decide_by(rules: VersionRules, commit: &Commit, marks: bool, before: Befo
     } else {
         Ok(version)
     }
+}
+
+/// A time that is further ahead than this comes from a clock that was wrong.
+const MOST_AHEAD: Duration = Duration::from_secs(15 * 60);
+
+/// The earliest time for a new version, whatever the clock says. `state` is what the catalog stores, `current` is the time of the
+/// version before it, and `created` that of its bucket.
+///
+/// Only its time tells to which bucket a tombstone belongs, and whether it is a delete marker. An object says such things itself,
+/// so it need not follow a bucket that is far ahead. But it follows the version before it: a recovery orders them by time.
+#[doc(hidden)]
+#[must_use]
+pub fn not_before(
+    now: WallTime,
+    state: &State,
+    current: Option<WallTime>,
+    (created, rules): (Option<WallTime>, VersionRules),
+) -> Option<WallTime> {
+    let properties = match state {
+        State::Object(stored) => Some(stored.metadata.properties()),
+        State::Tombstone => None,
+    };
+    let unless_wrong =
+        |time: Option<WallTime>, may_ignore: bool| time.filter(|time| !may_ignore || *time <= now + MOST_AHEAD);
+    current
+        .max(unless_wrong(created, properties.is_some_and(|all| all.bucket_created().is_some())))
+        .max(unless_wrong(rules.not_before(), properties.is_some_and(|all| all.versioning().is_some())))
 }

@@ -12,7 +12,7 @@ use crate::machine::Effects;
 use crate::placement::hardware::Hardware;
 use crate::time::Instant;
 use crate::wire::seal::Sealed;
-use crate::wire::{Heartbeat, HeartbeatDetails, Hello, Whereabouts};
+use crate::wire::{DiskOwner, Heartbeat, HeartbeatDetails, Hello, OwnerId, Warnings, Whereabouts};
 
 impl DataServer {
     /// Sets the cluster key. Without one, the server answers the questions of everybody on the bus. The driver must use
@@ -39,6 +39,21 @@ impl DataServer {
         self
     }
 
+    /// Sets the store that this server belongs to. By default it serves all stores on its bus.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn owned_by(mut self, owner: DiskOwner) -> Self {
+        self.owner = owner;
+        self
+    }
+
+    /// The store that this server belongs to. The driver saves it once the disk holds a blob.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn owner(&self) -> DiskOwner {
+        self.owner
+    }
+
     /// How many questions on the bus were ignored because their senders do not know the cluster key.
     #[must_use]
     pub const fn questions_of_strangers(&self) -> u64 {
@@ -61,6 +76,9 @@ impl DataServer {
         let mut message = Heartbeat { address: self.address.clone(), details: Some(details) }.to_message();
         Heartbeat::tell_dead_bytes(&mut message, self.dead_bytes);
         Heartbeat::tell_kept_free(&mut message, self.config.kept_free_bytes());
+        self.owner.tell(&mut message);
+        let (rotten_blobs, lacks_bus) = (self.rotten_blobs(), self.measures_at.is_some());
+        Warnings { rotten_blobs, lacks_inodes: self.lacks_inodes, lacks_bus }.tell(&mut message);
         if let Some(hardware) = &self.hardware {
             hardware.tell(&mut message);
         }
@@ -88,7 +106,14 @@ impl DataServer {
                 self.measures_at = Some(now + self.config.heartbeat_period);
             }
             BusEvent::Query(message) if self.is_of_stranger(&message) => self.questions_of_strangers += 1,
-            BusEvent::Query(message) if Hello::is_hello(&message) => self.heartbeat.hurry(now),
+            BusEvent::Query(message) if Hello::is_hello(&message) => match OwnerId::claim_in(&message) {
+                None => self.heartbeat.hurry(now),
+                Some(store) if self.owner == DiskOwner::Nobody => {
+                    self.owner = DiskOwner::Store(store);
+                    self.heartbeat.hurry(now);
+                }
+                Some(_) => {}
+            },
             BusEvent::Query(message) => match self.holdings.asked(&message, &mut self.ids, effects) {
                 Query::LookingUp => self.counters.queries += 1,
                 Query::Malformed => self.counters.malformed_messages += 1,

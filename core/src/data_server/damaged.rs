@@ -19,20 +19,30 @@ use crate::catalog::BlobId;
 pub struct Damaged {
     blobs: BTreeSet<BlobId>,
     most: usize,
+    total: u64,
 }
 
 impl Damaged {
     /// An empty list that holds at most `most` blobs. Damage beyond that is dropped, until it is found again.
     #[must_use]
     pub const fn new(most: usize) -> Self {
-        Self { blobs: BTreeSet::new(), most }
+        Self { blobs: BTreeSet::new(), most, total: 0 }
     }
 
     /// Adds a damaged blob.
     pub fn found(&mut self, blob: BlobId) {
         if self.blobs.len() < self.most {
-            self.blobs.insert(blob);
+            self.total += u64::from(self.blobs.insert(blob));
         }
+    }
+
+    /// How many blobs have come on the list, whether or not they have left it.
+    pub(super) const fn total(&self) -> u64 {
+        self.total
+    }
+
+    pub(super) fn count_anew(&mut self) {
+        self.total = self.blobs.len() as u64;
     }
 
     /// Call this when the blob's file was replaced or removed.

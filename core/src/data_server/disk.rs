@@ -44,6 +44,9 @@ impl DataServer {
                 "the disk of this data server does not respond; the kernel log (`dmesg`) may show the cause".to_owned(),
             ),
             Disk::Healthy => None,
+            Disk::Full if self.lacks_inodes => {
+                Some("the disk of this data server has no free inodes: delete files or large objects".to_owned())
+            }
             Disk::Full => Some(format!(
                 "the disk of this data server is full: {} bytes are free, but {} must stay free; delete objects, or \
                  use a larger disk",

@@ -75,6 +75,14 @@ impl DiskSet {
         attendance.is_enough || absent == 0 || (attendance.filled() > absent && lacking < copies.most())
     }
 
+    /// Whether each acknowledged write can be read from the filled disks that work: the entries of the change log, and the objects
+    /// that refer to parts. `copies` are those of the weakest setting. A quorum of shards survives only one disk.
+    #[must_use]
+    pub fn has_all_writes(&self, copies: Copies, attendance: &Attendance) -> bool {
+        let lacking = self.missing(&attendance.working).len() + self.empty(attendance);
+        lacking == 0 || (lacking == 1 && matches!(copies, Copies::Exactly(2..)))
+    }
+
     /// How many disks do not work, with the replaced ones.
     fn absent(&self, attendance: &Attendance) -> usize {
         self.disks.keys().filter(|disk| !attendance.working.contains(disk)).count()

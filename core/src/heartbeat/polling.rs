@@ -8,6 +8,8 @@
 //!   given. Without these there is no list of servers, so it has to wait for the broker.
 //! - *When no server at all was heard for longer than a heartbeat period.* If one server is silent, that server has a
 //!   problem. If all are silent, the bus has one: for example, only the data servers may have lost the broker.
+//!
+//! Otherwise it polls only the [silent](Polling::silent) ones, because a server that cannot reach the broker still works.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
@@ -25,6 +27,9 @@ const OFTEN: Duration = Duration::from_secs(1);
 /// How often to poll while the bus is down and some data servers are known. Members are not forgotten meanwhile.
 const SELDOM: Duration = Duration::from_secs(5);
 
+/// How many missing servers are polled in a round. The members must not expire while those do not answer.
+const MISSING_AT_A_TIME: usize = 32;
+
 /// Decides when an API server polls which data servers. The driver waits for the [pause](Self::pause), polls the members
 /// that are [due](Self::due), then the other [servers](Self::servers_in) of the [next page](Self::next_page), and begins
 /// again. The members come first, because they expire if the catalog takes long.
@@ -33,6 +38,8 @@ pub struct Polling {
     is_seldom: bool,
     /// The last blob of the page before.
     after: Option<BlobId>,
+    /// When to poll missing servers next, and how many of them to skip.
+    missing_turn: (Instant, usize),
 }
 
 impl Polling {
@@ -49,6 +56,28 @@ impl Polling {
         let is_heard = membership.members().any(|(_, member)| now - member.last_heard() < period + period / 5);
         let members = || membership.members().map(|(address, _)| address.clone()).collect();
         (!membership.is_bus_up() || !is_heard).then(members)
+    }
+
+    /// The servers to poll while heartbeats of others arrive: members whose heartbeat is overdue, and now and then some of those
+    /// that are `missing`.
+    pub fn silent(
+        &mut self,
+        now: Instant,
+        membership: &Membership,
+        period: Duration,
+        missing: &BTreeSet<&ServerAddress>,
+    ) -> BTreeSet<ServerAddress> {
+        let overdue = membership
+            .members()
+            .filter(|(_, member)| !member.is_of_the_seed() && now - member.last_heard() >= period + period / 5);
+        let mut silent: BTreeSet<_> = overdue.map(|(address, _)| address.clone()).collect();
+        let (at, skipped) = self.missing_turn;
+        if at <= now {
+            silent.extend(missing.iter().skip(skipped).take(MISSING_AT_A_TIME).copied().cloned());
+            let next = skipped + MISSING_AT_A_TIME;
+            self.missing_turn = if next < missing.len() { (now, next) } else { (now + SELDOM, 0) };
+        }
+        silent
     }
 
     /// The request for the next page of blobs. One page names most servers of a cluster.

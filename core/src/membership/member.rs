@@ -3,11 +3,14 @@
 use crate::address::ServerAddress;
 use crate::health::{Health, Trust};
 use crate::placement::Weight;
-use crate::placement::hardware::Hardware;
+use crate::placement::hardware::{Hardware, HardwareName};
 use crate::placement::position::Position;
 use crate::placement::spread::{Spot, Zone};
 use crate::time::Instant;
-use crate::wire::HeartbeatDetails;
+use crate::wire::{HeartbeatDetails, Warnings};
+
+/// A disk is nearly full if less than this part of it is free.
+const NEARLY_FULL: u64 = 20;
 
 /// What is known of one data server.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +24,9 @@ pub struct Member {
     pub(super) hardware: Option<Hardware>,
     pub(super) dead_bytes: u64,
     pub(super) kept_free_bytes: u64,
+    /// The name of its disk before it was united with others.
+    pub(super) told_disk: Option<HardwareName>,
+    pub(crate) warnings: Warnings,
 }
 
 impl Member {
@@ -39,6 +45,28 @@ impl Member {
     /// The free bytes that objects may take.
     pub(crate) fn room_bytes(&self) -> u64 {
         self.details().map_or(0, |details| details.space.free_bytes.saturating_sub(self.kept_free_bytes))
+    }
+
+    /// Whether it takes no objects for lack of space. A heartbeat does not say that, but it tells all other reasons.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        !self.accepts_writes() && !self.is_draining() && self.health.sick_by_own_word().is_none()
+    }
+
+    /// Whether little is free on its disk, if `kept_bytes` do not count.
+    fn has_little_beside(&self, kept_bytes: u64) -> bool {
+        self.details()
+            .is_some_and(|told| told.space.free_bytes.saturating_sub(kept_bytes) < told.space.total_bytes / NEARLY_FULL)
+    }
+
+    /// Whether even data that might be wanted back must go. A mistyped reserve must not cause that.
+    pub(crate) fn is_nearly_full(&self) -> bool {
+        self.has_little_beside(0)
+    }
+
+    /// Whether what clients have deleted must go at once.
+    pub(crate) fn needs_room(&self) -> bool {
+        self.is_full() || self.has_little_beside(self.kept_free_bytes)
     }
 
     /// Whether it accepts a copy or a shard of this length.

@@ -1,6 +1,8 @@
 //! The machine and the disk of a data server. Servers that share them fail together.
 
+use alloc::collections::BTreeSet;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
@@ -42,6 +44,25 @@ impl Hardware {
 }
 
 impl HardwareName {
+    /// Gives one name to the disks of a machine that share a device. A volume on several is called `sda+sdb`.
+    pub fn unite(disks: &mut [Self]) {
+        let mut groups: Vec<(BTreeSet<&str>, &Self)> = Vec::new();
+        let volumes: BTreeSet<Self> = disks.iter().filter(|disk| disk.0.contains('+')).cloned().collect();
+        for volume in &volumes {
+            let own: BTreeSet<_> = volume.0.split('+').collect();
+            let touched = groups.extract_if(.., |(devices, _)| !devices.is_disjoint(&own));
+            let group =
+                touched.fold((own.clone(), volume), |(all, name), (devices, other)| (&all | &devices, name.min(other)));
+            groups.push(group);
+        }
+        for disk in disks {
+            if let Some((_, name)) = groups.iter().find(|(all, _)| disk.0.split('+').any(|device| all.contains(device)))
+            {
+                *disk = (*name).clone();
+            }
+        }
+    }
+
     /// The name as a string slice.
     #[must_use]
     pub fn as_str(&self) -> &str {
@@ -68,3 +89,18 @@ impl FromStr for HardwareName {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("the name of a machine or a disk must have 1 to {MAX_NAME_BYTES} visible ASCII characters")]
 pub struct ParseHardwareNameError;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn volumes_that_share_a_device_get_one_name() {
+        let mut disks = ["sdc+sdd", "sda+sdb", "sde", "sdb+sdc", "sdd", "sdf+sdg"].map(|name| name.parse().unwrap());
+        HardwareName::unite(&mut disks);
+        assert_eq!(
+            disks.each_ref().map(HardwareName::as_str),
+            ["sda+sdb", "sda+sdb", "sde", "sda+sdb", "sda+sdb", "sdf+sdg"]
+        );
+    }
+}

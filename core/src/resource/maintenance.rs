@@ -1,13 +1,14 @@
-//! `/cluster/<address>/drain`, `/scrub` and `/forget`: requests of operators about one data server, which an API server
+//! `/cluster/<address>/drain`, `/scrub`, `/forget` and `/replace`: requests of operators about one data server, which an API server
 //! carries out or passes on.
 
 use alloc::string::String;
 
 use super::path_and_query;
-use crate::address::ServerAddress;
+use crate::address::{DiskId, ServerAddress};
 use crate::name::escape::{escape_except, unescape};
 
 const PREFIX: &str = "/cluster/";
+const REPLACE: &str = "/replace";
 
 /// A POST to this path of an API server pauses rebalancing, and a DELETE resumes it.
 pub const REBALANCING_PAUSE_TARGET: &str = "/rebalancing/pause";
@@ -47,11 +48,9 @@ impl MaintenanceResource {
     /// Parses a raw request target. `None` if it has another path, or an invalid address.
     #[must_use]
     pub fn parse(target: &[u8]) -> Option<Self> {
-        let rest = path_and_query(target).0.strip_prefix(PREFIX.as_bytes())?;
-        [Maintenance::Drain, Maintenance::Scrub, Maintenance::Forget].into_iter().find_map(|work| {
-            let address = unescape(rest.strip_suffix(work.path().as_bytes())?).ok()?;
-            Some(Self { server: str::from_utf8(&address).ok()?.parse().ok()?, work })
-        })
+        [Maintenance::Drain, Maintenance::Scrub, Maintenance::Forget]
+            .into_iter()
+            .find_map(|work| Some(Self { server: server_in(target, work.path())?, work }))
     }
 
     /// The target that [`parse`](Self::parse) reads.
@@ -60,6 +59,23 @@ impl MaintenanceResource {
         let stays = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
         [PREFIX, &escape_except(self.server.as_str().as_bytes(), stays), self.work.path()].concat()
     }
+}
+
+/// The target to which a POST replaces this disk by the empty one in its folder.
+#[must_use]
+pub fn replacement_target(disk: DiskId) -> String {
+    alloc::format!("{PREFIX}{disk}{REPLACE}")
+}
+
+/// The data server in a [`replacement_target`]. `None` for other targets.
+#[must_use]
+pub fn replaced_in(target: &[u8]) -> Option<ServerAddress> {
+    server_in(target, REPLACE)
+}
+
+fn server_in(target: &[u8], suffix: &str) -> Option<ServerAddress> {
+    let escaped = path_and_query(target).0.strip_prefix(PREFIX.as_bytes())?.strip_suffix(suffix.as_bytes())?;
+    str::from_utf8(&unescape(escaped).ok()?).ok()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use super::keys::KeyResource;
-use super::maintenance::MaintenanceResource;
+use super::maintenance::{MaintenanceResource, replaced_in};
 use super::path_and_query;
 use super::routes::{Offer, Routed};
 use super::versions::VersionResource;
@@ -32,6 +32,8 @@ impl Operation {
     pub fn routed(routed: Routed, target: &[u8]) -> Self {
         let (bucket, key) = if let Some(resource) = MaintenanceResource::parse(target) {
             (None, Some(resource.server.to_string()))
+        } else if let Some(server) = replaced_in(target) {
+            (None, Some(server.to_string()))
         } else if let Ok(Some(KeyResource::One { id, .. })) = KeyResource::parse(target) {
             (None, Some(id.to_string()))
         } else {

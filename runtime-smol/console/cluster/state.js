@@ -38,6 +38,7 @@ import { Failure, call, repeat } from "../lib/http.js";
 
 /**
  * @typedef {object} Cluster
+ * @property {{ severity: string, summary: string, remedy: string }[]} verdict
  * @property {{ address: string, uptime_ms: number, obstacle: string | null, heartbeat_period_ms: number, expiry_ms: number }} api
  * @property {{ state: string }} bus
  * @property {{ place: string, trouble: string | null, warning: string | null, is_lost: boolean, is_stale: boolean } | null} catalog

@@ -91,6 +91,25 @@ groups:
           summary: "{{ $value }} blobs cannot be repaired, converted or drained"
           description: Too few disks have room. Add one, or choose fewer shards with `lode redundancy set`.
 
+      - alert: LodeBusDown
+        expr: max by (job) (lode_verdict{cause="bus"}) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A server cannot use the message broker
+          description: Requests go on over HTTP, but no server can join. `lode status` tells why.
+
+      # The other causes have rules above.
+      - alert: LodeNeedsAttention
+        expr: >-
+          max by (job, cause) (lode_verdict{level!="notice",
+          cause!~"bus|writes_refused|catalog_(down|stale)|disk_(failed|hangs|missing|unreachable|full)|little_space|objects_unreadable"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The store reports {{ $labels.cause }}"
+          description: "`lode status` and the console tell what to do."
+
       - alert: LodeRequestsFail
         expr: >-
           sum by (job, instance) (rate(lode_api_requests_total{status=~"5..", status!="501"}[5m]))

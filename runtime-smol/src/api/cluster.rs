@@ -5,6 +5,7 @@ mod upkeep;
 
 use lode_core::address::ServerAddress;
 use lode_core::api_server::ApiServer as Machine;
+use lode_core::api_server::verdict::Observed;
 use lode_core::copies::Copies as ConfiguredCopies;
 use lode_core::health::Symptom;
 use lode_core::membership::{BusState, Member, Trust, TurnedAway};
@@ -21,6 +22,8 @@ use crate::clock::{millis, since_ms};
 /// The cluster from the point of view of one API server.
 #[derive(Debug, Serialize)]
 pub(super) struct Cluster {
+    /// What is wrong, the worst first.
+    verdict: Vec<Finding>,
     bus: Bus,
     api: Api,
     space: Totals,
@@ -42,6 +45,15 @@ pub(super) struct Cluster {
     shortfall: Option<Shortfall>,
     /// Who was ignored because they do not know the cluster key. `None` if no key is required.
     strangers: Option<Strangers>,
+}
+
+#[derive(Debug, Serialize)]
+struct Finding {
+    cause: &'static str,
+    severity: &'static str,
+    server: Option<String>,
+    summary: String,
+    remedy: String,
 }
 
 /// How many disks, or machines, or zones may be lost without losing data.
@@ -178,17 +190,28 @@ struct DataServer {
     incarnation: Option<String>,
 }
 
-const INCOMPLETE: &str = "the last recovery has left out data servers, so some deleted data stays. When they are back, or after \
-                          `lode forget --force` for each, run `lode catalog recover` again";
-
 impl Cluster {
     /// Takes a snapshot of the state machine.
-    pub(super) fn of(machine: &Machine, now: Instant, address: String, catalog: Option<CatalogView>) -> Self {
+    pub(super) fn of(
+        machine: &Machine,
+        now: Instant,
+        address: String,
+        catalog: Option<CatalogView>,
+        observed: &Observed,
+    ) -> Self {
+        let verdict = machine.verdict(now, observed).into_iter().map(|found| Finding {
+            cause: found.cause.as_str(),
+            severity: found.severity.as_str(),
+            server: found.server.map(|server| server.to_string()),
+            summary: found.summary,
+            remedy: found.remedy,
+        });
         let (state, since) = match machine.membership().bus() {
             BusState::Up { since } => ("up", since),
             BusState::Down { since } => ("down", since),
         };
         Self {
+            verdict: verdict.collect(),
             bus: Bus { state, since_ms: since_ms(now, since) },
             api: Api {
                 address,
@@ -212,15 +235,7 @@ impl Cluster {
                 state: if view.trouble.is_none() { "up" } else { "down" },
                 trouble: view.trouble,
                 warning: machine.foreign_copies().map(|copies| copies.to_string()),
-                notes: view
-                    .advice
-                    .into_iter()
-                    .chain(
-                        (view.may_lack_objects
-                            && machine.catalog_standing().is_some_and(|standing| !standing.is_stale))
-                        .then_some(INCOMPLETE),
-                    )
-                    .collect(),
+                notes: view.advice.into_iter().collect(),
                 is_lost: machine.is_catalog_lost(),
                 is_stale: machine.catalog_standing().is_some_and(|standing| standing.is_stale),
                 copies: copies(machine.copies()),
@@ -330,6 +345,7 @@ fn row(address: &ServerAddress, member: &Member, machine: &Machine, now: Instant
         health: match machine.membership().trust_in(now, member) {
             // Even if all are, and the cause is here.
             Trust::Healthy | Trust::Doubted if is_distrusted => "sick",
+            Trust::Doubted if member.health().sick_by_own_word().is_some() => "sick",
             Trust::Healthy => "healthy",
             Trust::Doubted => "doubted",
             Trust::Sick => "sick",

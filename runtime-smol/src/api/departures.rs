@@ -34,6 +34,7 @@ struct View {
     working: BTreeMap<ServerAddress, Incarnation>,
     /// Those of them that are being drained and are not forgotten yet.
     draining: Vec<ServerAddress>,
+    /// With the members whose disks fail.
     missing: BTreeSet<ServerAddress>,
     forgotten: BTreeSet<ServerAddress>,
 }
@@ -74,13 +75,19 @@ pub(super) fn working(machine: &Machine, now: Instant) -> Vec<ServerAddress> {
 impl View {
     fn of(machine: &Machine, now: Instant) -> Self {
         let membership = machine.membership();
-        let working = || membership.members().filter(|(_, member)| membership.trust_in(now, member) != Trust::Sick);
+        let has_failed = |server| membership.confirmed_sick_since(server).is_some();
+        let failed = membership.members().filter(|(server, _)| has_failed(server));
+        let working = || {
+            membership
+                .members()
+                .filter(|(server, member)| membership.trust_in(now, member) != Trust::Sick && !has_failed(server))
+        };
         let runs = working().filter_map(|(server, member)| Some((server.clone(), member.details()?.incarnation)));
         let draining = working().filter(|(server, member)| member.is_draining() && !membership.is_forgotten(server));
         Self {
             working: runs.collect(),
             draining: draining.map(|(server, _)| server.clone()).collect(),
-            missing: machine.missing_servers().into_iter().cloned().collect(),
+            missing: machine.missing_servers().into_iter().chain(failed.map(|(server, _)| server)).cloned().collect(),
             forgotten: membership.forgotten().cloned().collect(),
         }
     }

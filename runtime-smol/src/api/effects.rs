@@ -11,9 +11,10 @@ use lode_core::id::OperationId;
 
 use super::node::Node;
 use super::versions::store_marker;
-use super::{ask, heartbeats, upkeep};
+use super::{ask, upkeep};
 use crate::bus::Role;
 use crate::catalog::Asked;
+use crate::data_client::fetch_heartbeat;
 use crate::engine::{Engine, Kind};
 
 impl Kind for Node {
@@ -34,13 +35,13 @@ impl Kind for Node {
                 engine.feed(ApiInput::AnsweredDirectly { ask, answer });
             }),
             ApiEffect::Challenge { challenge, server, patience } => engine.spawn(move |engine| async move {
-                let outcome = heartbeats::fetch(&engine.own.client, &server, patience).await.map(Into::into);
+                let outcome = fetch_heartbeat(&engine.own.client, &server, patience).await.map(Into::into);
                 engine.feed(ApiInput::Challenged { challenge, outcome });
             }),
             ApiEffect::ChallengeDisk { challenge, disk, endpoint, patience } => {
                 engine.spawn(move |engine| async move {
                     let client = engine.own.client.trying(disk, endpoint);
-                    let outcome = heartbeats::fetch(&client, &disk.into(), patience).await.map(Into::into);
+                    let outcome = fetch_heartbeat(&client, &disk.into(), patience).await.map(Into::into);
                     engine.feed(ApiInput::Challenged { challenge, outcome });
                 })
             }

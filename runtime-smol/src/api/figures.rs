@@ -11,6 +11,7 @@ use lode_core::refusal::Refusal;
 use lode_core::time::Instant;
 use lode_core::wire::DiskTrouble;
 
+use super::health::{WRITES, observe};
 use super::node::{CatalogView, Node};
 use super::redundancy::Redundancy;
 use crate::engine::Engine;
@@ -20,7 +21,10 @@ const DOUBTED: &str = "doubted";
 const SICK: &str = "sick";
 
 /// Collects the metrics of this API server. `catalog` is `None` if it has none.
-pub(super) fn of(engine: &Engine<Node>, is_ready: bool, catalog: Option<&CatalogView>) -> Figures {
+pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figures {
+    let observed = observe(engine, catalog);
+    let is_ready =
+        !engine.driver.has_failed() && engine.driver.look(|machine, now| machine.check(now, WRITES, &observed)).is_ok();
     let dropped = engine.link().dropped();
     let (counters, members, requests, queries, bus_up) = engine.driver.look(|machine, _| {
         let membership = machine.membership();
@@ -31,6 +35,7 @@ pub(super) fn of(engine: &Engine<Node>, is_ready: bool, catalog: Option<&Catalog
     let count = |health| troubles.iter().filter(|trouble| trouble.health == health).count();
     let (doubted, sick) = (count(DOUBTED), count(SICK));
     let figures = Figures::default()
+        .of_verdict(&engine.driver.look(|machine, now| machine.verdict(now, &observed)))
         .of_troubles(troubles)
         .of_disks(engine.driver.look(disks))
         .of_requests(engine.served.requests())
@@ -139,8 +144,7 @@ fn disks(machine: &Machine, now: Instant) -> Vec<DiskState> {
             server: server.clone(),
             folder: machine.folder_of(server).cloned().unwrap_or_default(),
             is_up: !has_failed && !is_distrusted && membership.trust(now, server) != Trust::Sick,
-            // A heartbeat does not say why its sender takes no objects, but it tells all other reasons.
-            is_full: details.map(|details| !details.accepts_writes && !details.draining && !has_failed),
+            is_full: details.and(member).map(|member| member.is_full()),
             space: details.map(|details| details.space),
             dead_bytes: member.map(|member| member.dead_bytes()),
         }

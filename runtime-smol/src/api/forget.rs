@@ -1,6 +1,7 @@
-//! `/cluster/<address>/forget`: ends the membership of a data server that is lost or drained.
+//! `/cluster/<address>/forget`: ends the membership of a data server that is lost or drained, or whose disk fails.
 //!
 //! GET tells what cannot be read without that server, a page at a time. POST forgets the server, whatever it has.
+//! A POST to `/cluster/<disk>/replace` also puts a new disk into its place.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,6 +9,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use http_types::StatusCode;
 use lode_core::address::ServerAddress;
+use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::losses::Search;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, HeldBlob, ObjectPath, UploadRequest, query};
@@ -40,8 +42,7 @@ pub(super) async fn answer(
     let Some(search) = exchange.target().query().map_or_else(|| Some(Search::default()), search_of) else {
         return Reply::error(StatusCode::BadRequest, "bad_target", "the only parameter is after=NEXT");
     };
-    let is_member = engine.driver.look(|machine, _| machine.membership().member(server).is_some());
-    if is_member && !is_drained(&engine.own.client, server).await {
+    if engine.driver.look(|machine, _| works(machine, server)) && !is_drained(&engine.own.client, server).await {
         let message = format!(
             "{server} is a live data server: `lode drain {server}` takes it out of the cluster without a loss. If it \
              does not work, stop it, and try again when `lode status` shows it as gone"
@@ -52,6 +53,27 @@ pub(super) async fn answer(
         return forget(engine, server).await;
     }
     losses(engine, server, search).await.unwrap_or_else(|refusal| Reply::refusal(&refusal))
+}
+
+/// Has `lode server` take the empty disk in the folder of this one.
+pub(super) async fn replace(engine: &Engine<Node>, server: &ServerAddress) -> Reply {
+    let replaced = match engine.own.replace_disk.clone().zip(server.disk()) {
+        Some((replace, disk)) => smol::unblock(move || replace(disk)).await,
+        None => Err(format!(
+            "only its own `lode server` replaces a disk: run `lode forget {server}`, and start another data server"
+        )),
+    };
+    match replaced {
+        Ok(new) => {
+            forget(engine, server).await;
+            Reply::json(StatusCode::Ok, &json!({ "disk": new.to_string() }))
+        }
+        Err(advice) => Reply::error(StatusCode::Conflict, "not_replaced", &advice),
+    }
+}
+
+fn works(machine: &Machine, server: &ServerAddress) -> bool {
+    machine.membership().member(server).is_some_and(|member| member.health().sick_by_own_word().is_none())
 }
 
 /// Whether a data server has refused to record former servers because it does not know the path.
@@ -140,11 +162,10 @@ async fn is_known(engine: &Engine<Node>, server: &ServerAddress) -> bool {
 /// Whether the server may hold objects although the catalog lists none: there is no catalog, or it was recovered without
 /// this server.
 async fn may_hold_unlisted(engine: &Engine<Node>, server: &ServerAddress) -> Result<bool, Refusal> {
-    let is_empty = engine
-        .driver
-        .look(|machine, _| machine.membership().member(server).is_some() || machine.membership().is_forgotten(server));
-    if is_empty || engine.own.catalog.is_none() {
-        return Ok(!is_empty);
+    let is_empty = engine.driver.look(|machine, _| works(machine, server) || machine.membership().is_forgotten(server));
+    let Some(catalog) = engine.own.catalog.as_ref().filter(|_| !is_empty) else { return Ok(!is_empty) };
+    if !catalog.may_lack_objects().await.map_err(unavailable)? {
+        return Ok(false);
     }
     let reading = engine.own.query(query::reading()).await.map_err(unavailable)?;
     Ok(reading.is_some_and(|reading| !reading.servers.contains(server)))

@@ -1,37 +1,105 @@
-//! Answers [MinIO's health checks](lode_core::s3::health).
+//! Shows the core's [verdict](lode_core::api_server::verdict) in the log, in `/readyz` and in [MinIO's health
+//! checks](lode_core::s3::health).
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use async_io::Timer;
 use http_types::StatusCode;
+use lode_core::api_server::verdict::{Finding, Observed, Severity};
 use lode_core::api_server::{ApiServer as Machine, Unhealthy};
 use lode_core::s3::health::HealthCheck;
 
-use super::node::Node;
+use super::node::{CatalogView, Node};
 use crate::engine::Engine;
 use crate::reply::Reply;
 use crate::request;
 use crate::served::NOT_READY;
 
+/// What `/readyz` asks.
+pub(super) const WRITES: HealthCheck = HealthCheck::Writes { is_for_maintenance: false };
+
+/// How often the verdict is compared with the log.
+const LOG_EVERY: Duration = Duration::from_secs(1);
+
+/// The catalog is asked for one of so many verdicts.
+const ROUNDS: usize = 10;
+
+/// What the core cannot know by itself.
+pub(super) fn observe(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Observed {
+    let mut observed = Observed::default();
+    observed.bus_error = engine.link().error();
+    if let Some(catalog) = catalog {
+        observed.catalog_error.clone_from(&catalog.trouble);
+        (observed.is_catalog_full, observed.may_lack_objects) = (catalog.is_full, catalog.may_lack_objects);
+    }
+    observed
+}
+
+/// Reports whether a PUT could succeed now, with the reason if not.
+pub(super) async fn readyz(engine: &Engine<Node>) -> Reply {
+    answer(engine, WRITES, request::readyz(None)).await
+}
+
 /// 200 without a body, as from MinIO. Otherwise 503 with the reason, or 412 if only maintenance has to wait.
 pub(super) async fn answer_health_check(engine: &Engine<Node>, check: HealthCheck) -> Reply {
-    if engine.driver.has_failed() {
-        return request::failed_machine();
-    }
+    let reply = answer(engine, check, Reply::empty(StatusCode::Ok)).await;
     // `mc ready --json` shows the first of these headers.
-    let (of_catalog, quorum) = match check {
-        HealthCheck::Live => (None, None),
+    match check {
+        _ if engine.driver.has_failed() => reply,
         HealthCheck::Writes { .. } => {
-            let trouble = engine.own.look_at_catalog().await.and_then(|catalog| catalog.trouble);
-            (trouble, Some(("x-minio-write-quorum", engine.driver.look(Machine::write_quorum))))
+            reply.header("x-minio-write-quorum", &engine.driver.look(Machine::write_quorum).to_string())
         }
-        HealthCheck::Reads { .. } => (engine.own.silence_of_catalog().await, Some(("x-minio-read-quorum", 1))),
-        HealthCheck::Ready | _ => (engine.own.silence_of_catalog().await, None),
+        HealthCheck::Reads { .. } => reply.header("x-minio-read-quorum", "1"),
+        HealthCheck::Live | HealthCheck::Ready | _ => reply,
+    }
+}
+
+async fn answer(engine: &Engine<Node>, check: HealthCheck, passed: Reply) -> Reply {
+    let observed = match check {
+        _ if engine.driver.has_failed() => return request::failed_machine(),
+        HealthCheck::Live => return passed,
+        HealthCheck::Writes { .. } => observe(engine, engine.own.look_at_catalog().await.as_ref()),
+        HealthCheck::Ready | HealthCheck::Reads { .. } | _ => {
+            let mut observed = observe(engine, None);
+            observed.catalog_error = engine.own.silence_of_catalog().await;
+            observed
+        }
     };
-    let reply = match (of_catalog, engine.driver.look(|machine, now| machine.health(now, check))) {
-        (Some(reason), _) => request::readyz(Some(&format!("the catalog is unavailable: {reason}"))),
-        (None, Ok(())) => Reply::empty(StatusCode::Ok),
-        (None, Err(reason @ Unhealthy::NeedsEveryMachine)) => {
+    match engine.driver.look(|machine, now| machine.check(now, check, &observed)) {
+        Ok(()) => passed,
+        Err(reason @ Unhealthy::NeedsEveryMachine) => {
             Reply::error(StatusCode::PreconditionFailed, NOT_READY, &reason.to_string())
         }
-        (None, Err(reason)) => request::readyz(Some(&reason.to_string())),
-    };
-    quorum.into_iter().fold(reply, |reply, (name, copies)| reply.header(name, &copies.to_string()))
+        Err(reason) => {
+            request::readyz(Some(&engine.driver.look(|machine, now| machine.explain(now, &reason, &observed))))
+        }
+    }
+}
+
+/// Logs each finding that needs the operator when it begins, and when the last one has ended. Never returns.
+pub(super) async fn log_changes(engine: &Engine<Node>) {
+    let (mut logged, mut catalog) = (BTreeSet::new(), None::<CatalogView>);
+    let key = |finding: &Finding| (finding.cause, finding.server.clone());
+    for round in (0..ROUNDS).cycle() {
+        Timer::after(LOG_EVERY).await;
+        if round == 0 || catalog.as_ref().is_some_and(|view| view.may_lack_objects) {
+            catalog = engine.own.describe_catalog().await;
+        }
+        let observed = observe(engine, catalog.as_ref());
+        let mut findings = engine.driver.look(|machine, now| machine.verdict(now, &observed));
+        findings.retain(|finding| finding.severity > Severity::Notice);
+        for finding in findings.iter().filter(|finding| !logged.contains(&key(finding))) {
+            let cause = finding.cause.as_str();
+            if finding.severity == Severity::Critical {
+                tracing::error!(cause, "{finding}")
+            } else {
+                tracing::warn!(cause, "{finding}")
+            }
+        }
+        if findings.is_empty() && !logged.is_empty() {
+            tracing::info!("the store is healthy again");
+        }
+        logged = findings.iter().map(key).collect();
+    }
 }

@@ -4,29 +4,22 @@ use std::time::Duration;
 
 use async_io::Timer;
 use futures::StreamExt as _;
-use http_types::Method;
 use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::bus::{BusEvent, BusMessage};
-use lode_core::heartbeat::HEARTBEAT_TARGET;
 use lode_core::heartbeat::polling::Polling;
-use lode_core::transfer::TransferFailure;
 use lode_core::wire::Heartbeat;
 
-use super::failure::transfer_failure;
 use super::node::Node;
-use crate::clock::within;
+use crate::data_client::fetch_heartbeat;
 use crate::engine::Engine;
-use crate::http::client::{HttpClient, Request};
+use crate::http::client::HttpClient;
 
 /// Time limit for the answer of a data server.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How many data servers are queried concurrently.
 const AT_A_TIME: usize = 64;
-
-/// The largest body of a heartbeat, which contains an address.
-const BODY_BYTES: usize = 1024;
 
 /// Queries data servers for heartbeats whenever the bus delivers none. Never returns.
 pub(super) async fn ask_when_none_come(engine: &Engine<Node>) {
@@ -36,7 +29,18 @@ pub(super) async fn ask_when_none_come(engine: &Engine<Node>) {
         let due = engine
             .driver
             .look(|machine, now| polling.due(now, machine.membership(), machine.config().timing.heartbeat_period()));
-        let Some(mut known) = due else { continue };
+        let Some(mut known) = due else {
+            let silent = engine.driver.look(|machine, now| {
+                polling.silent(
+                    now,
+                    machine.membership(),
+                    machine.config().timing.heartbeat_period(),
+                    &machine.missing_servers(),
+                )
+            });
+            ask_all(engine, silent.iter()).await;
+            continue;
+        };
         known.extend(engine.own.client.disks().entries().into_iter().map(|(disk, _)| disk.into()));
         ask_all(engine, known.iter()).await;
         if let Ok(page) = engine.own.ask_catalog(polling.next_page()).await {
@@ -59,31 +63,6 @@ async fn ask_all(engine: &Engine<Node>, servers: impl Iterator<Item = &ServerAdd
 /// Requests a heartbeat from the data server. Returns `None` if it does not answer, if it runs an earlier release, or
 /// if it reports a different address.
 async fn ask(client: &HttpClient, server: &ServerAddress) -> Option<BusMessage> {
-    let message = fetch(client, server, TIMEOUT).await.ok()?;
+    let message = fetch_heartbeat(client, server, TIMEOUT).await.ok()?;
     Heartbeat::parse(&message).is_ok_and(|heartbeat| heartbeat.address == *server).then_some(message)
-}
-
-/// Requests the heartbeat of a data server.
-///
-/// # Errors
-/// If it does not send one in time.
-pub(super) async fn fetch(
-    client: &HttpClient,
-    server: &ServerAddress,
-    timeout: Duration,
-) -> Result<BusMessage, TransferFailure> {
-    let answer = async {
-        let failed = |error| transfer_failure(&error);
-        let response = client.send(server, &Request::new(Method::Get, HEARTBEAT_TARGET)).await.map_err(failed)?;
-        let status = response.status();
-        let headers = response.headers().iter().filter(|(name, _)| name.starts_with("lode-"));
-        let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let body = response.read_whole(BODY_BYTES).await.map_err(failed)?;
-        if status == 200 {
-            Ok(BusMessage { headers, body, ..BusMessage::default() })
-        } else {
-            Err(TransferFailure::Refused { status })
-        }
-    };
-    within(timeout, answer).await.unwrap_or(Err(TransferFailure::TimedOut))
 }

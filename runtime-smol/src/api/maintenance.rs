@@ -8,7 +8,7 @@ use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::catalog::upkeep::LeaseRequest;
 use lode_core::refusal::Refusal;
-use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
+use lode_core::resource::maintenance::{Maintenance, MaintenanceResource, replaced_in};
 use serde_json::Value;
 
 use super::forget;
@@ -33,6 +33,9 @@ pub(super) type CatalogScrub = Box<dyn Fn(bool) -> Result<bool, String> + Send +
 /// # Errors
 /// If the address is invalid, or the request has conditions.
 pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result<Reply, Misunderstood> {
+    if let Some(server) = replaced_in(exchange.target().as_bytes()) {
+        return Ok(forget::replace(engine, &server).await);
+    }
     let resource = MaintenanceResource::parse(exchange.target().as_bytes()).ok_or(Misunderstood::Path)?;
     let method = match (request::command_method(exchange)?, resource.work) {
         (command, Maintenance::Forget) => return Ok(forget::answer(engine, exchange, &resource.server, command).await),

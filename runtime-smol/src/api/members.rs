@@ -1,6 +1,5 @@
-//! Logs when data servers appear, disappear or become sick, when the catalog is found to be stale or lost, when there is
-//! data of another catalog, when new versions get too few copies, and when strangers without the cluster key announce
-//! themselves.
+//! Logs when data servers appear, disappear or become sick, when there is data of another catalog, when new versions get too few
+//! copies, and when strangers without the cluster key announce themselves. What to do about it is in the [verdict](super::health).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +9,6 @@ use lode_core::address::ServerAddress;
 use lode_core::api_server::{ApiServer as Machine, Shortfall, Strangers};
 use lode_core::id::Incarnation;
 use lode_core::membership::{Member, Membership, Trust};
-use lode_core::refusal::Refusal;
 use lode_core::time::Instant;
 use lode_core::wire::FolderName;
 
@@ -40,7 +38,7 @@ enum Change {
     Missed,
     /// It has restarted, and this server and it do not accept each other. Contains the reason.
     TurnedAway(String),
-    /// The server was drained before it left.
+    /// The server was drained or forgotten, or belongs to another store.
     LeftAsItShould,
     /// Contains the reason.
     Sick(String),
@@ -102,7 +100,7 @@ impl ShortfallLog {
 
 /// Checks for changes and logs them. Never returns.
 pub(super) async fn watch(engine: &Engine<Node>) {
-    let (mut seen, mut was_stale, mut was_lost, mut has_warned) = (Seen::default(), false, false, false);
+    let (mut seen, mut has_warned) = (Seen::default(), false);
     let (mut stranger_log, mut shortfall_log) = (StrangerLog::default(), ShortfallLog::default());
     loop {
         Timer::after(PERIOD).await;
@@ -113,24 +111,6 @@ pub(super) async fn watch(engine: &Engine<Node>) {
                 servers,
                 "messages on the bus were ignored, because their senders do not know the cluster key"
             );
-        }
-        let standing = engine.driver.look(|machine, _| machine.catalog_standing());
-        let is_stale = standing.is_some_and(|standing| standing.is_stale);
-        match (std::mem::replace(&mut was_stale, is_stale), is_stale) {
-            (false, true) => match engine.driver.look(|machine, _| machine.catalog_damage().map(str::to_owned)) {
-                Some(damage) => tracing::error!(
-                    damage,
-                    "the catalog is damaged, so nothing is written or deleted any more. Keep it, and run `lode catalog recover` \
-                     with an empty one; `lode server` does that for its own"
-                ),
-                None => tracing::error!("{}", Refusal::StaleCatalog),
-            },
-            (true, false) => tracing::info!("the catalog is up to date again, and writes are possible"),
-            (true, true) | (false, false) => {}
-        }
-        let is_lost = engine.driver.look(|machine, _| machine.is_catalog_lost());
-        if !std::mem::replace(&mut was_lost, is_lost) && is_lost {
-            tracing::error!("{}", Refusal::LostCatalog);
         }
         // Once for each run is enough: two clusters may share their data servers for good.
         if !has_warned && let Some(copies) = engine.driver.look(|machine, _| machine.foreign_copies()) {
@@ -189,13 +169,13 @@ impl Seen {
                 changes.push((server.clone(), Change::DiskBroken));
             }
             match (was_sick, seen.is_sick) {
-                (false, true) => {
+                (false, true) if !seen.has_broken_disk => {
                     let ailment = membership.member(server).and_then(|member| member.health().ailment(now));
                     let why = ailment.map(|ailment| ailment.symptom.to_string()).unwrap_or_default();
                     changes.push((server.clone(), Change::Sick(why)));
                 }
-                (true, false) => changes.push((server.clone(), Change::WellAgain)),
-                (true, true) | (false, false) => {}
+                (true, false) if !seen.has_broken_disk => changes.push((server.clone(), Change::WellAgain)),
+                (_, _) => {}
             }
         }
         let is_missed = |server: &ServerAddress| membership.missed().any(|(missed, _)| missed == server);
@@ -225,7 +205,7 @@ impl Change {
             Self::TurnedAway(why) => {
                 tracing::warn!(%server, folder, endpoint, %why, "a data server sends heartbeats, but is no longer used");
             }
-            Self::LeftAsItShould => tracing::info!(%server, folder, endpoint, "a drained data server has left"),
+            Self::LeftAsItShould => tracing::info!(%server, folder, endpoint, "a data server has left the store"),
             Self::Sick(why) => {
                 let told = "a data server is sick: until it recovers, it is used only for probes";
                 tracing::warn!(%server, folder, endpoint, %why, "{told}");

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use lode_core::address::DiskId;
 use lode_core::catalog::query::Query;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::proxy::TrustedProxies;
@@ -24,6 +25,9 @@ use crate::http::client::HttpClient;
 /// Time limit for the check whether the catalog answers.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
 
+/// See [`replace_disk`](super::ApiServerBuilder::replace_disk).
+pub(super) type ReplaceDisk = dyn Fn(DiskId) -> Result<DiskId, String> + Send + Sync;
+
 /// What an API server needs besides its state machine, such as the HTTP client for data servers.
 pub(crate) struct Node {
     pub(super) client: HttpClient,
@@ -31,6 +35,7 @@ pub(crate) struct Node {
     pub(super) local: LocalDisks,
     pub(super) catalog: Option<Arc<dyn Catalog>>,
     pub(super) catalog_scrub: Option<CatalogScrub>,
+    pub(super) replace_disk: Option<Arc<ReplaceDisk>>,
     /// How many requests to the catalog have looked up versions.
     pub(super) catalog_reads: AtomicU64,
     /// The memory budget for buffered bodies.
@@ -59,6 +64,7 @@ pub(super) struct CatalogView {
     /// Why the catalog does not answer, if it does not.
     pub(super) trouble: Option<String>,
     pub(super) advice: Option<&'static str>,
+    pub(super) is_full: bool,
     /// False if that was not asked, or not answered.
     pub(super) may_lack_objects: bool,
 }
@@ -92,7 +98,13 @@ impl Node {
             None => within(SIGN_OF_LIFE, catalog.write_obstacle()).await.flatten(),
             silence => silence,
         };
-        Some(CatalogView { place: catalog.place(), trouble, advice: catalog.advice(), may_lack_objects: false })
+        Some(CatalogView {
+            place: catalog.place(),
+            trouble,
+            advice: catalog.advice(),
+            is_full: catalog.is_full(),
+            may_lack_objects: false,
+        })
     }
 
     /// Like [`look_at_catalog`](Self::look_at_catalog), with what health checks do not need.

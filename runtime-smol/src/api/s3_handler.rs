@@ -14,10 +14,9 @@ use lode_core::s3::health::HealthCheck;
 use lode_core::s3::service::{Entrance, Request, Service};
 
 use super::client::Client;
-use super::health::answer_health_check;
+use super::health::{answer_health_check, readyz};
 use super::host;
 use super::node::Node;
-use super::serve::readyz;
 use crate::audit::Interface;
 use crate::engine::Engine;
 use crate::http::server::{Answered, Exchange, Handler, HeadCopy, Noted, Operation};

@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use futures::future::{join, join3};
-use http_types::Method;
-use http_types::StatusCode;
-use lode_core::api_server::ApiServer as Machine;
+use futures::future::join;
+use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiOperation;
 use lode_core::locate::Collect;
 use lode_core::name::ObjectName;
@@ -26,6 +24,7 @@ use crate::http::server::{Answered, Exchange, Handler, Noted, Operation, REQUEST
 use crate::reply::{Misunderstood, Reply};
 use crate::request::{self, Asked, ObjectMethod};
 
+use super::health::{observe, readyz};
 use crate::served::KEY_MISSING;
 
 /// Serves the plain interface at one address of an API server.
@@ -228,30 +227,17 @@ impl Service {
 
     async fn cluster(&self) -> Reply {
         let (catalog, usage) = join(self.engine.own.describe_catalog(), usage(&self.engine)).await;
-        let cluster = self.engine.driver.look(|machine, now| Cluster::of(machine, now, self.address.clone(), catalog));
+        let observed = observe(&self.engine, catalog.as_ref());
+        let cluster =
+            self.engine.driver.look(|machine, now| Cluster::of(machine, now, self.address.clone(), catalog, &observed));
         Reply::json(StatusCode::Ok, &cluster.using(usage))
     }
 
     async fn metrics(&self, exchange: &Exchange) -> Reply {
         let engine = &self.engine;
-        let (buckets, ready, catalog) =
-            join3(bucket_figures::of(engine), readyz(engine), engine.own.look_at_catalog()).await;
-        let is_ready = ready.head.status() == StatusCode::Ok;
-        request::metrics(exchange, figures::of(engine, is_ready, catalog.as_ref()).of_buckets(buckets))
+        let (buckets, catalog) = join(bucket_figures::of(engine), engine.own.describe_catalog()).await;
+        request::metrics(exchange, figures::of(engine, catalog.as_ref()).of_buckets(buckets))
     }
-}
-
-/// Reports whether a PUT could succeed now, with the reason if not.
-pub(super) async fn readyz(engine: &Engine<Node>) -> Reply {
-    if engine.driver.has_failed() {
-        return request::failed_machine();
-    }
-    if let Some(obstacle) = engine.driver.look(Machine::obstacle) {
-        return request::readyz(Some(&obstacle.to_string()));
-    }
-    let trouble = engine.own.look_at_catalog().await.and_then(|catalog| catalog.trouble);
-    let told = trouble.map(|reason| format!("the catalog is unavailable: {reason}"));
-    request::readyz(told.as_deref())
 }
 
 fn object_operation(exchange: &Exchange, name: ObjectName) -> Result<ApiOperation, Misunderstood> {

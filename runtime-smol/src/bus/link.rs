@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use lode_core::bus::{BusCommand, BusEvent};
@@ -12,6 +12,7 @@ use smol::channel::{Receiver, Sender, TrySendError};
 #[derive(Debug, Clone)]
 pub struct BusLink {
     commands: Sender<BusCommand>,
+    error: LastError,
     drops: Arc<Drops>,
 }
 
@@ -37,9 +38,25 @@ impl BusLink {
         }
     }
 
+    /// Why there is no connection, or what the broker refuses.
+    #[must_use]
+    pub fn error(&self) -> Option<String> {
+        self.error.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// Closes the link. Queued commands are still sent if the bus is up, and then the link's future ends.
     pub fn shutdown(&self) {
         self.commands.close();
+    }
+}
+
+/// What [`BusLink::error`] returns.
+#[derive(Debug, Clone, Default)]
+pub(super) struct LastError(Arc<Mutex<Option<String>>>);
+
+impl LastError {
+    pub(super) fn set(&self, error: Option<String>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = error;
     }
 }
 
@@ -165,6 +182,7 @@ impl Drops {
 pub(super) struct LinkEnd {
     pub(super) commands: Receiver<BusCommand>,
     pub(super) events: EventSink,
+    pub(super) error: LastError,
     pub(super) drops: Arc<Drops>,
 }
 
@@ -181,8 +199,9 @@ impl LinkEnd {
 pub(super) fn link_to(events: EventSink) -> (BusLink, LinkEnd) {
     let (sender, receiver) = smol::channel::bounded(BusLink::CAPACITY);
     let drops = Arc::new(Drops::default());
-    let link = BusLink { commands: sender, drops: Arc::clone(&drops) };
-    (link, LinkEnd { commands: receiver, events, drops })
+    let error = LastError::default();
+    let link = BusLink { commands: sender, error: error.clone(), drops: Arc::clone(&drops) };
+    (link, LinkEnd { commands: receiver, events, error, drops })
 }
 
 #[cfg(test)]

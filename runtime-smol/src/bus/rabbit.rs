@@ -27,6 +27,7 @@ mod dial;
 mod private;
 mod publish;
 mod session;
+mod tls;
 mod url;
 
 use std::time::{Duration, Instant};
@@ -83,9 +84,11 @@ async fn keep_connected(url: BusUrl, role: Role, end: LinkEnd) {
             Some(Err(error)) => {
                 attempt += 1;
                 outage.attempt_failed(&error);
+                end.error.set(Some(error.to_string()));
             }
             Some(Ok(session)) => {
                 outage.over();
+                end.error.set(None);
                 if serve(session, &end, &mut backoff, &mut outage).await == Served::ToTheEnd {
                     return;
                 }
@@ -119,6 +122,7 @@ async fn serve(session: Session, end: &LinkEnd, backoff: &mut Backoff, outage: &
     };
     end.events.deliver(BusEvent::Down);
     outage.began(&error);
+    end.error.set(Some(error.to_string()));
     if matches!(error, SessionError::Blocked { .. }) {
         // A new connection would also be blocked as soon as it publishes something.
         or(session.until_unblocked().map(Some), until_shutdown(end)).await;

@@ -188,6 +188,10 @@ impl Catalog for SqliteCatalog {
         Box::pin(async { self.end().or_else(|| place::if_replaced(&self.path, self.file)) })
     }
 
+    fn is_full(&self) -> bool {
+        room::is_full(&place::behind_links(&self.path))
+    }
+
     fn ask_at_once(&self, request: &CatalogRequest) -> Option<Result<CatalogAnswer, CatalogFailure>> {
         self.end().is_none().then(|| self.readers.ask_at_once(request))?.map(|outcome| self.noting_failure(outcome))
     }

@@ -44,6 +44,9 @@ impl FromStr for CatalogUrl {
     type Err = CatalogUrlError;
 
     fn from_str(text: &str) -> Result<Self, CatalogUrlError> {
+        // Files with secrets end with a line end. But a catalog may have got one into its name.
+        let is_named_so = || text.strip_prefix("sqlite:").is_some_and(|path| Path::new(path).exists());
+        let text = if text.trim() == text || is_named_so() { text } else { text.trim() };
         if text == "none" {
             Ok(Self::None)
         } else if let Some(path) = text.strip_prefix("sqlite:") {
@@ -60,6 +63,7 @@ impl FromStr for CatalogUrl {
 /// unsafe.
 fn sqlite(path: &str) -> Result<CatalogUrl, CatalogUrlError> {
     match path.strip_prefix("//") {
+        _ if path.contains("://") => Err(CatalogUrlError::Kind),
         Some("") => Err(CatalogUrlError::NoPath),
         Some(rest) => Err(CatalogUrlError::SqliteUrl { path: Path::new(rest).to_owned() }),
         None if path.is_empty() => Err(CatalogUrlError::NoPath),

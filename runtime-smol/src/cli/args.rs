@@ -23,6 +23,7 @@ mod values;
 
 use std::ffi::{OsStr, OsString};
 
+use clap::error::ContextValue;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 
@@ -44,7 +45,7 @@ pub(super) use self::health::HealthArgs;
 pub(super) use self::key::{CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
 pub(super) use self::list::{ListArgs, VersionsArgs};
 pub(super) use self::operate::{
-    DrainArgs, ForgetArgs, RebalanceAction, RebalanceArgs, RouteArgs, ScrubArgs, UnpackArgs,
+    DrainArgs, ForgetArgs, RebalanceAction, RebalanceArgs, ReplaceArgs, RouteArgs, ScrubArgs, UnpackArgs,
 };
 pub(super) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
 pub(super) use self::redundancy::{RedundancyAction, RedundancyArgs};
@@ -113,6 +114,7 @@ pub(super) enum Command {
     Redundancy(RedundancyArgs),
     Drain(DrainArgs),
     Forget(ForgetArgs),
+    Replace(ReplaceArgs),
     Rebalance(RebalanceArgs),
     Scrub(ScrubArgs),
     Unpack(UnpackArgs),
@@ -148,8 +150,21 @@ Examples:
 ///
 /// An empty environment variable counts as not set: scripts and compose files often leave some behind.
 pub(super) fn parse() -> Cli {
-    let matches = without_empty_variables(Cli::command()).get_matches_from(without_program_name(std::env::args_os()));
-    Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    let matches =
+        without_empty_variables(Cli::command()).try_get_matches_from(without_program_name(std::env::args_os()));
+    matches.and_then(|matches| Cli::from_arg_matches(&matches)).unwrap_or_else(|error| without_passwords(error).exit())
+}
+
+/// An error repeats the argument that it is about, which may be a URL in the wrong place.
+fn without_passwords(error: clap::Error) -> clap::Error {
+    let is_secret = |text: &str| (text.contains("://") && text.contains('@')) || text.contains("password=");
+    if !error.context().any(|(_, value)| matches!(value, ContextValue::String(text) if is_secret(text))) {
+        return error;
+    }
+    Cli::command().error(
+        error.kind(),
+        "a URL with a password is in the wrong place: only --bus and --catalog take one, and only one each",
+    )
 }
 
 /// Leaves out a first argument that names the program. The entry point of the container image is `lode`, and many

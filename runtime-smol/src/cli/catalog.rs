@@ -16,10 +16,8 @@ use serde_json::json;
 
 use super::args::{CatalogAction, CatalogArgs, SaveArgs};
 use super::failure::Failure;
-use super::keys_in_use;
-use super::open_catalog;
 use super::output::Output;
-use super::settings_file;
+use super::{keys_in_use, open_catalog, settings_file};
 
 /// Carries out the command.
 pub(super) fn run(args: &CatalogArgs, output: Output) -> Result<(), Failure> {
@@ -29,6 +27,7 @@ pub(super) fn run(args: &CatalogArgs, output: Output) -> Result<(), Failure> {
         CatalogAction::Recover(args) => smol::block_on(recover::run(args, output)),
         CatalogAction::Accept(args) => smol::block_on(accept::run(args, output)),
         CatalogAction::StartAfresh(args) => smol::block_on(start_afresh::run(args, output)),
+        CatalogAction::ShareDisks(args) => smol::block_on(start_afresh::share_disks(args, output)),
         CatalogAction::Move(args) => smol::block_on(moving::run(args, output)),
         CatalogAction::ExportSettings(args) => settings_file::export(args, output),
         CatalogAction::ImportSettings(args) => settings_file::import(args, output),

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use lode_core::address::ServerAddress;
 use lode_core::config::DataConfig;
+use lode_core::wire::DiskOwner;
 use lode_smol::data::DataServer;
 
 use super::args::DataArgs;
@@ -21,8 +22,11 @@ pub(super) fn run(args: &DataArgs) -> Result<(), Failure> {
     let credentials = cluster_key::of_server(&args.cluster_key)?;
     let tls = args.tls.read()?;
     let Process { workers, shutdown } = Process::prepare(args.log, args.threads.threads)?;
-    let mut server =
-        DataServer::builder(address, root.clone(), bus).config(config).limits(args.bounds.limits()).workers(workers);
+    let mut server = DataServer::builder(address, root.clone(), bus)
+        .config(config)
+        .limits(args.bounds.limits())
+        .workers(workers)
+        .owner(DiskOwner::Nobody);
     if let Some(advertised) = advertised {
         server = server.advertise(advertised);
     }
@@ -55,9 +59,7 @@ pub(super) fn run(args: &DataArgs) -> Result<(), Failure> {
 /// The address for heartbeats; `None` if it is the one that the server will listen on.
 fn advertised(args: &DataArgs, bound: SocketAddr) -> Result<Option<ServerAddress>, Failure> {
     let told = args.advertise.clone().or_else(|| args.listen.as_ref().and_then(|listen| listen.advertised()));
-    let of_everything =
-        |address: &ServerAddress| address.host().parse().is_ok_and(|ip: std::net::IpAddr| ip.is_unspecified());
-    if told.as_ref().map_or_else(|| bound.ip().is_unspecified(), of_everything) {
+    if told.is_none() && bound.ip().is_unspecified() {
         let sentence = format!(
             "{bound} means every interface, but API servers need one address at which they can reach this data server: \
              set it with --advertise host:port"

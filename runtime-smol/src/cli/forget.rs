@@ -1,15 +1,15 @@
-//! `lode forget`: ending the membership of a data server that is lost.
+//! `lode forget` and `lode replace`: ending the membership of a data server that is lost.
 
 use http_types::Method;
 use lode_core::address::ServerAddress;
-use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
+use lode_core::resource::maintenance::{Maintenance, MaintenanceResource, replacement_target};
 use lode_smol::http::client::Request;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::api_servers::ApiServers;
-use super::args::ForgetArgs;
+use super::args::{ForgetArgs, ReplaceArgs};
 use super::cluster::small_body;
 use super::failure::Failure;
 use super::output::{Output, remark};
@@ -44,7 +44,7 @@ pub(super) struct Forgotten {
     pub(super) not_told: Vec<String>,
 }
 
-/// Carries out the command.
+/// Carries out `lode forget`.
 pub(super) async fn run(args: &ForgetArgs, output: Output) -> Result<(), Failure> {
     let (servers, server) = (ApiServers::new(&args.cluster), &args.data_server);
     let target = MaintenanceResource { server: server.clone(), work: Maintenance::Forget }.target();
@@ -57,6 +57,9 @@ pub(super) async fn run(args: &ForgetArgs, output: Output) -> Result<(), Failure
         }
         not_told = read::<Forgotten>(servers.send(&Request::new(Method::Post, &target)).await?).await?.not_told;
         remark_on_untold(server, &not_told);
+        if server.disk().is_some() && !output.is_json() {
+            remark("leave its folder out at the next start, unless an empty disk is mounted there");
+        }
     }
     let Losses { versions, without_copy, examples, content_is_unknown, .. } = &losses;
     let told = match (loss, args.dry_run) {
@@ -74,11 +77,30 @@ pub(super) async fn run(args: &ForgetArgs, output: Output) -> Result<(), Failure
     if args.dry_run { output.answer(&told, &json) } else { output.done(&told, &json) }
 }
 
+/// Carries out `lode replace`.
+pub(super) async fn replace(args: &ReplaceArgs, output: Output) -> Result<(), Failure> {
+    #[derive(Deserialize)]
+    struct Replaced {
+        disk: String,
+    }
+    let (servers, old) = (ApiServers::new(&args.cluster), args.disk);
+    let target = MaintenanceResource { server: old.into(), work: Maintenance::Forget }.target();
+    if let Some(loss) = Losses::of(&servers, &target, output).await?.text(&old.into()) {
+        if !args.force {
+            return Err(Failure::WouldLose(loss));
+        }
+        remark(&format!("warning: {loss}. Keep the old disk"));
+    }
+    let Replaced { disk } = read(servers.send(&Request::new(Method::Post, &replacement_target(old))).await?).await?;
+    let told = format!("{disk} has replaced {old}, and is being filled: `lode status` shows the progress\n");
+    output.done(&told, &json!({ "replaced": old.to_string(), "disk": disk }))
+}
+
 /// Tells the user of data servers that have not learned that `server` has left.
 pub(super) fn remark_on_untold(server: &ServerAddress, not_told: &[String]) {
     if !not_told.is_empty() {
         remark(&format!(
-            "not all data servers know yet that {server} has left, because these are down or run an earlier release: {}. \
+            "not all data servers know yet that {server} has left, because these are down or full, or run an earlier release: {}. \
              API servers tell them later",
             not_told.join(", ")
         ));

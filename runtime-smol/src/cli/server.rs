@@ -32,15 +32,18 @@ use futures::FutureExt as _;
 use futures::future::{join, join4};
 use lode_core::config::ApiConfig;
 use lode_core::erasure::Redundancy;
-use lode_smol::api::{ApiServer, Readiness};
+use lode_core::wire::DiskOwner;
+use lode_smol::api::{ApiServer, ApiServerBuilder, Readiness};
 use lode_smol::audit::AuditLog;
 use lode_smol::data::Disks;
+use lode_smol::rebuild;
 use lode_smol::s3::{RootKey, S3Endpoint};
 use smol::future::or;
 
 use self::announcement::Announcement;
 use self::disks::RunningDisks;
 use self::kept_key::Root;
+use self::new_disks::Replacer;
 use self::ports::Ports;
 use self::settings::{Settings, data_config};
 use self::store::Store;
@@ -84,13 +87,20 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
         return Ok(());
     };
     let announcement = Announcement::new(args, &settings, &ports, &started);
-    let server = api_server(args, &settings, ports, &started, &process)?;
+    let server = api_server(args, &settings, ports, &started, &process);
     let Started { mut store, disks, catalog, watchdog, audit, .. } = started;
-    for disk in store.set.replaced.clone() {
-        tracing::warn!("{} is replaced by a new disk, which is being filled", store.name(disk));
-        server.forget(disk.into());
-    }
+    let (replaced, dirs) = (store.set.replaced.clone(), store.dirs());
+    replaced
+        .iter()
+        .for_each(|disk| tracing::warn!("{} is replaced by a new disk, which is being filled", store.name(*disk)));
     store.finish_start(disks.client())?;
+    let replacer = Arc::new(Replacer::new(store, &disks, data_config(args)));
+    let asked = Arc::clone(&replacer);
+    let server = server
+        .replace_disk(move |disk| asked.replace(disk).map_err(|failure| failure.to_string()))
+        .build()
+        .map_err(start_failed)?;
+    replaced.into_iter().for_each(|disk| server.forget(disk.into()));
 
     let (readiness, shared) = (server.readiness(), settings.cluster.as_ref().and(catalog.catalog.clone()));
     let beside = async {
@@ -102,18 +112,17 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
         }
         .shared();
         let announce = async {
-            let ready = buckets.clone().then(|()| until_ready(&readiness, store.disks.len()));
+            let ready = buckets.clone().then(|()| until_ready(&readiness, dirs.len()));
             or(ready, Timer::after(PATIENCE).map(drop)).await;
             announcement.make();
         };
-        let dirs = store.dirs();
         let peers =
             async { if shared.is_some() { peers::remember(&dirs, disks.directory()).await } else { pending().await } };
         let damage = async {
             let Some(watchdog) = &watchdog else { return };
             watchdog.await_contradiction(&readiness).await;
         };
-        join4(buckets.clone(), announce, peers, join(new_disks::await_filling(&store, &readiness), damage)).await;
+        join4(buckets.clone(), announce, peers, join(replacer.await_filling(&readiness), damage)).await;
     };
     let stopping = async {
         or(process.shutdown.requested(), beside).await;
@@ -127,18 +136,29 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     closing.iter().for_each(|catalog| catalog.close());
     audit.iter().for_each(|audit| audit.flush());
     ended?;
+    let Some(mut store) = replacer.store() else { return Ok(()) };
     recovery::leave_drained_disk(&mut store)?;
     store.finish_run(|disk| readiness.is_forgotten(disk))
 }
 
 /// `None` if a signal has interrupted it.
-fn start(args: &ServerArgs, settings: &Settings, disks: Disks, process: &Process) -> Result<Option<Started>, Failure> {
+fn start(
+    args: &ServerArgs,
+    settings: &Settings,
+    mut disks: Disks,
+    process: &Process,
+) -> Result<Option<Started>, Failure> {
     let mut store = Store::plan(survey::all(&settings.folders)?, settings.cluster.is_some())?;
     settings.redundancy.check(&store)?;
     new_disks::admit(&store, terms(args, settings, &store))?;
     let shared = settings.cluster.as_ref().map(|cluster| open_catalog::open_or_await(&cluster.catalog)).transpose()?;
     if let Some((id, catalog)) = store.moved_catalog.zip(shared.as_ref().and_then(|shared| shared.catalog.as_deref())) {
         smol::block_on(recovery::assert_moved_to(catalog, id))?;
+    }
+    if let Some(catalog) = shared.as_ref().and_then(|shared| shared.catalog.as_deref()) {
+        // No other store on the bus gets the chance to claim them.
+        let id = smol::block_on(rebuild::owner_of_new_disks(catalog));
+        disks.set_owner(id.map_or(DiskOwner::Nobody, DiskOwner::Store));
     }
     let audit = args.audit_log.as_deref().map(audit_log).transpose()?;
     store.create_disks()?;
@@ -172,7 +192,7 @@ async fn own_catalog(
     let catalog = recovery::recover(store, disks.client(), terms(args, settings, store), &wanted).await?;
     let watchdog = store.home().map(|home| {
         let (place, scrub_every) =
-            ((home.dir.clone(), disks.watch(home.id)), data_config(args, home.dir.space()).scrub_every);
+            ((home.dir.clone(), disks.watch(home.id)), data_config(args)(home.dir.space()).scrub_every);
         let watchdog = Arc::new(Watchdog::new(Arc::clone(&catalog), place, scrub_every, store.disks.len() > 1));
         let (running, shutdown) = (Arc::clone(&watchdog), process.shutdown.clone());
         std::thread::spawn(move || running.run(&shutdown));
@@ -192,7 +212,7 @@ fn api_server(
     ports: Ports,
     Started { store, disks, catalog, watchdog, root, audit, .. }: &Started,
     process: &Process,
-) -> Result<ApiServer, Failure> {
+) -> ApiServerBuilder {
     let console_address = ports.console.address();
     let mut server = ApiServer::builder(console_address, Arc::clone(&settings.bus))
         .config(ApiConfig { copies: settings.copies(store), ..settings.config.clone() })
@@ -236,7 +256,7 @@ fn api_server(
     if let Some(audit) = audit {
         server = server.audit_log(Arc::clone(audit));
     }
-    server.build().map_err(start_failed)
+    server
 }
 
 fn s3_endpoint(settings: &Settings, ports: &Ports, root: &RootKey) -> S3Endpoint {

@@ -5,6 +5,7 @@ mod redundancy;
 mod survival;
 mod totals;
 mod upkeep;
+mod verdict;
 
 use std::io;
 use std::time::Duration;
@@ -44,12 +45,15 @@ pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure
         return print(&format!("{raw}\n"));
     }
     let view: View = serde_json::from_slice(&body).map_err(nonsense)?;
-    print(&view.render(colours(&io::stdout())))
+    let colours = colours(&io::stdout());
+    print(&(view.verdict.as_ref().map(|verdict| verdict.render(colours)).unwrap_or_default() + &view.render(colours)))
 }
 
 /// The answer to `GET /cluster`.
 #[derive(Debug, Deserialize)]
 struct View {
+    /// `None` from older servers.
+    verdict: Option<verdict::Verdict>,
     bus: Bus,
     api: Api,
     /// `None` from older servers.

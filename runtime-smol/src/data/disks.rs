@@ -1,5 +1,6 @@
 //! Several data servers behind one listener. Each is known by the id of its disk.
 
+mod bay;
 mod front;
 
 use std::collections::BTreeMap;
@@ -8,23 +9,23 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use async_io::Timer;
-use futures::future::{BoxFuture, join, join_all};
+use futures::StreamExt as _;
+use futures::future::join;
 use lode_core::address::{DiskId, ServerAddress};
 use lode_core::config::DataConfig;
 use lode_core::placement::hardware::HardwareName;
 use lode_core::space::Space;
-use lode_core::wire::{DiskTrouble, FolderName, Whereabouts};
-use smol::{Async, Executor};
+use lode_core::wire::{DiskOwner, DiskTrouble};
+use smol::Async;
+use smol::channel::Receiver;
 
+use self::bay::Disk;
+pub use self::bay::DiskBay;
 pub use self::front::DISKS_TARGET;
-use self::front::Front;
-use super::batches::pulling_client;
-use super::door::Door;
+use super::advertised::Advertised;
 use super::local::LocalDisks;
-use super::node::{Node, log_hangs};
-use super::opening::Opening;
+use super::node::Node;
 use super::reachable;
-use super::serve::Service;
 use crate::bus::Bus;
 use crate::cluster_key::Credentials;
 use crate::engine::Engine;
@@ -41,21 +42,16 @@ use crate::workers::Workers;
 ///
 /// Each disk has threads of its own, because opening a file blocks a thread for as long as the disk hangs.
 pub struct Disks {
-    settings: DisksBuilder,
+    bay: DiskBay,
     listener: Async<TcpListener>,
-    endpoint: ServerAddress,
-    executor: Arc<Executor<'static>>,
+    check: Advertised,
     disks: BTreeMap<DiskId, Disk>,
-    local: LocalDisks,
-}
-
-struct Disk {
-    engine: Arc<Engine<Node>>,
-    bus_work: BoxFuture<'static, ()>,
-    folder: FolderName,
+    /// The disks that are to run.
+    mounted: Receiver<Disk>,
 }
 
 /// Settings of [`Disks`].
+#[derive(Clone)]
 pub struct DisksBuilder {
     listen: SocketAddr,
     bus: Arc<dyn Bus>,
@@ -124,14 +120,14 @@ impl DisksBuilder {
         if let Some(tls) = &self.tls {
             tls.set_host(endpoint.host());
         }
-        Ok(Disks {
-            settings: self,
-            listener,
-            endpoint,
-            executor: Arc::new(Executor::new()),
-            disks: BTreeMap::new(),
-            local: LocalDisks::default(),
-        })
+        let check = Advertised::new(
+            endpoint.clone(),
+            address,
+            Some(&self.credentials),
+            self.tls.as_ref().and(self.trust.as_ref()),
+        );
+        let (bay, mounted) = DiskBay::new(self, endpoint);
+        Ok(Disks { bay, listener, check, disks: BTreeMap::new(), mounted })
     }
 }
 
@@ -168,36 +164,33 @@ impl Disks {
         if self.disks.contains_key(&id) {
             return Err(StartError::SameDisk { disk: id });
         }
-        let folder = FolderName::new(shown_folder.as_os_str().as_encoded_bytes());
-        let opening = Opening {
-            root,
-            address: id.into(),
-            whereabouts: Some(Whereabouts::new(self.endpoint.clone(), folder.clone())),
-            machine: self.settings.machine.clone(),
-            disk: None,
-            door: Some(Door::of_disks(self.settings.credentials.clone(), id.into())),
-            client: pulling_client(
-                Some(&self.settings.credentials),
-                self.settings.tls.is_some(),
-                self.settings.trust.as_ref(),
-            ),
-            config,
-        };
-        let (engine, bus_work) = opening.open(&self.executor, &*self.settings.bus)?;
-        self.disks.insert(id, Disk { engine, bus_work, folder });
+        self.disks.insert(id, self.bay.open(id, root, shown_folder, config)?);
         Ok(())
     }
 
     /// The host and port at which others reach the disks. If port 0 was requested, this has the real port.
     #[must_use]
     pub const fn endpoint(&self) -> &ServerAddress {
-        &self.endpoint
+        &self.bay.endpoint
+    }
+
+    /// Gives this owner to the disks that are added from now on and have none. By default they serve all stores.
+    #[doc(hidden)]
+    pub const fn set_owner(&mut self, owner: DiskOwner) {
+        self.bay.owner = owner;
+    }
+
+    /// Returns a handle that replaces disks while they run.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bay(&self) -> DiskBay {
+        self.bay.clone()
     }
 
     /// Returns a handle by which an API server of this process uses the disks while they run.
     #[must_use]
     pub fn local(&self) -> LocalDisks {
-        self.local.clone()
+        self.bay.local.clone()
     }
 
     /// Returns a handle that tells the state of a disk. `None` if the disk was not added.
@@ -213,36 +206,18 @@ impl Disks {
     /// Serves requests until the shutdown. Then it accepts no more connections, finishes the current requests, and leaves
     /// the bus. A request to a disk that hangs holds that up.
     pub async fn run(self, shutdown: Shutdown) {
-        let Self { settings, listener, endpoint, executor, disks, local } = self;
-        let DisksBuilder { credentials, tls, limits, workers, .. } = settings;
-        let service = |(id, disk): (&DiskId, &Disk)| {
-            let own = Workers::start_part(workers.as_deref(), disks.len()).inspect_err(|error| {
-                tracing::warn!(%error, folder = %disk.folder, "a disk gets no threads of its own, so it can stall others");
-            });
-            (*id, Arc::new(Service { engine: Arc::clone(&disk.engine), workers: own.ok() }))
-        };
-        let door = Door::of_disks(credentials, endpoint.clone());
-        let front = Arc::new(Front { disks: disks.iter().map(service).collect(), door, served: Served::default() });
-        local.set(endpoint.clone(), &front.disks);
-        let (has_ended, end) = Shutdown::new();
+        let Self { bay, listener, check, disks, mounted } = self;
+        let (DisksBuilder { tls, limits, workers, .. }, count) = (bay.settings.clone(), disks.len());
+        let checking = check.watch(disks.values().next().map(|disk| &*disk.engine));
+        disks.into_values().for_each(|disk| bay.mount(disk, count));
         let serving = async {
-            let threads = (Arc::clone(&executor), workers);
-            let serving = serve_tls(listener, Arc::clone(&front), limits, threads, shutdown, tls);
-            smol::future::or(serving, log_repeated(&front.served)).await;
-            has_ended.request();
+            let threads = (Arc::clone(&bay.executor), workers);
+            let serving = serve_tls(listener, Arc::clone(&bay.front), limits, threads, shutdown, tls);
+            smol::future::or(serving, smol::future::or(checking, log_repeated(&bay.front.served))).await;
+            bay.close();
         };
-        tracing::debug!(%endpoint, "the disks are served");
-        let disks = join_all(disks.into_values().map(|disk| disk.run(&end)));
-        executor.run(join(Box::pin(serving), disks)).await;
-    }
-}
-
-impl Disk {
-    async fn run(self, end: &Shutdown) {
-        let Self { engine, bus_work, folder } = self;
-        let watching = smol::future::or(end.requested(), log_hangs(&engine, &folder));
-        Arc::clone(&engine).run(bus_work, Box::pin(watching)).await;
-        engine.own.errands.close();
+        tracing::debug!(endpoint = %bay.endpoint, "the disks are served");
+        bay.executor.run(join(Box::pin(serving), mounted.for_each_concurrent(None, Disk::run))).await;
     }
 }
 

@@ -5,13 +5,15 @@
 //! `/etc/machine-id` and host name. The name changes with each boot, which does no harm: it is stored nowhere, and all
 //! data servers of the machine start anew.
 //!
-//! The disk is the device below the partitions and logical volumes. In case of doubt, two folders get the same name.
+//! The disk is the device below the partitions and logical volumes, or several joined by `+`. In case of doubt, two
+//! folders get the same name.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use lode_core::placement::hardware::HardwareName;
+use lode_core::placement::hardware::{HardwareName, MAX_NAME_BYTES};
 
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const MOUNTS: &str = "/proc/self/mountinfo";
@@ -50,15 +52,23 @@ fn device_number(folder: &Path) -> Option<String> {
     Some(format!("{}:{}", rustix::fs::major(device), rustix::fs::minor(device)))
 }
 
-/// The disk below a block device, which is given as its folder in `/sys`. Of several disks, the first one is taken.
+/// The name for the disks below a block device, which is given as its folder in `/sys`. It has as many of them as fit.
 fn below(device: &Path, layers: usize) -> Option<String> {
+    let join = |name: String, disk: String| {
+        if name.len() + disk.len() < MAX_NAME_BYTES { format!("{name}+{disk}") } else { name }
+    };
+    all_below(device, layers)?.into_iter().reduce(join)
+}
+
+fn all_below(device: &Path, layers: usize) -> Option<BTreeSet<String>> {
     let mut device = device.canonicalize().ok()?;
     if device.join("partition").exists() {
         device.pop();
     }
     let lower = fs::read_dir(device.join("slaves")).into_iter().flatten().flatten();
-    let first = lower.filter_map(|lower| below(&lower.path(), layers.checked_sub(1)?)).min();
-    first.or_else(|| Some(device.file_name()?.to_str()?.to_owned()))
+    let disks: BTreeSet<_> =
+        lower.filter_map(|lower| all_below(&lower.path(), layers.checked_sub(1)?)).flatten().collect();
+    Some(if disks.is_empty() { [device.file_name()?.to_str()?.to_owned()].into() } else { disks })
 }
 
 /// The disk of a file system that has a device number of its own, such as Btrfs, ZFS or the overlay of a container.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, PoisonError, RwLock, Weak};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -45,14 +45,10 @@ const MOST_WAITING: usize = 16 * 1024;
 /// The running [`Disks`](super::Disks) of this process, for [an API server](crate::api::ApiServerBuilder::local_disks).
 /// Cheap to clone. It keeps no folder locked.
 #[derive(Clone, Default)]
-pub struct LocalDisks(Arc<OnceLock<Running>>);
-
-struct Running {
-    endpoint: ServerAddress,
-    disks: BTreeMap<DiskId, Entry>,
-}
+pub struct LocalDisks(Arc<RwLock<BTreeMap<DiskId, Entry>>>);
 
 struct Entry {
+    endpoint: ServerAddress,
     service: Weak<Service>,
     /// The disk was pulled out while its server ran, and another machine has it now.
     has_moved: AtomicBool,
@@ -88,24 +84,26 @@ pub(crate) enum Answer {
 }
 
 impl LocalDisks {
-    pub(super) fn set(&self, endpoint: ServerAddress, services: &BTreeMap<DiskId, Arc<Service>>) {
-        let entry = |service| Entry { service: Arc::downgrade(service), has_moved: AtomicBool::new(false) };
-        let disks = services.iter().map(|(id, service)| (*id, entry(service))).collect();
-        self.0.get_or_init(|| Running { endpoint, disks });
+    pub(super) fn insert(&self, disk: DiskId, endpoint: ServerAddress, service: &Arc<Service>) {
+        let entry = Entry { endpoint, service: Arc::downgrade(service), has_moved: AtomicBool::new(false) };
+        self.0.write().unwrap_or_else(PoisonError::into_inner).insert(disk, entry);
+    }
+
+    pub(super) fn remove(&self, disk: DiskId) {
+        self.0.write().unwrap_or_else(PoisonError::into_inner).remove(&disk);
     }
 
     /// Notes at which endpoint a disk is now.
     pub(crate) fn route(&self, disk: DiskId, endpoint: &ServerAddress) {
-        if let Some(running) = self.0.get()
-            && let Some(entry) = running.disks.get(&disk)
-        {
-            entry.has_moved.store(*endpoint != running.endpoint, Ordering::Relaxed);
+        if let Some(entry) = self.0.read().unwrap_or_else(PoisonError::into_inner).get(&disk) {
+            entry.has_moved.store(*endpoint != entry.endpoint, Ordering::Relaxed);
         }
     }
 
     /// `None` if the server has to be asked over HTTP.
     pub(crate) fn find(&self, server: &ServerAddress) -> Option<LocalDisk> {
-        let entry = self.0.get()?.disks.get(&server.disk()?)?;
+        let (disk, disks) = (server.disk()?, self.0.read().unwrap_or_else(PoisonError::into_inner));
+        let entry = disks.get(&disk)?;
         let service = entry.service.upgrade().filter(|_| !entry.has_moved.load(Ordering::Relaxed))?;
         Some(LocalDisk { engine: Arc::clone(&service.engine), workers: service.workers.clone()? })
     }

@@ -1,6 +1,7 @@
 //! Carries out the effects of a data server's state machine.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_io::Timer;
@@ -23,6 +24,8 @@ pub(super) struct Node {
     pub(super) store: BlobStore,
     pub(super) errands: Errands,
     pub(super) batches: Batches,
+    /// Whether the disk has the name of its owner, or is getting it.
+    pub(super) has_owner: AtomicBool,
     /// `None` without a cluster key.
     pub(super) door: Option<Door>,
 }
@@ -69,11 +72,13 @@ impl Kind for Node {
                 engine.own.store.keep_scrub(&record);
             }),
             DataEffect::MeasureSpace { measurement } => engine.run_errand(move |engine| async move {
-                // The file system may be slow, for instance a network file system.
-                let store = engine.own.store.clone();
-                let outcome = smol::unblock(move || store.writable_space()).await.map_err(|error| error.of_folder());
+                let measured =
+                    engine.own.store.unblock(|store| Ok((store.writable_space()?, store.lacks_inodes()))).await;
+                engine.driver.note(|machine| machine.note_inodes(matches!(measured, Ok((_, true)))));
+                let outcome = measured.map(|(space, _)| space).map_err(|error| error.of_folder());
                 engine.feed(DataInput::DeadBytesCounted { bytes: engine.own.store.dead_bytes() });
                 engine.feed(DataInput::SpaceMeasured { measurement, outcome });
+                engine.keep_owner().await;
             }),
             DataEffect::Receive { request, .. }
             | DataEffect::Commit { request, .. }
@@ -97,6 +102,14 @@ impl Kind for Node {
 }
 
 impl Engine<Node> {
+    async fn keep_owner(&self) {
+        if let Some(owner) = self.driver.look(|machine, _| machine.owner().store())
+            && !self.own.has_owner.swap(true, Ordering::Relaxed)
+        {
+            self.own.has_owner.store(self.own.store.keep_owner(owner).await == Ok(true), Ordering::Relaxed);
+        }
+    }
+
     /// Starts disk work on the thread for [`Errands`].
     fn run_errand<F: Future<Output = ()> + Send + 'static>(&self, errand: impl FnOnce(Arc<Self>) -> F) {
         if let Some(engine) = self.shared() {
@@ -105,11 +118,15 @@ impl Engine<Node> {
     }
 }
 
-/// Logs when the disk stops responding, and when it responds again. Never returns.
-pub(super) async fn log_hangs(engine: &Engine<Node>, folder: &FolderName) {
-    let mut was_stuck = false;
+/// Logs when the disk stops responding, when it responds again, and when it begins to rot. Never returns.
+pub(super) async fn log_troubles(engine: &Engine<Node>, folder: &FolderName) {
+    let (mut was_stuck, mut was_rotten) = (false, false);
     loop {
         Timer::after(Duration::from_secs(2)).await;
+        let blobs = engine.driver.look(|machine, _| machine.rotten_blobs());
+        if !std::mem::replace(&mut was_rotten, blobs > 0) && blobs > 0 {
+            tracing::warn!(%folder, blobs, "the disk has returned damaged data");
+        }
         let is_stuck = engine.driver.look(|machine, _| machine.disk_trouble()) == Some(DiskTrouble::Stuck);
         match (std::mem::replace(&mut was_stuck, is_stuck), is_stuck) {
             (false, true) => tracing::error!(

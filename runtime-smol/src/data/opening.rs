@@ -8,7 +8,7 @@ use lode_core::address::ServerAddress;
 use lode_core::config::DataConfig;
 use lode_core::data_server::DataServer as Machine;
 use lode_core::placement::hardware::{Hardware, HardwareName};
-use lode_core::wire::Whereabouts;
+use lode_core::wire::{DiskOwner, Whereabouts};
 use smol::Executor;
 
 use super::batches::Batches;
@@ -37,6 +37,8 @@ pub(super) struct Opening {
     /// For fetching copies from other data servers, if this one may.
     pub(super) client: Option<HttpClient>,
     pub(super) config: DataConfig,
+    /// Unless the disk knows its owner.
+    pub(super) owner: DiskOwner,
 }
 
 impl Opening {
@@ -76,7 +78,15 @@ impl Opening {
         if let Some(door) = &self.door {
             machine = machine.guarded(door.guard().clone());
         }
+        let saved = store.owner().filter(|_| self.owner != DiskOwner::Untold);
+        let (machine, has_owner) =
+            (machine.owned_by(saved.map_or(self.owner, DiskOwner::Store)), saved.is_some().into());
         let errands = Errands::start().map_err(|error| StoreError::from_io(Doing::Opening, &self.root, &error))?;
-        Ok(Engine::new(machine, Node { store, errands, batches, door: self.door }, Arc::clone(executor), bus))
+        Ok(Engine::new(
+            machine,
+            Node { store, errands, batches, has_owner, door: self.door },
+            Arc::clone(executor),
+            bus,
+        ))
     }
 }

@@ -1,15 +1,11 @@
 //! Sends a blob or a part of it. Each block is verified first.
 
-use std::io::ErrorKind;
-use std::ops::Range;
-use std::os::fd::BorrowedFd;
-
 use lode_core::data_server::messages::{DiskFailure, SendFailure};
 use lode_core::data_server::receiving::refusal_of;
 use lode_core::select::{Content, ObjectHead};
 
 use crate::disk::{BlobReader, BlobStream, StoreError};
-use crate::http::server::{Exchange, RespondError, ResponseHead};
+use crate::http::server::{Exchange, ResponseHead};
 use crate::reply::{self, Reply};
 use crate::request;
 
@@ -43,16 +39,8 @@ pub(super) async fn send(
     };
     let started = exchange.start(answer, Some(length_bytes));
     let mut writer = started.map_err(|_| SendFailure::Client)?;
-    loop {
-        match piece {
-            Piece::Read(bytes) => writer.write_all(bytes).await.map_err(|_| SendFailure::Client)?,
-            Piece::InMemory(file, range) => {
-                if let Err(error) = writer.send_file(file, range.clone()).await {
-                    return Err(why_not_sent(&mut pieces, range, &error).await);
-                }
-            }
-            Piece::None => break,
-        }
+    while let Some(bytes) = piece {
+        writer.write_all(bytes).await.map_err(|_| SendFailure::Client)?;
         piece = next_piece(&mut pieces).await.map_err(SendFailure::Disk)?;
     }
     writer.finish().await.map_err(|_| SendFailure::Client)
@@ -63,39 +51,8 @@ fn answer_head(blob: &BlobReader, head: &ObjectHead) -> ResponseHead {
     blob.notes().to_headers().fold(answer, |answer, (name, value)| answer.header(name, &value))
 }
 
-/// The next bytes to send.
-enum Piece<'a> {
-    Read(&'a [u8]),
-    InMemory(BorrowedFd<'a>, Range<u64>),
-    None,
-}
-
-async fn next_piece(pieces: &mut BlobStream) -> Result<Piece<'_>, DiskFailure> {
-    if let Some(range) = pieces.next_in_memory() {
-        return Ok(Piece::InMemory(pieces.file(), range));
-    }
-    let read = pieces.next().await.map_err(|error| disk_failure(&error))?;
-    Ok(read.map_or(Piece::None, Piece::Read))
-}
-
-/// Finds out why the kernel has not sent these bytes of the file. They may have left memory, and the disk may fail to
-/// return them.
-async fn why_not_sent(pieces: &mut BlobStream, range: Range<u64>, error: &RespondError) -> SendFailure {
-    let is_of_connection = match error {
-        RespondError::Io(error) => matches!(
-            error.kind(),
-            ErrorKind::BrokenPipe | ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted | ErrorKind::TimedOut
-        ),
-        RespondError::Head(_)
-        | RespondError::TooLong { .. }
-        | RespondError::TooShort { .. }
-        | RespondError::BrokenOff
-        | RespondError::Stalled { .. } => true,
-    };
-    if is_of_connection {
-        return SendFailure::Client;
-    }
-    pieces.find_damage(range).await.map_or(SendFailure::Client, |error| SendFailure::Disk(disk_failure(&error)))
+async fn next_piece(pieces: &mut BlobStream) -> Result<Option<&[u8]>, DiskFailure> {
+    pieces.next().await.map_err(|error| disk_failure(&error))
 }
 
 /// Also logs the error. A broken disk is logged elsewhere, once, and not for each blob.

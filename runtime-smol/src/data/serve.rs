@@ -13,10 +13,12 @@ use lode_core::heartbeat::HEARTBEAT_TARGET;
 use lode_core::inventory::Notes;
 use lode_core::inventory::text::held_to_text;
 use lode_core::name::ObjectName;
+use lode_core::refusal::Refusal;
 use lode_core::resource::Resource;
 use lode_core::resource::data::DataResource;
 use lode_core::resource::maintenance::Maintenance;
 use lode_core::select::ObjectHead;
+use lode_core::wire::DiskTrouble;
 
 use super::batches::Batch;
 use super::node::{Node, described, report_unlabeled};
@@ -30,11 +32,16 @@ use crate::reply::{Misunderstood, Reply};
 use crate::request::{self, Asked, ObjectMethod};
 use crate::workers::{Workers, lane};
 
+/// How many requests may wait for a disk that hangs. Each keeps one of the connections that all disks of a machine share.
+const MOST_WHILE_STUCK: usize = 256;
+
 /// Serves the HTTP requests to one data server.
 pub(super) struct Service {
     pub(super) engine: Arc<Engine<Node>>,
     /// The threads that this disk may block, if it shares its listener with others.
     pub(super) workers: Option<Arc<Workers>>,
+    /// Each request has a clone.
+    pub(super) in_progress: Arc<()>,
 }
 
 impl Handler for Service {
@@ -42,10 +49,15 @@ impl Handler for Service {
         if let Some(reply) = self.engine.own.door.as_ref().and_then(|door| door.answer(&mut exchange)) {
             return request::respond(exchange, reply).await;
         }
+        let counted = Arc::clone(&self.in_progress);
         // A heartbeat does not touch the disk, and must tell that it hangs.
         if let Some(workers) = &self.workers
             && exchange.target().path() != HEARTBEAT_TARGET.as_bytes()
         {
+            let is_stuck = || self.engine.driver.look(|machine, _| machine.disk_trouble()) == Some(DiskTrouble::Stuck);
+            if Arc::strong_count(&counted) > MOST_WHILE_STUCK && is_stuck() {
+                return request::respond(exchange, Reply::refusal(&Refusal::Busy)).await;
+            }
             lane::go_over_to(workers).await;
         }
         if let Some(batch) = Batch::of_path(exchange.target().path()) {

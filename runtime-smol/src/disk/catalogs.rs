@@ -4,6 +4,7 @@
 //! | file | content of each line |
 //! |---|---|
 //! | `ROOT/catalogs/<id>` | a blob that was committed to this catalog, the latest first; or [a later id](CatalogId::successors) of a catalog |
+//! | `ROOT/catalogs/owner` | the store that this disk belongs to |
 //! | `ROOT/catalogs/data-servers` | the address of a data server, and the day when it was last mentioned, counted from 1970 |
 //! | `ROOT/catalogs/former-data-servers` | the address of a data server that [has left](lode_core::membership::former) |
 
@@ -11,26 +12,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
 use lode_core::address::ServerAddress;
 use lode_core::catalog::BlobId;
 use lode_core::catalog::stale::{CatalogId, MAX_SERVERS_AT_A_TIME, Memory, remember};
 use lode_core::inventory::text::{held_from_text, held_to_text};
+use lode_core::wire::OwnerId;
 
 use super::BlobStore;
 use super::error::{Doing, StoreError};
 use crate::clock::time_of_day;
 
 const FOLDER: &str = "catalogs";
+const OWNER: &str = "owner";
 const SERVERS: &str = "data-servers";
 const FORMER_SERVERS: &str = "former-data-servers";
 
 /// For how many days we remember a data server that is no longer mentioned. That is longer than a repair takes.
 const REMEMBERED_DAYS: u64 = 30;
-
-/// If two updates of a file ran at the same time, one of them would be lost.
-static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
 impl BlobStore {
     /// Remembers, durably, the last commits to a catalog and the data servers of the cluster. Returns everything that
@@ -42,16 +41,14 @@ impl BlobStore {
         if told != Memory::default() && self.is_failing() {
             return Err(StoreError::Failing);
         }
-        let folder = self.shared.layout.root().join(FOLDER);
-        smol::unblock(move || {
-            let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+        self.in_turn(move |folder| {
             let mut commits = Vec::new();
-            for successor in catalog.successors_in(&exchange_commits(&folder, catalog.successors(), &[])?) {
-                commits.extend(exchange_commits(&folder, successor, &[])?.first());
+            for successor in catalog.successors_in(&exchange_commits(folder, catalog.successors(), &[])?) {
+                commits.extend(exchange_commits(folder, successor, &[])?.first());
             }
-            commits.extend(exchange_commits(&folder, catalog, &told.commits)?);
+            commits.extend(exchange_commits(folder, catalog, &told.commits)?);
             let today = time_of_day().as_millis() / (24 * 3600 * 1000);
-            Ok(Memory { commits, servers: exchange_servers(&folder, today, &told.servers)? })
+            Ok(Memory { commits, servers: exchange_servers(folder, today, &told.servers)? })
         })
         .await
     }
@@ -64,12 +61,35 @@ impl BlobStore {
         if !told.is_empty() && self.is_failing() {
             return Err(StoreError::Failing);
         }
-        let folder = self.shared.layout.root().join(FOLDER);
-        smol::unblock(move || {
-            let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-            exchange_former(&folder, &told)
-        })
-        .await
+        self.in_turn(move |folder| exchange_former(folder, &told)).await
+    }
+
+    /// The store that this disk belongs to. A file that cannot be read counts as none. Blocks.
+    pub(crate) fn owner(&self) -> Option<OwnerId> {
+        fs::read_to_string(self.shared.layout.root().join(FOLDER).join(OWNER)).ok()?.trim().parse().ok()
+    }
+
+    /// Saves the owner if there is a blob, and returns whether it did. An empty disk is free again after a restart, so that a
+    /// mistyped setting leaves no trace.
+    pub(crate) async fn keep_owner(&self, owner: OwnerId) -> Result<bool, StoreError> {
+        if self.is_failing() || self.inventory(None, 1).await?.blobs.is_empty() {
+            return Ok(false);
+        }
+        self.in_turn(move |folder| write(folder, &folder.join(OWNER), &format!("{owner}\n")).map(|()| true)).await
+    }
+
+    /// Those who wait for their turn occupy no thread, however long the disk hangs.
+    async fn in_turn<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Path) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let turn = self.shared.remembering.lock_arc().await;
+        self.shared
+            .on_pool(move |shared| {
+                let _turn = turn;
+                work(&shared.layout.root().join(FOLDER))
+            })
+            .await
     }
 }
 

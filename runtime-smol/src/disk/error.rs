@@ -115,9 +115,10 @@ pub enum StoreError {
         "an earlier sync to the disk failed, so nothing more is written: check the disk, then restart this data server"
     )]
     Failing,
-    /// Two segments have the same number, so their order is unknown.
+    /// The folder is a mix of two: it has two stamps, or two segments with the same number.
     #[error(
-        "the segments {} and {} have the same number: move away the one that came from another disk or a backup",
+        "{} and {} show that one folder was copied over another: move the whole folder aside, and copy the backup into an empty \
+         one. If the backup is such a mix itself, remove its files stamp-*, and move away segments that do not belong to it",
         .first.display(),
         .second.display()
     )]

@@ -33,7 +33,7 @@ pub(super) fn tells_of_failures(folder: BorrowedFd<'_>) -> bool {
 }
 
 /// Whether the file system is known to serve cached pages without asking a server or a program.
-pub(super) fn is_local(file: BorrowedFd<'_>) -> bool {
+fn is_local(file: BorrowedFd<'_>) -> bool {
     kind_of(file).is_some_and(|kind| KNOWN.contains(&kind))
 }
 

@@ -15,6 +15,7 @@ use rustix::io::Errno;
 
 use super::error::{Damage, Doing, StoreError, passes};
 use super::layout::{BlobPath, FolderId, Layout, SEGMENTS, Tree};
+use super::pool::Pool;
 
 /// How long we wait before we try a broken disk again. Each file may take it half a minute.
 const BROKEN_FOR: Duration = if cfg!(test) { Duration::from_millis(20) } else { Duration::from_secs(5) };
@@ -28,6 +29,8 @@ pub(super) struct Health {
     /// The folders of objects and of blobs.
     trees: [OwnedFd; 2],
     broken: Mutex<Option<Broken>>,
+    /// For reads and checks. Work on the other pools may wait for these, so they have threads of their own.
+    pub(super) pool: Pool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -60,7 +63,7 @@ impl Health {
             folder.map_err(|error| StoreError::from_io(Doing::Opening, layout.root(), &error))
         };
         let trees = [held(Tree::Objects)?, held(Tree::Blobs)?];
-        Ok(Self { root: Arc::clone(layout.root()), trees, broken: Mutex::new(None) })
+        Ok(Self { root: Arc::clone(layout.root()), trees, broken: Mutex::new(None), pool: Pool::default() })
     }
 
     /// The folder of the data server.
@@ -78,7 +81,7 @@ impl Health {
     pub(super) async fn explain(self: &Arc<Self>, asked: Asked<'_>, error: Errno) -> StoreError {
         let Asked { name, path, doing, at } = asked;
         let (health, file) = (Arc::clone(self), path.below(&self.root));
-        let blamed = smol::unblock(move || health.blame_file(doing, &file, error)).await;
+        let blamed = self.pool.run(move || health.blame_file(doing, &file, error)).await;
         blamed.err().unwrap_or(StoreError::Corrupt { name: name.clone(), at, damage: Damage::Unreadable { error } })
     }
 

@@ -3,6 +3,7 @@
 //! ```text
 //! ROOT/lode.json                     marks the folder as a store of Lode; contains the version of the layout
 //! ROOT/lock                          locked (flock) while a data server uses the folder
+//! ROOT/stamp-<digits>                tells this state of the folder from copies of others; see `layout/stamp.rs`
 //! ROOT/draining                      exists while the server is being drained
 //! ROOT/scrub.json                    the progress of the current scrub, or the end of the last one
 //! ROOT/catalogs/<id>                 the last commits to a catalog; see `disk/catalogs.rs`
@@ -32,6 +33,7 @@ mod format_file;
 mod mount;
 mod place;
 mod scrubbed;
+mod stamp;
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
@@ -47,7 +49,7 @@ use rustix::fs::{AtFlags, Mode, OFlags, StatVfs};
 use rustix::io::Errno;
 
 use self::format_file::{Found, LAYOUT_VERSION, UNPACKED_VERSION, check_format, lock, write_format};
-pub use self::mount::missing_mount;
+pub use self::mount::{missing_mount, resolved};
 pub(super) use self::place::{BlobPath, FolderId, Tree};
 use super::error::{Doing, StoreError};
 use super::file_system::sync_folder;
@@ -103,6 +105,7 @@ impl Layout {
             return Err(StoreError::Vanished { root: mount_point });
         }
         create_root(root).map_err(|error| StoreError::from_io(Doing::Creating, root, &error))?;
+        stamp::check(root)?;
         let lock = lock(root)?;
         let found = check_format(root)?;
         if found == Found::Nothing {
@@ -322,6 +325,10 @@ impl Layout {
     /// Total and free space of the file system.
     pub(super) fn space(&self) -> Result<Space, Errno> {
         rustix::fs::fstatvfs(&self.objects).map(|stat| space_of(&stat))
+    }
+
+    pub(super) fn lacks_inodes(&self) -> bool {
+        rustix::fs::fstatvfs(&self.objects).is_ok_and(|stat| stat.f_bavail > 0 && space_of(&stat).free_bytes == 0)
     }
 
     /// By how many bytes files can grow. That needs no free inode.

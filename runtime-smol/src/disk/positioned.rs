@@ -8,18 +8,20 @@ use std::sync::Arc;
 
 use rustix::io::{Errno, ReadWriteFlags};
 
+use super::pool::Pool;
+
 /// Fills `buffer` with the bytes at `offset`. Also returns their number, which is lower only at the end of the file.
 ///
 /// Data in the page cache is read on this thread, because that costs less than handing it to another one. As soon as
-/// the disk is needed, the rest is read on the blocking pool. Otherwise, a thread that waits for the disk would hold up
-/// all its connections. `on_miss` is called before.
+/// the disk is needed, the rest is read on the pool. Otherwise, a thread that waits for the disk would hold up
+/// all its connections.
 pub(super) async fn read_at<B: DerefMut<Target = [u8]> + Send + 'static>(
     file: &Arc<OwnedFd>,
     buffer: B,
     offset: u64,
-    on_miss: impl FnOnce(),
+    pool: &Pool,
 ) -> Result<(B, usize), Errno> {
-    read_at_with(read_now, file, buffer, offset, on_miss).await
+    read_at_with(read_now, file, buffer, offset, pool).await
 }
 
 /// Reads a part of a file without waiting, starting at this offset. Returns how many bytes it has read.
@@ -30,26 +32,21 @@ async fn read_at_with<B: DerefMut<Target = [u8]> + Send + 'static>(
     file: &Arc<OwnedFd>,
     mut buffer: B,
     offset: u64,
-    on_miss: impl FnOnce(),
+    pool: &Pool,
 ) -> Result<(B, usize), Errno> {
     let length = buffer.len();
     match read_cached(read_now, file, &mut buffer, offset)? {
         Cached::All => Ok((buffer, length)),
         Cached::Cold(filled) => {
-            on_miss();
             let file = Arc::clone(file);
-            smol::unblock(move || {
+            pool.begin(move || {
                 let filled = read_blocking(&file, &mut buffer, filled, offset)?;
                 Ok((buffer, filled))
             })
             .await
+            .unwrap_or(Err(Errno::CANCELED))
         }
     }
-}
-
-/// Whether the byte at `offset` is in the page cache.
-pub(super) fn is_cached(file: &OwnedFd, offset: u64) -> bool {
-    matches!(read_cached(read_now, file, &mut [0], offset), Ok(Cached::All))
 }
 
 /// Writes all of `bytes` at `offset`. They usually go to the page cache, so this does not block for long.
@@ -189,7 +186,9 @@ mod tests {
     #[test]
     fn all_is_read_up_to_the_end_of_the_file() {
         let file = file_with(b"0123456789");
-        let read = |length, offset| smol::block_on(read_at(&file, vec![9; length], offset, || ())).map(filled).unwrap();
+        let read = |length, offset| {
+            smol::block_on(read_at(&file, vec![9; length], offset, &Pool::default())).map(filled).unwrap()
+        };
         assert_eq!(read(4, 2), b"2345");
         assert_eq!(read(100, 7), b"789");
         assert_eq!(read(5, 10), b"");
@@ -202,7 +201,7 @@ mod tests {
         let file = file_with(&bytes);
         rustix::fs::fsync(&file).unwrap();
         rustix::fs::fadvise(&file, 4096, None, rustix::fs::Advice::DontNeed).unwrap();
-        let read = smol::block_on(read_at(&file, vec![9; bytes.len()], 0, || ())).map(filled).unwrap();
+        let read = smol::block_on(read_at(&file, vec![9; bytes.len()], 0, &Pool::default())).map(filled).unwrap();
         assert!(read == bytes);
         let mut half = bytes.clone();
         half[1000..].fill(0);
@@ -224,7 +223,8 @@ mod tests {
             (half, 100, 2, b"23456789"),
             (half, 5, 10, b""),
         ] {
-            let read = smol::block_on(read_at_with(read_now, &file, vec![9; length], offset, || ())).map(filled);
+            let read =
+                smol::block_on(read_at_with(read_now, &file, vec![9; length], offset, &Pool::default())).map(filled);
             assert_eq!(read.as_deref(), Ok(expected));
         }
     }
@@ -234,6 +234,6 @@ mod tests {
         let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
         assert_eq!(write_at(&full, b"x", 0), Err(Errno::NOSPC));
         let folder = std::fs::File::open("/").unwrap();
-        assert!(smol::block_on(read_at(&Arc::new(folder.into()), vec![9], 0, || ())).is_err());
+        assert!(smol::block_on(read_at(&Arc::new(folder.into()), vec![9], 0, &Pool::default())).is_err());
     }
 }

@@ -1,4 +1,6 @@
 //! Reading a blob. No byte of the body is handed out before its block has been checked against its checksum.
+//!
+//! Each read checks its own copy. The page cache proves nothing: another program may have filled it again from a disk that rots.
 
 use std::ops::{DerefMut, Range};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -9,19 +11,17 @@ use lode_core::catalog::{BlobId, VersionLabel};
 use lode_core::inventory::{CommittedBlob, FullEntry, Notes};
 use lode_core::name::ObjectName;
 use lode_core::time::WallTime;
-use rustix::fs::OFlags;
+use rustix::fs::Stat;
 use rustix::io::Errno;
 
 use super::checksums::TablePart;
 use super::error::{Damage, Doing, StoreError};
-use super::file_system::is_local;
 use super::format::{BLOCK_BYTES, ENTRY_BYTES, Tail, TailError, VERSION, decode_tail, encode_label, table_bytes};
 use super::health::{Asked, Health};
 use super::layout::{Access, BlobPath};
 use super::packed::{Descriptor, Whole};
-use super::pool::{DroppedOnPool, Pool};
+use super::pool::DroppedOnPool;
 use super::positioned::{read_at, write_at};
-use super::verified::{FileState, Run, SENT_BYTES_MIN, VerifiedParts};
 use super::{BlobInfo, Shared};
 use crate::http::server::ResponseHead;
 use crate::pieces::{Buffer, PieceRoom};
@@ -93,18 +93,21 @@ struct FileStream {
     held_from: u64,
     position: u64,
     end: u64,
-    /// What this stream has verified without a gap.
-    run: Option<Run>,
-    lent: Option<LentFile>,
 }
 
-/// The file of a blob, for a thread that must not wait for the disk. It is closed elsewhere.
-#[derive(Clone)]
-pub(crate) struct LentFile(Arc<DroppedOnPool<Arc<OwnedFd>>>);
+/// Identifies a file in its current state. If the file is written to or replaced, this value changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct FileState {
+    device: u64,
+    inode: u64,
+    size_bytes: i64,
+    changed_at: (i64, u64),
+}
 
-impl AsFd for LentFile {
-    fn as_fd(&self) -> BorrowedFd<'_> {
-        self.0.get().as_fd()
+impl From<&Stat> for FileState {
+    fn from(stat: &Stat) -> Self {
+        let changed_at = (stat.st_ctime, stat.st_ctime_nsec);
+        Self { device: stat.st_dev, inode: stat.st_ino, size_bytes: stat.st_size, changed_at }
     }
 }
 
@@ -210,8 +213,6 @@ pub(super) async fn open_at(
         name,
         path: path.clone(),
         health: Arc::clone(&shared.health),
-        verified: Arc::clone(&shared.verified),
-        pool: shared.pool.clone(),
     };
     let opened = Opened::read_unnamed(source, SMALL_FILE_BYTES).await?;
     let is_there = ObjectName::from_message(&opened.tail.name).is_ok_and(|name| path.is_of(&name));
@@ -268,17 +269,7 @@ impl FileReader {
         let Self { blob, body } = self;
         let end = range.end.min(blob.info.size_bytes);
         let room = PieceRoom::of_answer(Some(end.saturating_sub(range.start)));
-        FileStream {
-            blob,
-            later_table: None,
-            room,
-            held: body.into(),
-            held_from: 0,
-            position: range.start,
-            end,
-            run: None,
-            lent: None,
-        }
+        FileStream { blob, later_table: None, room, held: body.into(), held_from: 0, position: range.start, end }
     }
 }
 
@@ -405,49 +396,9 @@ impl BlobStream {
         }
     }
 
-    /// If the kernel can send the next bytes directly from memory, returns their range in [`BlobStream::file`]. That
-    /// requires that they were verified recently and have stayed in memory. Otherwise, get them from
-    /// [`BlobStream::next`].
-    pub fn next_in_memory(&mut self) -> Option<Range<u64>> {
-        let Form::File(stream) = &mut self.0 else { return None };
-        let Source { file, verified, .. } = &stream.blob.source;
-        let range = verified.sendable(file, &(stream.position..stream.end))?;
-        stream.position = range.end;
-        Some(range)
-    }
-
-    /// Like [`next_in_memory`](Self::next_in_memory), if sending these bytes does not wait for the disk in any other way.
-    pub(crate) fn lend_next(&mut self) -> Option<(LentFile, Range<u64>)> {
-        let Form::File(stream) = &mut self.0 else { return None };
-        let Source { file, verified, pool, .. } = &stream.blob.source;
-        let range = verified.sendable(file, &(stream.position..stream.end))?;
-        // Updating the time of access would wait for the journal.
-        if stream.lent.is_none() && is_local(file.as_fd()) && rustix::fs::fcntl_setfl(file, OFlags::NOATIME).is_ok() {
-            stream.lent = Some(LentFile(Arc::new(DroppedOnPool::new(Arc::clone(file), pool))));
-        }
-        let lent = stream.lent.clone()?;
-        stream.position = range.end;
-        Some((lent, range))
-    }
-
-    /// Continues at this position of the body.
-    pub(crate) const fn go_to(&mut self, position: u64) {
-        match &mut self.0 {
-            Form::Small(small) => small.left.start = position,
-            Form::File(stream) => stream.position = position,
-        }
-    }
-
-    /// Call this if the kernel could not send this range directly. It reads the range again. If the disk is the cause,
-    /// it returns the error.
-    pub(crate) async fn find_damage(&mut self, range: Range<u64>) -> Option<StoreError> {
-        let Form::File(stream) = &mut self.0 else { return None };
-        stream.position = range.start;
-        while stream.position < range.end {
-            if let Err(error) = stream.next().await {
-                return Some(error);
-            }
-        }
+    /// Returns `None`: all bytes come from [`BlobStream::next`].
+    #[deprecated(note = "bytes that the kernel sends from a file cannot be verified; use `next`")]
+    pub const fn next_in_memory(&mut self) -> Option<Range<u64>> {
         None
     }
 
@@ -487,9 +438,6 @@ impl FileStream {
         if !self.table().covers(&blocks) {
             self.later_table = Some(self.blob.source.read_table(size_bytes, blocks.start).await?);
         }
-        if size_bytes >= SENT_BYTES_MIN {
-            Run::go_on(&mut self.run, &self.blob.source.file, start);
-        }
         if !self.holds(start, stop) {
             // The buffer goes back first, so that it can be used again at once.
             self.held = Bytes::new();
@@ -499,9 +447,6 @@ impl FileStream {
         }
         if let Some(block) = self.table().first_bad(blocks.start, self.between(start, stop)) {
             return Err(self.blob.source.corrupt(block * BLOCK_BYTES, Damage::Block));
-        }
-        if let Some(run) = &mut self.run {
-            self.blob.source.verified.note(run, &self.blob.source.file, stop, size_bytes);
         }
         let (from, to) = (self.position, stop.min(self.end));
         self.position = to;
@@ -529,8 +474,6 @@ struct Source {
     name: ObjectName,
     path: BlobPath,
     health: Arc<Health>,
-    verified: Arc<VerifiedParts>,
-    pool: Pool,
 }
 
 impl Source {
@@ -546,9 +489,8 @@ impl Source {
             };
             match opened {
                 Ok(Some(file)) => {
-                    let (health, verified) = (Arc::clone(&shared.health), Arc::clone(&shared.verified));
-                    let (file, name, pool) = (Arc::new(file), name.clone(), shared.pool.clone());
-                    return Ok(Some(Self { file, access, name, path, health, verified, pool }));
+                    let (file, name, health) = (Arc::new(file), name.clone(), Arc::clone(&shared.health));
+                    return Ok(Some(Self { file, access, name, path, health }));
                 }
                 Ok(None) => {}
                 Err(error) => return Err(shared.health.explain(Asked::to_open(name, &path), error).await),
@@ -563,7 +505,7 @@ impl Source {
     }
 
     async fn fill<B: DerefMut<Target = [u8]> + Send + 'static>(&self, buffer: B, first: u64) -> Result<B, StoreError> {
-        match read_at(&self.file, buffer, first, || self.verified.forget_from(&self.file, first)).await {
+        match read_at(&self.file, buffer, first, &self.health.pool).await {
             Ok((buffer, filled)) if filled == buffer.len() => Ok(buffer),
             Ok((_, filled)) => Err(self.corrupt(first + filled as u64, Damage::Length)),
             Err(error) => Err(self.explain(first, error).await),

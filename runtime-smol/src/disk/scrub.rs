@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::os::fd::AsFd as _;
-use std::sync::Arc;
 
 use lode_core::data_server::scrub::{SCRUB_PACKED, ScrubPart, ScrubPlace, ScrubRecord};
 use lode_core::name::ObjectName;
@@ -55,8 +54,7 @@ impl BlobStore {
         }
         let folder = FolderId::of_index(usize::from(place.folder));
         if let Some(folder) = folder.filter(|_| place.file == WHOLE_FOLDER) {
-            let shared = Arc::clone(&self.shared);
-            return smol::unblock(move || first_files(&shared.layout, folder, None, 1)).await.map(|_| None);
+            return self.shared.on_pool(move |shared| first_files(&shared.layout, folder, None, 1)).await.map(|_| None);
         }
         let path = folder.map(|folder| BlobPath::in_folder(folder, &place.file));
         // A file whose name could not be one of ours is not ours.

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use lode_core::address::ServerAddress;
 use lode_core::catalog::stale::{CatalogId, CatalogStanding, Memory};
+use lode_core::catalog::upkeep::{LeaseRequest, Owners, UpkeepAnswer};
 use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest, Fate, HeldBlob};
 use lode_core::id::{Incarnation, OperationIds};
+use lode_core::wire::OwnerId;
 
 use super::difference::{Difference, Renumbered, noted_servers};
 use super::error::{ReconcileError, nonsense};
@@ -194,10 +196,28 @@ pub async fn accept(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Result<()
 pub async fn start_afresh(catalog: &dyn Catalog) -> Result<bool, ReconcileError> {
     let is_unused = catalog.ask(CatalogRequest::Uploaders).await? == CatalogAnswer::Uploaders(Vec::new());
     if is_unused {
+        share_disks(catalog).await?;
         // A catalog is in use once a process has registered with it. This one uploads nothing, so no blob changes its owner.
         catalog.ask(CatalogRequest::Register { uploader: fresh_incarnation() }).await?;
     }
     Ok(is_unused)
+}
+
+/// Lets the store of this catalog use the disks of all other stores on its bus, from now on.
+///
+/// # Errors
+/// If the catalog fails.
+pub async fn share_disks(catalog: &dyn Catalog) -> Result<(), ReconcileError> {
+    Ok(catalog.ask(LeaseRequest::AddOwners(Owners::ALL).into()).await.map(drop)?)
+}
+
+/// The owner that new disks of this store get. `None` if the catalog cannot tell now.
+#[doc(hidden)]
+pub async fn owner_of_new_disks(catalog: &dyn Catalog) -> Option<OwnerId> {
+    let id = standing(catalog, None, &[]).await.ok()?.id;
+    let known = catalog.ask(LeaseRequest::AddOwners(Owners::default()).into()).await;
+    let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Owners(known))) = known else { return None };
+    known.for_new_disks.or(id.as_owner())
 }
 
 /// Registers the uploaders of the last commits with the catalog, so that their unknown blobs are cleaned up.

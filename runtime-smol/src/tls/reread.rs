@@ -10,6 +10,14 @@ use std::time::{Duration, Instant};
 /// How often to check whether the files have changed.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
+/// When [`read_again`] was last called.
+static ASKED: Mutex<Option<Instant>> = Mutex::new(None);
+
+/// Has the next connections look at the files of all certificates and CAs, without the usual delay of five seconds.
+pub fn read_again() {
+    *ASKED.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+}
+
 /// The last thing that could be made from the files.
 #[derive(Debug)]
 pub(super) struct Reread<T> {
@@ -42,7 +50,9 @@ impl<T> Reread<T> {
     /// What the files contain now, if that can be used.
     pub(super) fn current<E: Display>(&self, make: impl FnOnce() -> Result<Arc<T>, E>) -> Arc<T> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
-        if current.looked.elapsed() >= LOOK_EVERY {
+        if current.looked.elapsed() >= LOOK_EVERY
+            || *ASKED.lock().unwrap_or_else(PoisonError::into_inner) > Some(current.looked)
+        {
             current.looked = Instant::now();
             self.look(&mut current, make);
         }

@@ -280,12 +280,12 @@ pub(super) const NO_QUORUM: Scenario = Scenario {
 
 pub(super) const LATE_COPY: Scenario = Scenario {
     name: "a-late-copy-is-noted",
-    story: "One of three data servers has a slow disk. The client gets 200 when the other two have the object. The \
+    story: "One of three data servers has a slow disk. The client gets 200 after two seconds, with two copies. The \
             third copy follows later and is recorded in the catalog. When the other two are dead, the object is read \
             from the third without asking all data servers.",
     plan: || {
         cluster(1, 3)
-            .fault(6.9, 7.4, FaultKind::DiskHangs { node: Data(1) })
+            .fault(6.9, 9.6, FaultKind::DiskHangs { node: Data(1) })
             .at(7.0)
             .put(Api(1), 0, SMALL)
             .fault(20.0, 40.0, FaultKind::Kill { node: Data(2) })
@@ -297,7 +297,8 @@ pub(super) const LATE_COPY: Scenario = Scenario {
     expect: |run| {
         let seen = Seen::of(run);
         seen.wrote(7.0, 1)?;
-        seen.within(7.0, 0.02)?;
+        seen.not_before(7.0, 2.0)?;
+        seen.within(7.0, 2.2)?;
         seen.touched(Point::VersionNotesHolders)?;
         seen.touched(Point::FaultKill)?;
         seen.held_by(7.0, &[Data(1), Data(2), Data(3)])?;

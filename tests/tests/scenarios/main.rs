@@ -9,6 +9,7 @@
 mod alone;
 mod audit_log;
 mod backup;
+mod bad_days;
 mod bench;
 mod broker_outage;
 mod bus;

@@ -1,9 +1,11 @@
 //! `lode server` on one machine.
 
+mod bad_days;
 mod disks;
 mod first_start;
 mod flips;
 mod forgetting;
+mod frozen;
 mod halves;
 mod in_process;
 mod moving;

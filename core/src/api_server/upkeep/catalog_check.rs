@@ -375,6 +375,9 @@ impl CatalogCheck {
         if context.state.settings.get().is_none() && !has_waited(began, WAIT_FOR_CATALOG) {
             return false;
         }
+        if context.state.ownership.unjudged().is_some() {
+            return false;
+        }
         let have_all_answered = || {
             self.first_heard.is_none_or(|heard| has_waited(heard, WAIT_FOR_MORE))
                 && !round

@@ -16,7 +16,6 @@ use core::time::Duration;
 
 use super::Task;
 use super::context::UpkeepContext;
-use super::sweep::is_nearly_full;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use crate::time::Instant;
 
@@ -43,10 +42,7 @@ impl Clearing {
     /// Asks the catalog if the deadline has passed.
     pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
         if self.at.take_if(|at| *at <= context.now).is_some() {
-            let needs_room = context.servers().any(|(_, member)| {
-                let details = member.details();
-                details.is_some_and(|details| is_nearly_full(&details.space))
-            });
+            let needs_room = context.servers().any(|(_, member)| member.needs_room());
             let parts_after = if needs_room { Duration::ZERO } else { context.state.config.garbage_age };
             let clear = CatalogRequest::ClearLater { limit: CLEARED_AT_A_TIME, parts_after };
             context.ask_catalog(Task::Clearing, clear);

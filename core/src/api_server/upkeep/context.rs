@@ -11,6 +11,7 @@ use super::agreement::{Agreement, Word};
 use super::backoff::Backoff;
 use super::batch::{Outbox, Recode};
 use super::leases::Leases;
+use super::ownership::Ownership;
 use super::pace::Pace;
 use super::report::UpkeepCounters;
 use super::sickness::SickServers;
@@ -63,6 +64,9 @@ pub(in crate::api_server) struct UpkeepState {
     pub(in crate::api_server) absent_holders: BTreeSet<ServerAddress>,
     /// How many versions were written with fewer copies than usual.
     pub(in crate::api_server) short_writes: u64,
+    /// When a write was last acknowledged with fewer copies or shards than it had begun.
+    pub(in crate::api_server) weak_write: Option<Instant>,
+    pub(in crate::api_server) ownership: Ownership,
     pub(in crate::api_server) settings: KnownSettings,
     pub(super) pace: Pace,
     pub(super) throttle: Throttle,
@@ -80,6 +84,11 @@ const PAUSES_AFTER_FAILURE: u32 = 20;
 const SHORTEST_REST: Duration = Duration::from_micros(100);
 
 impl UpkeepState {
+    /// Whether the last recovery has read this server, or there was none.
+    pub(in crate::api_server) fn was_read(&self, server: &ServerAddress) -> bool {
+        self.last_commits.was_read(server)
+    }
+
     /// How the present catalog has contradicted itself, if it has.
     pub(in crate::api_server) fn damage(&self) -> Option<&str> {
         self.damage.as_ref().filter(|(id, _)| Some(*id) == self.last_commits.catalog()).map(|(_, how)| how.as_str())
@@ -227,8 +236,12 @@ impl<'a> UpkeepContext<'a> {
 
     /// Tells a data server the addresses of the others. It answers with the commits that it remembers.
     pub(super) fn tell_of_servers(&mut self, task: Task, server: ServerAddress, catalog: CatalogId) {
-        // A drained server must not be brought to mind again once it is forgotten.
-        let others = self.servers().filter(|(_, member)| !member.is_draining());
+        // A drained or failed server must not be brought to mind again once it is forgotten.
+        let others =
+            self.servers().filter(|(_, member)| !member.is_draining() && member.health().sick_by_own_word().is_none());
+        // A recovery reads all servers that one of them knows.
+        let is_ours = |server| !self.state.ownership.is_of_other(server);
+        let others = others.filter(|(other, _)| is_ours(&server) && is_ours(other));
         let others = others.map(|(other, _)| other.clone()).take(MAX_SERVERS_AT_A_TIME).collect();
         self.exchange_commits(task, server, catalog, Vec::new(), others);
     }

@@ -56,7 +56,6 @@ use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate
 use crate::erasure::{Holder, Shard};
 use crate::id::{Incarnation, OperationId};
 use crate::inventory::{FullPage, InventoryEntry, InventoryPage};
-use crate::space::Space;
 use crate::time::Instant;
 use crate::transfer::TransferFailure;
 
@@ -117,9 +116,6 @@ enum Step {
 
 /// The ids of whole blobs, by what a server has of them: a shard, or a copy.
 type Found = BTreeMap<Option<Shard>, BTreeSet<BlobId>>;
-
-/// A disk is nearly full if less than one part in this many is free. Then nothing is set aside on it.
-const NEARLY_FULL: u64 = 20;
 
 impl Sweep {
     /// Creates the task. The first sweep starts at this time.
@@ -395,12 +391,6 @@ impl Sweep {
 
 /// How long a blob is set aside. Zero on a disk that is nearly full.
 fn set_aside_for(server: &ServerAddress, context: &UpkeepContext<'_>) -> Duration {
-    let space = context.live(server).and_then(|member| member.details()).map(|details| details.space);
-    let is_nearly_full = space.is_none_or(|space| is_nearly_full(&space));
+    let is_nearly_full = context.live(server).is_none_or(|member| member.is_nearly_full());
     if is_nearly_full { Duration::ZERO } else { context.state.config.set_aside_for }
-}
-
-/// Whether data that nobody needs must go soon, because there is little room on the disk.
-pub(super) const fn is_nearly_full(space: &Space) -> bool {
-    space.free_bytes < space.total_bytes / NEARLY_FULL
 }

@@ -8,8 +8,7 @@
 //! | registering | this server is registered                     | sending                                  |
 //! | sending     | a body of unknown length may have to be coded | measuring, before anything is sent       |
 //! | measuring   | the body has ended, or is long enough         | sending                                  |
-//! | sending     | a quorum of copies is stored                  | committing                               |
-//! | sending     | so is one of shards, and no other is awaited  | committing                               |
+//! | sending     | a quorum is stored, and no other is awaited   | committing                               |
 //! | sending     | too few shards are left, but the body is      | sending, as a new blob                   |
 //! | sending     | a quorum can no longer be reached             | done, 503 or 507                         |
 //! | sending     | the client sent a faulty body                 | done, 400                                |
@@ -21,8 +20,7 @@
 //! | any         | the disk of the catalog is full               | done, 507                                |
 //! | any         | the catalog fails in any other way            | done, 503                                |
 //!
-//! The commit names the quorum, and also the servers whose copy is on its way. So the catalog is written to once, as a
-//! rule (see `late_copies`). If the outcome stays unknown, a named server whose copy fails is left to the audit.
+//! The commit names the servers that have stored their copy. One that comes later is recorded then (see `late_copies`).
 //!
 //! If settling happens very late, the version may have been written, overwritten and forgotten in the meantime. Then
 //! the outcome stays unknown.
@@ -58,7 +56,6 @@ use super::super::pending::{Committed, LateCopy};
 use super::super::upkeep::HeldAnswer;
 use super::clearing::Clearing;
 use super::context::{patience_with_others, refusal_of, refusal_of_read};
-use super::late_copies::NAMED_FOR;
 use crate::address::ServerAddress;
 use crate::catalog::share::SHARES;
 use crate::catalog::{
@@ -70,7 +67,6 @@ use crate::copies::{Durable, QuorumWrite};
 use crate::id::{OperationId, RequestId};
 use crate::inventory::CommittedBlob;
 use crate::refusal::Refusal;
-use crate::time::Instant;
 use crate::transfer::RemoveOutcome;
 
 /// A running PUT or DELETE of an object.
@@ -95,10 +91,6 @@ pub(in super::super) struct PutVersion {
     resendable: bool,
     /// Whether the driver holds the whole body.
     is_body_held: bool,
-    /// The servers that the commit names before they have their copy, and [until when](NAMED_FOR) that is relied on.
-    named: BTreeMap<ServerAddress, Instant>,
-    /// The servers that are known to be among the holders of the commit, and have their copy.
-    recorded: Vec<ServerAddress>,
     state: Progress,
 }
 
@@ -172,8 +164,6 @@ impl PutVersion {
             uploads,
             resendable,
             is_body_held: false,
-            named: BTreeMap::new(),
-            recorded: Vec::new(),
             state,
         }
     }
@@ -315,13 +305,7 @@ impl PutVersion {
             }
             Described::Tombstone => State::Tombstone,
         };
-        // A copy that has stalled will probably not come in time.
-        let coming = self.write.taken().filter(|server| self.uploads.values().any(|target| target == *server));
-        // A shard that is still coming is a second one of its kind.
-        let coming = coming.filter(|_| self.write.code().is_none());
-        self.named = coming.map(|server| (server.clone(), context.now + NAMED_FOR)).collect();
-        self.recorded.clone_from(&durable.holders);
-        let mut holders = self.entries(durable.holders.iter().chain(self.named.keys()));
+        let mut holders = self.entries(&durable.holders);
         holders.sort();
         let conditions = self.conditions.clone();
         let commit = Commit { path, blob: self.blob, state, holders, conditions };
@@ -348,13 +332,12 @@ impl PutVersion {
             Some(note) => context.label(note, &entries),
             None => context.note_commit(blob, &entries),
         }
-        let has_failed = |server: &&ServerAddress| {
-            !holders.contains(server) && !self.uploads.values().any(|target| target == *server)
-        };
-        let gone: Vec<_> = self.named.keys().filter(has_failed).cloned().collect();
-        let held = self.entries(holders.iter().filter(|server| !self.recorded.contains(server)));
-        if !held.is_empty() || !gone.is_empty() {
-            context.tell_catalog(CatalogRequest::NoteHolders { blob, held, gone });
+        let held = self.entries(holders.iter().filter(|server| !durable.holders.contains(server)));
+        if !held.is_empty() {
+            context.tell_catalog(CatalogRequest::NoteHolders { blob, held, gone: Vec::new() });
+        }
+        if !self.write.is_complete() {
+            context.note_weak_write();
         }
         self.write.failures().for_each(|(_, failure)| context.copy_has_failed(blob, failure));
         for server in self.write.mangled() {
@@ -424,8 +407,7 @@ impl PutVersion {
     /// The remaining uploads continue without the request.
     fn leave_uploads(&mut self, committed: Option<Committed>, context: &mut Context<'_>) {
         for (upload, server) in core::mem::take(&mut self.uploads) {
-            let (entry, named_until) = (self.write.entry(&server), self.named.get(&server).copied());
-            context.pending.is_late(upload, LateCopy { blob: self.blob, entry, committed, named_until });
+            context.pending.is_late(upload, LateCopy { blob: self.blob, entry: self.write.entry(&server), committed });
         }
     }
 

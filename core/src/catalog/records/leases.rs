@@ -17,6 +17,7 @@ pub fn leases(request: &LeaseRequest) -> Procedure<'_, CatalogAnswer> {
     let key = match request {
         LeaseRequest::Take { task, .. } | LeaseRequest::Release { task, .. } => task,
         LeaseRequest::Rebalance { .. } | LeaseRequest::PauseRebalancing(_) => "rebalancing",
+        LeaseRequest::AddOwners(more) => return super::add_owners(more),
         LeaseRequest::Run(request) => return super::runs::runs(request),
     };
     Procedure::new("upkeep", Some(key), move |records| {
@@ -86,7 +87,7 @@ fn apply(request: &LeaseRequest, now: WallTime, record: &mut Value) -> Option<Ca
             record["is_paused"] = is_paused.into();
             return Some(CatalogAnswer::Done);
         }
-        LeaseRequest::Run(_) => unreachable!("runs have a procedure of their own"),
+        LeaseRequest::Run(_) | LeaseRequest::AddOwners(_) => unreachable!("these have procedures of their own"),
     };
     Some(CatalogAnswer::Upkeep(answer))
 }

@@ -1,6 +1,6 @@
 //! Decides when a coded upload succeeds. Each server gets one shard, and a shard that several servers have counts once.
 //!
-//! `k + 1` shards are a quorum. They survive one more disk, but not a machine with two of them. So unlike copies, all shards
+//! `k + 1` shards are a quorum. They survive one more disk, but not a machine with two of them. So all shards
 //! are waited for until they fail or stall.
 //!
 //! | stored or sending | a substitute is possible | a shard that is not stored is being sent | then    |
@@ -41,6 +41,11 @@ impl QuorumWrite {
     /// How many copies, or different shards, are stored alike.
     pub(crate) fn stored_alike(&self) -> usize {
         self.alike().map_or(0, |(stored, _)| stored)
+    }
+
+    /// Whether all copies or shards are stored alike.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.stored_alike() >= self.copies
     }
 
     /// The servers that have stalled, or failed by their own fault.

@@ -72,6 +72,11 @@ pub static ROUTES: &[Route] = &[
         .with(&[("after", "`next` of the page before.")]),
     route("POST", "/cluster/{server}/forget", Right::OperatorAlways, "forget", Maintenance, Base)
         .told("End the membership of a data server, whatever it has", &[(200, "`{not_told}`"), IS_LIVE]),
+    route("POST", "/cluster/{server}/replace", Right::OperatorAlways, "replace", Maintenance, Base)
+        .told(
+            "Forget a disk of this `lode server`, whatever it has, and fill the empty one in its folder",
+            &[(200, "`{disk}`: the id of the new disk."), (409, "The disk works, or its folder is not ready.")],
+        ),
     route("POST", "/rebalancing/pause", Right::OperatorAlways, "rebalancing", Rebalancing, Catalog)
         .told("Pause the moving of copies to emptier disks", &[(204, "All API servers follow within 5 s.")]),
     route("DELETE", "/rebalancing/pause", Right::OperatorAlways, "rebalancing", Rebalancing, Catalog)

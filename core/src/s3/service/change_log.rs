@@ -276,7 +276,7 @@ impl Service {
         }
     }
 
-    async fn query_directly<T>(&self, query: Query<T>) -> Result<T, S3Error> {
+    pub(super) async fn query_directly<T>(&self, query: Query<T>) -> Result<T, S3Error> {
         changes::fetch(self, query).await.map_err(unavailable)
     }
 }

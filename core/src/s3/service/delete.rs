@@ -22,6 +22,9 @@ use crate::s3::call::{ObjectCall, S3Call, VersionId};
 use crate::s3::conditions::DeleteConditions;
 use crate::s3::error::{ErrorCode, S3Error};
 
+const MAY_LACK_LOCKS: &str = "No version is removed from a bucket with Object Lock now, whether or not it is locked: the catalog \
+    was recovered without disks that may know of locks. `lode status` tells the operator what to do.";
+
 /// How many objects of one request are deleted concurrently.
 const AT_A_TIME: usize = 16;
 
@@ -181,9 +184,18 @@ impl Service {
                 self.require_bucket(&path.bucket).await?;
                 Ok(gone())
             }
+            Err(error) if error.code() == ErrorCode::AccessDenied && self.may_lack_locks().await => {
+                Err(error.with_message(MAY_LACK_LOCKS))
+            }
             Err(error) => Err(error),
             Ok(_) => Ok(Deleted { marker: is_marker.then(|| id.clone()), ..gone() }),
         }
+    }
+
+    async fn may_lack_locks(&self) -> bool {
+        self.query_directly(query::changes(false, None, 1))
+            .await
+            .is_ok_and(|page| page.is_partial && !page.changes.is_empty())
     }
 
     /// Checks conditions on one version. Its content never changes, so they still hold when it is removed.

@@ -177,13 +177,12 @@ impl Body for Fetched {
             }
             (Self::Remote(..), Sink::Shared(_)) => unreachable!("only a local body is asked to share its bytes"),
             (Self::Local(body, timeout), Sink::Shared(into)) => {
-                **into = body.next_shared(room, *timeout).await.map_err(RelayFailure::Server)?;
+                **into = body.next(room, *timeout).await.map_err(RelayFailure::Server)?;
                 into.len() as u64
             }
-            (Self::Local(body, timeout), Sink::Client(writer)) => body.send_to(writer, room as u64, *timeout).await?,
-            (Self::Local(body, timeout), sink @ Sink::Buffer(_)) => {
+            (Self::Local(body, timeout), sink @ (Sink::Client(_) | Sink::Buffer(_))) => {
                 let piece = body.next(room, *timeout).await.map_err(RelayFailure::Server)?;
-                sink.put(piece).await? as u64
+                sink.put(&piece).await? as u64
             }
         };
         usize::try_from(count).ok().filter(|count| *count > 0).ok_or_else(too_short)

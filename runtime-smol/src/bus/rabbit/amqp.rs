@@ -21,6 +21,9 @@ const NON_PERSISTENT: u8 = 1;
 /// such answers may send it.
 const DIRECT_REPLY_TO: &str = "amq.rabbitmq.reply-to";
 
+/// AMQP's codes `ACCESS_REFUSED` and `NOT_ALLOWED`.
+const REFUSALS: [u16; 2] = [403, 530];
+
 /// After this many messages in a row, the receiver yields to the other parts of the session.
 const TURN: usize = 64;
 
@@ -29,7 +32,10 @@ const TURN: usize = 64;
 pub(super) enum SessionError {
     /// An error from lapin or the broker.
     #[error(transparent)]
-    Amqp(#[from] lapin::Error),
+    Amqp(lapin::Error),
+    /// The broker does not accept the user, or the user lacks a right.
+    #[error("{}, because the broker says: {}", remedy_for(.0), .0)]
+    Refused(String),
     /// The server at this address does not speak AMQP, or the broker requires TLS.
     #[error("the server there does not speak AMQP 0-9-1: check the port, and whether the URL must begin with amqps://")]
     NotAmqp,
@@ -50,6 +56,27 @@ pub(super) enum SessionError {
     ConsumerEnded,
 }
 
+impl From<lapin::Error> for SessionError {
+    fn from(error: lapin::Error) -> Self {
+        if let lapin::ErrorKind::ProtocolError(said) = error.kind()
+            && REFUSALS.contains(&said.get_id())
+        {
+            return Self::Refused(said.get_message().to_string());
+        }
+        Self::Amqp(error)
+    }
+}
+
+fn remedy_for(refusal: &str) -> &'static str {
+    if refusal.contains("Login was refused") {
+        "correct the user and the password"
+    } else if refusal.contains("amq.default") {
+        "give the user the right to write to the exchange amq.default (rabbitmqctl set_permissions)"
+    } else {
+        "check the vhost, and the rights of the user (rabbitmqctl set_permissions)"
+    }
+}
+
 /// Declares a queue that the broker names. The broker deletes it when this connection ends, so nothing is ever left
 /// behind.
 pub(super) async fn declare_queue(channel: &Channel, arguments: FieldTable) -> Result<ShortString, lapin::Error> {
@@ -58,14 +85,18 @@ pub(super) async fn declare_queue(channel: &Channel, arguments: FieldTable) -> R
     Ok(channel.queue_declare("".into(), options, arguments).await?.name().clone())
 }
 
-/// Binds a queue to the exchange for this role.
-pub(super) async fn bind(channel: &Channel, queue: &ShortString, role: Role) -> Result<(), lapin::Error> {
-    let exchange = match role {
+/// The exchange that this role listens to.
+pub(super) const fn exchange_of(role: Role) -> &'static str {
+    match role {
         Role::Api => HEARTBEAT_EXCHANGE,
         Role::Data => QUERY_EXCHANGE,
-    };
+    }
+}
+
+/// Binds a queue to the exchange for this role.
+pub(super) async fn bind(channel: &Channel, queue: &ShortString, role: Role) -> Result<(), lapin::Error> {
     let options = QueueBindOptions { nowait: false };
-    channel.queue_bind(queue.clone(), exchange.into(), "".into(), options, FieldTable::default()).await
+    channel.queue_bind(queue.clone(), exchange_of(role).into(), "".into(), options, FieldTable::default()).await
 }
 
 pub(super) async fn consume(channel: &Channel, queue: ShortString) -> Result<Consumer, lapin::Error> {
@@ -95,7 +126,7 @@ pub(super) async fn receive(
     SessionError::ConsumerEnded
 }
 
-/// Publishes one message and waits until it is written to the socket. Does not wait for the broker.
+/// Publishes one message and waits until it is written to the socket, or confirmed if the channel has confirms.
 pub(super) async fn publish(
     channel: &Channel,
     exchange: &str,
@@ -107,7 +138,7 @@ pub(super) async fn publish(
     let properties = properties_of(message, reply_to);
     let options = BasicPublishOptions { mandatory: false, immediate: false };
     let written = channel.basic_publish(exchange, routing_key, options, &message.body, properties).await?;
-    // Publisher confirms are off, so this completes immediately. If it were dropped without waiting, lapin would keep
+    // Without publisher confirms, this completes immediately. If it were dropped without waiting, lapin would keep
     // it forever.
     written.await?;
     Ok(())

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use async_io::Async;
 use async_rs::{Runtime, Smol};
-use lapin::tcp::{AsyncTcpStream, OwnedTLSConfig};
+use lapin::tcp::AsyncTcpStream;
 use lapin::uri::{AMQPScheme, AMQPUri};
 use lapin::{Connection, ConnectionProperties, ErrorKind};
 
 use super::amqp::SessionError;
+use super::tls::TlsOptions;
 use super::url::BusUrl;
 use crate::clock::within;
 
@@ -29,16 +30,22 @@ const TCP_LIMIT: Duration = Duration::from_secs(2);
 /// attempt would get stuck at the same address.
 pub(super) async fn dial(url: &BusUrl, attempt: usize) -> Result<(Connection, Socket), SessionError> {
     let socket = Socket::not_open();
-    let slot = Arc::clone(&socket.slot);
+    let (slot, tls) = (Arc::clone(&socket.slot), url.tls.clone());
     let connect = async move |uri: AMQPUri, _runtime: Runtime<Smol>| {
-        let stream = within(DIAL_LIMIT, open_stream(&uri, attempt, &slot)).await;
+        let stream = within(DIAL_LIMIT, open_stream(&uri, &tls, attempt, &slot)).await;
         stream.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())).map_err(lapin::Error::from)
     };
     let handshake = Connection::connector(url.uri().clone(), Runtime::smol(), connect, properties());
     match within(DIAL_LIMIT, handshake).await {
         Some(Ok(connection)) => Ok((connection, socket)),
         Some(Err(error)) if matches!(error.kind(), ErrorKind::ParsingError(_)) => Err(SessionError::NotAmqp),
-        Some(Err(error)) => Err(error.into()),
+        Some(Err(error)) => {
+            let mut error = error.into();
+            if let SessionError::Refused(said) = &mut error {
+                *said = url.hide_in(said);
+            }
+            Err(error)
+        }
         None => Err(SessionError::NoHandshake { limit: DIAL_LIMIT }),
     }
 }
@@ -49,9 +56,14 @@ fn properties() -> ConnectionProperties {
         .with_client_property("version".into(), env!("CARGO_PKG_VERSION").into())
 }
 
-async fn open_stream(uri: &AMQPUri, attempt: usize, slot: &Slot) -> io::Result<AsyncTcpStream<Async<TcpStream>>> {
+async fn open_stream(
+    uri: &AMQPUri,
+    tls: &TlsOptions,
+    attempt: usize,
+    slot: &Slot,
+) -> io::Result<AsyncTcpStream<Async<TcpStream>>> {
     let host = uri.authority.host.as_str();
-    let mut last_error = io::Error::new(io::ErrorKind::NotFound, format!("{host} has no address"));
+    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "its host has no address");
     for address in beginning_with(attempt, smol::net::resolve((host, uri.authority.port)).await?) {
         let connected = within(TCP_LIMIT, connect_tcp(address)).await;
         match connected.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())) {
@@ -60,7 +72,9 @@ async fn open_stream(uri: &AMQPUri, attempt: usize, slot: &Slot) -> io::Result<A
                 let plain = AsyncTcpStream::Plain(stream);
                 return match uri.scheme {
                     AMQPScheme::AMQP => Ok(plain),
-                    AMQPScheme::AMQPS => plain.into_tls(host, OwnedTLSConfig::default().as_ref()).await,
+                    AMQPScheme::AMQPS => {
+                        plain.into_rustls(&tls.config()?.into(), tls.server_name.as_deref().unwrap_or(host)).await
+                    }
                 };
             }
             Err(error) => last_error = error,

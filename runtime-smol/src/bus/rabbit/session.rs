@@ -1,16 +1,17 @@
 //! One connection to the broker with its channels, queues and consumers.
 
 use std::pin::pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures::{FutureExt as _, StreamExt as _};
-use lapin::options::ExchangeDeclareOptions;
+use lapin::options::{ConfirmSelectOptions, ExchangeDeclareOptions};
 use lapin::types::{FieldTable, ShortString};
 use lapin::{Channel, Connection, Consumer, Event, ExchangeKind};
 use lode_core::bus::{BusEvent, BusMessage, ReplyRoute};
 use smol::future::or;
 
-use super::amqp::{SessionError, bind, consume, declare_queue, publish, receive};
+use super::amqp::{SessionError, bind, consume, declare_queue, exchange_of, publish, receive};
 use super::dial::{Socket, dial};
 use super::private::PrivateRoutes;
 use super::publish::Publisher;
@@ -39,6 +40,10 @@ const SIGN_OF_LIFE_EVERY: Duration = Duration::from_secs(3);
 /// How long the broker may take to answer that check. Together with [`SIGN_OF_LIFE_EVERY`], a hung broker is detected
 /// after at most 7 s. AMQP's own heartbeats of 10 s would take 20 to 25 s.
 const SIGN_OF_LIFE_LIMIT: Duration = Duration::from_secs(4);
+
+/// After so many checks without a message, an API server binds its queue again, and a data server. A binding is a replicated write
+/// in RabbitMQ 4, so it is not repeated without a reason. Data servers seldom get messages, and are also asked over HTTP.
+const QUIET_CHECKS: (usize, usize) = (3, 20);
 
 /// A routing key without a queue. The broker drops everything that is published to it.
 const NOBODY: &str = "lode.nobody";
@@ -82,7 +87,10 @@ impl Session {
 
     async fn set_up(connection: Connection, socket: Socket, role: Role) -> Result<Self, SessionError> {
         let channel = connection.create_channel().await?;
-        declare_exchanges(&channel).await?;
+        // Both regardless of the role, so that the first server to connect creates them.
+        for exchange in [HEARTBEAT_EXCHANGE, QUERY_EXCHANGE] {
+            declare_exchange(&channel, exchange, false).await?;
+        }
         let queue = declare_own_queue(&channel).await?;
         bind(&channel, &queue, role).await?;
         let deliveries = consume(&channel, queue.clone()).await?;
@@ -98,6 +106,11 @@ impl Session {
             Role::Api => BusEvent::Heartbeat,
             Role::Data => BusEvent::Query,
         };
+        let quiet_checks = AtomicUsize::new(0);
+        let event_of_role = |message| {
+            quiet_checks.store(0, Ordering::Relaxed);
+            event_of_role(message)
+        };
         let shared_answer = |message| BusEvent::Answer { route: ReplyRoute::Shared, message };
         let (private_jobs, private_routes) = PrivateRoutes::new(&self.connection, end);
         let publisher = Publisher::new(&self.channel, &self.reply_queue, private_jobs, end);
@@ -106,7 +119,7 @@ impl Session {
             receive(self.deliveries.clone(), event_of_role, end).map(End::Lost),
             receive(self.answers.clone(), shared_answer, end).map(End::Lost),
         );
-        let watching = or(self.blocked().map(End::Lost), self.silence().map(End::Lost));
+        let watching = or(self.blocked().map(End::Lost), self.silence(end, &quiet_checks).map(End::Lost));
         let sending = or(publisher.run().map(|ended| ended.map_or_else(End::Lost, |()| End::Shutdown)), async {
             End::Lost(private_routes.run().await)
         });
@@ -136,40 +149,44 @@ impl Session {
     }
 
     /// Checks regularly whether the broker answers, and returns when it does not.
-    async fn silence(&self) -> SessionError {
+    async fn silence(&self, end: &LinkEnd, quiet_checks: &AtomicUsize) -> SessionError {
+        let most_quiet = match self.role {
+            Role::Api => QUIET_CHECKS.0,
+            Role::Data => QUIET_CHECKS.1,
+        };
         loop {
             async_io::Timer::after(SIGN_OF_LIFE_EVERY).await;
-            match within(SIGN_OF_LIFE_LIMIT, self.sign_of_life()).await {
-                Some(Ok(())) => {}
-                Some(Err(error)) => return error.into(),
+            let binds = (quiet_checks.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(most_quiet);
+            match within(SIGN_OF_LIFE_LIMIT, self.sign_of_life(binds)).await {
+                Some(Ok(())) => end.error.set(None),
+                // The broker has closed only the channel of this check.
+                Some(Err(error @ SessionError::Refused(_))) if self.connection.status().connected() => {
+                    end.error.set(Some(error.to_string()))
+                }
+                Some(Err(error)) => return error,
                 None => return SessionError::NoAnswer,
             }
         }
     }
 
-    /// Binds our queue again, which normally changes nothing. If an exchange was deleted and created again, its
-    /// bindings were lost silently, and this restores ours. A missing exchange or queue is an error.
-    async fn sign_of_life(&self) -> Result<(), lapin::Error> {
+    /// Fails if our exchange is missing. If it was deleted and created again, its bindings were lost silently, and
+    /// `binds` restores ours.
+    async fn sign_of_life(&self, binds: bool) -> Result<(), SessionError> {
         // Uses a new channel each time, because lapin remembers every binding for as long as its channel exists.
         let channel = self.connection.create_channel().await?;
-        bind(&channel, &self.queue, self.role).await?;
-        match self.role {
-            Role::Api => self.ask_whether_blocked(&channel).await,
-            // The heartbeats of a data server have the same effect.
-            Role::Data => {}
+        if binds {
+            bind(&channel, &self.queue, self.role).await?;
         }
-        let closed = channel.close(200, "done".into()).await;
-        // The broker closes the channel if the user has no permission to publish. That is not a problem of the
-        // connection.
-        if self.connection.status().connected() { Ok(()) } else { closed }
-    }
-
-    /// Publishes a message to find out whether the broker is blocked. A broker that is short of memory or disk space
-    /// tells only connections that publish (<https://www.rabbitmq.com/docs/alarms>). An API server may not publish for
-    /// a long time, and would then conclude from the missing heartbeats that all data servers are dead.
-    async fn ask_whether_blocked(&self, channel: &Channel) {
-        // A failure means that the connection is lost or that the user has no permission. Both are handled elsewhere.
-        let _published = publish(channel, "", NOBODY, &BusMessage::default(), None).await;
+        declare_exchange(&channel, exchange_of(self.role), true).await?;
+        // A broker that is short of memory or disk space tells only connections that publish
+        // (https://www.rabbitmq.com/docs/alarms).
+        // An API server may not publish for a long time, and would conclude that all data servers are dead.
+        if self.role == Role::Api {
+            // A refusal closes the channel. It must come before our own close, or lapin gives up the connection.
+            channel.confirm_select(ConfirmSelectOptions::default()).await?;
+            publish(&channel, "", NOBODY, &BusMessage::default(), None).await?;
+        }
+        Ok(channel.close(200, "done".into()).await?)
     }
 
     /// Closes the connection in an orderly way.
@@ -180,15 +197,10 @@ impl Session {
     }
 }
 
-/// Declares both exchanges regardless of the role, so that the first server to connect creates them. The attributes
-/// must be the same as in the seed, or the broker refuses the declaration.
-async fn declare_exchanges(channel: &Channel) -> Result<(), lapin::Error> {
-    let options =
-        ExchangeDeclareOptions { durable: true, passive: false, auto_delete: false, internal: false, nowait: false };
-    for exchange in [HEARTBEAT_EXCHANGE, QUERY_EXCHANGE] {
-        channel.exchange_declare(exchange.into(), ExchangeKind::Fanout, options, FieldTable::default()).await?;
-    }
-    Ok(())
+/// The attributes must be the same as in the seed, or the broker refuses. With `passive`, this only looks for the exchange.
+async fn declare_exchange(channel: &Channel, exchange: &str, passive: bool) -> Result<(), lapin::Error> {
+    let options = ExchangeDeclareOptions { durable: true, passive, auto_delete: false, internal: false, nowait: false };
+    channel.exchange_declare(exchange.into(), ExchangeKind::Fanout, options, FieldTable::default()).await
 }
 
 async fn declare_own_queue(channel: &Channel) -> Result<ShortString, lapin::Error> {

@@ -4,9 +4,11 @@ use std::fmt;
 use std::net::Ipv6Addr;
 use std::str::FromStr;
 
-use lapin::uri::AMQPUri;
+use lapin::uri::{AMQPScheme, AMQPUri};
 
+use super::tls::TlsOptions;
 use crate::bus::limits::FRAME_BYTES;
+use crate::url_text::{self, HIDDEN, is_ambiguous};
 
 /// Interval of AMQP heartbeats in both directions, in seconds.
 const AMQP_HEARTBEAT_SECS: u16 = 10;
@@ -14,8 +16,15 @@ const AMQP_HEARTBEAT_SECS: u16 = 10;
 /// The URL of a RabbitMQ broker: `amqp://user:password@host:port/vhost`, or `amqps://…` for TLS. The defaults are the
 /// user `guest`, the password `guest`, port 5672 (5671 with TLS) and the vhost `/`. A single `/` after the port also
 /// means that vhost, as in the seed. The URL is displayed without its password.
+///
+/// With `amqps://`, it takes the parameters `cacertfile`, `certfile`, `keyfile` and `server_name_indication`. Others that concern
+/// TLS are refused.
 #[derive(Clone, PartialEq, Eq)]
-pub struct BusUrl(AMQPUri);
+pub struct BusUrl {
+    uri: AMQPUri,
+    pub(super) tls: TlsOptions,
+    is_hidden: bool,
+}
 
 /// The text is not a valid URL of a broker.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -25,8 +34,16 @@ pub struct BusUrlError {
 }
 
 impl BusUrl {
+    /// Takes out of a message of the broker what may be a part of the password.
+    pub(super) fn hide_in(&self, message: &str) -> String {
+        message
+            .split_once("vhost")
+            .filter(|_| self.is_hidden)
+            .map_or_else(|| message.to_owned(), |(before, _)| format!("{before}vhost {HIDDEN}"))
+    }
+
     pub(super) const fn uri(&self) -> &AMQPUri {
-        &self.0
+        &self.uri
     }
 }
 
@@ -34,11 +51,24 @@ impl FromStr for BusUrl {
     type Err = BusUrlError;
 
     fn from_str(text: &str) -> Result<Self, BusUrlError> {
-        if !text.contains("://") {
-            // The parser's error message would repeat the whole text, including the password.
-            return Err(BusUrlError { reason: "it has no ://".to_owned() });
+        let (text, refuse) = (text.trim(), |reason: &str| BusUrlError { reason: reason.to_owned() });
+        // The messages of the parser would repeat parts of the text.
+        let known =
+            text.split_once("://").filter(|(scheme, _)| ["amqp", "amqps"].contains(&scheme.to_lowercase().as_str()));
+        let (_, rest) = known.ok_or_else(|| refuse("it does not begin with amqp:// or amqps://"))?;
+        url_text::check(rest).map_err(|reason| refuse(&reason))?;
+        if rest.split_once('#').is_some_and(|(_, behind)| behind.contains('@')) {
+            return Err(refuse("a # in the user or the password must be written as %23"));
         }
-        let mut uri: AMQPUri = text.parse().map_err(|reason| BusUrlError { reason })?;
+        if host_and_port(text).is_some_and(|hosts| hosts.contains([',', ';'])) {
+            return Err(refuse("it has several hosts; give one name that has all their addresses, or a load balancer"));
+        }
+        let mut uri: AMQPUri =
+            text.parse().map_err(|reason: String| refuse(reason.split(':').next().unwrap_or_default()))?;
+        let query = rest.split_once('?').map_or("", |(_, query)| query);
+        let is_hidden = is_ambiguous(rest);
+        let tls = TlsOptions::parse(query, uri.scheme == AMQPScheme::AMQPS)
+            .map_err(|reason| refuse(if is_hidden { HIDDEN } else { &reason }))?;
         match host_of(text) {
             // The parser uses `localhost` if it finds no host.
             Some("") | None => return Err(BusUrlError { reason: "it has no host".to_owned() }),
@@ -52,15 +82,17 @@ impl FromStr for BusUrl {
         // lapin allocates buffers for 64 frames, which would be 8 MiB with the frame size that RabbitMQ offers. Our
         // messages are short, and a longer body is split into several frames.
         uri.query.frame_max = Some(FRAME_BYTES);
-        Ok(Self(uri))
+        Ok(Self { uri, tls, is_hidden })
     }
+}
+
+fn host_and_port(text: &str) -> Option<&str> {
+    text.split_once("://")?.1.split(['/', '?', '#']).next()?.rsplit('@').next()
 }
 
 /// The host as written in the URL, including the brackets of an IPv6 address.
 fn host_of(text: &str) -> Option<&str> {
-    let (_, rest) = text.split_once("://")?;
-    let authority = rest.split(['/', '?', '#']).next()?;
-    let host_and_port = authority.rsplit('@').next()?;
+    let host_and_port = host_and_port(text)?;
     match host_and_port.find(']') {
         Some(end) => host_and_port.get(..=end),
         None => host_and_port.split(':').next(),
@@ -70,16 +102,19 @@ fn host_of(text: &str) -> Option<&str> {
 /// Parses an IPv6 address in brackets. The URL parser does not recognize it as a host.
 fn ipv6(host: &str) -> Result<Ipv6Addr, BusUrlError> {
     let address = host.trim_start_matches('[').trim_end_matches(']');
-    address.parse().map_err(|_| BusUrlError { reason: format!("{host} is not an IPv6 address") })
+    address.parse().map_err(|_| BusUrlError { reason: "its host is not an IPv6 address".to_owned() })
 }
 
 impl fmt::Display for BusUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let authority = &self.0.authority;
+        if self.is_hidden {
+            return write!(f, "{}://{HIDDEN}", self.uri.scheme);
+        }
+        let authority = &self.uri.authority;
         let (open, close) = if authority.host.contains(':') { ("[", "]") } else { ("", "") };
-        write!(f, "{}://{}@", self.0.scheme, authority.userinfo.username)?;
+        write!(f, "{}://{}@", self.uri.scheme, authority.userinfo.username)?;
         write!(f, "{open}{}{close}:{}", authority.host, authority.port)?;
-        if self.0.vhost == "/" { Ok(()) } else { write!(f, "/{}", self.0.vhost) }
+        if self.uri.vhost == "/" { Ok(()) } else { write!(f, "/{}", self.uri.vhost) }
     }
 }
 
@@ -94,7 +129,7 @@ mod tests {
     use super::*;
 
     fn parsed(text: &str) -> AMQPUri {
-        text.parse::<BusUrl>().unwrap().0
+        text.parse::<BusUrl>().unwrap().uri
     }
 
     #[test]
@@ -112,7 +147,7 @@ mod tests {
     #[test]
     fn an_ipv6_address_is_not_taken_for_localhost() {
         let url: BusUrl = "amqp://u:p@[2001:db8::1]:5673".parse().unwrap();
-        assert_eq!((url.0.authority.host.as_str(), url.0.authority.port), ("2001:db8::1", 5673));
+        assert_eq!((url.uri.authority.host.as_str(), url.uri.authority.port), ("2001:db8::1", 5673));
         assert_eq!(url.to_string(), "amqp://u@[2001:db8::1]:5673");
         assert_eq!(parsed("amqp://127.0.0.1:5673").authority.host, "127.0.0.1");
     }

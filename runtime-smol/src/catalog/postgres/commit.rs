@@ -39,7 +39,7 @@ const READ: &str = "
            v.version, v.blob, v.written, v.size_bytes, v.checksum, v.content_type, v.metadata_names, v.metadata_values,
            -- Only needed to check conditions.
            CASE WHEN $4 THEN (SELECT p.properties FROM lode.properties p WHERE p.blob = v.blob) END AS properties,
-           l.version AS of_version,
+           l.version AS of_version, lode.millis() AS now,
            CASE WHEN l.blob IS NOT NULL THEN l.garbage_since IS NOT NULL WHEN f.last >= $3 THEN TRUE END AS is_garbage
     FROM (SELECT) one
     LEFT JOIN lode.buckets b ON b.bucket = $1
@@ -59,7 +59,7 @@ const READ: &str = "
 /// another revision.
 const WRITE: &str = "
     WITH now AS MATERIALIZED (
-        -- Times never decrease from one version to the next, even if the clock was set back.
+        -- The clock may have been set back.
         SELECT lode.millis() AS millis, greatest(lode.millis(), $16::bigint) AS written
     ), key AS (
         INSERT INTO lode.keys AS k (bucket, key, last, revision, is_listed, current, size_bytes, checksum, written,
@@ -107,6 +107,7 @@ const WRITE: &str = "
 
 /// Everything that the decision depends on.
 struct Found {
+    now: WallTime,
     bucket_revision: Option<i64>,
     retention: Option<Retention>,
     versioning: Option<BucketVersioning>,
@@ -213,6 +214,7 @@ async fn read(session: &mut Session, commit: &Commit) -> Result<Found, Trouble> 
         versioning: row.versioning()?,
         lock: row.get("lock")?,
         keeps_all: row.get("keeps_all")?,
+        now: row.time("now")?,
         created: row.optional_time("created")?,
         floor: row.optional_version("floor")?,
         revision: row.get::<Option<i64>>("revision")?.unwrap_or(0),
@@ -237,7 +239,7 @@ async fn write(session: &mut Session, commit: &Commit, found: &Found, version: V
     };
     let millis = |time: WallTime| bind::number(time.as_millis());
     let current = found.current.as_ref().map(|current| current.written);
-    let not_before = current.max(found.created).max(rules.not_before());
+    let not_before = write::not_before(found.now, &state, current, (found.created, rules));
     let statement = sqlx::query(WRITE)
         .bind(commit.path.bucket.as_str())
         .bind(commit.path.key.as_str())

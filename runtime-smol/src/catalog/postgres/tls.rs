@@ -90,10 +90,21 @@ pub(super) async fn connect(host: &Host) -> Result<(PgConnection, Option<Relay>)
         Encryption::Verified(verification) => {
             let stream = verified(host, verification.clone()).await?;
             let (relay, options) = Relay::start(stream, plain()).map_err(|error| Trouble::Lost(error.to_string()))?;
-            return Ok((options.connect().await.map_err(|error| Trouble::in_opening(&error))?, Some(relay)));
+            return Ok((options.connect().await.map_err(|error| not_opened(host, &error))?, Some(relay)));
         }
     };
-    Ok((connection.map_err(|error| Trouble::in_opening(&error))?, None))
+    Ok((connection.map_err(|error| not_opened(host, &error))?, None))
+}
+
+/// The server repeats the name of the database, which may have a part of the password.
+fn not_opened(host: &Host, error: &sqlx::Error) -> Trouble {
+    let mut trouble = Trouble::in_opening(error);
+    if let (Trouble::Lost(reason) | Trouble::Refused(reason), Some(code), true) =
+        (&mut trouble, code(error), host.is_hidden)
+    {
+        *reason = format!("PostgreSQL refuses the connection with the code {code}");
+    }
+    trouble
 }
 
 fn unverified(host: &Host, mode: PgSslMode, client: &Client) -> PgConnectOptions {

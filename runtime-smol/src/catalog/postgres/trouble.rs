@@ -8,6 +8,18 @@ use sqlx::postgres::{PgDatabaseError, PgSeverity};
 
 use super::witness::Witness;
 
+/// What PgBouncer says about a mistake in the settings.
+const POOLER_REFUSALS: [&str; 8] = [
+    "config error",
+    "authentication failed",
+    "no such",
+    "not allowed",
+    "required",
+    "unsupported",
+    "rejected",
+    "wrong password",
+];
+
 /// Why an attempt failed.
 #[derive(Debug)]
 pub(super) enum Trouble {
@@ -31,6 +43,10 @@ impl Trouble {
     pub(super) fn in_opening(error: &Error) -> Self {
         let reason = sentence(error);
         match code(error) {
+            // PgBouncer has this one code for all that it says, also for a database that is down.
+            Some(code) if code == "08P01" && !POOLER_REFUSALS.iter().any(|words| reason.contains(words)) => {
+                Self::Lost(reason)
+            }
             Some(code) if !["53300", "57P01", "57P02", "57P03"].contains(&code.as_str()) => Self::Refused(reason),
             Some(_) | None => Self::Lost(reason),
         }

@@ -13,6 +13,7 @@ use sqlx::postgres::PgConnectOptions;
 
 use self::parameters::{Environment, Parameters};
 use super::tls::Encryption;
+use crate::url_text::{self, HIDDEN, is_ambiguous, split_port};
 
 /// The URL of a PostgreSQL database: `postgres://user:password@host:port/database`.
 ///
@@ -41,6 +42,8 @@ pub(super) struct Host {
     /// Where to connect, and as whom.
     pub(super) options: PgConnectOptions,
     pub(super) encryption: Encryption,
+    /// Whether its URL is [ambiguous](is_ambiguous).
+    pub(super) is_hidden: bool,
 }
 
 /// The text is not a valid URL of a database.
@@ -59,11 +62,13 @@ impl PostgresUrl {
     fn parse(text: &str, environment: Environment<'_>) -> Result<Self, String> {
         let rest = text.strip_prefix("postgres://").or_else(|| text.strip_prefix("postgresql://"));
         let rest = rest.ok_or("it does not begin with postgres://")?;
-        if let Some((character, escaped)) = bare_in_password(rest) {
-            return Err(format!("a {character} in the user or the password must be written as {escaped}"));
-        }
-        let parameters = Parameters::new(pairs(rest)?, environment)?;
-        let hosts = hosts(&parameters)?;
+        url_text::check(rest)?;
+        // An unknown name may be the rest of a password.
+        let is_hidden = is_ambiguous(rest);
+        let may_name = !is_hidden && !rest.split_once("password=").is_some_and(|(_, behind)| behind.contains('&'));
+        let parameters = Parameters::new(pairs(rest)?, environment, may_name)?;
+        let mut hosts = hosts(&parameters)?;
+        hosts.iter_mut().for_each(|host| host.is_hidden = is_hidden);
         // Otherwise the environment would decide where the catalog is.
         let user = hosts.first().ok_or("it has no host")?.options.get_username().to_owned();
         let database = parameters.get("dbname").ok_or("it has no database")?.to_owned();
@@ -75,39 +80,8 @@ impl FromStr for PostgresUrl {
     type Err = PostgresUrlError;
 
     fn from_str(text: &str) -> Result<Self, PostgresUrlError> {
-        Self::parse(text, &|name| std::env::var(name).ok()).map_err(|reason| PostgresUrlError { reason })
+        Self::parse(text.trim(), &|name| std::env::var(name).ok()).map_err(|reason| PostgresUrlError { reason })
     }
-}
-
-/// Finds an unescaped character in the user or password that ends the authority too early, and returns it with its
-/// escaped form. Otherwise the error message would complain about an invalid port, or Lode would connect to a host with
-/// the user's name.
-fn bare_in_password(rest: &str) -> Option<(char, &'static str)> {
-    let at = rest.find(['/', '?', '#'])?;
-    let (authority, behind) = rest.split_at(at);
-    let character = behind.chars().next()?;
-    if authority.contains('@') {
-        return None;
-    }
-    let is_a_port = |port: &str| port.is_empty() || port.parse::<u16>().is_ok();
-    let names_a_port = authority.split(',').all(|host| split_port(host).is_some_and(|(_, port)| is_a_port(port)));
-    let path = behind.split('?').next().unwrap_or_default();
-    // The name of a database may contain an `@`, but hardly a slash after it.
-    let has_authority_behind = path.split_once('@').is_some_and(|(_, host)| host.contains('/'));
-    let is_bare = if names_a_port { has_authority_behind } else { behind.contains('@') };
-    let escaped = match character {
-        '/' => "%2F",
-        '?' => "%3F",
-        _ => "%23",
-    };
-    is_bare.then_some((character, escaped))
-}
-
-/// Splits `host:port` or `[address]:port`. The port is empty if there is none. `None` if a bracket is misplaced.
-fn split_port(text: &str) -> Option<(&str, &str)> {
-    let Some(bracketed) = text.strip_prefix('[') else { return Some(text.split_once(':').unwrap_or((text, ""))) };
-    let (address, behind) = bracketed.split_once(']')?;
-    Some((address, if behind.is_empty() { behind } else { behind.strip_prefix(':')? }))
 }
 
 /// Everything behind the scheme as names and values of parameters. The query comes last, because it has the last word.
@@ -126,7 +100,8 @@ fn pairs(rest: &str) -> Result<Vec<(String, String)>, String> {
     }
     pairs.push(("dbname".to_owned(), decode(database.trim_start_matches('/'))?));
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        let (name, value) = pair.split_once('=').ok_or_else(|| format!("{} has no value", parameters::called(pair)))?;
+        let (name, value) =
+            pair.split_once('=').ok_or_else(|| format!("{} has no value", parameters::called(pair, false)))?;
         // A plus sign is itself, as in libpq. But many programs write the spaces between options in this way.
         let value = if name == "options" { value.replace('+', " ") } else { value.to_owned() };
         pairs.push((decode(name)?, decode(&value)?));
@@ -183,7 +158,7 @@ fn host(parameters: &Parameters, name: &str, address: &str, port: &str) -> Resul
     let encryption = parameters.encryption()?;
     // PostgreSQL offers no TLS on Unix sockets.
     let encryption = if is_socket { Encryption::Never } else { encryption };
-    Ok(Host { name: name.to_owned(), options: options.disable_statement_logging(), encryption })
+    Ok(Host { name: name.to_owned(), options: options.disable_statement_logging(), encryption, is_hidden: false })
 }
 
 fn reason(error: &sqlx::Error) -> String {
@@ -192,15 +167,20 @@ fn reason(error: &sqlx::Error) -> String {
 
 impl fmt::Display for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_hidden {
+            return f.write_str(HIDDEN);
+        }
         let (name, port) = (&self.name, self.options.get_port());
         if name.contains(':') { write!(f, "[{name}]:{port}") } else { write!(f, "{name}:{port}") }
     }
 }
 
 impl PartialEq for PostgresUrl {
-    /// Compares the displayed form, which has no password.
+    /// Compares all but the password and the parameters.
     fn eq(&self, other: &Self) -> bool {
-        self.to_string() == other.to_string()
+        let place = |host: &Host| (host.name.clone(), host.options.get_port());
+        (&self.0.user, &self.0.database) == (&other.0.user, &other.0.database)
+            && self.hosts().iter().map(place).eq(other.hosts().iter().map(place))
     }
 }
 
@@ -210,7 +190,9 @@ impl fmt::Display for PostgresUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Parsed { user, database, hosts } = &*self.0;
         let list = |text: fn(&Host) -> String| hosts.iter().map(text).collect::<Vec<_>>().join(",");
-        if hosts.iter().any(|host| host.options.get_socket().is_some()) {
+        if hosts.iter().any(|host| host.is_hidden) {
+            write!(f, "postgres://{HIDDEN}")
+        } else if hosts.iter().any(|host| host.options.get_socket().is_some()) {
             let (names, ports) = (list(|host| host.name.clone()), list(|host| host.options.get_port().to_string()));
             write!(f, "postgres:///{database}?host={names}&port={ports}&user={user}")
         } else {

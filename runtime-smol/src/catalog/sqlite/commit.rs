@@ -77,10 +77,10 @@ impl<'a> Commits<'a> {
             return Ok(CatalogAnswer::NoSuchUpload);
         }
         clearing::note_unfinished(connection, &needed)?;
-        // Versions stay ordered by time even if the clock was set back.
-        let not_before = current.map(|current| current.written).max(bucket.created).max(rules.not_before());
-        let written = not_before.map_or(now, |not_before| now.max(not_before));
         let state = lock::with_default(commit.state.marked(rules.mark()), bucket.lock).into_owned();
+        let not_before =
+            write::not_before(now, &state, current.map(|current| current.written), (bucket.created, rules));
+        let written = not_before.map_or(now, |not_before| now.max(not_before));
         if state != commit.state || rules.makes_null_marker(&state) {
             change_log::mark(connection, now, &Subject::Version { path: commit.path.clone(), version })?;
         }

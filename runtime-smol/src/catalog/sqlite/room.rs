@@ -33,6 +33,9 @@ const LEAST_BYTES: u64 = 2 << 20;
 const MOST_BYTES: u64 = 16 << 20;
 const TIMES_LITTLE: u64 = 4;
 
+/// About what one commit adds to the journal.
+const COMMIT_BYTES: u64 = 64 << 10;
+
 /// The journal may grow by 1/64 of the disk between checkpoints.
 const PART_OF_DISK: u64 = 64;
 
@@ -57,8 +60,7 @@ impl Reserve {
         if Path::new(&file).is_symlink() {
             let _removed = std::fs::remove_file(&file);
         }
-        let size_bytes = part_of_disk(path).saturating_mul(TIMES_LITTLE).clamp(LEAST_BYTES, MOST_BYTES);
-        let mut reserve = Self { path: file.into(), size_bytes, is_kept: false, failed_at: None };
+        let mut reserve = Self { path: file.into(), size_bytes: reserve_bytes(path), is_kept: false, failed_at: None };
         reserve.is_kept = reserve.is_there() || reserve.keep();
         reserve
     }
@@ -117,6 +119,18 @@ fn empty(reserve: &Path) -> bool {
 fn lacks(path: &Path, bytes: u64) -> bool {
     let written = tempfile::tempfile_in(folder_of(path)).and_then(|file| fill(file, bytes));
     written.is_err_and(|error| matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
+}
+
+/// Whether the disk of the catalog at `path` has too little room for objects. This writes nothing, so it misses a quota.
+pub(super) fn is_full(path: &Path) -> bool {
+    let wanted = reserve_bytes(path);
+    let is_kept = with_suffix(path, "-reserve").metadata().is_ok_and(|file| file.len() >= wanted);
+    let needed = if is_kept { COMMIT_BYTES } else { wanted + wanted / 4 };
+    disk(path).is_some_and(|disk| disk.f_blocks > 0 && disk.f_bavail.saturating_mul(disk.f_frsize) < needed)
+}
+
+fn reserve_bytes(path: &Path) -> u64 {
+    part_of_disk(path).saturating_mul(TIMES_LITTLE).clamp(LEAST_BYTES, MOST_BYTES)
 }
 
 /// Whether next to nothing can be written beside the catalog at `path`, for lack of space.

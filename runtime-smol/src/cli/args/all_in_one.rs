@@ -245,7 +245,7 @@ pub(in crate::cli) struct MachinesArgs {
     pub(in crate::cli) cluster_address: Option<PortAddress>,
 
     /// That address as the others know it, if it means every interface or is behind NAT
-    #[arg(long, value_name = "HOST:PORT", requires = "cluster_address", value_parser = super::values::host_and_port)]
+    #[arg(long, value_name = "HOST:PORT", requires = "cluster_address", value_parser = super::values::advertised)]
     pub(in crate::cli) advertise: Option<ServerAddress>,
 
     /// Group of machines that can fail together, such as a rack or a room

@@ -31,8 +31,8 @@ pub(in crate::cli) enum CatalogAction {
     /// Mend a catalog that is lost, restored from a backup, or behind
     ///
     /// The command reads all data servers and the change log on them, and changes nothing there. What clients were told is
-    /// done holds again: objects, deletions, tags, locks, ACLs, buckets and access keys. If the catalog does not exist, it is
-    /// created. If the API servers have a root key, give the command the same one.
+    /// done holds again: objects, deletions, tags, locks, ACLs, buckets and access keys. A missing file is created, and a
+    /// database must exist. If the API servers have a root key, give the command the same one.
     ///
     /// API servers can keep running; they refuse writes until the command has finished. If it is interrupted, run it again. It
     /// sorts in a temporary file of about 3 KB for each object: in TMPDIR, or else beside an SQLite catalog or in /var/tmp.
@@ -56,6 +56,11 @@ pub(in crate::cli) enum CatalogAction {
     /// The empty catalog has no keys and settings: its plain interface is open until you run `lode key require on`. To get the
     /// objects of a lost catalog back, use `lode catalog recover`.
     StartAfresh(StartAfreshArgs),
+    /// Let this store use the disks of all other stores on its bus
+    ///
+    /// Its objects then depend on those disks, and that cannot be taken back. To keep two stores apart, give each a
+    /// vhost of its own.
+    ShareDisks(StartAfreshArgs),
     /// Move an SQLite catalog to PostgreSQL, so that more machines can join
     ///
     /// Stop the API servers first; the data stays where it is. The command copies the catalog into an empty database and
@@ -269,7 +274,7 @@ impl CatalogArgs {
             CatalogAction::Recover(args) => args.recovery.output,
             CatalogAction::Reconcile(args) => args.recovery.output,
             CatalogAction::Accept(args) => args.output,
-            CatalogAction::StartAfresh(args) => args.output,
+            CatalogAction::StartAfresh(args) | CatalogAction::ShareDisks(args) => args.output,
             CatalogAction::Move(args) => args.output,
             CatalogAction::ExportSettings(args) => args.output,
             CatalogAction::ImportSettings(args) => args.output,

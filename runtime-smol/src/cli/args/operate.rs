@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Command, FromArgMatches as _, ValueEnum};
 use humantime::Duration;
-use lode_core::address::ServerAddress;
+use lode_core::address::{DiskId, ServerAddress};
 
 use super::api_address::ApiAddress;
 use super::client::{ClusterArgs, OutputArgs};
@@ -53,6 +53,27 @@ pub(in crate::cli) struct ForgetArgs {
     pub(in crate::cli) dry_run: bool,
 
     /// Forget the server even if it has the last copy of something
+    #[arg(long)]
+    pub(in crate::cli) force: bool,
+
+    #[command(flatten)]
+    pub(in crate::cli) cluster: ClusterArgs,
+
+    #[command(flatten)]
+    pub(in crate::cli) output: OutputArgs,
+}
+
+/// Fill an empty disk in the place of one that has failed, while the server runs
+///
+/// Mount the new disk at the folder of the old one first, and send this to the `lode server` of that machine. If the old disk has
+/// the last copy of anything, the command says so and changes nothing. This needs an access key that may do everything.
+#[derive(Debug, Args)]
+#[command(after_help = REPLACE_EXAMPLES, after_long_help = format!("{REPLACE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(in crate::cli) struct ReplaceArgs {
+    /// Id of the old disk, as `lode status` shows it
+    pub(in crate::cli) disk: DiskId,
+
+    /// Replace the disk even if it has the last copy of something
     #[arg(long)]
     pub(in crate::cli) force: bool,
 
@@ -183,6 +204,12 @@ impl RouteArgs {
 const FORGET_EXAMPLES: &str = "\
 Examples:
   lode forget 10.0.0.11:7501 --server 10.0.0.1:7401 --key-file admin.key
+";
+
+const REPLACE_EXAMPLES: &str = "\
+Examples:
+  umount --lazy /mnt/d3; mount /dev/sdg /mnt/d3; chown lode /mnt/d3
+  lode replace disk-5f2c5b963b08
 ";
 
 const REBALANCE_EXAMPLES: &str = "\

@@ -171,7 +171,7 @@ pub(in crate::cli) struct DataArgs {
     /// Address at which API servers reach this server [default: the value of --listen]
     ///
     /// Needed if the server listens on every interface (0.0.0.0) or is behind NAT.
-    #[arg(long, value_name = "HOST:PORT", value_parser = super::values::host_and_port)]
+    #[arg(long, value_name = "HOST:PORT", value_parser = super::values::advertised)]
     pub(in crate::cli) advertise: Option<ServerAddress>,
 
     /// Folder for the objects; it is created if it does not exist. Required

@@ -163,6 +163,9 @@ pub(super) fn server_address(text: &str) -> Result<ServerAddress, String> {
 /// # Errors
 /// If it is neither.
 pub(super) fn address_or_disk(text: &str) -> Result<ServerAddress, String> {
+    if text.starts_with('/') {
+        return Err("this is a folder: give the id of its disk, which `lode status` shows".to_owned());
+    }
     if text.trim().starts_with("disk-") && !text.contains(':') {
         return text.trim().parse::<DiskId>().map(Into::into).map_err(|error| error.to_string());
     }
@@ -176,6 +179,17 @@ pub(super) fn address_or_disk(text: &str) -> Result<ServerAddress, String> {
 pub(super) fn host_and_port(text: &str) -> Result<ServerAddress, AddressError> {
     let address: ServerAddress = text.parse()?;
     if address.disk().is_some() { Err(AddressError::NoPort { text: text.to_owned() }) } else { Ok(address) }
+}
+
+/// An address that other machines are told.
+pub(super) fn advertised(text: &str) -> Result<ServerAddress, String> {
+    let address = host_and_port(text).map_err(|error| error.to_string())?;
+    if address.host().parse().is_ok_and(|ip: std::net::IpAddr| ip.is_unspecified()) {
+        return Err(
+            "that means every interface: give the one name or address at which other servers reach this one".to_owned()
+        );
+    }
+    Ok(address)
 }
 
 /// Why a text is not a valid address to listen on.

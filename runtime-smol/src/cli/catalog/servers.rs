@@ -1,13 +1,13 @@
 //! Finds the data servers that a recovery must read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use async_io::Timer;
 use lode_core::address::ServerAddress;
 use lode_core::bus::BusEvent;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::wire::{Heartbeat, Whereabouts};
+use lode_core::wire::{DiskOwner, Heartbeat, Whereabouts};
 use lode_smol::bus::{EventSink, Role};
 use lode_smol::http::client::HttpClient;
 use lode_smol::rebuild;
@@ -146,13 +146,23 @@ pub(in crate::cli) async fn on_bus(url: &str) -> Result<BTreeSet<ServerAddress>,
             )));
         }
         Timer::after(LISTENING).await;
+        let mut owners = BTreeMap::new();
         let heard = std::iter::from_fn(|| events.try_recv().ok()).filter_map(|event| {
             let BusEvent::Heartbeat(message) = event else { return None };
             // Nodes of the seed send no details, and hold no blobs.
             let heartbeat = Heartbeat::parse(&message).ok().filter(|heartbeat| heartbeat.details.is_some())?;
-            Some(Whereabouts::told_by(&message).map_or(heartbeat.address, |disk| disk.endpoint))
+            let address = Whereabouts::told_by(&message).map_or(heartbeat.address, |disk| disk.endpoint);
+            owners.extend(DiskOwner::told_by(&message).store().map(|owner| (owner, address.to_string())));
+            Some(address)
         });
-        Ok(heard.collect())
+        let heard = heard.collect();
+        if owners.len() > 1 {
+            let servers = owners.into_values().collect::<Vec<_>>().join(" and ");
+            return Err(Failure::Usage(format!(
+                "{servers} may belong to different stores: name a data server of this one with --data"
+            )));
+        }
+        Ok(heard)
     };
     let connected = async {
         work.await;

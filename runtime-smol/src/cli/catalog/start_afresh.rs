@@ -1,4 +1,4 @@
-//! `lode catalog start-afresh`: lets API servers use an empty catalog, although the data servers hold objects of another one.
+//! `lode catalog start-afresh` and `share-disks`: they let a catalog use data servers that hold objects of another one.
 
 use lode_smol::rebuild;
 use serde_json::json;
@@ -8,7 +8,7 @@ use super::super::failure::Failure;
 use super::super::output::Output;
 use super::open;
 
-/// Carries out the command.
+/// For an empty catalog.
 pub(super) async fn run(args: &StartAfreshArgs, output: Output) -> Result<(), Failure> {
     let url = &args.place.catalog;
     let catalog = open(url)?;
@@ -18,10 +18,23 @@ pub(super) async fn run(args: &StartAfreshArgs, output: Output) -> Result<(), Fa
         format!(
             "{url} is used from now on; API servers accept requests within seconds\n\
              The objects of other catalogs stay on the data servers, and `lode catalog recover` still finds them\n\
+             New objects go to all data servers on the bus, also to those of other stores\n\
              The new catalog has none of their keys and settings: `lode key require on` closes the plain interface\n"
         )
     } else {
         format!("{url} is in use already: nothing was changed\n")
     };
     output.done(&told, &json!({ "catalog": url.to_string(), "changed": was_unused }))
+}
+
+/// For a catalog that is in use.
+pub(super) async fn share_disks(args: &StartAfreshArgs, output: Output) -> Result<(), Failure> {
+    let url = &args.place.catalog;
+    let catalog = open(url)?;
+    rebuild::share_disks(&*catalog).await?;
+    catalog.close();
+    output.done(
+        &format!("the store of {url} uses all disks on its bus from now on\n"),
+        &json!({ "catalog": url.to_string() }),
+    )
 }

@@ -166,7 +166,11 @@ fn warnings(store: &Store, settings: &Settings, copies: usize) -> Vec<String> {
         ));
     }
     let mut by_device: BTreeMap<_, Vec<String>> = BTreeMap::new();
-    store.disks.iter().for_each(|disk| by_device.entry(disk.dir.hardware()).or_default().push(disk.dir.to_string()));
+    store
+        .disks
+        .iter()
+        .zip(store.hardware())
+        .for_each(|(disk, name)| by_device.entry(name).or_default().push(disk.dir.to_string()));
     for folders in by_device.values().filter(|folders| folders.len() > 1) {
         warnings.push(format!(
             "these folders are on one file system or disk, so they fail together: {}. Give one folder for each disk",

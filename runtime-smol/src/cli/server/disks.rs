@@ -7,7 +7,7 @@ use std::thread;
 use std::time::Duration;
 
 use lode_core::address::DiskId;
-use lode_smol::data::{DiskWatch, Disks, LocalDisks};
+use lode_smol::data::{DiskBay, DiskWatch, Disks, LocalDisks};
 use lode_smol::disk::StoreError;
 use lode_smol::http::client::{ClientLimits, Directory, HttpClient};
 use lode_smol::shutdown::{Shutdown, ShutdownTrigger};
@@ -20,8 +20,7 @@ use super::survey::cannot_write;
 use super::{peers, ports};
 use crate::cli::args::{PortAddress, ServerArgs};
 use crate::cli::failure::Failure;
-use crate::cli::serve::resolve;
-use crate::cli::serve::{Process, start_failed};
+use crate::cli::serve::{Process, resolve, start_failed};
 
 const OPTION: &str = "--cluster-address";
 
@@ -60,6 +59,7 @@ pub(super) fn bind(args: &ServerArgs, settings: &Settings, process: &Process) ->
 pub(super) struct RunningDisks {
     directory: Directory,
     local: LocalDisks,
+    bay: DiskBay,
     client: HttpClient,
     watches: BTreeMap<DiskId, DiskWatch>,
     stop: ShutdownTrigger,
@@ -83,7 +83,7 @@ impl RunningDisks {
             store.set.remove(&peers::moved_away(&store.missing(), &store.working(), &directory));
         }
         for (disk, later) in store.disks.iter().zip((0..store.disks.len()).rev()) {
-            match disks.add(disk.id, disk.dir.data(), disk.dir.path(), data_config(args, disk.dir.space())) {
+            match disks.add(disk.id, disk.dir.data(), disk.dir.path(), data_config(args)(disk.dir.space())) {
                 Ok(()) => {
                     directory.insert(disk.id, disks.endpoint().clone());
                     watches.extend(disks.watch(disk.id).map(|watch| (disk.id, watch)));
@@ -94,6 +94,12 @@ impl RunningDisks {
                 Err(StartError::Store(StoreError::Io { error: Errno::ACCESS, .. })) => {
                     return Err(Failure::Start(cannot_write(disk.dir.path(), &Errno::ACCESS.into())));
                 }
+                Err(error @ StartError::Store(StoreError::DuplicateSegment { .. })) => {
+                    return Err(Failure::Start(format!(
+                        "{error}. The whole folder is {}; do the same with each one that you have restored",
+                        disk.dir
+                    )));
+                }
                 Err(error) => return Err(start_failed(error)),
             }
         }
@@ -103,14 +109,14 @@ impl RunningDisks {
             client = client.tls(trust.clone());
         }
         let ((stop, shutdown), (tell, stopped)) = (Shutdown::new(), mpsc::channel());
-        let local = disks.local();
+        let (local, bay) = (disks.local(), disks.bay());
         let run = move || {
             smol::block_on(disks.run(shutdown));
             drop(tell);
         };
         let started = thread::Builder::new().name("lode-disks".to_owned()).spawn(run);
         started.map_err(|error| Failure::Start(format!("cannot start a thread: {error}")))?;
-        Ok(Self { directory, local, client: client.proving(settings.credentials.clone()), watches, stop, stopped })
+        Ok(Self { directory, local, bay, client: client.proving(settings.credentials.clone()), watches, stop, stopped })
     }
 
     pub(super) const fn directory(&self) -> &Directory {
@@ -119,6 +125,10 @@ impl RunningDisks {
 
     pub(super) const fn local(&self) -> &LocalDisks {
         &self.local
+    }
+
+    pub(super) const fn bay(&self) -> &DiskBay {
+        &self.bay
     }
 
     /// A client that these disks serve.
@@ -143,5 +153,7 @@ fn is_dead(error: &StartError) -> bool {
     let StartError::Store(error) = error else { return false };
     let is_forbidden = matches!(error, StoreError::Io { error: Errno::ACCESS, .. });
     let is_taken = matches!(error, StoreError::RootLocked { .. } | StoreError::UnknownVersion { .. });
-    !(is_forbidden || is_taken || matches!(error, StoreError::TooManyFiles { .. }))
+    !(is_forbidden
+        || is_taken
+        || matches!(error, StoreError::TooManyFiles { .. } | StoreError::DuplicateSegment { .. }))
 }

@@ -21,6 +21,7 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use lode_core::placement::hardware::HardwareName;
 use lode_core::space::Space;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::data::disk_of;
@@ -34,9 +35,6 @@ pub(super) const UNCHECKED: &str = "catalog-unchecked";
 const CATALOG: &str = "catalog";
 const UNFINISHED: &str = "catalog-unfinished";
 
-/// Linux follows no more symbolic links for one path.
-const MOST_LINKS: usize = 40;
-
 /// A folder that was given, with its links resolved.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Dir(PathBuf);
@@ -44,26 +42,7 @@ pub(super) struct Dir(PathBuf);
 impl Dir {
     /// The folder need not exist.
     pub(super) fn resolve(given: &Path) -> Self {
-        let Self(mut path) = Self::unresolved(given);
-        // A link to a disk that is not mounted leads nowhere, and must still give the path at which that disk was.
-        for _ in 0..MOST_LINKS {
-            let Some(next) = path.ancestors().take_while(|above| !above.exists()).find_map(|link| {
-                Some(
-                    link.parent()?
-                        .join(fs::read_link(link).ok()?)
-                        .join(path.strip_prefix(link).ok()?)
-                        .components()
-                        .collect(),
-                )
-            }) else {
-                break;
-            };
-            path = next;
-        }
-        let resolved = path.ancestors().find_map(|above| {
-            Some(above.canonicalize().ok()?.join(path.strip_prefix(above).ok()?).components().collect())
-        });
-        Self(resolved.unwrap_or(path))
+        Self(lode_smol::disk::resolved(given))
     }
 
     /// This does not touch the disk.
@@ -106,9 +85,10 @@ impl Dir {
         device_of(self.nearest())
     }
 
-    /// A name that folders share if they fail together.
-    pub(super) fn hardware(&self) -> String {
-        disk_of(&self.0).map_or_else(|| format!("{:?}", self.device()), |disk| disk.to_string())
+    /// The name of its disk, or else the number of its file system.
+    pub(super) fn hardware(&self) -> HardwareName {
+        let number = || self.device().unwrap_or_default().to_string().parse().ok();
+        disk_of(&self.0).or_else(number).unwrap_or_else(|| unreachable!("a number is a name"))
     }
 
     pub(super) fn mount_point(&self) -> &Path {

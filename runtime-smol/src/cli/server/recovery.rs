@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 use async_io::Timer;
 use lode_core::address::{DiskId, ServerAddress};
-use lode_core::catalog::Bucket;
 use lode_core::catalog::settings_copy::FoundSettings;
 use lode_core::catalog::stale::{CatalogId, CatalogStanding};
+use lode_core::catalog::{Bucket, CatalogRequest};
 use lode_core::copies::Copies;
 use lode_core::disk_set::{CatalogFile, CatalogLoss, CatalogStart, CatalogStep, OwnCatalog};
 use lode_core::recovery::{Choices, Event, Options, Recovery, SettingsSource};
@@ -245,9 +245,13 @@ async fn mend(
     }
 
     let report = reporter.take();
+    // Only now is it known whether a setting gave objects fewer copies.
+    let copies = redundancy::read(&catalog).await?.fewest_copies(terms.copies);
+    let is_in_doubt = store.has_dropped_disks || report.damage().into_iter().next().is_some();
+    if !is_in_doubt && store.set.has_all_writes(copies, &store.attendance(false)) {
+        catalog.ask(CatalogRequest::HoldPieces { hold: false }).await.map_err(rebuild::ReconcileError::from)?;
+    }
     if let Some((disk, dir, lost)) = new {
-        // Only now is it known whether a setting gave objects fewer copies.
-        let copies = redundancy::read(&catalog).await?.fewest_copies(terms.copies);
         let step = store.set.next_step(CatalogFile::Lost, copies, &store.attendance(terms.may_lack_objects));
         if step == CatalogStep::Wait {
             return Err(too_many_absent(store, &lost));

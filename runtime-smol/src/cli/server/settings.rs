@@ -153,16 +153,19 @@ impl Settings {
 }
 
 /// The settings of the data server on a disk of this size.
-pub(super) fn data_config(args: &ServerArgs, space: Space) -> DataConfig {
+pub(super) fn data_config(args: &ServerArgs) -> impl Fn(Space) -> DataConfig + use<> {
     let DiskArgs { reserve, scrub_every, scrub_rate, .. } = args.disks;
-    let usual_reserve = (space.total_bytes / 100).clamp(RESERVE_BYTES.0, RESERVE_BYTES.1);
-    DataConfig {
-        max_requests: args.bounds.max_requests,
-        reserve_bytes: reserve.map_or(usual_reserve, |reserve| reserve.as_u64()),
-        scrub_every: Some(*scrub_every).filter(|every| !every.is_zero()),
-        scrub_rate_bytes: scrub_rate.as_u64(),
-        zone: args.machines.zone.clone(),
-        ..DataConfig::default()
+    let (max_requests, zone) = (args.bounds.max_requests, args.machines.zone.clone());
+    move |space| {
+        let usual_reserve = (space.total_bytes / 100).clamp(RESERVE_BYTES.0, RESERVE_BYTES.1);
+        DataConfig {
+            max_requests,
+            reserve_bytes: reserve.map_or(usual_reserve, |reserve| reserve.as_u64()),
+            scrub_every: Some(*scrub_every).filter(|every| !every.is_zero()),
+            scrub_rate_bytes: scrub_rate.as_u64(),
+            zone: zone.clone(),
+            ..DataConfig::default()
+        }
     }
 }
 
@@ -176,7 +179,7 @@ fn config(args: &ServerArgs) -> Result<ApiConfig, Failure> {
         upkeep: Some(upkeep),
         ..ApiConfig::default()
     };
-    let checked = config.check().and_then(|()| data_config(args, Space { free_bytes: 0, total_bytes: 0 }).check());
+    let checked = config.check().and_then(|()| data_config(args)(Space { free_bytes: 0, total_bytes: 0 }).check());
     checked.map(|()| config).map_err(|error| Failure::Usage(error.to_string()))
 }
 

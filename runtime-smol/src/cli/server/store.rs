@@ -10,6 +10,7 @@ use lode_core::address::{DiskId, ServerAddress};
 use lode_core::catalog::Bucket;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::disk_set::{Attendance, CatalogHome, Devices, DiskSet, Folder, Objection, Plan, Role, follow_move};
+use lode_core::placement::hardware::HardwareName;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::cluster_key::random_secret;
 use lode_smol::http::client::HttpClient;
@@ -33,6 +34,8 @@ pub(super) struct Store {
     pub(super) buckets: Vec<Bucket>,
     /// At the first start after its catalog was moved: the id that the shared database must have.
     pub(super) moved_catalog: Option<CatalogId>,
+    /// Whether this start has taken out forgotten disks. Their copies may not have been made again yet.
+    pub(super) has_dropped_disks: bool,
     /// Whether this is its first start.
     pub(super) is_new: bool,
 }
@@ -58,19 +61,21 @@ impl Store {
         let id_if_moved = |at: usize| SqliteCatalog::id_if_moved(&found.get(at)?.dir.catalog());
         let moved_catalog = is_shared.then(|| follow_move(&mut folders, id_if_moved)).flatten();
         let secret = random_secret().map_err(no_random_bytes)?;
-        let mut random = blake3::Hasher::new_derive_key("lode server: ids").update(&secret).finalize_xof();
-        let draw = || {
-            let mut bytes = [0; 8];
-            random.fill(&mut bytes);
-            u64::from_be_bytes(bytes)
-        };
-        let Plan { roles, leader, set, unread, .. } =
-            Plan::of(&folders, is_shared, draw).map_err(|objection| explain(objection, &found, is_shared))?;
+        let Plan { roles, leader, set, unread, .. } = Plan::of(&folders, is_shared, ids_from(&secret))
+            .map_err(|objection| explain(objection, &found, is_shared))?;
         let leading = leader.and_then(|at| found.get(at)?.file.clone());
         let settings_key = leading.as_ref().map_or(SettingsKey(secret), |file| file.settings_key.clone());
         let is_new = leading.is_none() || set.catalog == CatalogHome::NotMade;
-        let mut store =
-            Self { set, settings_key, disks: Vec::new(), unread, buckets: Vec::new(), is_new, moved_catalog };
+        let mut store = Self {
+            set,
+            settings_key,
+            disks: Vec::new(),
+            unread,
+            buckets: Vec::new(),
+            is_new,
+            moved_catalog,
+            has_dropped_disks: false,
+        };
         for (Surveyed { dir, file, lock, buckets, trouble, is_forbidden, .. }, role) in found.into_iter().zip(roles) {
             let trouble = trouble.unwrap_or_else(|| format!("{dir} does not exist"));
             match role {
@@ -145,6 +150,48 @@ impl Store {
         Ok(())
     }
 
+    /// Makes a disk of the empty folder in the place of `old`, which counts as replaced from then on.
+    ///
+    /// # Errors
+    /// If the folder is not ready for that. Nothing has changed then.
+    pub(super) fn replace(
+        &mut self,
+        old: DiskId,
+        Surveyed { dir, folder, lock, trouble, .. }: Surveyed,
+    ) -> Result<DiskId, Failure> {
+        let before = self.set.clone();
+        let id = match self.set.replace(old, &folder, ids_from(&random_secret().map_err(no_random_bytes)?)) {
+            Role::New(id) => id,
+            Role::Known(disk) => {
+                return Err(Failure::Start(format!(
+                    "{dir} holds {disk}: restart the server to use that, or mount an empty disk"
+                )));
+            }
+            Role::NotMounted(_) => {
+                return Err(Failure::Start(format!("no disk is mounted for {dir}: mount an empty one")));
+            }
+            Role::Unusable | _ => {
+                return Err(Failure::Start(trouble.unwrap_or_else(|| format!("{dir} does not exist: create it"))));
+            }
+        };
+        // The start has brought all of them up to date.
+        self.disks.iter_mut().for_each(|disk| (disk.is_new, disk.is_current) = (false, true));
+        self.is_new = false;
+        self.disks.push(Disk {
+            id,
+            dir,
+            is_current: false,
+            is_new: true,
+            is_unfilled: self.set.catalog.own().is_some(),
+            lock,
+        });
+        self.create_disks().inspect_err(|_| {
+            self.disks.pop();
+            self.set = before;
+        })?;
+        Ok(id)
+    }
+
     /// Writes the set to all disks that work. The one with the catalog comes first, and must take it.
     ///
     /// # Errors
@@ -170,6 +217,7 @@ impl Store {
         if !gone.is_empty() {
             let former = recollection(client, &self.servers()).await.0.former();
             gone.retain(|disk| former.contains(&(*disk).into()));
+            self.has_dropped_disks = !gone.is_empty();
             self.set.remove(&gone);
         }
     }
@@ -198,6 +246,7 @@ impl Store {
         self.home().inspect(|home| home.dir.spare_next_check());
         let gone: BTreeSet<_> =
             self.set.disks.keys().copied().filter(|disk| *disk != own.disk && is_forgotten(*disk)).collect();
+        self.disks.retain(|disk| !gone.contains(&disk.id));
         self.set.remove(&gone);
         if gone.is_empty() { Ok(()) } else { self.save() }
     }
@@ -233,7 +282,14 @@ impl Store {
     }
 
     pub(super) fn devices(&self) -> Devices {
-        Devices::of(self.disks.iter().map(|disk| disk.dir.hardware()))
+        Devices::of(self.hardware())
+    }
+
+    /// A name for each disk. Those that fail together have the same.
+    pub(super) fn hardware(&self) -> Vec<HardwareName> {
+        let mut names: Vec<_> = self.disks.iter().map(|disk| disk.dir.hardware()).collect();
+        HardwareName::unite(&mut names);
+        names
     }
 
     pub(super) fn dirs(&self) -> Vec<Dir> {
@@ -260,6 +316,15 @@ impl Store {
 
     fn file_of(&self, disk: &Disk) -> String {
         DiskFile { disk: disk.id, set: self.set.clone(), settings_key: self.settings_key.clone() }.to_text()
+    }
+}
+
+fn ids_from(secret: &[u8]) -> impl FnMut() -> u64 + use<> {
+    let mut random = blake3::Hasher::new_derive_key("lode server: ids").update(secret).finalize_xof();
+    move || {
+        let mut bytes = [0; 8];
+        random.fill(&mut bytes);
+        u64::from_be_bytes(bytes)
     }
 }
 

@@ -7,6 +7,7 @@ use async_io::Timer;
 use futures::future::join;
 use lode_core::disk_set::{CatalogLoss, CatalogWatch, Sign, WatchStep};
 use lode_core::time;
+use lode_core::wire::DiskTrouble;
 use lode_smol::api::Readiness;
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
@@ -105,9 +106,15 @@ impl Watchdog {
     }
 
     fn last_words(&self, loss: &CatalogLoss) -> String {
+        let hangs = *loss == CatalogLoss::DiskFailed(DiskTrouble::Stuck);
+        let more = if hangs {
+            ". The kernel keeps this process until the disk is thawed or taken offline, or the machine reboots"
+        } else {
+            ""
+        };
         format!(
             "the catalog in {} is lost, because {loss}. The server ends now: start it again, and it recovers the catalog \
-             from its disks",
+             from its disks{more}",
             self.dir
         )
     }

@@ -80,9 +80,7 @@ impl Redundancy {
         }
         if *lack_room > 0 {
             let versions = versions(*lack_room);
-            text += &warn(&format!(
-                "too few disks are working and have room for {versions}: add a disk, or set fewer shards or copies"
-            ));
+            text += &warn(&format!("too few disks are working and have room for {versions}"));
         }
         text
     }
@@ -114,7 +112,7 @@ mod tests {
 redundancy   the code 4+2, and 3 copies of objects below 1.0 KiB
 bucket       cache: 1 copy
 shards       9 versions as 4+2, 7 with 2 spare, 1 with 0 spare: 2 with too few shards, 1 unreadable
-warning      too few disks are working and have room for 1 version: add a disk, or set fewer shards or copies
+warning      too few disks are working and have room for 1 version
 conversion   2.0 KiB done, 1.0 KiB in 3 versions to go
 ";
         let mut redundancy = Redundancy::deserialize(&told).unwrap();

@@ -1,7 +1,7 @@
 //! Passes each request to the disk that its `Host` names.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use http_types::StatusCode;
 use lode_core::address::DiskId;
@@ -19,7 +19,7 @@ pub const DISKS_TARGET: &str = "/disks";
 
 /// Serves the requests to one listener.
 pub(super) struct Front {
-    pub(super) disks: BTreeMap<DiskId, Arc<Service>>,
+    pub(super) disks: Mutex<BTreeMap<DiskId, Arc<Service>>>,
     /// For requests that name no disk.
     pub(super) door: Door,
     pub(super) served: Served,
@@ -28,7 +28,7 @@ pub(super) struct Front {
 impl Handler for Front {
     async fn handle(&self, mut exchange: Exchange) {
         let reply = match exchange.header("host").and_then(|host| host.parse::<DiskId>().ok()) {
-            Some(disk) => match self.disks.get(&disk) {
+            Some(disk) => match self.service(disk) {
                 Some(service) => return service.handle(exchange).await,
                 None => not_here(disk),
             },
@@ -43,14 +43,22 @@ impl Handler for Front {
 }
 
 impl Front {
+    pub(super) fn disks(&self) -> MutexGuard<'_, BTreeMap<DiskId, Arc<Service>>> {
+        self.disks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn service(&self, disk: DiskId) -> Option<Arc<Service>> {
+        self.disks().get(&disk).cloned()
+    }
+
     fn page(&self, exchange: &Exchange) -> Reply {
         let reply = if exchange.target().path() == DISKS_TARGET.as_bytes() {
-            Reply::json(StatusCode::Ok, &self.disks.keys().map(ToString::to_string).collect::<Vec<_>>())
+            Reply::json(StatusCode::Ok, &self.disks().keys().map(ToString::to_string).collect::<Vec<_>>())
         } else if !matches!(Resource::parse(exchange.target().as_bytes()), Ok(Resource::Healthz)) {
             // Not 404: a client that takes this address for a data server would conclude that an object does not exist.
             let message = "this address serves several disks: name one by its id, which `lode status` shows";
             return Reply::error(StatusCode::MisdirectedRequest, "no_disk_named", message);
-        } else if self.disks.values().any(|service| service.engine.driver.has_failed()) {
+        } else if self.disks().values().any(|service| service.engine.driver.has_failed()) {
             request::failed_machine()
         } else {
             request::healthz()

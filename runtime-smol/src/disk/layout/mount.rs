@@ -8,6 +8,9 @@ use std::fs;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 
+/// Linux follows no more symbolic links for one path.
+const MOST_LINKS: usize = 40;
+
 /// Returns the mount point at or above `root` that is listed in fstab(5) and has nothing mounted on it.
 #[must_use]
 pub fn missing_mount(root: &Path) -> Option<PathBuf> {
@@ -17,7 +20,9 @@ pub fn missing_mount(root: &Path) -> Option<PathBuf> {
 
 fn missing_of(fstab: &[u8], mountinfo: &[u8], root: &Path) -> Option<PathBuf> {
     let mounted: Vec<PathBuf> = fields(mountinfo, 4).collect();
-    fields(fstab, 1).find(|point| point.is_absolute() && root.starts_with(point) && !mounted.contains(point))
+    // Only the others are resolved: one that is mounted may hang.
+    let unmounted = fields(fstab, 1).filter(|point| point.is_absolute() && !mounted.contains(point));
+    unmounted.map(|point| resolved(&point)).find(|point| root.starts_with(point) && !mounted.contains(point))
 }
 
 /// Returns field `number` of each line as a path. Both files write a space as `\040`.
@@ -47,12 +52,30 @@ fn unescaped(word: &[u8]) -> Vec<u8> {
     plain
 }
 
-/// Resolves the links in the path, as far as it exists.
-fn resolved(root: &Path) -> PathBuf {
-    let absolute = std::path::absolute(root).unwrap_or_else(|_| root.to_owned());
-    let existing = absolute.ancestors().find_map(|above| Some((above, above.canonicalize().ok()?)));
-    let joined = existing.and_then(|(above, resolved)| Some(resolved.join(absolute.strip_prefix(above).ok()?)));
-    joined.unwrap_or(absolute)
+/// Resolves the links in a path, which need not exist.
+#[doc(hidden)]
+#[must_use]
+pub fn resolved(path: &Path) -> PathBuf {
+    let mut path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    // A link to a disk that is not mounted leads nowhere, and must still give the path at which that disk was.
+    for _ in 0..MOST_LINKS {
+        let Some(next) = path.ancestors().take_while(|above| !above.exists()).find_map(|link| {
+            Some(
+                link.parent()?
+                    .join(fs::read_link(link).ok()?)
+                    .join(path.strip_prefix(link).ok()?)
+                    .components()
+                    .collect(),
+            )
+        }) else {
+            break;
+        };
+        path = next;
+    }
+    let resolved = path
+        .ancestors()
+        .find_map(|above| Some(above.canonicalize().ok()?.join(path.strip_prefix(above).ok()?).components().collect()));
+    resolved.unwrap_or(path)
 }
 
 #[cfg(test)]
@@ -91,5 +114,15 @@ mod tests {
         fs::create_dir(&real).unwrap();
         std::os::unix::fs::symlink(&real, dir.path().join("link")).unwrap();
         assert_eq!(resolved(&dir.path().join("link/data/1")), real.join("data/1"));
+    }
+
+    #[test]
+    fn a_mount_point_behind_a_link_is_known() {
+        let dir = tempfile::tempdir().unwrap();
+        let (real, link) = (resolved(&dir.path().join("real")), dir.path().join("link"));
+        std::os::unix::fs::symlink(&real, &link).unwrap();
+        let (fstab, root) = (format!("/dev/sdb {}/d1 ext4", link.display()), real.join("d1/lode"));
+        assert_eq!(missing_of(fstab.as_bytes(), b"", &root), Some(real.join("d1")));
+        assert_eq!(missing_of(fstab.as_bytes(), format!("1 2 8:16 / {}/d1", real.display()).as_bytes(), &root), None);
     }
 }

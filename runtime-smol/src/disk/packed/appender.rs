@@ -30,6 +30,9 @@ const LABELS_AT_A_TIME: usize = 256;
 /// How often the dead bytes are counted, and the files that are open for writing are closed.
 const TICK: Duration = Duration::from_secs(1);
 
+/// How often the folder gets a new stamp while it changes.
+const STAMP_EVERY: Duration = Duration::from_secs(60);
+
 type Outcome<T> = Result<T, StoreError>;
 
 /// Owns the threads that write segments. Dropping it blocks until all pending orders are done.
@@ -65,6 +68,8 @@ struct Writer {
     told: Option<StoreError>,
     /// The segments whose gaps were logged.
     told_gaps: BTreeSet<SegmentId>,
+    /// When the first change since the last stamp was made.
+    unstamped_since: Option<Instant>,
 }
 
 impl Appender {
@@ -75,9 +80,16 @@ impl Appender {
         let secret = RandomState::new().hash_one(());
         let log = Log::open(Folder::new(shared), IndexOf(Arc::clone(shared)), limits, secret);
         let log = log.map_err(|error| store_error(shared, error))?;
+        shared.layout.stamp();
         let with_gaps = log.segments_with_gaps();
-        let writer =
-            Writer { shared: Arc::clone(shared), log, began: Instant::now(), told: None, told_gaps: BTreeSet::new() };
+        let writer = Writer {
+            shared: Arc::clone(shared),
+            log,
+            began: Instant::now(),
+            told: None,
+            told_gaps: BTreeSet::new(),
+            unstamped_since: None,
+        };
         let (sender, waiting) = channel();
         let thread = spawn(shared, "lode-segments", move || writer.run(&waiting))?;
         Ok(Self {
@@ -158,9 +170,10 @@ impl Writer {
                 Ok(first) => {
                     self.carry_out(std::iter::once(first).chain(orders.try_iter()));
                     has_clients = true;
+                    self.unstamped_since.get_or_insert(now);
                 }
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => return,
+                Err(RecvTimeoutError::Disconnected) => return self.stamp_after(Duration::ZERO),
             }
         }
     }
@@ -213,7 +226,14 @@ impl Writer {
         }
     }
 
+    fn stamp_after(&mut self, delay: Duration) {
+        if self.unstamped_since.take_if(|since| since.elapsed() >= delay).is_some() {
+            self.shared.layout.stamp();
+        }
+    }
+
     fn tick(&mut self) {
+        self.stamp_after(STAMP_EVERY);
         self.shared.packed.dead_bytes.store(self.log.dead_bytes(), Ordering::Relaxed);
         self.shared.packed.checkpoint_room.store(self.log.checkpoint_room(), Ordering::Relaxed);
         for segment in self.log.segments_with_gaps() {

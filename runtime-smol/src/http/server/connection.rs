@@ -229,20 +229,6 @@ impl Connection {
         Ok(())
     }
 
-    pub(super) const fn is_plain(&self) -> bool {
-        matches!(self.stream, Stream::Plain(_))
-    }
-
-    /// Sends as much of the range as a plain socket has room for, if it gets any before `until`. Errors count as nothing sent.
-    pub(super) async fn offer_file(&mut self, file: BorrowedFd<'_>, range: Range<u64>, until: Instant) -> usize {
-        self.pause_if_due().await;
-        let Stream::Plain(socket) = &mut self.stream else { return 0 };
-        let sent = self.deadline.until(until, socket.send_file(file, &range));
-        let Ok(Ok(Ok(count))) = self.interrupt.unless_raised(sent).await else { return 0 };
-        self.bytes_in_a_row += count;
-        count
-    }
-
     async fn write_some(&mut self, pieces: &[IoSlice<'_>]) -> Result<usize, RespondError> {
         // The kernel reports a socket as writable only when a third of its send buffer is free. With a slow reader that
         // may take minutes, while a write succeeds as soon as there is any room. The deadline tries once more before it

@@ -3,7 +3,6 @@
 use std::io::IoSlice;
 use std::ops::Range;
 use std::os::fd::BorrowedFd;
-use std::time::Instant;
 
 use smol::lock::MutexGuardArc;
 
@@ -99,33 +98,6 @@ impl BodyWriter {
         self.connection.turn.sent_bytes += bytes;
         self.is_writing = false;
         self.send([after, &[], &[]]).await
-    }
-
-    /// Whether [`offer_file`](Self::offer_file) can send anything.
-    pub(crate) fn takes_files(&self) -> bool {
-        matches!(self.coding, Coding::Length { .. }) && self.connection.is_plain()
-    }
-
-    /// Like [`send_file`](Self::send_file), but sends only the start of the range that the client takes before `until`, and
-    /// returns its length. That is 0 also if the kernel fails to send it; the answer can then go on with other writes.
-    ///
-    /// # Errors
-    /// [`RespondError`]. The answer cannot be completed then.
-    pub(crate) async fn offer_file(
-        &mut self,
-        file: BorrowedFd<'_>,
-        range: Range<u64>,
-        until: Instant,
-    ) -> Result<u64, RespondError> {
-        if !matches!(self.coding, Coding::Length { left, .. } if range.end - range.start <= left) {
-            return Ok(0);
-        }
-        self.connection.check_interrupt()?;
-        self.send([&[], &[], &[]]).await?;
-        let bytes = self.connection.offer_file(file, range, until).await as u64;
-        self.frame(bytes)?;
-        self.connection.turn.sent_bytes += bytes;
-        Ok(bytes)
     }
 
     /// Counts a piece of the body. Returns the bytes to send before and after it, or `None` if nothing is to be sent.

@@ -134,9 +134,9 @@ fn a_deleted_exchange_is_made_again_and_everybody_bound_to_it() {
             channel.exchange_declare(exchange.into(), kind, durable, FieldTable::default()).await.unwrap();
         }
     });
-    // Servers bind their queues again with each sign of life, every 3 s.
+    // Servers bind their queues again when they hear nothing: data servers after a minute.
     let are_bound = || ["apiServers", "dataServers"].iter().all(|name| Broker::shared().bindings(&url, name) > 0);
-    wait::until_true(SOON, "both servers have bound their queues again", are_bound);
+    wait::until_true(2 * wait::LIMIT, "both servers have bound their queues again", are_bound);
     assert_they_talk(&api, &data);
 
     smol::block_on(async {

@@ -61,3 +61,30 @@ pub(crate) fn a_large_one_goes_in_steps(handles: Handles<'_>) {
     let CatalogAnswer::Garbage(garbage) = ask(catalog, garbage) else { panic!("garbage") };
     assert_eq!(garbage.len() as u64, keys * 2);
 }
+
+/// The bucket, its versioning and its first delete marker are from a clock that was years ahead.
+pub(crate) fn new_objects_get_the_present_time(catalog: &dyn lode_smol::catalog::Catalog) {
+    use lode_core::catalog::{BucketVersioning, Metadata, Properties, State, Versioning};
+    let (bucket, ahead): (Bucket, _) = ("ahead".parse().unwrap(), lode_core::time::WallTime::from_millis(1 << 42));
+    ask(catalog, CatalogRequest::RestoreBucket { bucket: bucket.clone(), created: Some(ahead) });
+    ask(
+        catalog,
+        CatalogRequest::RestoreVersioning {
+            bucket: bucket.clone(),
+            versioning: BucketVersioning { mode: Versioning::Enabled, since: ahead },
+        },
+    );
+    let State::Object(mut stored) = object(1) else { unreachable!() };
+    stored.metadata = Metadata::default().with_properties(Properties::default().of_bucket(ahead).unwrap());
+    let (path, state) = (ObjectPath { bucket, key: "a".parse().unwrap() }, State::Object(stored));
+    for (number, state) in (1..).zip([state.clone(), State::Tombstone, state]) {
+        let CatalogAnswer::Written(done) = ask(catalog, commit(&path, blob(1, number), state.clone(), &[])) else {
+            panic!("{number} is not written")
+        };
+        assert_eq!(
+            done.written.unwrap() > ahead,
+            number > 1,
+            "only a tombstone needs that time, and no version may come before it"
+        );
+    }
+}

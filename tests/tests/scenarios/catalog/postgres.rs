@@ -61,6 +61,11 @@ fn of_two_copies_that_keep_each_other_one_stays() {
 }
 
 #[test]
+fn new_objects_get_the_present_time() {
+    buckets::new_objects_get_the_present_time(&*two_handles()[0]);
+}
+
+#[test]
 fn a_key_is_written_while_it_is_forgotten() {
     tombstones::a_key_is_written_while_it_is_forgotten(&two_handles(), some_or_all(50, 500));
 }

@@ -9,11 +9,10 @@ use futures::future::join_all;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::postgres::{PostgresCatalog, PostgresError};
-use lode_tests::lode;
 use lode_tests::postgres::Postgres;
 use lode_tests::process::{Process, Signal};
 use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::{lode, wait};
 
 use super::{blob, commit, connect, path};
 
@@ -155,4 +154,22 @@ fn an_api_server_behind_such_a_pooler_ends_at_once_and_says_why() {
     let told = String::from_utf8_lossy(&ended.stderr);
     assert_eq!(ended.status.code(), Some(1), "{told}");
     assert!(told.contains("PgBouncer") && told.contains("`session`"), "{told}");
+}
+
+#[test]
+fn a_database_that_is_down_behind_a_pooler_is_awaited_and_a_wrong_name_is_not() {
+    let claim = lode_tests::claim::Claim::new();
+    let pooler =
+        Pooler::start(&format!("postgres://127.0.0.1:{}/down", claim.postgres_port()), "client_login_timeout = 1");
+    for _ in 0..2 {
+        let error = refusal(&pooler.url);
+        assert!(matches!(error, PostgresError::Unreachable { .. }), "{error}");
+    }
+    assert!(matches!(refusal(&pooler.url.replace("///down", "///other")), PostgresError::Refused { .. }));
+}
+
+#[test]
+fn the_server_does_not_repeat_a_password_that_has_landed_in_the_name_of_the_database() {
+    let told = refusal(&format!("{},lode:s3cret@other/lode", Postgres::shared().database())).to_string();
+    assert!(told.contains("3D000") && !told.contains("s3cret"), "{told}");
 }

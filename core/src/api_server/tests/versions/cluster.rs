@@ -37,6 +37,9 @@ use crate::wire::{HeartbeatDetails, Held};
 /// The length of every body, unless a cluster sets another one.
 pub(super) const SIZE: u64 = 100;
 
+/// How long a write with a quorum waits for a copy that no other server can take.
+pub(super) const LAST_COPY_WAIT: Duration = Duration::from_secs(2);
+
 /// How an operation fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trouble {

@@ -5,7 +5,7 @@ use alloc::string::ToString as _;
 use alloc::vec::Vec;
 
 use super::super::bench::{Bench, address, of_ours};
-use super::cluster::{Cluster, SIZE, Trouble, path};
+use super::cluster::{Cluster, LAST_COPY_WAIT, SIZE, Trouble, path};
 use crate::api_server::ApiServer;
 use crate::api_server::messages::upkeep::{UpkeepEffect, UpkeepInput};
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
@@ -124,12 +124,15 @@ fn each_copy_says_what_it_is_of() {
 }
 
 #[test]
-fn two_of_three_are_enough_and_the_late_one_is_noted() {
+fn two_of_three_are_enough_after_two_seconds_and_the_late_one_is_noted() {
     let mut cluster = Cluster::of(3);
     cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::None]);
     cluster.put("a", &[]);
+    cluster.pass(LAST_COPY_WAIT / 10 * 9);
+    assert_eq!(cluster.responses, []);
+    cluster.pass(LAST_COPY_WAIT / 10);
     assert_eq!(written(&cluster), 1);
-    assert_eq!((cluster.bench.server.late_copies_under_way(), cluster.read("a").unwrap().holders.len()), (1, 3));
+    assert_eq!((cluster.bench.server.late_copies_under_way(), cluster.read("a").unwrap().holders.len()), (1, 2));
     cluster.late_ones_end();
     assert_eq!((cluster.bench.server.late_copies_under_way(), cluster.read("a").unwrap().holders.len()), (0, 3));
 }
@@ -149,7 +152,7 @@ fn a_small_put_writes_to_the_catalog_once() {
 }
 
 #[test]
-fn a_named_copy_that_fails_or_differs_is_struck_off() {
+fn a_last_copy_that_fails_or_differs_is_not_recorded() {
     for third in [Trouble::FailsForGood, Trouble::Mangles, Trouble::Late] {
         let mut cluster = Cluster::of(3);
         cluster.uploads.extend([Trouble::None, Trouble::None, third]);
@@ -165,14 +168,15 @@ fn a_named_copy_that_fails_or_differs_is_struck_off() {
 }
 
 #[test]
-fn a_slow_copy_is_recorded_again_because_others_may_have_struck_it_off() {
-    let mut cluster = Cluster::of(3);
-    cluster.uploads.extend([Trouble::None, Trouble::None, Trouble::Late]);
+fn a_last_copy_that_is_slow_goes_to_another_server_before_the_answer() {
+    let mut cluster = Cluster::of(6);
+    cluster.uploads.extend([Trouble::None, Trouble::None, Trouble::Late, Trouble::Late]);
     cluster.put("a", &[]);
-    cluster.pass(core::time::Duration::from_secs(1));
-    cluster.asked.clear();
-    cluster.late_ones_end();
-    assert!(matches!(&cluster.asked[..], [CatalogRequest::NoteHolders { held, .. }] if held.len() == 1));
+    cluster.bench.feed(ApiInput::BodyHeld { request: cluster.bench.last_request() });
+    cluster.pass(LAST_COPY_WAIT / 4);
+    assert_eq!(cluster.responses, []);
+    cluster.pass(LAST_COPY_WAIT / 4);
+    assert_eq!((written(&cluster), cluster.read("a").unwrap().holders.len()), (1, 3));
 }
 
 #[test]
@@ -183,6 +187,7 @@ fn copies_that_are_late_count_among_what_is_served() {
         cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::None]);
         cluster.put("a", &[]);
     }
+    cluster.pass(LAST_COPY_WAIT);
     cluster.put("a", &[]);
     assert_eq!(cluster.last_refusal(), &Refusal::Busy);
     cluster.late_ones_end();
@@ -196,6 +201,7 @@ fn a_late_copy_of_what_was_not_written_is_removed() {
     cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::None]);
     cluster.overwritten_before_commits = 1;
     cluster.put("a", &[("If-None-Match", "*")]);
+    cluster.pass(LAST_COPY_WAIT);
     assert_eq!(cluster.last_refusal(), &Refusal::PreconditionFailed);
     assert_eq!(cluster.stored.len(), 4);
     cluster.late_ones_end();

@@ -117,7 +117,7 @@ fn a_copy_that_replaces_a_late_one_is_replaced_as_well() {
     cluster.bench.feed(ApiInput::BodyHeld { request: RequestId(1) });
     cluster.pass(HALF_A_SECOND);
     assert!(cluster.responses.is_empty(), "one copy is no quorum");
-    cluster.pass(HALF_A_SECOND);
+    cluster.pass(4 * HALF_A_SECOND);
     assert!(matches!(cluster.last_version_response(), VersionResponse::Written { .. }));
 }
 
@@ -145,6 +145,7 @@ fn copies_that_are_late_keep_nobody_from_reading() {
     cluster.bench.server.config.max_requests = 1;
     cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::None]);
     cluster.put("a", &[]);
+    cluster.pass(4 * HALF_A_SECOND);
     cluster.get("a", None);
     assert_eq!(received(&cluster), SIZE);
     cluster.put("a", &[]);

@@ -122,7 +122,7 @@ impl LastCommits {
         }
     }
 
-    pub(super) fn was_read(&self, server: &ServerAddress) -> bool {
+    pub(in crate::api_server::upkeep) fn was_read(&self, server: &ServerAddress) -> bool {
         self.reading.as_ref().is_none_or(|(reading, _)| reading.servers.contains(server))
     }
 

@@ -52,13 +52,6 @@ impl PutVersion {
         (servers.len() >= code.quorum() && !stays_short).then_some(servers)
     }
 
-    /// A streamed body takes as long as its client likes. But once a quorum has stored it, the other shards are due.
-    pub(super) fn watch_last_shards(&self, context: &mut Context<'_>) {
-        if self.write.can_succeed_with(0) {
-            self.uploads.keys().for_each(|upload| context.pending.watch(context.now, *upload));
-        }
-    }
-
     /// The upload of a shard takes long.
     pub(super) fn shard_is_slow(&mut self, upload: OperationId, context: &mut Context<'_>) {
         let is_awaited = |server: &&ServerAddress| self.write.taken().any(|taken| taken == *server);

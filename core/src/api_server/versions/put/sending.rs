@@ -1,8 +1,8 @@
-//! Sends the copies or shards of a new version, until a quorum is stored or none can be reached any more.
+//! Sends the copies or shards of a new version, until all are stored or no more can be.
 //!
-//! If a copy stalls and the others may be too few for a quorum, the body is sent to another server as well, as long as
-//! it is held in memory. If there is no other server, the request waits for the stalled ones while their processes live:
-//! their disks may be spinning up.
+//! If a copy stalls, the body is sent to another server as well, as long as it is held in memory. If there is no other server,
+//! the request waits for the stalled ones. With a quorum it waits [two seconds](patience_with_others). Without one it waits while
+//! their processes live: their disks may be spinning up.
 
 use alloc::vec::Vec;
 
@@ -66,9 +66,6 @@ impl PutVersion {
         match outcome {
             UploadOutcome::Stored { size_bytes, checksum: Some(checksum) } => {
                 self.write.stored(&server, size_bytes, checksum);
-                if self.named.get(&server).is_some_and(|until| context.now < *until) {
-                    self.recorded.push(server);
-                }
             }
             UploadOutcome::Stored { checksum: None, .. } => {
                 let reason = "it did not say what it has stored".into();
@@ -99,9 +96,14 @@ impl PutVersion {
         if self.write.code().is_some() {
             return self.shard_is_slow(upload, context);
         }
-        let Some(server) = self.uploads.get(&upload).filter(|_| self.resendable) else { return };
-        let is_overdue = context.pending.lasts(context.now, upload) >= Some(context.config.short_patience);
+        let has_quorum = self.write.can_succeed_with(0);
+        let Some(server) = self.uploads.get(&upload).filter(|_| self.resendable || has_quorum) else { return };
+        let patience = if has_quorum { patience_with_others(context.config) } else { context.config.short_patience };
+        let is_overdue = context.pending.lasts(context.now, upload) >= Some(patience);
         if matches!(self.state, Progress::Sending) && (is_overdue || context.may_try_beside(server)) {
+            if is_overdue {
+                context.membership.suspect(context.now, server);
+            }
             self.write.stalls(server);
             self.go_on(context);
         }
@@ -139,17 +141,41 @@ impl PutVersion {
         let mut may_send = self.may_send_again(context);
         let is_coded = self.write.code().is_some();
         loop {
-            match self.write.next_step(may_send) {
+            match self.next_step(may_send, context) {
                 NextWrite::Send => match self.targets().next(1, context).pop() {
                     Some(server) => self.send_again(server, context),
                     None => may_send = false,
                 },
-                NextWrite::Wait if is_coded => return self.watch_last_shards(context),
-                NextWrite::Wait => return,
+                NextWrite::Wait => return self.watch_last_uploads(context),
                 NextWrite::Commit(durable) => return self.commit(durable, context),
                 NextWrite::GiveUp if is_coded && self.resendable => return self.begin_again(context),
                 NextWrite::GiveUp => return self.not_written(self.refusal(context), context),
             }
+        }
+    }
+
+    /// A quorum does not end the write while further copies can be had in time: the store promises to survive more.
+    fn next_step(&self, may_send: bool, context: &Context<'_>) -> NextWrite {
+        let step = self.write.next_step(may_send);
+        if !matches!(step, NextWrite::Commit(_)) || self.write.code().is_some() || self.write.is_complete() {
+            return step;
+        }
+        let is_due = |upload: &OperationId| {
+            context.pending.lasts(context.now, *upload) < Some(patience_with_others(context.config))
+        };
+        if may_send && self.write.missing() > 0 && (self.is_body_held || self.is_tombstone()) {
+            NextWrite::Send
+        } else if self.write.sending() > 0 || self.uploads.keys().any(is_due) {
+            NextWrite::Wait
+        } else {
+            step
+        }
+    }
+
+    /// A streamed body takes as long as its client likes. But once a quorum has stored it, the others are due.
+    fn watch_last_uploads(&self, context: &mut Context<'_>) {
+        if self.write.can_succeed_with(0) {
+            self.uploads.keys().for_each(|upload| context.pending.watch(context.now, *upload));
         }
     }
 

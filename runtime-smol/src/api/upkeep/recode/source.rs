@@ -68,8 +68,7 @@ impl<'a> Source<'a> {
             filled += match &mut self.body {
                 Body::Remote(body) => body.next(into).await?.ok_or_else(cut_short)?,
                 Body::Local(body) => {
-                    let piece =
-                        body.next_shared(into.len(), self.recode.patience).await.map_err(SourceFault::Failed)?;
+                    let piece = body.next(into.len(), self.recode.patience).await.map_err(SourceFault::Failed)?;
                     match piece.len() {
                         0 if body.is_damaged() => return Err(SourceFault::NoSoundOne),
                         0 => return Err(cut_short()),

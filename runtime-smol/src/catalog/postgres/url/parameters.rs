@@ -103,11 +103,15 @@ pub(super) struct Parameters {
 }
 
 impl Parameters {
-    /// Of several pairs with the same name, the last one counts.
+    /// Of several pairs with the same name, the last one counts. `may_name` says whether an error may repeat an unknown name.
     ///
     /// # Errors
     /// A reason that names the parameter, if it is unknown or asks for something that Lode does not do.
-    pub(super) fn new(pairs: Vec<(String, String)>, environment: Environment<'_>) -> Result<Self, String> {
+    pub(super) fn new(
+        pairs: Vec<(String, String)>,
+        environment: Environment<'_>,
+        may_name: bool,
+    ) -> Result<Self, String> {
         let (mut values, mut settings) = (BTreeMap::new(), Vec::new());
         for (name, value) in pairs {
             if name.starts_with("options[") && name.ends_with(']') {
@@ -115,9 +119,9 @@ impl Parameters {
                 continue;
             }
             let known = PARAMETERS.iter().find(|(known, _, _)| *known == libpq_name(&name));
-            let (name, _, takes) = known.ok_or_else(|| format!("{} is unknown", called(&name)))?;
+            let (name, _, takes) = known.ok_or_else(|| format!("{} is unknown", called(&name, may_name)))?;
             if !value.is_empty() {
-                values.insert(*name, takes.check(&called(name), value)?);
+                values.insert(*name, takes.check(&called(name, true), value)?);
             }
         }
         if values.contains_key("ssl") || values.get("requiressl").is_some_and(|value| value == "1") {
@@ -222,9 +226,10 @@ fn libpq_name(name: &str) -> &str {
 }
 
 /// How an error refers to a parameter. A text that does not look like a name may be the rest of a password.
-pub(super) fn called(name: &str) -> String {
+pub(super) fn called(name: &str, may_name: bool) -> String {
+    let may_name = may_name || PARAMETERS.iter().any(|(known, _, _)| *known == name);
     let is_a_name = name.chars().all(|character| character.is_ascii_alphanumeric() || "_- ".contains(character));
-    if is_a_name { format!("the parameter `{name}`") } else { "a parameter".to_owned() }
+    if is_a_name && may_name { format!("the parameter `{name}`") } else { "a parameter".to_owned() }
 }
 
 #[cfg(test)]

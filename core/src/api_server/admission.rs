@@ -1,0 +1,91 @@
+//! Decides which senders of heartbeats are members, and claims new disks for this store.
+//!
+//! | the sender                                   | is a member                                                  |
+//! |----------------------------------------------|--------------------------------------------------------------|
+//! | was forgotten, and its disk still fails      | no                                                           |
+//! | has no owner                                 | once it has taken our claim; at once if it cannot be claimed |
+//! | has [another owner](super::upkeep::ownership) | only while nothing is written                                |
+
+use super::ApiServer;
+use super::messages::ApiEffect;
+use super::upkeep::ownership::Admission;
+use crate::address::ServerAddress;
+use crate::bus::BusMessage;
+use crate::machine::Effects;
+use crate::time::Instant;
+use crate::wire::{DiskOwner, DiskTrouble, Heartbeat, OwnerId, Warnings};
+
+impl ApiServer {
+    /// Whether to use this heartbeat. If not, its sender is no member afterwards.
+    pub(super) fn admits(
+        &mut self,
+        now: Instant,
+        server: &ServerAddress,
+        heartbeat: &BusMessage,
+        effects: &mut Effects<ApiEffect>,
+    ) -> bool {
+        let is_new = self.membership.member(server).is_none();
+        if is_new && self.membership.is_forgotten(server) && DiskTrouble::told_by(heartbeat).is_some() {
+            return false;
+        }
+        let Some(upkeep) = self.upkeep.as_deref_mut() else { return true };
+        if !upkeep.state.ownership.heard(now, server, heartbeat, self.config.max_members) {
+            // Another store may hear the same heartbeat, and only one claim counts.
+            let is_claimed =
+                || DiskOwner::told_by(heartbeat) == DiskOwner::Nobody && !Warnings::told_by(heartbeat).lacks_bus;
+            return !(is_new && is_claimed() && self.claim().is_some());
+        }
+        let ownership = &upkeep.state.ownership;
+        let is_admitted =
+            if ownership.is_foreign(server) { ownership.is_catalog_lost() } else { upkeep.is_unchecked() };
+        if !is_admitted {
+            self.dismiss(now, server, effects);
+        }
+        is_admitted
+    }
+
+    /// Carries out what the catalog has said about the owners of disks. This must come before any held write begins.
+    pub(super) fn follow_owners(&mut self, now: Instant, effects: &mut Effects<ApiEffect>) {
+        let Some(upkeep) = &mut self.upkeep else { return };
+        let has_unclaimed = upkeep.state.ownership.has_unclaimed();
+        for (server, admission) in upkeep.state.ownership.take_changes() {
+            match admission {
+                Admission::Refused => self.dismiss(now, &server, effects),
+                Admission::Granted(message) => {
+                    if let (None, Ok(heartbeat)) = (self.membership.member(&server), Heartbeat::parse(&message)) {
+                        self.take_in(now, heartbeat, &message, effects);
+                    }
+                }
+            }
+        }
+        if has_unclaimed && let Some(owner) = self.claim() {
+            self.upkeep.iter_mut().for_each(|upkeep| upkeep.state.ownership.claimed());
+            self.say_hello(Some(owner), effects);
+        }
+    }
+
+    /// Ends the membership of a server that is gone, is drained, or has a disk that fails.
+    pub(super) fn forget(&mut self, now: Instant, server: ServerAddress, effects: &mut Effects<ApiEffect>) {
+        if self.membership.confirmed_sick_since(&server).is_some() {
+            self.dismiss(now, &server, effects);
+        }
+        if self.membership.forget(&server) {
+            self.keep_up(now, effects, |upkeep, context| upkeep.forgotten(server, context));
+        }
+    }
+
+    /// The id under which disks can be claimed now. A catalog that was never used may be a mistyped one, and claims nothing.
+    fn claim(&self) -> Option<OwnerId> {
+        let upkeep = self.upkeep.as_ref().filter(|upkeep| self.membership.is_bus_up() && upkeep.is_in_use())?;
+        upkeep.state.ownership.claims_as()
+    }
+
+    fn dismiss(&mut self, now: Instant, server: &ServerAddress, effects: &mut Effects<ApiEffect>) {
+        if self.membership.dismiss(server) {
+            self.keep_up(now, effects, |upkeep, context| {
+                upkeep.expired(server.clone(), context);
+                upkeep.forgotten(server.clone(), context);
+            });
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The findings about the catalog.
+
+use alloc::format;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::Severity::{Critical, Warning};
+use super::{Cause, Judge, MOST_NAMED, Observed, sentence};
+use crate::address::ServerAddress;
+use crate::api_server::ApiServer;
+use crate::refusal::Refusal;
+use crate::time::Instant;
+
+/// How long the catalog counts as full after it has said so. A load balancer then sends no write that could show otherwise.
+const FULL_FOR: Duration = Duration::from_secs(10);
+
+impl ApiServer {
+    pub(super) fn is_catalog_full(&self, now: Instant, observed: &Observed) -> bool {
+        observed.is_catalog_full || self.catalog_full.is_some_and(|at| now < at + FULL_FOR)
+    }
+}
+
+impl Judge<'_> {
+    pub(super) fn catalog(&mut self) {
+        let server = self.server;
+        if let Some(folder) = server.hung_catalog_disk().and_then(|disk| server.folder_of(disk)) {
+            let summary = format!("The catalog is on {folder}, which does not respond, so writes wait.");
+            let remedy = "Thaw it if it is frozen. Otherwise take the disk offline or reboot, and start the server \
+                          without it: it recovers the catalog from its other disks.";
+            self.find(Cause::CatalogDown, Critical, &summary, remedy);
+        } else if let Some(error) = &self.observed.catalog_error {
+            let remedy = format!("Check its database or its disk: {}.", error.trim_end_matches('.'));
+            self.find(Cause::CatalogDown, Critical, "The catalog does not answer, so requests fail.", &remedy);
+        }
+        if server.is_catalog_full(self.now, self.observed) {
+            let summary = "The disk of the catalog is full, so new objects are refused.";
+            self.find(
+                Cause::CatalogFull,
+                Critical,
+                summary,
+                "Free some space on that disk. Deleting objects still works.",
+            );
+        }
+        if let Some(damage) = server.catalog_damage() {
+            let summary = format!("The catalog is damaged, so nothing is written or deleted any more: {damage}.");
+            let remedy =
+                "Keep it, and run `lode catalog recover` with an empty one; `lode server` does that for its own.";
+            self.find(Cause::CatalogDamaged, Critical, &summary, remedy);
+        } else if self.obstacle == Some(Refusal::StaleCatalog) {
+            let remedy = if server.own_disks.is_some() {
+                "Restart the server: it adds what is missing."
+            } else {
+                "It was restored, or a standby that lagged has taken over. Run `lode catalog recover` to add what is missing."
+            };
+            self.find(
+                Cause::CatalogStale,
+                Critical,
+                "Requests fail, because the catalog is older than the data.",
+                remedy,
+            );
+        } else if server.is_catalog_lost() {
+            let remedy = sentence(&Refusal::LostCatalog)
+                + " If `lode status` of the first store lists its disks, `lode drain` them there and empty their \
+                   folders before they move.";
+            self.find(Cause::CatalogLost, Critical, "The catalog is lost, so no object is served.", &remedy);
+        } else if self.observed.may_lack_objects {
+            self.incomplete_catalog();
+        } else if let Some(copies) = server.foreign_copies() {
+            // Two stores may share their disks for good.
+            self.find(
+                Cause::ForeignData,
+                super::Severity::Notice,
+                "The disks hold data that the catalog does not know.",
+                &sentence(&copies),
+            );
+        }
+    }
+
+    /// Whether nobody knows what this disk holds, so that giving it up needs `--force`.
+    pub(super) fn is_left_out(&self, server: &ServerAddress) -> bool {
+        self.observed.may_lack_objects
+            && self.server.upkeep.as_ref().is_some_and(|upkeep| !upkeep.state.was_read(server))
+    }
+
+    fn incomplete_catalog(&mut self) {
+        let summary = "The last recovery has left out disks. So no version is removed from buckets with locks, and the parts of \
+                       deleted objects stay.";
+        let recover = if self.server.own_disks.is_some() {
+            "restart the server, without the folders of forgotten ones"
+        } else {
+            "run `lode catalog recover` again"
+        };
+        let missing =
+            self.server.missing_servers().into_iter().filter(|server| self.is_left_out(server)).take(MOST_NAMED);
+        let commands: Vec<_> = missing.map(|server| format!("`lode forget --force {server}`")).collect();
+        let remedy = if commands.is_empty() {
+            format!("Once they are back, replaced or forgotten, {recover}.")
+        } else {
+            format!("Bring them back, or give them up with {}. Then {recover}.", commands.join(" and "))
+        };
+        self.find(Cause::CatalogIncomplete, Warning, summary, &remedy);
+    }
+}

@@ -1,0 +1,213 @@
+//! The findings about single disks, and about the bus over which they are found.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::fmt;
+
+use super::Severity::{Critical, Notice, Warning};
+use super::{Cause, Judge, MOST_NAMED, counted};
+use crate::address::ServerAddress;
+use crate::membership::Member;
+use crate::wire::Whereabouts;
+
+impl Judge<'_> {
+    pub(super) fn disks(&mut self) {
+        let (api, now, severity) = (self.server, self.now, self.of_lost_disk());
+        let hung_catalog = api.hung_catalog_disk();
+        api.membership
+            .members()
+            .filter(|(server, _)| Some(*server) != hung_catalog)
+            .for_each(|(server, member)| self.member(server, member));
+        let mut missing = api.missing_servers();
+        for (server, known) in api.membership.turned_away(now) {
+            missing.remove(server);
+            self.unreachable(server, &format_args!("it {}", known.failure));
+        }
+        for server in missing {
+            let back = if api.own_disks.is_some() { "Mount it, and restart the server" } else { "Start its server" };
+            let has_its_place = |(other, _)| api.folder_of(other) == api.folder_of(server);
+            let remedy = if api.own_disks.is_some() && api.membership.members().any(has_its_place) {
+                format!("Another disk is in its folder now. Restart with both, or run `lode forget {server}`.")
+            } else {
+                format!("{back}. If it is lost, {}", self.how_to_replace(server))
+            };
+            self.find_on(
+                Some(server),
+                Cause::DiskMissing,
+                severity,
+                &format!("{} is gone.", self.name(server)),
+                &remedy,
+            );
+        }
+        for (server, count) in api.twins.found(&api.config.timing) {
+            let summary = format!("{count} data servers announce themselves as {server}, so they count as one.");
+            let remedy = match server.disk() {
+                Some(_) => "One folder is a copy of another: restart its server without it.",
+                None => "Restart each with an address of its own in `--advertise`.",
+            };
+            self.find_on(Some(server), Cause::SameAddress, severity, &summary, remedy);
+        }
+        for (server, _) in api.strangers().iter().flat_map(|strangers| strangers.servers(now)) {
+            let remedy = "It lacks the cluster key. Give it the key of the others, or stop it.";
+            self.find_on(Some(server), Cause::NoClusterKey, severity, &format!("{server} cannot join."), remedy);
+        }
+        self.other_store();
+    }
+
+    pub(super) fn bus(&mut self) {
+        let (api, error) = (self.server, self.observed.bus_error.as_deref());
+        if !api.membership.is_bus_up() && (error.is_some() || !self.is_starting()) {
+            let (severity, effect) = if api.membership.is_empty() {
+                (Critical, "no disk is found")
+            } else {
+                (Warning, "no new server can join")
+            };
+            let summary = format!("The message broker cannot be used, so {effect}.");
+            return self.find(
+                Cause::Bus,
+                severity,
+                &summary,
+                &format!(
+                    "Check RabbitMQ and `--bus`: {}.",
+                    error.unwrap_or("there is no connection").trim_end_matches('.')
+                ),
+            );
+        }
+        if let Some(error) = error {
+            self.find(Cause::Bus, Warning, "The message broker refuses a part of its work.", &super::sentence(&error));
+        }
+        let cut_off = api.membership.members().filter(|(_, member)| member.warnings.lacks_bus);
+        if let Some(list) = listed(cut_off.map(|(server, _)| api.endpoint_of(server).unwrap_or(server).clone())) {
+            let summary = format!("The disks at {list} cannot reach the message broker, and are used over HTTP.");
+            self.find(Cause::Bus, Warning, &summary, "Check `--bus` there. The log of that server has the reason.");
+        }
+    }
+
+    fn member(&mut self, server: &ServerAddress, member: &Member) {
+        let (health, name, severity) = (member.health(), self.name(server), self.of_lost_disk());
+        let (on, period) = (Some(server), self.server.config.timing.heartbeat_period());
+        if health.has_stuck_disk() {
+            let remedy = format!(
+                "Thaw it if it is frozen, and see `dmesg`. It is used again once it responds. If it is dead, {}",
+                self.how_to_replace(server)
+            );
+            return self.find_on(on, Cause::DiskHangs, severity, &format!("{name} does not respond."), &remedy);
+        }
+        if health.sick_by_own_word().is_some() {
+            let remedy = format!(
+                "The log has the error. If you can repair it, restart its server afterwards. Otherwise, {}",
+                self.how_to_replace(server)
+            );
+            return self.find_on(on, Cause::DiskFailed, severity, &format!("{name} has failed."), &remedy);
+        }
+        let is_silent = self.now - member.last_heard() > period + period / 2 && self.server.membership.is_bus_up();
+        match health.ailment(self.now).map(|ailment| &ailment.symptom) {
+            _ if is_silent => {
+                self.find_on(on, Cause::DiskSlow, Notice, &format!("{name} is silent."), "Check that its server runs.")
+            }
+            Some(symptom) if health.is_out_of_reach(self.now) && !member.is_full() => self.unreachable(server, symptom),
+            Some(symptom) => self.find_on(
+                on,
+                Cause::DiskSlow,
+                Notice,
+                &format!("{name} is used last: {symptom}."),
+                "If this lasts, check its load.",
+            ),
+            None => {}
+        }
+        if member.warnings.lacks_inodes {
+            let remedy = "Delete other files on it, or large objects: `df -i` shows what is left.";
+            self.find_on(on, Cause::NoInodes, severity, &format!("{name} has no free inodes."), remedy);
+        } else if member.is_full() {
+            self.find_on(
+                on,
+                Cause::DiskFull,
+                severity,
+                &format!("{name} is full."),
+                "Delete objects, or other files on it, or add a disk.",
+            );
+        }
+        if let blobs @ 1.. = member.warnings.rotten_blobs.max(member.damaged_blobs()) {
+            let summary = format!("{name} has damaged {}.", counted(blobs, "copy or shard", "copies or shards"));
+            let remedy = format!(
+                "They are made again from the other disks. Run `lode scrub {server}` until it finds no more. If new \
+                 damage keeps coming, replace the disk."
+            );
+            self.find_on(on, Cause::DiskRots, Warning, &summary, &remedy);
+        }
+        if self.server.membership.is_forgotten(server) {
+            self.find_on(
+                on,
+                Cause::Draining,
+                Notice,
+                &format!("{name} is empty."),
+                "Stop it, or leave its folder out at the next start.",
+            );
+        } else if member.is_draining() {
+            self.find_on(
+                on,
+                Cause::Draining,
+                Notice,
+                &format!("{name} is being drained."),
+                "Leave it running until it is empty.",
+            );
+        }
+    }
+
+    fn unreachable(&mut self, server: &ServerAddress, why: &dyn fmt::Display) {
+        let remedy = match self.server.own_disks {
+            Some(_) => "Check its load, the log and `dmesg`.",
+            None => "Check that its server runs, that its `--advertise` has the right host and port, and the firewall.",
+        };
+        let summary = format!("{} cannot be used: {why}.", self.name(server));
+        self.find_on(Some(server), Cause::DiskUnreachable, self.of_lost_disk(), &summary, remedy);
+    }
+
+    fn other_store(&mut self) {
+        let foreign = self.server.upkeep.iter().flat_map(|upkeep| upkeep.state.ownership.foreign());
+        let places = foreign.map(|(server, heartbeat)| {
+            Whereabouts::told_by(heartbeat).map_or_else(|| server.clone(), |at| at.endpoint)
+        });
+        if let Some(list) = listed(places).filter(|_| !self.server.is_catalog_lost()) {
+            let summary = format!("The disks at {list} belong to another store, and are not used.");
+            let remedy = "Give each store a vhost of its own in `--bus`. If these are one store, give all servers the \
+                          same `--catalog`. To use the disks all the same, run `lode catalog share-disks`.";
+            self.find(Cause::OtherStore, self.of_lost_disk(), &summary, remedy);
+        }
+    }
+
+    /// The end of a sentence.
+    fn how_to_replace(&self, server: &ServerAddress) -> String {
+        let force = if self.is_left_out(server) || self.server.upkeep.is_none() { "--force " } else { "" };
+        let Some(folder) = self.server.folder_of(server) else {
+            return format!("run `lode forget {force}{server}`, and start a data server on an empty disk.");
+        };
+        let there = if self.server.own_disks.is_some() { "" } else { " on its machine" };
+        let detach =
+            if self.server.membership.member(server).is_some() { "detach it with `umount --lazy`, " } else { "" };
+        format!(
+            "{detach}put an empty disk at {folder} and run `lode replace {force}{server}`{there}. To go on without \
+             one, run `lode forget {force}{server}`, and leave its folder out at the next start."
+        )
+    }
+
+    fn name(&self, server: &ServerAddress) -> String {
+        match (
+            self.server.folder_of(server),
+            self.server.endpoint_of(server).filter(|_| self.server.own_disks.is_none()),
+        ) {
+            (Some(folder), Some(endpoint)) => format!("{folder} at {endpoint}"),
+            (Some(folder), None) => folder.to_string(),
+            (None, _) => server.to_string(),
+        }
+    }
+}
+
+/// `None` if there are no addresses.
+fn listed(addresses: impl Iterator<Item = ServerAddress>) -> Option<String> {
+    let all: BTreeSet<_> = addresses.collect();
+    let named: Vec<_> = all.iter().take(MOST_NAMED).map(ServerAddress::as_str).collect();
+    (!all.is_empty()).then(|| named.join(", ") + if all.len() > MOST_NAMED { " and others" } else { "" })
+}

@@ -1,0 +1,136 @@
+//! The findings about stored and new objects. They come last, because most of them are left out if a disk explains them.
+
+use alloc::format;
+use alloc::string::String;
+use core::time::Duration;
+
+use super::Severity::{Critical, Notice, Warning};
+use super::{Cause, Judge, counted, sentence};
+use crate::api_server::redundancy::takes_versions;
+use crate::erasure::Code;
+use crate::refusal::Refusal;
+
+/// How long a weak write is reported. Its repair begins at once, and Prometheus looks more often.
+const WEAK_FOR: Duration = Duration::from_secs(20);
+
+/// The causes that take a disk out of use.
+const OF_DISKS: [Cause; 6] =
+    [Cause::DiskFailed, Cause::DiskHangs, Cause::DiskMissing, Cause::DiskUnreachable, Cause::NoInodes, Cause::DiskFull];
+
+const BRING_BACK: &str = "Bring back the disks that are gone or have failed. Do not wipe them.";
+
+impl Judge<'_> {
+    pub(super) fn objects(&mut self) {
+        self.writes();
+        let lacks_disks = self.has(&OF_DISKS) || self.has(&[Cause::DiskSlow]) || self.obstacle.is_some();
+        let capacity = self.server.capacity(self.now);
+        if !lacks_disks && capacity.free_bytes < capacity.usable_bytes / 10 {
+            self.find(
+                Cause::LittleSpace,
+                Warning,
+                "Less than a tenth of the space for objects is left.",
+                "Delete objects, or add a disk.",
+            );
+        }
+        let Some(upkeep) = self.server.upkeep.as_deref() else { return };
+        let (audited, coding) = (upkeep.report(&self.server.config).audited, upkeep.coding());
+        let is_current = audited.as_ref().is_some_and(|audited| !audited.is_outdated);
+        let tally = audited.map(|audited| audited.tally).unwrap_or_default();
+        if tally.without_copy > 0 {
+            let summary = format!(
+                "Some data cannot be read: {} no copy or too few shards on working disks.",
+                counted(tally.without_copy, "version or part has", "versions or parts have")
+            );
+            let remedy = match (self.has(&OF_DISKS[..4]), is_current) {
+                (true, _) => BRING_BACK,
+                (false, false) => "This is the last count; the next one may find them.",
+                (false, true) => "Upload these objects again from a backup, or delete them.",
+            };
+            self.find(Cause::ObjectsUnreadable, Critical, &summary, remedy);
+        } else if !self.is_starting() && self.has(&OF_DISKS[..4]) && self.server.lack_of_copies().is_some() {
+            self.find(
+                Cause::ObjectsUnreadable,
+                Critical,
+                "More disks are out of use than the setting survives.",
+                BRING_BACK,
+            );
+        }
+        let lack_room = coding.tally.filter(|_| is_current).map_or(0, |tally| tally.lack_room);
+        if !lacks_disks {
+            self.too_few_disks(lack_room);
+        }
+        if let Some(shortfall) = self.server.shortfall(self.now) {
+            self.find(Cause::WeakWrites, Warning, "New objects get fewer copies than usual.", &sentence(&shortfall));
+        } else if upkeep.state.weak_write.is_some_and(|at| self.now < at + WEAK_FOR) {
+            let summary = "New objects were acknowledged with fewer copies or shards than the setting wants.";
+            self.find(
+                Cause::WeakWrites,
+                Warning,
+                summary,
+                "Too few disks took them in time. The rest is made once enough disks work.",
+            );
+        }
+        if tally.short == 0 && coding.conversion.is_some_and(|conversion| conversion.left.blobs > 0) {
+            self.find(
+                Cause::Converting,
+                Notice,
+                "Objects are being converted.",
+                "They can be read all the time. Leave all disks running.",
+            );
+        } else if upkeep.backlog().blobs > 0 {
+            self.find(Cause::Repairing, Notice, "Missing copies are being replaced.", "Leave all disks running.");
+        } else if tally.short > tally.without_copy && !lacks_disks && !self.has(&[Cause::TooFewDisks]) {
+            self.find(
+                Cause::Repairing,
+                Notice,
+                "Some copies were missing at the last count.",
+                "If this lasts, no disk has room for them: add one.",
+            );
+        }
+    }
+
+    fn writes(&mut self) {
+        let remedy = match &self.obstacle {
+            None | Some(Refusal::StaleCatalog | Refusal::LostCatalog) => return,
+            Some(_) if self.is_starting() => {
+                return self.find(
+                    Cause::Starting,
+                    Notice,
+                    "The server is starting.",
+                    "It waits for its disks, and checks its catalog.",
+                );
+            }
+            Some(_) if self.findings.iter().any(|finding| finding.severity == Critical) => {
+                "The cause is named above.".into()
+            }
+            Some(obstacle) => sentence(obstacle),
+        };
+        self.find(Cause::WritesRefused, Critical, "New objects are refused.", &remedy);
+    }
+
+    /// All disks work. `lack_room` counts the blobs that cannot get their form.
+    fn too_few_disks(&mut self, lack_room: u64) {
+        let disks = self.server.membership.members().filter(|(_, member)| takes_versions(member)).count();
+        let copies = self.server.copies().among(disks);
+        let narrower = |setting: String| {
+            format!(
+                "Add a disk, or run `lode redundancy set {setting}`. `lode redundancy` shows if buckets have settings of their own."
+            )
+        };
+        let (summary, remedy) = match self.server.shard_shortfall(self.now) {
+            Some(shortfall) => (
+                sentence(&shortfall),
+                narrower(Code::for_disks(disks).map_or_else(|| format!("{disks}"), |code| format!("{code}"))),
+            ),
+            None if disks < copies => {
+                (format!("Only {disks} disks take the {copies} copies of each object."), narrower(format!("{disks}")))
+            }
+            None if lack_room > 0 => (
+                format!("Too few disks have room for {}.", counted(lack_room, "version or part", "versions or parts")),
+                "Delete objects, or add a disk.".into(),
+            ),
+            None => return,
+        };
+        self.find(Cause::TooFewDisks, Warning, &summary, &remedy);
+    }
+}

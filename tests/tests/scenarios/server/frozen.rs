@@ -1,0 +1,155 @@
+//! Real file systems freeze and die under load.
+
+use std::os::unix::fs::FileExt as _;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::Duration;
+use std::{fs, thread};
+
+use lode_tests::ext4::Ext4;
+use lode_tests::server::{LIMIT, OneMachine};
+use lode_tests::verdict::Judged as _;
+use lode_tests::{content, extent, folder};
+
+use super::bad_days::follow;
+use super::{assert_holds, assert_says, fill};
+
+/// Declare the store first: the disks must thaw before it can be killed.
+fn mounted(count: usize) -> (OneMachine, Vec<Ext4>) {
+    let mut store = OneMachine::with_folders(count).and(&["--buckets", "photos"]);
+    // A pool that the disks shared would be used up in seconds, not in minutes.
+    store.variables.push(("BLOCKING_MAX_THREADS".into(), "8".into()));
+    let disks = store.folders.iter().map(|folder| Ext4::mount_thick(folder)).collect();
+    store.start();
+    fill(&store, 0..10);
+    assert_eq!(store.catalog_folder(), 0);
+    (store, disks)
+}
+
+/// Clients write, read and delete small and large objects during `faults`. No request may fail.
+fn under_load(store: &OneMachine, faults: impl FnOnce()) {
+    let (is_over, rounds) = (AtomicBool::new(false), AtomicU32::new(0));
+    let client = |size: usize| {
+        let (file, body) = (store.scratch.join(&format!("body-{size}")), content::bytes("body", size));
+        fs::write(&file, &body).unwrap();
+        while !is_over.load(Ordering::Relaxed) {
+            let round = rounds.fetch_add(1, Ordering::Relaxed);
+            let path = format!("/photos/load-{size}-{}", round % 10);
+            let _ = store.send_with(&path, &["-T", &file.to_string_lossy()]).expect(200);
+            assert!(store.send("GET", &path, "").expect(200).body == body);
+            if round.is_multiple_of(3) {
+                let _ = store.send("DELETE", &path, "").expect(204);
+            }
+            thread::sleep(Duration::from_millis(300));
+        }
+    };
+    thread::scope(|scope| {
+        let _joined = [100, 600_000, 3 << 20].map(|size| scope.spawn(move || client(size)));
+        let ended = std::panic::catch_unwind(std::panic::AssertUnwindSafe(faults));
+        is_over.store(true, Ordering::Relaxed);
+        ended.unwrap();
+    });
+    println!("{rounds:?} rounds");
+}
+
+#[test]
+#[ignore = "needs a loop device: tests/run --all"]
+fn each_disk_is_frozen_in_turn_and_named() {
+    let (mut store, disks) = mounted(6);
+    let frozen_for = Duration::from_secs(extent::rounds("LODE_FROZEN_SECONDS", 20, 70));
+    under_load(&store, || {
+        for (at, disk) in disks.iter().enumerate().skip(1) {
+            disk.freeze();
+            let named = format!("d{} does not respond", at + 1);
+            store.await_verdict(&named, |all| all.first()?["summary"].as_str()?.contains(&named).then_some(()));
+            thread::sleep(frozen_for);
+            assert_holds(&store, 0..10);
+            disk.thaw();
+            store.await_health();
+        }
+    });
+    disks[0].freeze();
+    assert_says(&store.await_cause("catalog_down"), &["d1, which does not respond"]);
+    let _ = store.page("/readyz").expect(503);
+    lode_tests::wait::until_true(LIMIT, "the server gives up", || store.log().contains("d1 is lost"));
+    disks[0].thaw();
+    store.process().wait(LIMIT);
+    store.start();
+    assert_holds(&store, 0..10);
+    store.await_health();
+}
+
+#[test]
+#[ignore = "needs a loop device: tests/run --all"]
+fn each_disk_dies_in_turn_and_then_two_and_all_are_replaced_under_load() {
+    let (mut store, mut disks) = mounted(6);
+    let mut swap = |store: &OneMachine, dead: &[usize], replaces: bool| {
+        dead.iter().for_each(|at| disks[*at].shut_down());
+        for &at in dead {
+            let named = format!("d{} has failed", at + 1);
+            let advice = replaces.then(|| {
+                store.await_verdict(&named, |all| {
+                    Some(
+                        all.iter().find(|finding| finding["summary"].to_string().contains(&named))?["remedy"]
+                            .to_string(),
+                    )
+                })
+            });
+            drop(disks.remove(at));
+            disks.insert(at, Ext4::mount_thick(&store.folders[at]));
+            advice.inspect(|advice| follow(store, advice, "replace"));
+        }
+    };
+    under_load(&store, || {
+        for dead in [&[1][..], &[2], &[3], &[4], &[5], &[1, 4]] {
+            swap(&store, dead, true);
+            store.await_filled();
+            store.await_health();
+        }
+    });
+    swap(&store, &[0], false);
+    assert_eq!(store.process().wait(LIMIT).code(), Some(1));
+    assert_says(&store.log(), &["d1 is lost", "start it again"]);
+    store.start();
+    assert_holds(&store, 0..10);
+    store.await_health();
+}
+
+#[test]
+#[ignore = "needs a loop device: tests/run --all"]
+fn beside_two_busy_disks_an_object_is_acknowledged_with_all_its_copies() {
+    let (store, disks) = mounted(6);
+    let copies = || {
+        store.folders[..4].iter().flat_map(|folder| folder::blobs(&folder.join("lode.sys/data"))).filter(
+            |(_, (file, range))| fs::read(file).unwrap()[range.clone()].windows(8).any(|bytes| bytes == b"precious"),
+        )
+    };
+    disks[4..].iter().for_each(Ext4::freeze);
+    for number in 1..=10 {
+        let _ = store.send("PUT", &format!("/photos/new-{number}"), "precious").expect(200);
+        assert!(copies().count() >= 3 * number, "object {number}");
+    }
+}
+
+#[test]
+#[ignore = "needs a loop device: tests/run --all"]
+fn rot_that_another_program_has_read_into_the_cache_is_not_served() {
+    let (store, disks) = mounted(1);
+    let (file, body) = (store.scratch.join("large"), content::bytes("large", 4 << 20));
+    fs::write(&file, &body).unwrap();
+    let _ = store.send_with("/photos/large", &["-T", &file.to_string_lossy()]).expect(200);
+    // Its label changes the file ten seconds later.
+    let (blob, _) = folder::files(&store.folders[0].join("lode.sys/data/blobs")).pop().unwrap();
+    let is_settled = || blob.metadata().unwrap().modified().unwrap().elapsed().is_ok_and(|age| age.as_secs() > 12);
+    lode_tests::wait::until_true(LIMIT, "the file no longer changes", is_settled);
+    assert!(store.send("GET", "/photos/large", "").body == body);
+
+    let (image, mut block) = (fs::File::options().read(true).write(true).open(disks[0].image()).unwrap(), [0; 64]);
+    let at = (0..)
+        .step_by(4096)
+        .find(|at| image.read_exact_at(&mut block, *at).map(|()| body[3 << 20..].starts_with(&block)).unwrap());
+    image.write_all_at(b"rot", at.unwrap()).unwrap();
+    rustix::fs::fadvise(fs::File::open(&blob).unwrap(), 0, None, rustix::fs::Advice::DontNeed).unwrap();
+    assert!(fs::read(&blob).unwrap()[3 << 20..].starts_with(b"rot"));
+    let read = store.send("GET", "/photos/large", "");
+    assert!(read.exit_code != 0 && body.starts_with(&read.body));
+}
