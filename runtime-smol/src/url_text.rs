@@ -123,20 +123,20 @@ mod tests {
     }
 
     proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2000))]
-    #[test]
-    fn no_part_of_a_password_is_shown(
-    password in "(zqz|4711|[-/?#@:&=,;%\\[\\] ]|ssl){1,7}",
-    form in prop::sample::select(&[
-    "X://u:P@h", "X://u:P@h:1/d", "X://u:P@h/d?user=u", "X://u:P@a/d,X://u:P@b/d", "X://a/d X://u:P@b/d", "X://a/d,u:P@b/d",
-    "X://a/d?user=u,X://u:P@b/d", "\"X://u:P@h/d\"", "X:/u:P@h/d", "u:P@h/d", "X://h/d?password=P", "X://h/d&password=P",
-    "X://h/d;Password=P", "X://h/d?user=u password=P", "X://h/d?user=u?password=P", "X://u%3AP@h/d", "X://u;P@h/d",
-    "sqlite:X://u:P@h/d",
-    ][..]),
-    ) {
-    let text = form.replace("Password", "pass_").replace('P', &password).replace("pass_", "Password");
-    let shown = shown(&text);
-    prop_assert!(!shown.contains("zqz") && !shown.contains("4711"), "{text}: {shown}");
-    }
+        #![proptest_config(ProptestConfig::with_cases(2000))]
+        #[test]
+        fn no_part_of_a_password_is_shown(
+            password in "(zqz|4711|[-/?#@:&=,;%\\[\\] ]|ssl){1,7}",
+            form in prop::sample::select(&[
+                "X://u:P@h", "X://u:P@h:1/d", "X://u:P@h/d?user=u", "X://u:P@a/d,X://u:P@b/d", "X://a/d X://u:P@b/d", "X://a/d,u:P@b/d",
+                "X://a/d?user=u,X://u:P@b/d", "\"X://u:P@h/d\"", "X:/u:P@h/d", "u:P@h/d", "X://h/d?password=P", "X://h/d&password=P",
+                "X://h/d;Password=P", "X://h/d?user=u password=P", "X://h/d?user=u?password=P", "X://u%3AP@h/d", "X://u;P@h/d",
+                "sqlite:X://u:P@h/d",
+            ][..]),
+        ) {
+            let text = form.replace("Password", "pass_").replace('P', &password).replace("pass_", "Password");
+            let shown = shown(&text);
+            prop_assert!(!shown.contains("zqz") && !shown.contains("4711"), "{text}: {shown}");
+        }
     }
 }

@@ -114,7 +114,7 @@ class Cluster(Browsing):
         self.expected_errors.append("status of 503")
         nowhere = f"127.0.0.1:{free_port()}"
         for catalog, finding in [
-            ("none", "The message broker is down"),
+            ("none", "The message broker cannot be used"),
             (f"postgres://lode@{nowhere}/lode", "The catalog does not answer"),
         ]:
             port = free_port()

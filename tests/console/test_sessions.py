@@ -69,6 +69,7 @@ ROUTES = {
     **{f"{method} /cluster/{{server}}/drain": {"/cluster/data.test%3A1/drain": ROOT_ONLY} for method in ["GET", "POST", "DELETE"]},
     **{f"{method} /cluster/{{server}}/scrub": {"/cluster/data.test%3A1/scrub": ROOT_ONLY} for method in ["GET", "POST"]},
     **{f"{method} /cluster/{{server}}/forget": {"/cluster/data.test%3A1/forget?wrong": ROOT_ONLY} for method in ["GET", "POST"]},
+    "POST /cluster/{server}/replace": {"/cluster/data.test%3A1/replace": ROOT_ONLY},
     **{f"{method} /rebalancing/pause": {"/rebalancing/pause?wrong": ROOT_ONLY} for method in ["POST", "DELETE"]},
     "GET /redundancy": {"/redundancy": ROOT_ONLY},
     "PUT /redundancy": {"/redundancy?to=inherit&bucket=routes": ROOT_ONLY},

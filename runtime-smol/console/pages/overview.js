@@ -53,7 +53,7 @@ function figures(cluster) {
     figure(
       "Used",
       used_bytes === null ? "–" : size(used_bytes),
-      note(code ? `with the code ${code}` : `with ${counted(copies, "copy", "copies")} of each object`),
+      note(code ? `new objects get the code ${code}` : `new objects get ${counted(copies, "copy", "copies")}`),
     ),
     figure(
       "Free",
@@ -76,6 +76,6 @@ function survival({ survives, catalog, space }) {
   const { disks, machines, zones } = survives;
   const any = (/** @type {number} */ count, /** @type {string} */ what) => `Any ${counted(count, what)}`;
   if (!disks) return ["No disk", space.copies > 1 ? "some data depends on one device" : "each object has one copy"];
-  if (!machines) return [any(disks, "disk"), "but not of a machine"];
+  if (!machines) return [any(disks, "disk"), "but no whole machine"];
   return [any(disks, "disk"), `or ${any(machines, "machine")}${zones ? `, or ${any(zones, "zone")}` : ""}`.toLowerCase()];
 }

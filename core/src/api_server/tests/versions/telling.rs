@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::bench::address;
-use super::cluster::{Cluster, Trouble};
+use super::cluster::{Cluster, LAST_COPY_WAIT, Trouble};
 use crate::address::ServerAddress;
 use crate::catalog::BlobId;
 use crate::catalog::stale::COMMITS_PER_RUN;
@@ -46,6 +46,7 @@ fn a_late_copy_of_an_old_commit_does_not_make_it_the_latest() {
     let mut cluster = Cluster::kept_up(3);
     cluster.uploads.extend([Trouble::None, Trouble::None, Trouble::Late]);
     cluster.put("old", &[]);
+    cluster.pass(LAST_COPY_WAIT);
     put_many(&mut cluster, COMMITS_PER_RUN);
     cluster.put("last", &[]);
     cluster.late_ones_end();

@@ -27,7 +27,7 @@ fn a_failed_disk_is_not_called_full_and_can_be_forgotten() {
     assert_eq!(causes(&cluster, &Observed::default()), [Cause::DiskFailed]);
     cluster.bench.feed(ApiInput::Forget { server: address(1) });
     cluster.bench.feed(heartbeat);
-    assert_eq!(causes(&cluster, &Observed::default()), []);
+    assert_eq!(causes(&cluster, &Observed::default()), [Cause::LittleSpace], "the others are 94 % full");
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn a_full_catalog_fails_only_the_check_of_writes_and_the_bus_fails_none() {
     let mut cluster = Cluster::kept_up(3);
     cluster.bench.feed(ApiInput::Bus(BusEvent::Down));
     let full = Observed { is_catalog_full: true, ..Observed::default() };
-    assert_eq!(causes(&cluster, &full), [Cause::CatalogFull, Cause::Bus]);
+    assert_eq!(causes(&cluster, &full), [Cause::CatalogFull, Cause::Bus, Cause::LittleSpace]);
     let passes = |check, observed| cluster.bench.server.check(cluster.bench.now, check, observed).is_ok();
     let (writes, nothing) = (HealthCheck::Writes { is_for_maintenance: false }, Observed::default());
     assert!(passes(writes, &nothing) && passes(HealthCheck::Ready, &full) && !passes(writes, &full));
