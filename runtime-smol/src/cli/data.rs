@@ -108,6 +108,8 @@ mod tests {
 
     #[test]
     fn heartbeats_tell_an_address_that_others_can_use() {
+        let refused = Cli::try_parse_from(["lode", "data", "--advertise", "0.0.0.0:7501"]).unwrap_err().to_string();
+        assert!(refused.contains("--advertise") && refused.contains("every interface"), "{refused}");
         for (line, told) in [
             ("lode data --listen 127.29.1.1:22345", Ok(Some("127.29.1.1:22345"))),
             ("lode data --listen localhost:7501", Ok(Some("localhost:7501"))),
@@ -115,7 +117,6 @@ mod tests {
             ("lode data --listen 127.0.0.1:0", Ok(None)),
             ("lode data --listen 0.0.0.0:7501", Err(())),
             ("lode data --listen [::]:7501", Err(())),
-            ("lode data --listen 10.0.0.1:7501 --advertise 0.0.0.0:7501", Err(())),
         ] {
             let args = args(line);
             let bound = args.listen.as_ref().unwrap().resolve().unwrap();
