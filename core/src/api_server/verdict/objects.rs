@@ -22,7 +22,10 @@ const BRING_BACK: &str = "Bring back the disks that are gone or have failed. Do 
 impl Judge<'_> {
     pub(super) fn objects(&mut self) {
         self.writes();
-        let lacks_disks = self.has(&OF_DISKS) || self.has(&[Cause::DiskSlow]) || self.obstacle.is_some();
+        let lacks_disks = self.has(&OF_DISKS)
+            || self.has(&[Cause::DiskSlow])
+            || self.obstacle.is_some()
+            || self.server.hung_catalog_disk().is_some();
         let capacity = self.server.capacity(self.now);
         if !lacks_disks && capacity.free_bytes < capacity.usable_bytes / 10 {
             self.find(
@@ -117,6 +120,9 @@ impl Judge<'_> {
                 "Add a disk, or run `lode redundancy set {setting}`. `lode redundancy` shows if buckets have settings of their own."
             )
         };
+        // The count may be from a time when a disk hung. Deleting objects would not have helped with that.
+        let mut details = self.server.membership.members().filter_map(|(_, member)| member.details());
+        let is_one_tight = details.any(|disk| disk.space.free_bytes < disk.space.total_bytes / 10);
         let (summary, remedy) = match self.server.shard_shortfall(self.now) {
             Some(shortfall) => (
                 sentence(&shortfall),
@@ -125,7 +131,7 @@ impl Judge<'_> {
             None if disks < copies => {
                 (format!("Only {disks} disks take the {copies} copies of each object."), narrower(format!("{disks}")))
             }
-            None if lack_room > 0 => (
+            None if lack_room > 0 && is_one_tight => (
                 format!("Too few disks have room for {}.", counted(lack_room, "version or part", "versions or parts")),
                 "Delete objects, or add a disk.".into(),
             ),

@@ -71,6 +71,7 @@ fn each_disk_is_frozen_in_turn_and_named() {
     assert_says(&store.await_cause("catalog_down"), &["d1, which does not respond"]);
     let _ = store.page("/readyz").expect(503);
     lode_tests::wait::until_true(LIMIT, "the server gives up", || store.log().contains("d1 is lost"));
+    assert!(!store.log().contains("too_few_disks"), "a frozen disk calls for neither deletions nor a narrower code");
     disks[0].thaw();
     store.process().wait(LIMIT);
     store.start();
