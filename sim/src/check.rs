@@ -6,7 +6,7 @@
 //! the name of the blob, there is one copy, the placement ranks the data servers that are believed alive, and an object
 //! is found by asking all data servers (README.md, "Guarantees"; runtime-smol/docs/cluster.md, "Without a
 //! catalog"). [`VERSIONED`] is for clusters with a catalog: names have versions, and data servers keep copies of blobs
-//! (runtime-smol/docs/copies.md).
+//! (runtime-smol/docs/durability.md).
 //!
 //! **Events at the same instant may have happened in either order.** So a state that must hold "all the time" must
 //! begin strictly before the period and end strictly after it. A state that must hold "at some time" may just touch the

@@ -1,7 +1,7 @@
 //! Rule: the kind of the answer fits the request. For example, a DELETE is never answered with "stored", only a request
 //! for a range is answered with "range not satisfiable", and data servers do not answer locates.
 //!
-//! Source: runtime-smol/docs/http.md, the table of requests and replies; core/docs/seed.md §3 for seed servers.
+//! Source: runtime-smol/docs/openapi.json; core/docs/seed.md §3 for seed servers.
 
 use super::facts::Facts;
 use super::verdict::Verdict;

@@ -2,7 +2,7 @@
 //! Lode data servers that the API server believed to be alive all the time, or to the data server that got the request
 //! directly. And the removal is durable: a power loss does not bring the object back.
 //!
-//! Source: runtime-smol/docs/http.md (204 when the object is gone) and core/src/api_server/delete.rs: the answer is 204
+//! Source: runtime-smol/docs/openapi.json (204 when the object is gone) and core/src/api_server/delete.rs: the answer is 204
 //! only if all servers have answered and each holder has durably removed its copy. A copy that was stored during the
 //! DELETE may stay.
 //!
