@@ -29,6 +29,9 @@ impl ApiServer {
             return false;
         }
         let Some(upkeep) = self.upkeep.as_deref_mut() else { return true };
+        // Another API server may claim the disks before our own question for the id is answered.
+        let checked = upkeep.catalog_standing().and_then(|standing| standing.id.as_owner());
+        upkeep.state.ownership.counts(checked);
         if !upkeep.state.ownership.heard(now, server, heartbeat, self.config.max_members) {
             // Another store may hear the same heartbeat, and only one claim counts.
             let is_claimed =

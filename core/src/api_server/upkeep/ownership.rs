@@ -109,6 +109,11 @@ impl Ownership {
         true
     }
 
+    /// Takes an id of the catalog that another task has learned.
+    pub(in crate::api_server) fn counts(&mut self, id: Option<OwnerId>) {
+        self.own.ids.extend(id);
+    }
+
     /// Whether this disk has an owner that is not known to count.
     pub(super) fn is_of_other(&self, server: &ServerAddress) -> bool {
         self.others.get(server).is_some_and(|other| !self.own.contains(other.owner)) && !self.listed.contains(server)

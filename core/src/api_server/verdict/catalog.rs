@@ -94,7 +94,7 @@ impl Judge<'_> {
             self.server.missing_servers().into_iter().filter(|server| self.is_left_out(server)).take(MOST_NAMED);
         let commands: Vec<_> = missing.map(|server| format!("`lode forget --force {server}`")).collect();
         let remedy = if commands.is_empty() {
-            format!("Once they are back, replaced or forgotten, {recover}.")
+            format!("Once they are back, replaced, or given up with `lode forget --force`, {recover}.")
         } else {
             format!("Bring them back, or give them up with {}. Then {recover}.", commands.join(" and "))
         };

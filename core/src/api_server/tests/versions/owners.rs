@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::bench::{address, of_ours};
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Trouble};
 use crate::api_server::messages::{ApiEffect, ApiInput};
 use crate::bus::{BusCommand, BusEvent};
 use crate::catalog::CatalogRequest;
@@ -96,4 +96,13 @@ fn listed_copies_speak_for_another_owner_only_at_the_upgrade() {
         cluster.pass(Duration::from_secs(1));
         assert_eq!(members(&cluster), used);
     }
+}
+
+#[test]
+fn disks_that_another_api_server_claims_for_us_stay_members_while_the_catalog_is_slow() {
+    let mut cluster = Cluster::kept_up(3);
+    let own = cluster.bench.server.catalog_standing().and_then(|standing| standing.id.as_owner()).unwrap();
+    cluster.asks.extend([Trouble::RequestLost; 10]);
+    hear(&mut cluster, 1, DiskOwner::Store(own));
+    assert_eq!(members(&cluster), [1, 2, 3]);
 }
