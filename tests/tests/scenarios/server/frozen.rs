@@ -68,7 +68,9 @@ fn each_disk_is_frozen_in_turn_and_named() {
         }
     });
     disks[0].freeze();
-    assert_says(&store.await_cause("catalog_down"), &["d1, which does not respond"]);
+    // The catalog falls silent some seconds before its disk reports that it hangs.
+    let named = "d1, which does not respond";
+    store.await_verdict(named, |all| all.first()?["summary"].as_str()?.contains(named).then_some(()));
     let _ = store.page("/readyz").expect(503);
     lode_tests::wait::until_true(LIMIT, "the server gives up", || store.log().contains("d1 is lost"));
     assert!(!store.log().contains("too_few_disks"), "a frozen disk calls for neither deletions nor a narrower code");
