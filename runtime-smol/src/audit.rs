@@ -107,7 +107,7 @@ impl AuditLog {
     /// # Errors
     /// If the system refuses a thread.
     pub fn on_stdout() -> io::Result<Self> {
-        // Without its lock, which a pipe that nobody reads would keep for ever.
+        // This avoids its lock, because a write to a full pipe would hold that for ever.
         Self::start(File::from(io::stdout().as_fd().try_clone_to_owned()?))
     }
 

@@ -72,7 +72,7 @@ impl DiskBay {
         self.local.remove(id);
         let Some(service) = self.front.disks().remove(&id) else { return };
         self.stops().remove(&id).inspect(ShutdownTrigger::request);
-        // Whoever drops it last waits for its disk, perhaps for ever.
+        // Dropping the last reference waits for the disk, which may hang.
         thread::spawn(move || {
             while Arc::strong_count(&service) > 1 || Arc::strong_count(&service.engine) > 1 {
                 thread::sleep(Duration::from_secs(1));
