@@ -55,7 +55,9 @@ const CODED_SEEDS: [u64; 12] =
 /// - A repeated completion told an id that no disk had yet.
 /// - A key that was on its way reached an empty catalog, and a retention from the operator was not logged.
 /// - The simulator read no manifests, and read copies that were being removed. It waited for the log of a suspended server.
-const RECOVERED_SEEDS: [u64; 24] = [
+/// - A repeated completion gave its version a property that no disk had.
+const RECOVERED_SEEDS: [u64; 25] = [
+    19_063,
     1_663,
     922,
     1_627,

@@ -110,9 +110,8 @@ impl ApiServer {
         if !self.admits(now, &address, message, effects) {
             return;
         }
-        let (was_draining, known_damaged) = self.to_be_moved(&address);
+        let (was_draining, known_damaged, known_rotten) = self.to_be_moved(&address);
         let heard = self.membership.heard(now, heartbeat);
-        let (is_draining, damaged) = self.to_be_moved(&address);
         self.membership.disk_told(now, &address, DiskTrouble::told_by(message));
         self.membership.hardware_told(&address, Hardware::told_by(message));
         self.membership.warnings_told(&address, Warnings::told_by(message));
@@ -136,11 +135,14 @@ impl ApiServer {
             self.disk_found(disk, whereabouts, effects);
             self.own_disks.iter_mut().for_each(|disks| disks.add(disk));
         }
+        let (is_draining, damaged, rotten) = self.to_be_moved(&address);
+        // Between two heartbeats, as many blobs may be replaced as are found. Then only the total tells of the new ones.
+        let has_new_damage = damaged > known_damaged || (damaged > 0 && rotten != known_rotten);
         self.keep_up(now, effects, |upkeep, context| {
             if heard != Heard::Renewed {
                 upkeep.joined(&address, context);
             }
-            if is_draining != was_draining || damaged > known_damaged {
+            if is_draining != was_draining || has_new_damage {
                 upkeep.is_to_be_moved(&address, context);
             }
             upkeep.review(&address, context);
@@ -148,10 +150,12 @@ impl ApiServer {
         self.begin_waiting_writes(now, effects);
     }
 
-    /// Whether a server is being drained, and how many of its blobs are damaged. In both cases copies must be made
-    /// elsewhere.
-    fn to_be_moved(&self, address: &ServerAddress) -> (bool, u64) {
-        self.membership.member(address).map_or((false, 0), |member| (member.is_draining(), member.damaged_blobs()))
+    /// Whether a server is being drained, how many of its blobs are damaged now, and how many it has found damaged in all.
+    fn to_be_moved(&self, address: &ServerAddress) -> (bool, u64, u64) {
+        let member = self.membership.member(address);
+        member.map_or((false, 0, 0), |member| {
+            (member.is_draining(), member.damaged_blobs(), member.warnings.rotten_blobs)
+        })
     }
 
     fn answered(&mut self, now: Instant, route: ReplyRoute, message: &BusMessage) {

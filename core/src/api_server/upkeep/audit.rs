@@ -7,7 +7,8 @@
 //! | listing | -         | → asking | → resting                 | -                                        |
 //! | asking  | -         | -        | -                         | → resting; → asking once more, see below |
 //!
-//! If some blobs of the page cannot be read from their listed holders, all other servers are asked once.
+//! If some blobs of the page cannot be read from their listed holders, all other servers are asked once. Before a count calls
+//! them lost, it reads the page again: a client may have replaced them meanwhile.
 //!
 //! `agenda.rs` decides what to check, and in which order. `page.rs` asks, and `verdict.rs` judges; for a blob that
 //! needs nothing this takes a few comparisons. All other blobs are queued for repair. If the queue is full, the audit
@@ -355,6 +356,12 @@ impl Audit {
         repairs: &mut Repairs,
         context: &mut UpkeepContext<'_>,
     ) {
+        if let Step::Asking(_, page) = &mut self.step {
+            if let Ok(CatalogAnswer::Blobs(listed)) = outcome {
+                page.keep_listed(&listed, listed.len() < context.state.config.page);
+            }
+            return self.count_when_all_have_answered(repairs, context);
+        }
         let until =
             if outcome.is_ok() { context.rest_after(self.page_began, Priority::Normal) } else { context.rested(true) };
         let Step::Listing(scope) = core::mem::replace(&mut self.step, Step::Resting { until }) else { return };
@@ -398,6 +405,13 @@ impl Audit {
         let Step::Asking(scope, page) = &mut self.step else { return };
         let is_for_retries = matches!(scope, Scope::Blobs(_));
         if !page.all_have_answered(context) {
+            return;
+        }
+        if let Scope::All(after) = *scope
+            && page.needs_second_listing()
+        {
+            context
+                .ask_catalog(Task::Audit, CatalogRequest::Blobs { on: None, after, limit: context.state.config.page });
             return;
         }
         // Repairs must not run out of work.

@@ -22,7 +22,7 @@ use super::uploads::{AT_A_TIME, Layout};
 use super::{Context, ReceivedBody, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::catalog::pieces::parts_prefix;
-use crate::catalog::s3_properties::COMPLETED;
+use crate::catalog::s3_properties::{COMPLETED, UPLOAD};
 use crate::catalog::{CompletedUpload, ObjectPath, State, Upload, UploadParts, Version, VersionRecord, query};
 use crate::conditions::{Access, Conditions, Current, Evaluated};
 use crate::s3::answer as documents;
@@ -154,10 +154,12 @@ impl Service {
     /// A change to the same value puts the version into the change log.
     async fn log_number(&self, path: &ObjectPath, upload: &UploadId, version: Version) {
         let found = self.query(query::version(path.clone(), Some(version))).await;
-        let is_there = found.ok().flatten().is_some_and(|found| is_made_by(&found.record, upload));
-        let change = query::change_property(path.clone(), version, COMPLETED, Some(upload.as_str().into()));
+        let record = found.ok().flatten().map(|found| found.record).filter(|record| is_made_by(record, upload));
+        let Some(VersionRecord { state: State::Object(stored), .. }) = record else { return };
+        let name = if stored.metadata.properties().get(COMPLETED).is_some() { COMPLETED } else { UPLOAD };
+        let change = query::change_property(path.clone(), version, name, Some(upload.as_str().into()));
         // The version is committed, so its client cannot be refused.
-        if is_there && self.in_steps().query(change).await.is_ok() {
+        if self.in_steps().query(change).await.is_ok() {
             self.try_to_log_changes().await;
         }
     }

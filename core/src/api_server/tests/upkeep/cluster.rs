@@ -31,6 +31,7 @@ use crate::placement::hardware::Hardware;
 use crate::space::Space;
 use crate::time::{Instant, WallTime};
 use crate::transfer::{DirectAnswer, RemoveOutcome, TransferFailure, UploadOutcome};
+use crate::wire::Warnings;
 
 const SIZE: u64 = 1000;
 pub(super) const FOOTPRINT: u64 = SIZE + 400;
@@ -54,6 +55,10 @@ pub(super) struct Cluster {
     pub(super) disks: BTreeMap<ServerAddress, BTreeMap<BlobId, Instant>>,
     /// Copies that are known to be damaged.
     pub(super) damaged: BTreeSet<(ServerAddress, BlobId)>,
+    /// The damage that heartbeats have told of so far.
+    told_damaged: BTreeSet<(ServerAddress, BlobId)>,
+    /// A client removes this blob right before a data server is next asked for it.
+    pub(super) removed_when_asked: Option<BlobId>,
     /// Copies with damage that is not discovered yet.
     pub(super) rotten: BTreeSet<(ServerAddress, BlobId)>,
     /// Shards with other bytes than they should have, and a checksum that fits these.
@@ -136,6 +141,8 @@ impl Cluster {
             now: Instant::START,
             disks: (1..=servers).map(|number| (address(number), BTreeMap::new())).collect(),
             damaged: BTreeSet::new(),
+            told_damaged: BTreeSet::new(),
+            removed_when_asked: None,
             rotten: BTreeSet::new(),
             wrong: BTreeSet::new(),
             recodes: Vec::new(),
@@ -353,6 +360,7 @@ impl Cluster {
             return;
         }
         self.heartbeat_at = self.now + HEARTBEAT;
+        self.told_damaged.extend(self.damaged.iter().cloned());
         for api in 0..self.apis.len() {
             for server in self.live.clone() {
                 let number = (1..=250).find(|number| address(*number) == server).unwrap();
@@ -371,6 +379,8 @@ impl Cluster {
                     }
                 }
                 let mut message = heartbeat.to_message();
+                let rotten_blobs = self.told_damaged.iter().filter(|(on, _)| *on == server).count() as u64;
+                Warnings { rotten_blobs, ..Warnings::default() }.tell(&mut message);
                 crate::wire::Heartbeat::tell_kept_free(&mut message, self.kept_free_bytes);
                 self.hardware.get(&server).inspect(|hardware| hardware.tell(&mut message));
                 self.feed(api, ApiInput::Bus(BusEvent::Heartbeat(message.into())));
@@ -473,6 +483,11 @@ impl Cluster {
             UpkeepEffect::AskHeld { ask, server, blobs, .. } => {
                 assert!(blobs.len() <= crate::inventory::MAX_BLOBS_AT_A_TIME);
                 self.questions += 1;
+                if let Some(blob) = self.removed_when_asked.take() {
+                    let (path, VersionLabel { version, .. }) = self.labels[&blob].clone();
+                    self.catalog.answer(self.wall(), &CatalogRequest::RemoveVersion { path, version });
+                    self.disks.values_mut().for_each(|disk| _ = disk.remove(&blob));
+                }
                 let is_sound = |blob: &BlobId| !self.damaged.contains(&(server.clone(), *blob));
                 let disk = &self.disks[&server];
                 let held = blobs.into_iter().map(|blob| blob.blob);

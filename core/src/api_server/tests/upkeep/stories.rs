@@ -110,6 +110,29 @@ fn what_a_scrub_has_found_damaged_is_replaced_soon() {
 }
 
 #[test]
+fn new_damage_is_noticed_although_each_heartbeat_tells_the_same_number() {
+    let mut cluster = rarely_audited(3);
+    let blobs: Vec<_> = (0..5).map(|number| cluster.put(&alloc::format!("o{number}"), &[1, 2, 3])).collect();
+    cluster.pass(Duration::from_secs(33));
+    for blob in blobs {
+        cluster.damaged.insert((address(3), blob));
+        cluster.pass(Duration::from_secs(5));
+        assert!(cluster.damaged.is_empty(), "{blob}");
+    }
+}
+
+#[test]
+fn a_version_that_is_removed_while_it_is_counted_is_not_called_lost() {
+    let mut cluster = rarely_audited(3);
+    cluster.removed_when_asked = Some(cluster.put("removed", &[1, 2, 3]));
+    let lost = cluster.put("lost", &[1]);
+    cluster.disks.values_mut().for_each(|disk| _ = disk.remove(&lost));
+    cluster.pass(Duration::from_secs(10));
+    let tally = cluster.apis[0].upkeep().unwrap().audited.unwrap().tally;
+    assert_eq!((tally.blobs, tally.without_copy), (1, 1));
+}
+
+#[test]
 fn a_damaged_copy_of_garbage_is_removed() {
     let mut cluster = calm(3);
     let orphan = cluster.upload(&[1]);

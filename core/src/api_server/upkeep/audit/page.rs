@@ -38,6 +38,7 @@ pub(super) struct Page {
     confirming: BTreeSet<ServerAddress>,
     /// Members that are listed as holders, but are sick or have not answered.
     unheard: BTreeSet<ServerAddress>,
+    is_listed_again: bool,
 }
 
 impl Page {
@@ -66,7 +67,7 @@ impl Page {
             blobs.push(Answers { held, confirmed: Vec::new(), awaited, is_noted_wrongly: false, is_noted_on_lost });
         }
         let (asked, confirming) = (BTreeMap::new(), BTreeSet::new());
-        Self { blobs, asked, to_ask, others: None, sought: Vec::new(), confirming, unheard }
+        Self { blobs, asked, to_ask, others: None, sought: Vec::new(), confirming, unheard, is_listed_again: false }
     }
 
     /// A data server has reported which of the blobs it holds, or has failed to answer.
@@ -160,6 +161,22 @@ impl Page {
         // A server that was given up because it is sick may have the last copy.
         let may_answer = |server: &&ServerAddress| context.is_asked(server) || context.state.sick.has_given_up(server);
         context.membership.members().map(|(server, _)| server).filter(may_answer).cloned().collect()
+    }
+
+    /// Whether holders deny a blob that cannot be read, so that it may have become garbage. This is true only once.
+    pub(super) fn needs_second_listing(&mut self) -> bool {
+        !core::mem::replace(&mut self.is_listed_again, true)
+            && self.sought.iter().any(|(number, _)| self.blobs[*number].is_noted_wrongly)
+    }
+
+    /// Drops the blobs that are missing from their place in a second listing of the page.
+    pub(super) fn keep_listed(&mut self, listed: &[HeldBlob], is_last: bool) {
+        self.blobs.retain(|answers| {
+            match listed.binary_search_by_key(&answers.held.record.blob, |held| held.record.blob) {
+                Ok(_) => true,
+                Err(at) => at == listed.len() && !is_last,
+            }
+        });
     }
 
     /// Whether all servers are asked for some blobs.
