@@ -1,0 +1,3 @@
+//! The layout of the crates.
+
+mod public_paths;
