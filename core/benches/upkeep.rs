@@ -18,25 +18,23 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
 use lode_core::api_server::ApiServer;
-use lode_core::api_server::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepInput};
+use lode_core::api_server::messages::upkeep::{UpkeepEffect, UpkeepInput};
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput};
 use lode_core::api_server::messages::{ApiEffect, ApiInput};
-use lode_core::bus::{BusEvent, BusMessage};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::id::Incarnation;
+use lode_core::base::machine::{Effects, Machine as _};
+use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::stale::{CatalogId, CatalogStanding};
 use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, Fate, HeldBlob, Metadata, NotedCopies, ObjectPath, State, Stored,
-    Version, VersionRecord,
-};
-use lode_core::checksum::Checksum;
-use lode_core::config::{ApiConfig, UpkeepConfig};
-use lode_core::id::Incarnation;
-use lode_core::inventory::{FullPage, InventoryPage};
-use lode_core::machine::{Effects, Machine as _};
-use lode_core::time::{Instant, WallTime};
-use lode_core::transfer::RemoveOutcome;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, Fate, HeldBlob, NotedCopies, State, Stored, VersionRecord};
+use lode_core::cluster::bus::{BusEvent, BusMessage};
+use lode_core::cluster::config::{ApiConfig, UpkeepConfig};
+use lode_core::cluster::inventory::{FullPage, InventoryPage};
+use lode_core::http::transfer::{CopyOutcome, RemoveOutcome};
+use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath, Version};
 
 use crate::servers::{addresses, heartbeat};
 

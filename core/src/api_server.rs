@@ -1,6 +1,8 @@
 //! The API server tracks which data servers are alive, finds objects, and directs the transfer of bodies between
 //! clients and data servers.
 //!
+//! This floor uses those up to `s3`. Its background tasks are in [`upkeep`].
+//!
 //! Each request is a small state machine of its own (`put`, `get`, `delete`, `locate`; each file starts with
 //! its state table). This module holds the members, runs the locate queries and passes each completion to the request
 //! that waits for it.
@@ -30,6 +32,7 @@ pub mod losses;
 pub mod messages;
 mod patience;
 mod pending;
+pub mod polling;
 mod probe;
 mod put;
 mod readiness;
@@ -67,14 +70,15 @@ use self::requests::{ActiveRequest, Completion};
 use self::twins::Twins;
 use self::upkeep::report::{CodingReport, ForeignCopies, Rebalancing, UpkeepReport};
 use self::upkeep::{Tasks, Upkeep, UpkeepContext};
+use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
+use crate::base::machine::{Effects, Machine};
+use crate::base::time::{Instant, earliest};
 use crate::catalog::stale::CatalogStanding;
-use crate::catalog::{CatalogAnswer, CatalogFailure, Properties};
-use crate::config::{ApiConfig, ConfigError};
-use crate::id::{Incarnation, OperationId, OperationIds, RequestId};
-use crate::machine::{Effects, Machine};
-use crate::membership::Membership;
-use crate::refusal::Refusal;
-use crate::time::{Instant, earliest};
+use crate::catalog::{CatalogAnswer, CatalogFailure};
+use crate::cluster::config::{ApiConfig, ConfigError};
+use crate::cluster::membership::Membership;
+use crate::http::refusal::Refusal;
+use crate::object::Properties;
 
 /// The state machine of one API server.
 #[derive(Debug, Clone)]
@@ -136,7 +140,7 @@ impl ApiServer {
     }
 
     /// Takes this many requests beyond [`ApiConfig::max_requests`]. This is for a driver that applies that limit itself, by
-    /// [fair shares](crate::fair_share), and makes several requests for one of a client.
+    /// [fair shares](crate::auth::fair_share), and makes several requests for one of a client.
     #[must_use]
     pub const fn with_headroom(mut self, requests: usize) -> Self {
         self.headroom = requests;

@@ -1,5 +1,7 @@
 //! The catalog: a database of which objects exist, their versions, and the order in which they were written.
 //!
+//! This floor uses those up to `auth`. It knows nothing of the S3 protocol.
+//!
 //! An API server sends a [`CatalogRequest`] and receives a [`CatalogAnswer`], or a [`CatalogFailure`] if the catalog
 //! failed. Two kinds of catalog implement this interface. The runtime uses a real database (SQLite or PostgreSQL). The
 //! simulator uses [`model::Catalog`], which keeps everything in memory; the databases are tested against it. A [`query`] pairs
@@ -37,31 +39,24 @@
 
 mod access_keys;
 mod answer;
-mod blob;
-mod bucket;
 pub mod changes;
 pub mod clearing;
-mod description;
-mod encrypted;
-mod key;
 mod lifecycle;
 pub mod listing;
 pub mod lock;
-mod metadata;
 pub mod model;
 pub mod pieces;
-mod properties;
 pub mod query;
 mod quota;
 pub mod rebuild;
 mod record;
 pub mod records;
+pub mod redundancy_change;
 mod request;
 #[doc(hidden)]
 pub mod room;
 #[doc(hidden)]
 pub mod runs;
-pub(crate) mod s3_properties;
 mod settings;
 pub mod settings_copy;
 pub mod share;
@@ -70,7 +65,6 @@ pub mod tagging;
 pub mod tombstones;
 pub mod upkeep;
 pub mod uploads;
-mod version;
 pub mod version_listing;
 pub mod versioning;
 pub mod write;
@@ -80,23 +74,10 @@ pub mod write;
 /// hour, an upload may therefore take a day.
 pub const CONDEMNED_FACTOR: u32 = 24;
 
-#[cfg(test)]
-pub(crate) use description::tests as description_tests;
-#[cfg(test)]
-pub(crate) use properties::tests as properties_tests;
-
 pub use access_keys::{KeyAnswer, KeyRequest};
 pub use answer::{CatalogAnswer, CatalogFailure, Fate, Garbage, NotedCopies, SickReport, Written};
-pub use blob::BlobId;
-pub use bucket::{Bucket, BucketError, BucketSize, MAX_BUCKET_BYTES, Retention, RetentionError};
-pub use description::{Described, Description, DescriptionError};
-pub use key::{Key, KeyError, MAX_KEY_BYTES, ObjectPath};
 pub use lifecycle::{LifecycleRequest, LifecycleTurn};
 pub use lock::{BucketLock, Lock, LockChange, LockRequest};
-pub use metadata::{ContentType, MAX_METADATA_BYTES, Metadata, MetadataError};
-pub use properties::{
-    MAX_HEADER_PROPERTIES_BYTES, MAX_PROPERTIES_BYTES, OWN_PROPERTIES_BYTES, Properties, PropertiesError,
-};
 pub use quota::QUOTA;
 pub use record::{Found, HeldBlob, State, Stored, VersionRecord};
 pub use request::{CatalogRequest, Commit, KEYS_CLEARED_AT_A_TIME};
@@ -104,25 +85,7 @@ pub use settings::{BucketRecord, BucketSettings, MAX_SETTING_BYTES, SettingError
 pub use uploads::table::{
     CompletedUpload, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRecordError, UploadRequest,
 };
-pub use version::{ParseLabelError, ParseVersionError, Version, VersionLabel};
 pub use versioning::{BucketVersioning, VersionRules, Versioning};
 
-#[cfg(test)]
-mod tests {
-    use std::path::PathBuf;
-
-    /// The rules of S3 build on the catalog. If each used the other, neither could be read alone.
-    #[test]
-    fn the_catalog_does_not_use_s3() {
-        let mut paths = alloc::vec![PathBuf::from("src/catalog")];
-        while let Some(path) = paths.pop() {
-            if path.is_dir() {
-                paths.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
-                continue;
-            }
-            let text = std::fs::read_to_string(&path).unwrap();
-            let mut code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-            assert_eq!(code.find(|line| line.contains("crate::s3")), None, "{}", path.display());
-        }
-    }
-}
+#[doc(hidden)]
+pub use crate::old_paths::catalog::*;

@@ -1,6 +1,8 @@
 //! The data server: it stores objects and blobs on one disk, sends and removes them, answers who holds what, and sends
 //! heartbeats.
 //!
+//! This floor also has the [`segments`] of small blobs, and the [`disk_set`] of one process. It uses those up to `catalog`.
+//!
 //! This is how it handles a request:
 //!
 //! | request | waits for               | then                                                                 |
@@ -15,12 +17,14 @@
 mod bus;
 pub mod damaged;
 mod disk;
+pub mod disk_set;
 mod draining;
 pub mod holdings;
 mod inventory;
 pub mod messages;
 pub mod receiving;
 pub mod scrub;
+pub mod segments;
 pub mod unreadable;
 mod uploads;
 mod watchdog;
@@ -39,21 +43,21 @@ use self::messages::{
 use self::receiving::{Committing, Receiving};
 use self::scrub::{Damage, ScrubPart, ScrubRecord, ScrubReport, Scrubber};
 use self::watchdog::Watchdog;
-use crate::address::ServerAddress;
-use crate::catalog::BlobId;
-use crate::cluster_key::ClusterGuard;
-use crate::config::{ConfigError, DataConfig};
-use crate::etag::ETag;
-use crate::heartbeat::HeartbeatSender;
-use crate::id::{Incarnation, OperationId, OperationIds, RequestId};
-use crate::inventory::CommittedBlob;
-use crate::machine::{Effects, Machine};
-use crate::placement::hardware::Hardware;
-use crate::refusal::Refusal;
-use crate::select::{ObjectHead, Selection};
-use crate::space::Space;
-use crate::time::{Instant, earliest};
-use crate::wire::{DiskOwner, Whereabouts};
+use crate::base::address::ServerAddress;
+use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
+use crate::base::machine::{Effects, Machine};
+use crate::base::time::{Instant, earliest};
+use crate::cluster::cluster_key::ClusterGuard;
+use crate::cluster::config::{ConfigError, DataConfig};
+use crate::cluster::heartbeat::HeartbeatSender;
+use crate::cluster::inventory::CommittedBlob;
+use crate::cluster::wire::{DiskOwner, Whereabouts};
+use crate::http::refusal::Refusal;
+use crate::http::select::{ObjectHead, Selection};
+use crate::object::BlobId;
+use crate::object::etag::ETag;
+use crate::redundancy::placement::hardware::Hardware;
+use crate::redundancy::space::Space;
 
 /// The state machine of one data server.
 #[derive(Debug, Clone)]

@@ -2,28 +2,39 @@
 //!
 //! API servers talk to clients and store nothing. Data servers store the bytes. They find each other over a message
 //! bus. This crate makes every decision in such a cluster. Each decision is a state machine that takes events and the
-//! current time, and returns effects:
+//! current time, and returns effects. Begin with these three; each can be used on its own:
 //!
-//! - [`membership`]: which data servers are alive
-//! - [`health`]: which of them can be relied on
-//! - [`locate`]: which servers hold an object
-//! - [`placement`]: where a new object goes
-//! - [`heartbeat`]: when a data server announces itself
-//! - [`data_server::receiving`]: when an upload counts as stored
-//! - [`segments`]: how small blobs are packed on a disk
-//! - [`erasure`]: how large blobs are divided into shards
+//! - [`cluster::heartbeat`]: a data server says every 5 s that it lives.
+//! - [`cluster::membership`]: an API server lets it expire after 10 s of silence.
+//! - [`cluster::locate`]: whoever has an object answers when asked.
 //!
-//! [`api_server::ApiServer`] and [`data_server::DataServer`] are the two machines composed from these parts. They also
-//! decide what each client and server gets as an answer. Each small machine can be used on its own.
-//!
-//! The rules of S3, and who may do what, are in [`s3::service`]. They send their requests to the API server's machine. The
-//! [`catalog`] says which objects exist, and a [`recovery`] mends it from the data servers.
+//! [`api_server::ApiServer`] and [`data_server::DataServer`] are the two machines composed from such parts.
 //!
 //! The crate is `no_std` and uses no clock, socket, file, thread, environment variable or random number. A driver (the
 //! crate `lode-smol`, the simulator, or your own) carries out the effects and reports their results.
 //!
 //! Many comments mention "the seed". This is an earlier object store, written in Go. Its servers and Lode's can run in
 //! the same cluster. core/docs/seed.md describes its protocol.
+//!
+//! ## The floors
+//!
+//! From the bottom up. Each floor imports only from those before it.
+//!
+//! | floor | what it has |
+//! |---|---|
+//! | [`base`] | time, ids, addresses, names, and the [`Machine`](base::machine::Machine) trait |
+//! | [`object`] | buckets, keys, versions, blobs and their metadata |
+//! | [`http`] | ranges, conditions, digests, refusals, and how a transfer ends |
+//! | [`redundancy`] | copies, shards, and where they go |
+//! | [`cluster`] | the bus, heartbeats, expiry, health and locate |
+//! | [`auth`] | access keys, failed logins, fair shares |
+//! | [`catalog`] | which versions exist: requests, answers, and the rules that all databases share |
+//! | [`data_server`] | the machine that stores blobs; segments; the disks of one process |
+//! | [`s3`] | the protocol: calls, signatures, policies, documents |
+//! | [`api_server`] | the machine that serves requests, and its background tasks |
+//! | [`routes`] | Lode's own HTTP routes, and who may use them |
+//! | [`s3_service`] | each S3 call from its request to its response |
+//! | [`recovery`] | mends a catalog from the data servers |
 //!
 //! ## The contract, on one page
 //!
@@ -59,9 +70,9 @@
 //!
 //! ```
 //! use core::time::Duration;
-//! use lode_core::membership::{Heard, Membership};
-//! use lode_core::time::Instant;
-//! use lode_core::wire::Heartbeat;
+//! use lode_core::cluster::membership::{Heard, Membership};
+//! use lode_core::base::time::Instant;
+//! use lode_core::cluster::wire::Heartbeat;
 //!
 //! let mut membership = Membership::new(Duration::from_secs(10), 1000);
 //! membership.bus_up(Instant::START);
@@ -75,7 +86,7 @@
 //! assert_eq!(deadline, Instant::START + Duration::from_secs(11));
 //! assert_eq!(membership.expire(deadline).len(), 1);
 //! assert!(membership.is_empty());
-//! # Ok::<(), lode_core::address::AddressError>(())
+//! # Ok::<(), lode_core::base::address::AddressError>(())
 //! ```
 //!
 //! ## Example: a whole machine
@@ -83,13 +94,13 @@
 //! ```
 //! use lode_core::api_server::ApiServer;
 //! use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse};
-//! use lode_core::bus::BusEvent;
-//! use lode_core::config::ApiConfig;
-//! use lode_core::id::{Incarnation, RequestId};
-//! use lode_core::machine::{Effects, Machine as _};
-//! use lode_core::name::ObjectName;
-//! use lode_core::refusal::Refusal;
-//! use lode_core::time::Instant;
+//! use lode_core::cluster::bus::BusEvent;
+//! use lode_core::cluster::config::ApiConfig;
+//! use lode_core::base::id::{Incarnation, RequestId};
+//! use lode_core::base::machine::{Effects, Machine as _};
+//! use lode_core::base::name::ObjectName;
+//! use lode_core::http::refusal::Refusal;
+//! use lode_core::base::time::Instant;
 //!
 //! let mut server = ApiServer::new(ApiConfig::default(), Incarnation::new(1))?;
 //! let mut effects = Effects::new();
@@ -109,44 +120,20 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod access_key;
-pub mod address;
 pub mod api_server;
-pub mod bus;
+pub mod auth;
+pub mod base;
 pub mod catalog;
-pub mod checksum;
-pub mod cluster_key;
-pub mod conditions;
-pub mod config;
-pub mod content_range;
-pub mod copies;
+pub mod cluster;
 pub mod data_server;
-mod decimal;
-pub mod digest;
-pub mod disk_set;
-pub mod erasure;
-pub mod etag;
-pub mod fair_share;
-pub mod health;
-pub mod heartbeat;
-mod hex;
-pub mod id;
-pub mod inventory;
-pub mod locate;
-pub mod machine;
-pub mod membership;
-pub mod name;
-pub mod network;
-pub mod placement;
-pub mod proxy;
-pub mod range;
+pub mod http;
+pub mod object;
 pub mod recovery;
-pub mod refusal;
-pub mod resource;
+pub mod redundancy;
+pub mod routes;
 pub mod s3;
-pub mod segments;
-pub mod select;
-pub mod space;
-pub mod time;
-pub mod transfer;
-pub mod wire;
+pub mod s3_service;
+
+mod old_paths;
+#[doc(hidden)]
+pub use crate::old_paths::root::*;

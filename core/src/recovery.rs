@@ -1,5 +1,7 @@
 //! Recovers a catalog that is lost, restored from a backup, or behind: one procedure for all three.
 //!
+//! This is the top floor, and may use all others.
+//!
 //! It takes what the catalog has, adopts the blobs on the data servers that it lacks, and applies the [change
 //! log](crate::catalog::changes). Of two statements about the same thing, the later one counts, so a backup only saves work.
 //!
@@ -40,25 +42,20 @@ pub use futures_util::future::BoxFuture;
 
 use self::finding::Clue;
 pub use self::survey::Survey;
-use crate::address::ServerAddress;
+use crate::auth::access_key::{AccessKey, KeyId};
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
 use crate::catalog::changes::{self, ChangeRequest};
 use crate::catalog::query::{self, Query};
 use crate::catalog::rebuild::{FoundCopy, Rebuild};
 use crate::catalog::settings_copy::{self, FoundSettings, Series};
-use crate::catalog::stale::CatalogId;
-use crate::catalog::{
-    BlobId, Bucket, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, HeldBlob, ObjectPath,
-    Retention, Version, VersionRecord,
-};
-use crate::id::Incarnation;
-use crate::s3::access::{AccessKey, KeyId};
-use crate::time::WallTime;
+pub use crate::catalog::stale::UNFINISHED;
+use crate::catalog::{BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, HeldBlob, VersionRecord};
+use crate::object::{BlobId, Bucket, ObjectPath, Retention, Version, is_log};
 
 /// How many rows are read or written at a time.
 const PAGE: usize = 500;
-
-/// The id of a lost catalog while it is being filled. It tells the next attempt that all blobs belong to it.
-pub const UNFINISHED: CatalogId = CatalogId::new(u64::from_be_bytes(*b"recovery"));
 
 /// What a recovery needs from the outside.
 pub trait Driver: Sync {
@@ -296,7 +293,7 @@ impl<'a> Recovery<'a> {
         let end = self.ends.entry(run).or_insert(time);
         *end = time.max(*end);
         let path = &copy.description.path;
-        if changes::is_log(path) {
+        if is_log(path) {
             self.outside.keep(&format!("log {}\0{}", copy.blob, copy.on), copy.on.as_str())?;
         } else if path.bucket.is_hidden() && *path == settings_copy::path() {
             self.settings.0.add(copy.clone());

@@ -1,10 +1,9 @@
-//! The Amazon S3 protocol: parses requests, checks signatures, decides what becomes of them, and writes responses.
+//! The Amazon S3 protocol: parses requests, checks signatures and permissions, and writes responses.
 //!
-//! This module does no I/O. [`service`] is the whole of S3: a driver gives it a request, moves the bytes that it asks for,
-//! and sends its response. `lode-smol` and the simulator both do that.
+//! This floor uses those up to `catalog`. It knows nothing of the API server.
 //!
-//! The other modules are its parts, and can be used on their own: bytes and times come in, typed calls and response bodies
-//! come out. The service uses them as follows for each request:
+//! Its modules can be used on their own: bytes and times come in, typed calls and response bodies come out. The
+//! [service](crate::s3_service) uses them as follows for each request:
 //!
 //! | step | with | result |
 //! |---|---|---|
@@ -44,7 +43,7 @@
 //! Every response has `x-amz-request-id`. `ETag` is an [`S3ETag`](etag::S3ETag) in quotes. `x-amz-version-id` is
 //! present if the bucket keeps versions. A checksum is included if the request has `x-amz-checksum-mode: ENABLED`. The
 //! error response to a HEAD request has no body, only the status. Use [`conditions`] to read conditions and
-//! [`ByteRange`](crate::range::ByteRange) to read ranges. For settings that have never been set, or cannot be set yet,
+//! [`ByteRange`](crate::http::range::ByteRange) to read ranges. For settings that have never been set, or cannot be set yet,
 //! [`BucketSetting::when_unset`](call::BucketSetting::when_unset) gives the response.
 //!
 //! ## Example
@@ -54,7 +53,7 @@
 //! use lode_core::s3::error::{ErrorCode, S3Error};
 //! use lode_core::s3::request::RequestHead;
 //! use lode_core::s3::signature::{Claim, Payload, SecretKey, SigningKey};
-//! use lode_core::time::WallTime;
+//! use lode_core::base::time::WallTime;
 //!
 //! // The first example in the API reference of S3.
 //! let head = RequestHead {
@@ -111,10 +110,8 @@ pub mod conditions;
 pub mod cors;
 pub mod encryption;
 pub mod error;
-/// S3 entity tags.
-pub mod etag {
-    pub use crate::etag::s3::{ParseS3ETagError, S3ETag};
-}
+pub mod proxy;
+
 pub mod form;
 pub mod header_text;
 pub mod health;
@@ -127,11 +124,12 @@ mod pattern;
 pub mod request;
 #[cfg(test)]
 mod samples;
-pub mod service;
 pub mod signature;
 pub mod tags;
-mod time;
-pub mod unused_bucket;
+pub(crate) mod time;
 pub mod upload;
 pub mod upload_listing;
 mod xml;
+
+#[doc(hidden)]
+pub use crate::old_paths::s3::*;

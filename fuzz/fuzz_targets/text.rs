@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::text`].
+//! libFuzzer's entry point for [`lode_fuzz::bus::text`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::text(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::bus::text(data));

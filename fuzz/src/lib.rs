@@ -17,9 +17,20 @@
 //! `fuzz/corpus` and a fixed number of mutations of it, the same ones in each run. After fixing a failure, add its file
 //! to the corpus.
 //!
+//! From the bottom up. Each floor imports only from those before it.
+//!
+//! | floor | what it has |
+//! |---|---|
+//! | `input` | turns the bytes of the fuzzer into messages and events |
+//! | `http` | targets for HTTP and Lode's own routes |
+//! | `bus` | targets for the messages on the bus |
+//! | `s3` | targets for the S3 protocol |
+//! | `stored` | targets for what is read from disks |
+//! | `machines` | targets for whole servers and clusters |
+//!
 //! To add a target, you need:
 //!
-//! - a module here with `pub fn name(data: &[u8])`, and a line in [`TARGETS`]
+//! - a module on its floor with `pub fn name(data: &[u8])`, and a line in [`TARGETS`]
 //! - `fuzz_targets/name.rs` and its `[[bin]]`, like those of the other targets
 //! - at least one file in `corpus/name/`
 //! - a test in `tests/replay.rs`, which also reports what is missing
@@ -29,55 +40,35 @@
 //! for whole clusters reads a plan of `lode-sim`.
 #![allow(clippy::expect_used, clippy::panic, reason = "a fuzz target says by panicking that something does not hold")]
 
-mod api_server_inputs;
-mod blob_texts;
-mod chunked_body;
-mod data_server_inputs;
-mod headers;
-mod heartbeat;
-mod http_request_head;
-mod http_response_head;
-mod locate_answer;
-mod locate_query;
-mod message;
-mod name;
-mod raw_head;
-mod reader;
-mod s3_chunked_body;
-mod s3_documents;
-mod s3_form;
-mod s3_head;
-mod s3_lifecycle;
-mod s3_manifest;
-mod s3_policy;
-mod segments;
-mod simulated_cluster;
-mod text;
-mod version_resource;
-mod world;
+mod bus;
+mod http;
+mod input;
+mod machines;
+mod s3;
+mod stored;
 
-pub use api_server_inputs::api_server_inputs;
-pub use blob_texts::blob_texts;
-pub use chunked_body::chunked_body;
-pub use data_server_inputs::data_server_inputs;
-pub use headers::headers;
-pub use heartbeat::heartbeat;
-pub use http_request_head::http_request_head;
-pub use http_response_head::http_response_head;
-pub use locate_answer::locate_answer;
-pub use locate_query::locate_query;
-pub use name::name;
-pub use s3_chunked_body::s3_chunked_body;
-pub use s3_documents::s3_documents;
-pub use s3_form::s3_form;
-pub use s3_head::s3_head;
-pub use s3_lifecycle::s3_lifecycle;
-pub use s3_manifest::s3_manifest;
-pub use s3_policy::s3_policy;
-pub use segments::segments;
-pub use simulated_cluster::simulated_cluster;
-pub use text::text;
-pub use version_resource::version_resource;
+pub use bus::heartbeat::heartbeat;
+pub use bus::locate_answer::locate_answer;
+pub use bus::locate_query::locate_query;
+pub use bus::text::text;
+pub use http::chunked_body::chunked_body;
+pub use http::headers::headers;
+pub use http::http_request_head::http_request_head;
+pub use http::http_response_head::http_response_head;
+pub use http::name::name;
+pub use http::version_resource::version_resource;
+pub use machines::api_server_inputs::api_server_inputs;
+pub use machines::data_server_inputs::data_server_inputs;
+pub use machines::simulated_cluster::simulated_cluster;
+pub use s3::s3_chunked_body::s3_chunked_body;
+pub use s3::s3_documents::s3_documents;
+pub use s3::s3_form::s3_form;
+pub use s3::s3_head::s3_head;
+pub use s3::s3_lifecycle::s3_lifecycle;
+pub use s3::s3_policy::s3_policy;
+pub use stored::blob_texts::blob_texts;
+pub use stored::s3_manifest::s3_manifest;
+pub use stored::segments::segments;
 
 /// A fuzz target.
 #[derive(Debug, Clone, Copy)]

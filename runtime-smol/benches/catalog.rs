@@ -11,13 +11,12 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
 use lode_core::catalog::listing::ListQuery;
-use lode_core::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored, query,
-};
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, Commit, State, Stored, query};
+use lode_core::http::conditions::Conditions;
+use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use rustix::time::{ClockId, clock_gettime};

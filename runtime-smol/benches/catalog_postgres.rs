@@ -8,9 +8,10 @@
 use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
-use lode_core::catalog::{BlobId, Bucket, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored};
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
+use lode_core::base::checksum::Checksum;
+use lode_core::catalog::{CatalogRequest, Commit, State, Stored};
+use lode_core::http::conditions::Conditions;
+use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::postgres::PostgresUrl;
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
 

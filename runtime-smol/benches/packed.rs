@@ -5,9 +5,9 @@ use std::error::Error;
 use std::time::{Duration, Instant};
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use lode_core::catalog::BlobId;
-use lode_core::inventory::{CommittedBlob, Notes};
-use lode_core::time::WallTime;
+use lode_core::base::time::WallTime;
+use lode_core::cluster::inventory::{CommittedBlob, Notes};
+use lode_core::object::BlobId;
 use lode_smol::disk::{BlobStore, WantedDigests};
 use rustix::time::{ClockId, clock_gettime};
 

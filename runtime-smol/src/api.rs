@@ -1,5 +1,7 @@
 //! The API server. It serves clients over HTTP and talks to data servers over the bus and HTTP. The core's state
 //! machine makes the decisions.
+//!
+//! This is the top floor of the library, and may use all others.
 
 mod ask;
 mod auth;
@@ -29,6 +31,7 @@ mod readiness;
 mod redundancy;
 mod relay;
 mod replies;
+pub mod s3;
 mod s3_handler;
 mod serve;
 mod settings_copy;
@@ -45,22 +48,21 @@ use std::time::Duration;
 
 use async_io::Timer;
 use futures::future::{BoxFuture, join3};
-use lode_core::address::{DiskId, ServerAddress};
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiInput;
-use lode_core::config::ApiConfig;
-use lode_core::disk_set::DiskSet;
-use lode_core::proxy::TrustedProxies;
+use lode_core::base::address::{DiskId, ServerAddress};
+use lode_core::cluster::config::ApiConfig;
+use lode_core::cluster::wire::FolderName;
+use lode_core::data_server::disk_set::DiskSet;
 use lode_core::s3::encryption::OperatorKeys;
 use lode_core::s3::health::HealthCheck;
-use lode_core::wire::FolderName;
+use lode_core::s3::proxy::TrustedProxies;
 use smol::{Async, Executor};
 
 pub use self::console::ConsoleEndpoint;
 pub use self::readiness::Readiness;
 #[doc(hidden)]
 pub use self::redundancy::json as redundancy_json;
-pub(crate) use self::upkeep::{exchange_former, exchange_memory};
 
 use self::auth::Auth;
 use self::bucket_figures::BucketFigures;
@@ -72,23 +74,24 @@ use self::places::Places;
 use self::s3_handler::S3Handler;
 use self::serve::Service;
 use self::settings_copy::Copier;
-use crate::audit::AuditLog;
+use crate::api::s3::S3Endpoint;
+use crate::base::clock::within;
+use crate::base::liveness::Liveness;
+use crate::base::shutdown::Shutdown;
+use crate::base::workers::Workers;
 use crate::bus::Bus;
 use crate::catalog::Catalog;
-use crate::clock::within;
-use crate::cluster_key::Credentials;
+use crate::catalog::root_key::RootKey;
+use crate::catalog::settings::{KeySealer, Secret, SettingsKey};
 use crate::data::LocalDisks;
-use crate::data_client::failure;
-use crate::engine::Engine;
 use crate::http::client::{ClientLimits, Directory, HttpClient};
+use crate::http::cluster_key::Credentials;
 use crate::http::server::{Limits, serve_fairly};
-use crate::liveness::Liveness;
-use crate::s3::{RootKey, S3Endpoint};
-use crate::settings::{KeySealer, Secret, SettingsKey};
-use crate::shutdown::Shutdown;
-use crate::start::{ReservedPort, StartError, fresh_incarnation};
+use crate::node::audit::AuditLog;
+use crate::node::data_client::failure;
+use crate::node::engine::Engine;
+use crate::node::start::{ReservedPort, StartError, fresh_incarnation};
 use crate::tls::{ServerTls, Trust};
-use crate::workers::Workers;
 
 /// How often connections to data servers are checked for having been idle too long.
 const IDLE_SWEEP_PERIOD: Duration = Duration::from_secs(10);
@@ -115,7 +118,7 @@ const MAX_IDLE_CONNECTIONS: usize = 512;
 /// use std::sync::Arc;
 /// use lode_smol::api::ApiServer;
 /// use lode_smol::bus::EmbeddedBus;
-/// use lode_smol::shutdown::Shutdown;
+/// use lode_smol::base::shutdown::Shutdown;
 ///
 /// let bus = Arc::new(EmbeddedBus::new());
 /// let server = ApiServer::builder("127.0.0.1:7401".parse()?, bus).build()?;
@@ -262,7 +265,7 @@ impl ApiServerBuilder {
         self
     }
 
-    /// Sets a key that may do everything on the plain interface, if this [requires a key](lode_core::resource::access). By
+    /// Sets a key that may do everything on the plain interface, if this [requires a key](lode_core::routes::access). By
     /// default it is that of the [S3 endpoint](Self::s3), and there is none without an endpoint. Further keys are in the
     /// catalog. Their [copy on the data servers](lode_core::catalog::settings_copy) is encrypted with this one.
     #[must_use]
@@ -272,7 +275,7 @@ impl ApiServerBuilder {
     }
 
     /// Encrypts the copy of the keys and settings with this key instead of the root key. All API servers of a cluster need
-    /// the same, and only [`read_settings_with`](crate::rebuild::read_settings_with) reads that copy.
+    /// the same, and only [`read_settings_with`](crate::recovery::read_settings_with) reads that copy.
     #[must_use]
     pub const fn settings_key(mut self, key: SettingsKey) -> Self {
         self.settings_key = Some(key);
@@ -318,7 +321,7 @@ impl ApiServerBuilder {
         self
     }
 
-    /// Believes what these [proxies](lode_core::proxy) say about their clients, on the plain and the S3 interface. By default
+    /// Believes what these [proxies](lode_core::s3::proxy) say about their clients, on the plain and the S3 interface. By default
     /// none is believed, and a proxy counts as the client.
     #[must_use]
     pub fn trusted_proxies(mut self, proxies: TrustedProxies) -> Self {
@@ -390,7 +393,8 @@ impl ApiServerBuilder {
         let upkeep = self.catalog.is_some().then(|| self.config.upkeep.unwrap_or_default());
         let (max_requests, max_connections) = (self.config.max_requests, self.limits.connections_max);
         // A setting in the catalog may ask for the widest code at any time.
-        let open_connections = max_requests.saturating_mul(lode_core::erasure::MAX_SHARDS + 1).max(MIN_CONNECTIONS);
+        let open_connections =
+            max_requests.saturating_mul(lode_core::redundancy::erasure::MAX_SHARDS + 1).max(MIN_CONNECTIONS);
         let mut machine = Machine::new(ApiConfig { upkeep, ..self.config }, fresh_incarnation())?
             .with_headroom(places::headroom(max_requests, max_connections));
         for (disk, folder) in self.expected_disks {

@@ -1,5 +1,7 @@
 //! The message bus, on which the servers of a cluster send each other short messages.
 //!
+//! This floor uses those up to `http`.
+//!
 //! A server connects to a [`Bus`] in a certain role. It gets a [`BusLink`] for sending, and a future that does the work
 //! and must be spawned. Incoming messages go to the server's [`EventSink`]. There are two implementations:
 //! [`EmbeddedBus`] works inside one process, and [`RabbitBus`] uses a RabbitMQ broker. Servers cannot tell them apart.
@@ -44,6 +46,6 @@ pub trait Bus: Send + Sync + 'static {
     /// An unreachable bus is not an error: the link retries until it is connected, and then reports [`BusEvent::Up`]. A
     /// process that creates one link has one connection to the broker, whatever the load.
     ///
-    /// [`BusEvent::Up`]: lode_core::bus::BusEvent::Up
+    /// [`BusEvent::Up`]: lode_core::cluster::bus::BusEvent::Up
     fn connect(&self, role: Role, events: EventSink) -> (BusLink, BoxFuture<'static, ()>);
 }

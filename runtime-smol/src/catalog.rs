@@ -1,5 +1,7 @@
 //! The catalog in a real database: carries out the requests that [`lode_core::catalog`] defines.
 //!
+//! This floor also has the export of its [`settings`]. It uses those up to `disk`.
+//!
 //! The implementations make no decisions of their own. [`lode_core::catalog::write`] decides what may be written and
 //! [`lode_core::catalog::listing`] what a page shows. Both databases are tested against
 //! [`lode_core::catalog::model::Catalog`].
@@ -7,6 +9,8 @@
 mod memory;
 mod moving;
 pub mod postgres;
+pub mod root_key;
+pub mod settings;
 pub mod sqlite;
 mod url;
 

@@ -1,23 +1,17 @@
-//! The command line of `lode`.
+//! Chooses the command, and has all commands that run no server.
+//!
+//! This floor uses `startup` and `server`.
 
-mod api;
 mod api_servers;
-mod args;
 mod bench;
 mod bucket;
 mod bucket_sizes;
 mod catalog;
 mod client_key;
 mod cluster;
-mod cluster_key;
-mod data;
 mod data_server;
-mod dev;
 mod download;
 mod drain;
-mod encryption_key;
-mod exit;
-mod failure;
 mod forget;
 mod get;
 mod health;
@@ -26,36 +20,20 @@ mod keys_in_use;
 mod list;
 mod local_server;
 mod locate;
-mod log;
-mod name;
 mod object;
-mod open_catalog;
-mod open_files;
-mod output;
 mod profile;
-mod progress;
 mod put;
 mod rebalance;
 mod rebuild;
 mod redundancy;
 mod remove;
-mod root_key;
 mod s3_answer;
-mod s3_url;
-mod scheduling;
 mod scrub;
-mod secret_file;
-mod serve;
-mod server;
-mod settings_copy;
 mod settings_file;
-mod signals;
 mod sink;
 mod status;
 mod sums;
 mod table;
-mod text_file;
-mod tls;
 mod unpack;
 
 use std::process::ExitCode;
@@ -63,10 +41,12 @@ use std::process::ExitCode;
 use clap::CommandFactory as _;
 use clap_complete::Shell;
 
-use self::args::{Cli, Command, OutputArgs};
-use self::exit::Exit;
-use self::failure::Failure;
-use self::output::{Output, print};
+use crate::server::{all_in_one, api, data, dev};
+use crate::startup::args::{Cli, Command, OutputArgs};
+use crate::startup::exit::Exit;
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, print};
+use crate::startup::{args, cluster_key, encryption_key};
 
 /// Runs the command that the process was started with.
 pub(crate) fn run() -> ExitCode {
@@ -84,7 +64,7 @@ pub(crate) fn run() -> ExitCode {
 
 fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
     match command {
-        Command::Server(args) => server::run(&args),
+        Command::Server(args) => all_in_one::run(&args),
         Command::Dev(args) => dev::run(&args),
         Command::Api(args) => api::run(&args),
         Command::Data(args) => data::run(&args),

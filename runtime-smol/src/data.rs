@@ -1,5 +1,7 @@
 //! The data server. It stores files on a disk, serves them over HTTP, and sends heartbeats and answers over the bus.
 //! The state machine of the core connects these parts.
+//!
+//! This floor uses those up to `node`.
 
 mod advertised;
 mod batches;
@@ -22,10 +24,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use lode_core::address::ServerAddress;
-use lode_core::config::DataConfig;
-use lode_core::placement::hardware::HardwareName;
-use lode_core::wire::{DiskOwner, FolderName};
+use lode_core::base::address::ServerAddress;
+use lode_core::cluster::config::DataConfig;
+use lode_core::cluster::wire::{DiskOwner, FolderName};
+use lode_core::redundancy::placement::hardware::HardwareName;
 use smol::{Async, Executor};
 
 use self::advertised::Advertised;
@@ -36,15 +38,15 @@ pub use self::local::LocalDisks;
 use self::node::Node;
 use self::opening::Opening;
 use self::serve::Service;
+use crate::base::liveness::Liveness;
+use crate::base::shutdown::Shutdown;
+use crate::base::workers::Workers;
 use crate::bus::Bus;
-use crate::cluster_key::Credentials;
-use crate::engine::Engine;
+use crate::http::cluster_key::Credentials;
 use crate::http::server::{Limits, serve_tls};
-use crate::liveness::Liveness;
-use crate::shutdown::Shutdown;
-use crate::start::{StartError, listen};
+use crate::node::engine::Engine;
+use crate::node::start::{StartError, listen};
 use crate::tls::{ServerTls, Trust};
-use crate::workers::Workers;
 
 /// A data server that is bound to its address and has locked its folder, but is not running yet.
 ///
@@ -52,7 +54,7 @@ use crate::workers::Workers;
 /// use std::sync::Arc;
 /// use lode_smol::bus::EmbeddedBus;
 /// use lode_smol::data::DataServer;
-/// use lode_smol::shutdown::Shutdown;
+/// use lode_smol::base::shutdown::Shutdown;
 ///
 /// let bus = Arc::new(EmbeddedBus::new());
 /// let server = DataServer::builder("127.0.0.1:7501".parse()?, "/srv/lode".into(), bus).build()?;

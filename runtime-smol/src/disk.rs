@@ -1,6 +1,8 @@
 //! Stores the blobs of a data server under one folder. Small blobs are packed into segments, and each other one is a file.
 //! Each describes itself.
 //!
+//! This floor uses `base`, and knows nothing of the network.
+//!
 //! Guarantees:
 //!
 //! - A blob is visible either whole or not at all, at every moment and after every crash. It is durable before
@@ -18,7 +20,7 @@
 //!
 //! ```
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> { smol::block_on(async {
-//! use lode_core::name::ObjectName;
+//! use lode_core::base::name::ObjectName;
 //! use lode_smol::disk::{BlobStore, WantedDigests};
 //!
 //! # let folder = tempfile::tempdir()?;
@@ -65,12 +67,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures::channel::oneshot;
-use lode_core::catalog::BlobId;
-use lode_core::checksum::Checksum;
-use lode_core::inventory::Notes;
-use lode_core::name::ObjectName;
-use lode_core::segments::Change;
-use lode_core::space::Space;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::name::ObjectName;
+use lode_core::cluster::inventory::Notes;
+use lode_core::data_server::segments::Change;
+use lode_core::object::BlobId;
+use lode_core::redundancy::space::Space;
 use rustix::io::Errno;
 use smol::lock::RwLock;
 

@@ -1,9 +1,22 @@
 //! Lode on smol: carries out the decisions of [`lode_core`] with real sockets, files and message brokers.
 //!
-//! The crate has two servers that can run in any smol program, [`api::ApiServer`] and [`data::DataServer`], and their
-//! building blocks: the [`http`] server and client, the message [`bus`], and the blob store on [`disk`]. Nothing here
-//! makes decisions about the cluster. Each server feeds events to its state machine in the core, and does what the
-//! machine asks for.
+//! The crate has two servers that can run in any smol program, [`api::ApiServer`] and [`data::DataServer`]. Each feeds events
+//! to its state machine in the core, and does what the machine asks for. Nothing here makes decisions about the cluster.
+//!
+//! From the bottom up. Each floor imports only from those before it.
+//!
+//! | floor | what it has |
+//! |---|---|
+//! | [`base`] | threads, clocks, buffers, parity, encryption |
+//! | [`tls`] | certificates and encrypted connections |
+//! | [`http`] | the server and the client |
+//! | [`bus`] | RabbitMQ, or a broker in the process |
+//! | [`disk`] | the blobs in one folder |
+//! | [`catalog`] | SQLite and PostgreSQL |
+//! | [`node`] | what both kinds of server share |
+//! | [`data`] | the data server |
+//! | [`recovery`] | reads data servers to mend a catalog |
+//! | [`api`] | the API server, with S3 and the console |
 //!
 //! A whole cluster in one future:
 //!
@@ -12,7 +25,7 @@
 //! use lode_smol::api::ApiServer;
 //! use lode_smol::bus::EmbeddedBus;
 //! use lode_smol::data::DataServer;
-//! use lode_smol::shutdown::Shutdown;
+//! use lode_smol::base::shutdown::Shutdown;
 //!
 //! # let root = std::env::temp_dir().join(format!("lode-doc-{}", std::process::id()));
 //! let bus = Arc::new(EmbeddedBus::new());
@@ -38,37 +51,16 @@
 //! answer is sent.
 
 pub mod api;
-pub mod audit;
+pub mod base;
 pub mod bus;
 pub mod catalog;
-mod clock;
-pub mod cluster_key;
-mod codec;
 pub mod data;
-mod data_client;
-mod digesting;
 pub mod disk;
-mod driver;
-mod encryption;
-mod engine;
-mod flood_log;
 pub mod http;
-pub mod liveness;
-mod mailbox;
-mod metrics;
-mod pieces;
-mod proxies;
-pub mod rebuild;
+pub mod node;
 pub mod recovery;
-mod reply;
-mod request;
-pub mod s3;
-mod served;
-pub mod settings;
-pub mod shutdown;
-#[cfg(test)]
-mod small_disk;
-pub mod start;
 pub mod tls;
-mod url_text;
-pub mod workers;
+
+mod old_paths;
+#[doc(hidden)]
+pub use crate::old_paths::root::*;

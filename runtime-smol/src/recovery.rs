@@ -1,23 +1,44 @@
 //! Carries out what the core's [recovery](lode_core::recovery) needs: reads the data servers, and sorts in a
 //! temporary file.
+//!
+//! This floor also finds out whether a catalog needs that. It uses those up to `data`.
+
+mod error;
+mod find;
+mod former;
+mod lineage;
+mod settings;
+mod status;
+pub mod stepwise;
 
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use futures::future::BoxFuture;
-use lode_core::address::ServerAddress;
+use lode_core::auth::access_key::AccessKey;
+use lode_core::base::address::ServerAddress;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, changes};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, changes};
+use lode_core::object::BlobId;
 use lode_core::recovery::{Driver, Event, Recovery, RecoveryError};
-use lode_core::s3::access::AccessKey;
 use rusqlite::{Connection, params};
 
+pub use self::error::{PutBackError, ReconcileError};
+pub use self::find::AskError;
+pub(crate) use self::find::{read_blob, read_copies};
+pub(crate) use self::former::tell_current;
+pub use self::former::{recollection, tell_former};
+pub use self::lineage::{Lineage, lineage, tell_successor};
+pub use self::settings::{ReadSettingsError, later_settings, read_settings, read_settings_with};
+pub use self::status::{
+    accept, assert_new, declare_stale, former_ids, hold_pieces, is_any_unread, known_servers, memory, memory_of_some,
+    note_reading, owner_of_new_disks, share_disks, standing, start_afresh,
+};
 use crate::catalog::Catalog;
+use crate::catalog::root_key::RootKey;
+use crate::catalog::settings::{KeyOpener, Secret, SettingsKey};
 use crate::http::client::HttpClient;
-use crate::rebuild::{AskError, read_blob, read_copies};
-use crate::s3::RootKey;
-use crate::settings::{KeyOpener, Secret, SettingsKey};
-use crate::start::fresh_incarnation;
+use crate::node::start::fresh_incarnation;
 
 /// Nothing in the file outlives the process, so it needs no journal. One open transaction keeps up to 16 MiB in memory.
 const SET_UP: &str = "

@@ -1,5 +1,7 @@
 //! TLS: the certificates of servers, the CAs that clients trust, and encrypted connections.
 //!
+//! This floor uses `base`.
+//!
 //! TLS is rustls with the cryptography of ring, which needs neither cmake nor a C++ compiler.
 //!
 //! A client between servers uses either TLS or plain HTTP, as its operator has decided, and never tries the other one. So

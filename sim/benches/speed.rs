@@ -9,11 +9,11 @@
 use std::hint::black_box;
 use std::time::Instant;
 
+use lode_sim::base::trace::Keep;
 use lode_sim::draw;
+use lode_sim::draw::steady::Steady;
 use lode_sim::plan::{CatalogSetup, Plan};
 use lode_sim::run::run;
-use lode_sim::steady::Steady;
-use lode_sim::trace::Keep;
 
 /// A workload to measure.
 struct Workload {

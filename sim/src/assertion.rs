@@ -5,14 +5,13 @@ use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo};
 use std::sync::Once;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
-use crate::coverage::Coverage;
+use crate::base::coverage::Coverage;
+use crate::base::node::Node;
+use crate::base::trace::{Keep, Trace};
+use crate::history::outcome::{Run, Traffic};
 use crate::history::{History, Violation};
-use crate::node::Node;
-use crate::run::Run;
-use crate::run::Traffic;
-use crate::trace::{Keep, Trace};
 
 /// The checker name for violations that are panics.
 pub const CHECKER: &str = "assertion";

@@ -21,6 +21,7 @@ mod recoveries;
 mod s3;
 mod source;
 mod stage;
+pub mod steady;
 mod strength;
 #[cfg(test)]
 mod tests;

@@ -1,17 +1,20 @@
 //! The requests of clients with their answers, and the true state at that time: everything that the checkers need to
 //! know about a run.
 
+pub(crate) mod outcome;
 pub mod s3;
+pub(crate) mod s3_log;
+pub(crate) mod survival;
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-use lode_core::erasure::{Code, Shard};
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
+use lode_core::redundancy::erasure::{Code, Shard};
 
 use self::s3::S3History;
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::CatalogSetup;
 
 /// The content of one PUT, identified by the index of its operation in the plan. No two PUTs have the same content.
@@ -194,7 +197,7 @@ pub enum Outcome {
     Refused {
         /// The HTTP status.
         status: u16,
-        /// The error code, as in [`lode_core::refusal::Refusal::code`].
+        /// The error code, as in [`lode_core::http::refusal::Refusal::code`].
         code: &'static str,
     },
 }

@@ -5,15 +5,23 @@
 //! every step and judge every run. `sim/README.md` explains how to use the binary; this page explains how the library
 //! is built.
 //!
-//! | what | where |
+//! From the bottom up. Each floor imports only from those before it.
+//!
+//! | floor | what it has |
 //! |---|---|
-//! | the input of a run: the cluster, client operations and faults | [`plan`], drawn by [`draw`] or written as a [`scenario`] |
-//! | running a plan, and its result | [`run`] |
-//! | what happened, record by record, as text lines or as a picture | [`trace`], [`picture`] |
-//! | the answers that clients got, and the true state at that time | [`history`] |
-//! | the rules for a whole run | [`check`]; the rules for a single step are checked during the run |
-//! | many runs, and the smallest plan that still fails | [`swarm`], [`shrink`] |
-//! | which situations the runs reached, and which they never reached | [`coverage`] |
+//! | [`base`] | nodes, random streams, the trace, and the coverage of situations |
+//! | [`plan`] | the input of a run: the cluster, client operations and faults |
+//! | [`draw`] | makes a plan from a seed |
+//! | [`history`] | the answers that clients got, and the true state at that time |
+//! | [`check`] | the rules for a whole run |
+//! | [`assertion`] | turns a panic into a violation |
+//! | `world` | the models of network, disks, catalog and clients; the rules for a single step |
+//! | [`run`] | runs a plan |
+//! | [`scenario`] | plans that are written by hand |
+//! | [`picture`] | draws a run |
+//! | [`shrink`] | the smallest plan that still fails |
+//! | [`swarm`] | many runs |
+//! | [`scale`] | measurements of large clusters |
 //!
 //! The same plan always gives the same run, byte for byte. For this the library uses no real clock, no threads and no
 //! unordered collections. Random numbers come only from streams that are keyed by the plan's seed, by the node that
@@ -30,21 +38,19 @@
 #![forbid(unsafe_code)]
 
 pub mod assertion;
-pub mod chance;
+pub mod base;
 pub mod check;
-pub mod coverage;
 pub mod draw;
 pub mod history;
-pub mod node;
 pub mod picture;
 pub mod plan;
 pub mod run;
-mod s3_log;
 pub mod scale;
 pub mod scenario;
 pub mod shrink;
-pub mod steady;
-mod survival;
 pub mod swarm;
-pub mod trace;
 mod world;
+
+mod old_paths;
+#[doc(hidden)]
+pub use crate::old_paths::root::*;

@@ -18,9 +18,9 @@ mod story;
 mod tables;
 mod words;
 
+use crate::base::trace::Record;
 use crate::history::Violation;
 use crate::plan::Plan;
-use crate::trace::Record;
 
 use events::Events;
 use words::escaped;
@@ -60,11 +60,11 @@ pub fn html(title: &str, plan: &Plan, records: &[Record], violations: &[Violatio
 
 #[cfg(test)]
 mod tests {
-    use lode_core::time::Instant;
+    use lode_core::base::time::Instant;
 
     use super::*;
-    use crate::node::Node;
-    use crate::trace::MarkKind;
+    use crate::base::node::Node;
+    use crate::base::trace::MarkKind;
 
     /// The block of JSON in the document, parsed like a browser would parse it.
     fn block(html: &str) -> serde_json::Value {

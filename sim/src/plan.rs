@@ -14,7 +14,7 @@ mod s3;
 mod usual;
 pub mod validate;
 
-use lode_core::erasure::Redundancy;
+use lode_core::redundancy::erasure::Redundancy;
 use serde::{Deserialize, Serialize};
 
 pub use self::catalog::{CatalogSetup, Condition, UpkeepSetup};
@@ -24,7 +24,7 @@ pub(crate) use self::redundancy::CODED_FROM_BYTES;
 pub use self::redundancy::Scope;
 pub(crate) use self::s3::SECOND_BUCKET_FROM;
 pub use self::s3::{BucketChange, COPIED_BYTES, LifecycleRule, S3Action, S3Lock, S3Policy, S3Retention, UploadEnd};
-use crate::node::Node;
+use crate::base::node::Node;
 
 /// One run. Times are in microseconds of virtual time since the run began.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,30 +1,9 @@
 //! Runs a plan and returns the result.
 
-use std::time::Duration;
-
-use crate::coverage::Coverage;
-use crate::history::{History, Violation};
+use crate::base::trace::Keep;
+pub use crate::history::outcome::{Flow, Run, Traffic};
 use crate::plan::Plan;
-use crate::trace::{Keep, Trace};
 use crate::world::World;
-
-/// The result of a run.
-#[derive(Debug, Clone)]
-pub struct Run {
-    /// The rules that did not hold, in the order in which this was noticed. Empty if all is well.
-    pub violations: Vec<Violation>,
-    pub trace: Trace,
-    /// The requests of clients with their answers, and the true state at that time.
-    pub history: History,
-    /// The coverage points that were hit.
-    pub coverage: Coverage,
-    /// Number of calls to state machines.
-    pub steps: u64,
-    /// Virtual time from the beginning to the end.
-    pub lasted: Duration,
-    /// Number of messages and exchanges.
-    pub traffic: Traffic,
-}
 
 /// Runs the plan from its beginning until the cluster must have recovered. The same plan gives the same run, bit for
 /// bit. The plan must be [valid](crate::plan::validate::validate).
@@ -34,28 +13,4 @@ pub struct Run {
 #[must_use]
 pub fn run(plan: &Plan, keep: Keep) -> Run {
     World::new(plan, keep).run()
-}
-
-/// Number of messages of each kind, and of HTTP exchanges.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Traffic {
-    /// Heartbeats of data servers.
-    pub heartbeats: Flow,
-    /// Hellos, with which an API server asks all data servers for a heartbeat at once.
-    pub hellos: Flow,
-    /// Queries, with which an API server asks which data servers hold an object.
-    pub queries: Flow,
-    /// Answers of data servers to queries.
-    pub answers: Flow,
-    /// HTTP requests of clients and between servers.
-    pub http_exchanges: u64,
-}
-
-/// Messages of one kind.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Flow {
-    /// Number of messages that were published.
-    pub published: u64,
-    /// Number of messages that were delivered. A published message goes to all listeners.
-    pub delivered: u64,
 }

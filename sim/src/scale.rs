@@ -31,8 +31,8 @@ pub use self::plans::{SIZES, Size};
 pub use self::plot::plot;
 pub use self::table::table;
 pub use self::versions::{Cost, Versions};
+use crate::history::outcome::Run;
 use crate::history::{Asked, Call, Outcome};
-use crate::run::Run;
 
 /// The measurements for one size of cluster.
 #[derive(Debug, Clone, PartialEq, Serialize)]

@@ -7,10 +7,10 @@
 //! To write one, build the plan with [`Story`] and check the run with [`Seen`]:
 //!
 //! ```
-//! use lode_sim::node::Node::{Api, Data};
+//! use lode_sim::base::node::Node::{Api, Data};
 //! use lode_sim::plan::FaultKind;
 //! use lode_sim::scenario::{Scenario, Seen, Story, play};
-//! use lode_sim::trace::Keep;
+//! use lode_sim::base::trace::Keep;
 //!
 //! const SILENT: Scenario = Scenario {
 //!     name: "nobody-says-no-for-another",
@@ -54,11 +54,12 @@ mod versions;
 use self::failures::{bus as bus_failures, disks as disk_failures, transfers as transfer_failures};
 pub use self::seen::{Seen, ensure, expect_outcome, expect_within, second, told};
 pub use self::story::{SETTLED, Story};
+use crate::base::node::Node;
+use crate::base::trace::{Keep, MarkKind, Record, Trace};
 use crate::history::Violation;
-use crate::node::Node;
+use crate::history::outcome::Run;
 use crate::plan::Plan;
-use crate::run::{self, Run};
-use crate::trace::{Keep, MarkKind, Record, Trace};
+use crate::run;
 
 /// Body lengths in bytes. `SMALL` is transferred instantly. `HELD` is short enough for the API server to buffer until
 /// it is stored, and takes 5 ms to transfer. `LARGE` is too long to buffer, and takes 100 ms.

@@ -15,10 +15,10 @@ use std::hash::Hasher as _;
 use siphasher::sip::SipHasher13;
 
 use crate::assertion::{alike, guarded};
+use crate::base::trace::Keep;
 use crate::history::Violation;
+use crate::history::outcome::Run;
 use crate::plan::Plan;
-use crate::run::Run;
-use crate::trace::Keep;
 
 /// The result of shrinking.
 #[derive(Debug, Clone, PartialEq, Eq)]

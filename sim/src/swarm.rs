@@ -16,10 +16,10 @@ use std::time::{Duration, Instant};
 
 use self::ledger::Ledger;
 use crate::assertion::guarded;
-use crate::coverage::Coverage;
+use crate::base::coverage::Coverage;
+use crate::base::trace::Keep;
 use crate::history::Violation;
-use crate::run::Run;
-use crate::trace::Keep;
+use crate::history::outcome::Run;
 
 /// The seeds to run, and the options.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

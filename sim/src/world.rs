@@ -35,15 +35,15 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiEffect;
-use lode_core::checksum::Checksum;
-use lode_core::config::{ApiConfig, DataConfig};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::machine::Effects;
+use lode_core::base::name::ObjectName;
+use lode_core::base::time::Instant;
+use lode_core::cluster::config::{ApiConfig, DataConfig};
 use lode_core::data_server::messages::DataEffect;
-use lode_core::digest::{ComputedDigests, DigestMismatch, RequestedDigests};
-use lode_core::machine::Effects;
-use lode_core::name::ObjectName;
-use lode_core::time::Instant;
+use lode_core::http::digest::{ComputedDigests, DigestMismatch, RequestedDigests};
 
 use self::api::ApiNode;
 use self::bus::Broker;
@@ -59,15 +59,14 @@ use self::s3::S3World;
 use self::seed::SeedNode;
 use self::window::Window;
 use crate::assertion;
-use crate::chance::Chance;
-use crate::coverage::{Coverage, InnerPoint};
+use crate::base::chance::Chance;
+use crate::base::coverage::{Coverage, InnerPoint};
+use crate::base::node::Node;
+use crate::base::trace::{Keep, Trace};
+use crate::history::outcome::{Run, Traffic};
 use crate::history::{Catalogued, ContentId, History, Violation};
-use crate::node::Node;
 use crate::plan::kind::Kind;
 use crate::plan::{Fault, FaultKind, Operation, Plan, validate};
-use crate::run::Run;
-use crate::run::Traffic;
-use crate::trace::{Keep, Trace};
 
 /// One simulated world, from the beginning to the end of a run.
 pub(crate) struct World<'a> {

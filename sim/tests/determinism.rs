@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::thread;
 
+use lode_sim::base::node::Node;
+use lode_sim::base::trace::{Keep, MessageKind, Record};
 use lode_sim::draw::from_seed;
 use lode_sim::history::Outcome;
-use lode_sim::node::Node;
 use lode_sim::plan::{FaultKind, Plan};
 use lode_sim::run::{Run, run};
 use lode_sim::scenario::Story;
-use lode_sim::trace::{Keep, MessageKind, Record};
 
 /// The seeds whose traces are compared line by line.
 const PRINTED: Range<u64> = 20_000..20_050;

@@ -5,21 +5,23 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::address::DiskId;
 use lode_core::api_server::ApiServer;
 use lode_core::api_server::messages::ApiInput;
-use lode_core::bus::BusEvent;
+use lode_core::base::address::DiskId;
+use lode_core::base::id::Incarnation;
+use lode_core::base::machine::{Effects, Machine as _};
+use lode_core::base::time::Instant;
 use lode_core::catalog::stale::{CatalogId, CatalogStanding};
-use lode_core::config::{ApiConfig, DataConfig};
-use lode_core::copies::Copies;
+use lode_core::cluster::bus::BusEvent;
+use lode_core::cluster::config::{ApiConfig, DataConfig};
+use lode_core::cluster::wire::{DiskTrouble, FolderName, Whereabouts};
 use lode_core::data_server::DataServer;
-use lode_core::disk_set::{Attendance, CatalogFile, CatalogStep, Content, DiskSet, Folder, Place, Plan, Role};
-use lode_core::id::Incarnation;
-use lode_core::machine::{Effects, Machine as _};
-use lode_core::space::Space;
-use lode_core::time::Instant;
-use lode_core::wire::{DiskTrouble, FolderName, Whereabouts};
-use lode_sim::chance::stream;
+use lode_core::data_server::disk_set::{
+    Attendance, CatalogFile, CatalogStep, Content, DiskSet, Folder, Place, Plan, Role,
+};
+use lode_core::redundancy::copies::Copies;
+use lode_core::redundancy::space::Space;
+use lode_sim::base::chance::stream;
 
 /// The store has one key, and its values count up.
 struct Disk {

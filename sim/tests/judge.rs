@@ -5,12 +5,11 @@
 
 use std::num::NonZeroUsize;
 
-use lode_sim::draw;
+use lode_sim::base::trace::Keep;
 use lode_sim::history::Violation;
-use lode_sim::run;
 use lode_sim::scenario::{self, Scenario, play};
 use lode_sim::swarm::Swarm;
-use lode_sim::trace::Keep;
+use lode_sim::{draw, run};
 
 /// Default number of seeds: enough to check that the test itself works.
 const SEEDS: u64 = 100;

@@ -32,8 +32,8 @@ MACHINES = [
     "core/src/api_server/*.rs",
     "core/src/data_server/*.rs",
     "core/src/api_server/{versions,upkeep,upkeep/repair}/*.rs",
-    "core/src/placement/*.rs",
-    "core/src/copies/*.rs",
+    "core/src/redundancy/placement/*.rs",
+    "core/src/redundancy/copies/*.rs",
     "core/src/catalog/{write,listing,model}.rs",
 ]
 MOST_MEMORY = 12 << 30

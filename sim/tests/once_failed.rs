@@ -1,9 +1,8 @@
 //! Seeds that once revealed bugs, which have been fixed. Each of them must pass now. A change of the simulator may give
 //! a seed a different plan. Then it is just one more seed, which does no harm.
 
-use lode_sim::draw;
-use lode_sim::run;
-use lode_sim::trace::Keep;
+use lode_sim::base::trace::Keep;
+use lode_sim::{draw, run};
 
 /// The bugs that these seeds revealed:
 /// - A PUT was refused with "not written" although it had been written.

@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::claim::Claim;
+use crate::base::claim::Claim;
+use crate::base::scratch::Scratch;
+use crate::base::wait;
 use crate::http::{self, Request};
 use crate::lode::Server;
-use crate::scratch::Scratch;
-use crate::wait;
 
 /// A running cluster. Dropping it kills its processes and removes its folders.
 #[derive(Debug)]

@@ -2,6 +2,21 @@
 //! databases, servers as separate processes, a raw HTTP client that shares no code with Lode, nodes of the seed (the Go
 //! system that Lode started from) in Python, and a load generator that accounts for every request.
 //!
+//! From the bottom up. Each floor imports only from those before it.
+//!
+//! | floor | what it has |
+//! |---|---|
+//! | [`base`] | processes, addresses, scratch folders, waiting |
+//! | [`disks`] | folders, and file systems that fill up or fail |
+//! | [`http`] | the raw client |
+//! | [`peers`] | programs that are not Lode: broker, database, proxy, clients |
+//! | [`lode`] | the program under test |
+//! | [`cluster`] | separate API servers and data servers |
+//! | [`server`] | `lode server` |
+//! | [`upkeep`] | what a cluster reports of its copies |
+//! | [`verdict`] | what a store reports of its health |
+//! | [`workload`] | clients that account for every request |
+//!
 //! Three rules always hold:
 //!
 //! - Nothing outlives a test. Each process is killed when its owner is dropped, and also if the test program is killed.
@@ -9,28 +24,13 @@
 //! - Nothing is skipped silently. If a binary, a broker or a Python module is missing, the test fails and says what to
 //!   run.
 
-pub mod acknowledged;
-pub mod broker;
-pub mod claim;
+pub mod base;
 pub mod cluster;
-pub mod content;
-pub mod curl;
-pub mod disk;
-pub mod ext4;
-pub mod extent;
-pub mod folder;
-pub mod history;
+pub mod disks;
 pub mod http;
-pub mod load;
 pub mod lode;
-pub mod mixed;
-pub mod postgres;
-pub mod process;
-pub mod proxy;
-pub mod python;
-pub mod scratch;
+pub mod peers;
 pub mod server;
-mod stop;
 pub mod upkeep;
 pub mod verdict;
-pub mod wait;
+pub mod workload;

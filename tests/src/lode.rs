@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
+use crate::base::process::Process;
+use crate::base::scratch::target_folder;
+use crate::base::wait;
 use crate::http::{self, Reply, Request};
-use crate::process::Process;
-use crate::scratch::target_folder;
-use crate::wait;
 
 /// A server that stops may still derive the key for its copy of the settings. That takes long on a busy machine.
 const STOP_LIMIT: Duration = Duration::from_secs(90);

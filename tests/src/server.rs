@@ -6,11 +6,13 @@ use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use crate::claim::Claim;
-use crate::curl::Curl;
-use crate::process::Process;
-use crate::scratch::Scratch;
-use crate::{lode, python, wait};
+use crate::base::claim::Claim;
+use crate::base::process::Process;
+use crate::base::scratch::Scratch;
+use crate::base::wait;
+use crate::lode;
+use crate::peers::curl::Curl;
+use crate::peers::python;
 
 /// The time limit for a start or a stop.
 pub const LIMIT: Duration = Duration::from_secs(90);

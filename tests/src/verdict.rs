@@ -2,9 +2,9 @@
 
 use serde_json::Value;
 
+use crate::base::wait;
 use crate::lode::Server;
 use crate::server::{LIMIT, OneMachine};
-use crate::wait;
 
 /// A server that answers `GET /cluster`.
 pub trait Judged {

@@ -1,6 +1,6 @@
 //! Catalog keys: parsing them from URLs, and sorting them.
 
-use lode_core::catalog::Key;
+use lode_core::object::Key;
 
 /// A thousand realistic keys, unsorted.
 fn keys() -> Vec<Key> {

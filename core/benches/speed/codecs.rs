@@ -1,10 +1,10 @@
 //! Writing and parsing messages on the bus.
 
-use lode_core::bus::{BusCommand, BusMessage, ReplyTo};
-use lode_core::checksum::Checksum;
-use lode_core::id::{Incarnation, OperationId};
-use lode_core::name::ObjectName;
-use lode_core::wire::{Answerer, Heartbeat, Held, LocateAnswer, LocateQuery, ReceivedQuery};
+use lode_core::base::checksum::Checksum;
+use lode_core::base::id::{Incarnation, OperationId};
+use lode_core::base::name::ObjectName;
+use lode_core::cluster::bus::{BusCommand, BusMessage, ReplyTo};
+use lode_core::cluster::wire::{Answerer, Heartbeat, Held, LocateAnswer, LocateQuery, ReceivedQuery};
 
 use crate::servers::{address, heartbeat};
 

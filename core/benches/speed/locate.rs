@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
-use lode_core::locate::{Collect, Locate, LocateOutcome, Respondent};
-use lode_core::time::Instant;
-use lode_core::wire::Held;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::time::Instant;
+use lode_core::cluster::locate::{Collect, Locate, LocateOutcome, Respondent};
+use lode_core::cluster::wire::Held;
 
 use crate::servers::addresses;
 

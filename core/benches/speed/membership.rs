@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use lode_core::membership::Membership;
-use lode_core::time::Instant;
-use lode_core::wire::Heartbeat;
+use lode_core::base::time::Instant;
+use lode_core::cluster::membership::Membership;
+use lode_core::cluster::wire::Heartbeat;
 
 use crate::servers::{addresses, heartbeat};
 

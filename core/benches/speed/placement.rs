@@ -1,7 +1,7 @@
 //! The choice of servers for a blob.
 
-use lode_core::address::ServerAddress;
-use lode_core::placement::{Candidate, Weight, rank};
+use lode_core::base::address::ServerAddress;
+use lode_core::redundancy::placement::{Candidate, Weight, rank};
 
 use crate::servers::addresses;
 

@@ -1,11 +1,11 @@
 //! The cost of parsing and verifying a signed request, and of decoding its body.
 
-use lode_core::s3::access::Access;
+use lode_core::auth::access_key::{Access, SecretKey};
+use lode_core::base::time::WallTime;
 use lode_core::s3::call::S3Call;
 use lode_core::s3::chunked::ChunkedBody;
 use lode_core::s3::request::RequestHead;
-use lode_core::s3::signature::{Chunks, Claim, Payload, Scope, SecretKey, SigningKey};
-use lode_core::time::WallTime;
+use lode_core::s3::signature::{Chunks, Claim, Payload, Scope, SigningKey};
 
 /// The first example in the S3 API reference.
 const HEAD: RequestHead<'static> = RequestHead {

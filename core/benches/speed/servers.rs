@@ -1,9 +1,9 @@
 //! The data servers used in the benchmarks.
 
-use lode_core::address::ServerAddress;
-use lode_core::id::Incarnation;
-use lode_core::space::Space;
-use lode_core::wire::{Heartbeat, HeartbeatDetails, SoftwareVersion};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::cluster::wire::{Heartbeat, HeartbeatDetails, SoftwareVersion};
+use lode_core::redundancy::space::Space;
 
 /// The address of a data server, similar to those in a large cluster.
 pub(crate) fn address(number: u16) -> ServerAddress {

@@ -4,17 +4,17 @@
 use lode_core::api_server::ApiServer;
 use lode_core::api_server::messages::versions::{NewVersion, VersionEffect, VersionInput, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput};
-use lode_core::bus::BusEvent;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::id::{Incarnation, RequestId};
+use lode_core::base::machine::{Effects, Machine as _};
+use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::model::Catalog;
-use lode_core::catalog::{Bucket, Metadata, ObjectPath};
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
-use lode_core::config::ApiConfig;
-use lode_core::id::{Incarnation, RequestId};
-use lode_core::machine::{Effects, Machine as _};
-use lode_core::select::Selection;
-use lode_core::time::{Instant, WallTime};
-use lode_core::transfer::{FetchOutcome, RemoveOutcome, UploadOutcome};
+use lode_core::cluster::bus::BusEvent;
+use lode_core::cluster::config::ApiConfig;
+use lode_core::http::conditions::Conditions;
+use lode_core::http::select::Selection;
+use lode_core::http::transfer::{FetchOutcome, RemoveOutcome, UploadOutcome};
+use lode_core::object::{Bucket, Metadata, ObjectPath};
 
 use crate::servers::{addresses, heartbeat};
 

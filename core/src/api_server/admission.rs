@@ -9,11 +9,11 @@
 use super::ApiServer;
 use super::messages::ApiEffect;
 use super::upkeep::ownership::Admission;
-use crate::address::ServerAddress;
-use crate::bus::BusMessage;
-use crate::machine::Effects;
-use crate::time::Instant;
-use crate::wire::{DiskOwner, DiskTrouble, Heartbeat, OwnerId, Warnings};
+use crate::base::address::ServerAddress;
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::cluster::bus::BusMessage;
+use crate::cluster::wire::{DiskOwner, DiskTrouble, Heartbeat, OwnerId, Warnings};
 
 impl ApiServer {
     /// Whether to use this heartbeat. If not, its sender is no member afterwards.

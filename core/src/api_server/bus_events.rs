@@ -6,16 +6,16 @@ use super::ApiServer;
 use super::gate::{Claim, Verdict};
 use super::locate_queries::Answered;
 use super::messages::ApiEffect;
-use crate::address::ServerAddress;
-use crate::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
-use crate::id::OperationId;
-use crate::machine::Effects;
-use crate::membership::Heard;
-use crate::placement::hardware::Hardware;
-use crate::time::Instant;
-use crate::transfer::TransferFailure;
-use crate::wire::seal::Sealed;
-use crate::wire::{DiskTrouble, Heartbeat, Hello, OwnerId, Warnings, Whereabouts};
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
+use crate::cluster::membership::Heard;
+use crate::cluster::wire::seal::Sealed;
+use crate::cluster::wire::{DiskTrouble, Heartbeat, Hello, OwnerId, Warnings, Whereabouts};
+use crate::http::transfer::TransferFailure;
+use crate::redundancy::placement::hardware::Hardware;
 
 impl ApiServer {
     /// Handles a message, or a change of the connection to the bus.

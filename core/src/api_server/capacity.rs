@@ -2,12 +2,12 @@
 
 use super::ApiServer;
 use super::context::Context;
-use crate::address::ServerAddress;
-use crate::erasure::{Code, Layout, Redundancy};
-use crate::membership::{Member, Membership, Trust};
-use crate::placement::hardware::HardwareName;
-use crate::space::{Capacity, Space};
-use crate::time::Instant;
+use crate::base::address::ServerAddress;
+use crate::base::time::Instant;
+use crate::cluster::membership::{Member, Membership, Trust};
+use crate::redundancy::erasure::{Code, Layout, Redundancy};
+use crate::redundancy::placement::hardware::HardwareName;
+use crate::redundancy::space::{Capacity, Space};
 
 /// Data servers with the same value share their space.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]

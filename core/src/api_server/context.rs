@@ -10,15 +10,15 @@ use super::messages::{ApiEffect, ApiResponse};
 use super::pending::{Owner, Pending, SecondTries};
 use super::readiness::obstacle;
 use super::upkeep::Upkeep;
-use crate::address::ServerAddress;
-use crate::catalog::BlobId;
-use crate::config::ApiConfig;
-use crate::id::{OperationId, OperationIds, RequestId};
-use crate::inventory::CommittedBlob;
-use crate::machine::Effects;
-use crate::membership::{Member, Membership, Trust};
-use crate::refusal::Refusal;
-use crate::time::Instant;
+use crate::base::address::ServerAddress;
+use crate::base::id::{OperationId, OperationIds, RequestId};
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::cluster::config::ApiConfig;
+use crate::cluster::inventory::CommittedBlob;
+use crate::cluster::membership::{Member, Membership, Trust};
+use crate::http::refusal::Refusal;
+use crate::object::BlobId;
 
 /// What the steps of a request have access to.
 pub(super) struct Context<'a> {

@@ -14,12 +14,12 @@ use super::context::Context;
 use super::locate_queries::Wanted;
 use super::messages::{ApiEffect, ApiResponse};
 use super::patience::{Search, dead, patience_with_the_only};
-use crate::address::ServerAddress;
-use crate::id::{OperationId, RequestId};
-use crate::locate::{Collect, LocateOutcome};
-use crate::name::ObjectName;
-use crate::refusal::Refusal;
-use crate::transfer::RemoveOutcome;
+use crate::base::address::ServerAddress;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::name::ObjectName;
+use crate::cluster::locate::{Collect, LocateOutcome};
+use crate::http::refusal::Refusal;
+use crate::http::transfer::RemoveOutcome;
 
 /// A running DELETE.
 #[derive(Debug, Clone)]

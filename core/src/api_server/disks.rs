@@ -7,10 +7,10 @@ use alloc::collections::BTreeMap;
 
 use super::ApiServer;
 use super::messages::ApiEffect;
-use crate::address::{DiskId, ServerAddress};
-use crate::machine::Effects;
-use crate::time::Instant;
-use crate::wire::{FolderName, Whereabouts};
+use crate::base::address::{DiskId, ServerAddress};
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::cluster::wire::{FolderName, Whereabouts};
 
 /// What is known of each disk. There are at most twice as many as there may be members.
 pub(super) type KnownDisks = BTreeMap<DiskId, KnownDisk>;

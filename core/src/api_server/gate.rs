@@ -1,4 +1,4 @@
-//! Decides whose messages an API server with a [cluster key](crate::cluster_key) uses.
+//! Decides whose messages an API server with a [cluster key](crate::cluster::cluster_key) uses.
 //!
 //! | heartbeat | decision |
 //! |---|---|
@@ -10,7 +10,7 @@
 //! The last rule makes recorded heartbeats of an earlier run useless, whether the server is dead or was restarted: over HTTP,
 //! it must prove on the spot that it knows the key, and says which run it is. A run is forgotten when the server is, so the
 //! rule applies again when it returns. A server that cannot be asked is reported
-//! ([`Membership::turned_away`](crate::membership::Membership::turned_away)).
+//! ([`Membership::turned_away`](crate::cluster::membership::Membership::turned_away)).
 //!
 //! A disk is challenged at the endpoint that the heartbeat names, and must name the same one in its answer. So a recorded
 //! heartbeat cannot lead requests to an endpoint that the disk has left.
@@ -19,13 +19,13 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 
 use super::ApiServer;
-use crate::address::ServerAddress;
-use crate::bus::BusMessage;
-use crate::cluster_key::ClusterGuard;
-use crate::id::{Incarnation, OperationId};
-use crate::time::Instant;
-use crate::wire::seal::{Sealed, beat_of};
-use crate::wire::{Heartbeat, Whereabouts};
+use crate::base::address::ServerAddress;
+use crate::base::id::{Incarnation, OperationId};
+use crate::base::time::Instant;
+use crate::cluster::bus::BusMessage;
+use crate::cluster::cluster_key::ClusterGuard;
+use crate::cluster::wire::seal::{Sealed, beat_of};
+use crate::cluster::wire::{Heartbeat, Whereabouts};
 
 /// How many addresses of strangers are remembered.
 const MAX_STRANGERS: usize = 32;

@@ -17,14 +17,14 @@ use super::context::Context;
 use super::locate_queries::Wanted;
 use super::messages::{ApiEffect, RelayBody, RelayFailure};
 use super::patience::{Search, dead, patience_with_the_only};
-use crate::address::ServerAddress;
-use crate::etag::ETag;
-use crate::id::RequestId;
-use crate::locate::{Collect, LocateOutcome};
-use crate::name::ObjectName;
-use crate::refusal::Refusal;
-use crate::select::{Content, ObjectHead, Selection};
-use crate::transfer::FetchOutcome;
+use crate::base::address::ServerAddress;
+use crate::base::id::RequestId;
+use crate::base::name::ObjectName;
+use crate::cluster::locate::{Collect, LocateOutcome};
+use crate::http::refusal::Refusal;
+use crate::http::select::{Content, ObjectHead, Selection};
+use crate::http::transfer::FetchOutcome;
+use crate::object::etag::ETag;
 
 /// A running GET or HEAD.
 #[derive(Debug, Clone)]

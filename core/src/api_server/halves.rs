@@ -1,13 +1,13 @@
-//! Refuses writes while a store with a catalog of its own has [too few of its disks](crate::disk_set::Attendance).
+//! Refuses writes while a store with a catalog of its own has [too few of its disks](crate::data_server::disk_set::Attendance).
 
 use alloc::collections::BTreeSet;
 use alloc::format;
 
 use super::ApiServer;
-use crate::address::{DiskId, ServerAddress};
-use crate::disk_set::{DiskSet, may_write};
-use crate::membership::{Member, Membership};
-use crate::refusal::Refusal;
+use crate::base::address::{DiskId, ServerAddress};
+use crate::cluster::membership::{Member, Membership};
+use crate::data_server::disk_set::{DiskSet, may_write};
+use crate::http::refusal::Refusal;
 
 /// The disks of a store whose catalog is on one of them.
 #[derive(Debug, Clone)]

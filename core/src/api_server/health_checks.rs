@@ -5,11 +5,11 @@ use alloc::string::String;
 use super::ApiServer;
 use super::readiness::copies_now;
 use super::redundancy::{takes_versions, usual_copies};
-use crate::copies::quorum_of;
-use crate::membership::Member;
-use crate::refusal::Refusal;
+use crate::base::time::Instant;
+use crate::cluster::membership::Member;
+use crate::http::refusal::Refusal;
+use crate::redundancy::copies::quorum_of;
 use crate::s3::health::HealthCheck;
-use crate::time::Instant;
 
 /// Why a health check fails.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

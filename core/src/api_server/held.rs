@@ -7,7 +7,7 @@
 //! | stale, or not checkable | 503      | 503                                     | goes on                     |
 //! | lost                    | 503      | 503                                     | 503                         |
 //!
-//! What opens or widens access waits for the same check: the [service](crate::s3::service) asks for a listing first.
+//! What opens or widens access waits for the same check: the [service](crate::s3_service) asks for a listing first.
 //!
 //! A write is stopped when it arrives, and once more before its commit: the catalog may be replaced while the body passes.
 
@@ -21,11 +21,11 @@ use super::messages::{ApiEffect, ApiOperation, ApiResponse};
 use super::pending::Owner;
 use super::requests::Completion;
 use super::versions::stops;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, State};
-use crate::id::{OperationId, RequestId};
-use crate::machine::Effects;
-use crate::refusal::Refusal;
-use crate::time::Instant;
+use crate::http::refusal::Refusal;
 
 /// What waits for the check of the catalog.
 #[derive(Debug, Clone, Default)]

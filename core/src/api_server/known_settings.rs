@@ -14,10 +14,10 @@ use core::time::Duration;
 use super::ApiServer;
 use super::context::Context;
 use super::upkeep::{Upkeep, UpkeepContext};
-use crate::catalog::{ObjectPath, Properties};
-use crate::copies::Copies;
-use crate::erasure::{CODED_FROM_BYTES, Redundancy, Settings, ShardNote, Wanted};
-use crate::time::Instant;
+use crate::base::time::Instant;
+use crate::object::{ObjectPath, Properties};
+use crate::redundancy::copies::Copies;
+use crate::redundancy::erasure::{CODED_FROM_BYTES, Redundancy, Settings, ShardNote, Wanted};
 
 const ASK_EVERY: Duration = Duration::from_secs(5);
 const FRESH_FOR: Duration = Duration::from_secs(15);

@@ -9,10 +9,10 @@ use alloc::collections::BTreeSet;
 use super::context::Context;
 use super::locate_queries::Wanted;
 use super::messages::ApiResponse;
-use crate::id::RequestId;
-use crate::locate::{Collect, LocateOutcome};
-use crate::name::ObjectName;
-use crate::refusal::Refusal;
+use crate::base::id::RequestId;
+use crate::base::name::ObjectName;
+use crate::cluster::locate::{Collect, LocateOutcome};
+use crate::http::refusal::Refusal;
 
 /// A running `GET /locate/<name>`.
 #[derive(Debug, Clone)]

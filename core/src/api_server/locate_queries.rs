@@ -13,19 +13,19 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::messages::ApiEffect;
-use crate::address::ServerAddress;
-use crate::bus::{BusCommand, BusMessage, ReplyRoute};
-use crate::cluster_key::ClusterGuard;
-use crate::config::{ApiConfig, Timing};
-use crate::id::{OperationId, OperationIds};
-use crate::locate::{Collect, Locate, LocateOutcome, Respondent};
-use crate::machine::Effects;
-use crate::membership::Membership;
-use crate::name::ObjectName;
-use crate::time::Instant;
-use crate::transfer::DirectAnswer;
-use crate::wire::seal::Sealed;
-use crate::wire::{Held, LocateAnswer, LocateQuery};
+use crate::base::address::ServerAddress;
+use crate::base::id::{OperationId, OperationIds};
+use crate::base::machine::Effects;
+use crate::base::name::ObjectName;
+use crate::base::time::Instant;
+use crate::cluster::bus::{BusCommand, BusMessage, ReplyRoute};
+use crate::cluster::cluster_key::ClusterGuard;
+use crate::cluster::config::{ApiConfig, Timing};
+use crate::cluster::locate::{Collect, Locate, LocateOutcome, Respondent};
+use crate::cluster::membership::Membership;
+use crate::cluster::wire::seal::Sealed;
+use crate::cluster::wire::{Held, LocateAnswer, LocateQuery};
+use crate::http::transfer::DirectAnswer;
 
 /// All running locate queries.
 #[derive(Debug, Clone)]
@@ -356,8 +356,8 @@ impl LocateQueries {
     /// them to have sent a heartbeat.
     fn strangers_may_live(&self, now: Instant, membership: &Membership) -> bool {
         let since_up = match membership.bus() {
-            crate::membership::BusState::Up { since } => now - since,
-            crate::membership::BusState::Down { .. } => Duration::MAX,
+            crate::cluster::membership::BusState::Up { since } => now - since,
+            crate::cluster::membership::BusState::Down { .. } => Duration::MAX,
         };
         since_up < self.settling_period()
     }

@@ -14,7 +14,8 @@ use core::fmt;
 use crate::catalog::pieces::is_upload_id;
 use crate::catalog::uploads::OfUpload;
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{BlobId, HeldBlob, State};
+use crate::catalog::{HeldBlob, State};
+use crate::object::BlobId;
 
 /// How many objects a page names, and how many uploads are remembered.
 const NAMED: usize = 10;
@@ -97,9 +98,10 @@ mod tests {
     use alloc::string::ToString as _;
 
     use super::*;
-    use crate::catalog::{Metadata, ObjectPath, Stored, Version, VersionRecord};
-    use crate::checksum::Checksum;
-    use crate::time::WallTime;
+    use crate::base::checksum::Checksum;
+    use crate::base::time::WallTime;
+    use crate::catalog::{Stored, VersionRecord};
+    use crate::object::{Metadata, ObjectPath, Version};
 
     fn held(number: u8, bucket: &str, key: &str, properties: &str) -> HeldBlob {
         let metadata = Metadata::default().with_properties(properties.parse().unwrap());

@@ -12,20 +12,20 @@ use core::time::Duration;
 pub use self::bodies::{RelayBody, RelayFailure, UploadTerms};
 use self::upkeep::{UpkeepEffect, UpkeepInput};
 use self::versions::{VersionEffect, VersionInput, VersionOperation, VersionResponse};
-use crate::address::{DiskId, ServerAddress};
-use crate::bus::{BusCommand, BusEvent, BusMessage};
-use crate::checksum::Checksum;
-use crate::id::{OperationId, RequestId};
-use crate::locate::{Collect, Holder, Probe};
-use crate::name::ObjectName;
-use crate::refusal::Refusal;
-use crate::select::{ObjectHead, Selection};
-use crate::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
+use crate::base::address::{DiskId, ServerAddress};
+use crate::base::checksum::Checksum;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::name::ObjectName;
+use crate::cluster::bus::{BusCommand, BusEvent, BusMessage};
+use crate::cluster::locate::{Collect, Holder, Probe};
+use crate::http::refusal::Refusal;
+use crate::http::select::{ObjectHead, Selection};
+use crate::http::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
 
 /// An event that the driver passes to an API server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ApiInput {
-    /// The time returned by [`next_deadline`](crate::machine::Machine::next_deadline) has come.
+    /// The time returned by [`next_deadline`](crate::base::machine::Machine::next_deadline) has come.
     DeadlineReached,
     /// An event from the message bus.
     Bus(BusEvent),
@@ -199,7 +199,7 @@ pub enum ApiEffect {
         request: RequestId,
         response: ApiResponse,
     },
-    /// Request the [heartbeat](crate::heartbeat::HEARTBEAT_TARGET) of this data server over HTTP, on a connection on which it
+    /// Request the [heartbeat](crate::cluster::heartbeat::HEARTBEAT_TARGET) of this data server over HTTP, on a connection on which it
     /// has proven that it knows the cluster key. Only a server [with that key](super::ApiServer::guarded) asks for this.
     /// Completed by [`ApiInput::Challenged`].
     Challenge {
@@ -240,7 +240,7 @@ pub enum ApiResponse {
     Located(ServerAddress),
     /// These data servers hold the object (200).
     AllLocated {
-        /// Never empty. For a shard, the address is an [entry](crate::erasure::Holder::of), and size and checksum are
+        /// Never empty. For a shard, the address is an [entry](crate::redundancy::erasure::Holder::of), and size and checksum are
         /// those of the shard.
         holders: Vec<Holder>,
         /// Data servers that are believed to be alive but did not answer.

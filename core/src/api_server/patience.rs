@@ -12,16 +12,16 @@ use super::context::Context;
 use super::messages::versions::VersionOperation;
 use super::messages::{ApiEffect, ApiOperation};
 use super::readiness::copies_now;
-use crate::address::ServerAddress;
-use crate::config::ApiConfig;
-use crate::copies::quorum_of;
-use crate::health::Symptom;
-use crate::id::RequestId;
-use crate::machine::Effects;
-use crate::membership::Member;
-use crate::time::Instant;
-use crate::transfer::TransferFailure;
-use crate::wire::DiskTrouble;
+use crate::base::address::ServerAddress;
+use crate::base::id::RequestId;
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::cluster::config::ApiConfig;
+use crate::cluster::health::Symptom;
+use crate::cluster::membership::Member;
+use crate::cluster::wire::DiskTrouble;
+use crate::http::transfer::TransferFailure;
+use crate::redundancy::copies::quorum_of;
 
 /// Writes that wait for disks to respond again. A data server refuses uploads while its disk is stuck.
 #[derive(Debug, Clone, Default)]

@@ -8,18 +8,18 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::messages::ApiEffect;
-use super::messages::upkeep::{CopyOutcome, UpkeepEffect, UpkeepInput};
+use super::messages::upkeep::{UpkeepEffect, UpkeepInput};
 use super::messages::versions::VersionEffect;
 use super::upkeep::Task;
-use crate::address::ServerAddress;
-use crate::catalog::BlobId;
-use crate::checksum::Checksum;
-use crate::health::Work;
-use crate::id::{OperationId, RequestId};
-use crate::inventory::CommittedBlob;
-use crate::membership::Membership;
-use crate::time::Instant;
-use crate::transfer::{RemoveOutcome, TransferFailure, Verdict};
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::time::Instant;
+use crate::cluster::health::Work;
+use crate::cluster::inventory::CommittedBlob;
+use crate::cluster::membership::Membership;
+use crate::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure, Verdict};
+use crate::object::BlobId;
 
 /// The minimum pause between two checks for slow work.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(100);

@@ -1,12 +1,12 @@
 //! Finds out whether a data server works, without anything to do for it.
 
 use super::messages::ApiEffect;
-use crate::address::ServerAddress;
-use crate::catalog::BlobId;
-use crate::config::ApiConfig;
-use crate::id::OperationIds;
-use crate::locate::Probe;
-use crate::membership::{Member, Membership};
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationIds;
+use crate::cluster::config::ApiConfig;
+use crate::cluster::locate::Probe;
+use crate::cluster::membership::{Member, Membership};
+use crate::object::BlobId;
 
 /// Asks a data server for a blob that no server has. To find that out, the server must access its disk.
 pub(super) fn probe(

@@ -8,13 +8,13 @@ use alloc::vec::Vec;
 
 use super::context::Context;
 use super::messages::{ApiEffect, ApiResponse, UploadTerms};
-use crate::address::ServerAddress;
-use crate::id::{OperationId, RequestId};
-use crate::membership::{Member, Trust};
-use crate::name::ObjectName;
-use crate::placement::{Candidate, Weight, best};
-use crate::refusal::Refusal;
-use crate::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use crate::base::address::ServerAddress;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::name::ObjectName;
+use crate::cluster::membership::{Member, Trust};
+use crate::http::refusal::Refusal;
+use crate::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use crate::redundancy::placement::{Candidate, Weight, best};
 
 /// A running PUT.
 #[derive(Debug, Clone)]

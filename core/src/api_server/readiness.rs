@@ -2,11 +2,11 @@
 
 use alloc::vec::Vec;
 
-use crate::config::ApiConfig;
-use crate::copies::{Copies, quorum_of};
-use crate::membership::{Member, Membership};
-use crate::refusal::Refusal;
-use crate::time::Instant;
+use crate::base::time::Instant;
+use crate::cluster::config::ApiConfig;
+use crate::cluster::membership::{Member, Membership};
+use crate::http::refusal::Refusal;
+use crate::redundancy::copies::{Copies, quorum_of};
 
 /// Returns how many copies a new version needs, if the servers for which `fits` holds can store it.
 ///

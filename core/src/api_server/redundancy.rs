@@ -9,12 +9,12 @@ use super::capacity::is_too_full_for;
 use super::context::Context;
 use super::readiness::copies_now;
 use super::upkeep::report::Backlog;
-use crate::address::ServerAddress;
-use crate::copies::{Copies, quorum_of};
-use crate::erasure::{Code, Redundancy};
-use crate::membership::{Member, Membership, Trust};
-use crate::placement::domains::Domains;
-use crate::time::Instant;
+use crate::base::address::ServerAddress;
+use crate::base::time::Instant;
+use crate::cluster::membership::{Member, Membership, Trust};
+use crate::redundancy::copies::{Copies, quorum_of};
+use crate::redundancy::erasure::{Code, Redundancy};
+use crate::redundancy::placement::domains::Domains;
 
 /// How many disks, or machines, or zones may be lost now, whichever they are, before a version cannot be read. It
 /// holds for the versions of the last count and for new ones.
@@ -30,7 +30,7 @@ pub struct Survival {
 }
 
 /// New versions get fewer copies than usual, because data servers are gone or take no objects. This happens only with
-/// [`Copies::UpTo`](crate::copies::Copies::UpTo). The text says what to do.
+/// [`Copies::UpTo`](crate::redundancy::copies::Copies::UpTo). The text says what to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Shortfall {

@@ -13,10 +13,11 @@ use super::versions::get::GetVersion;
 use super::versions::locate::LocateVersion;
 use super::versions::put::PutVersion;
 use super::versions::remove::RemoveVersion;
-use crate::catalog::{CatalogAnswer, CatalogFailure, Properties};
-use crate::id::OperationId;
-use crate::locate::LocateOutcome;
-use crate::transfer::{FetchOutcome, RemoveOutcome, UploadOutcome, Verdict};
+use crate::base::id::OperationId;
+use crate::catalog::{CatalogAnswer, CatalogFailure};
+use crate::cluster::locate::LocateOutcome;
+use crate::http::transfer::{FetchOutcome, RemoveOutcome, UploadOutcome, Verdict};
+use crate::object::Properties;
 
 /// A request that waits for a completion.
 #[derive(Debug, Clone)]

@@ -3,9 +3,11 @@
 use alloc::vec::Vec;
 
 use super::ApiServer;
-use crate::erasure::{Change, ChangeRefusal, Redundancy, Settings, Wanted};
-use crate::placement::domains::Domains;
-use crate::placement::position::{self, Position};
+use crate::catalog::redundancy_change::{Change, ChangeRefusal};
+use crate::redundancy::erasure::{Redundancy, Settings, Wanted};
+use crate::redundancy::placement::domains::Domains;
+use crate::redundancy::placement::position;
+use crate::redundancy::placement::position::Position;
 
 impl ApiServer {
     /// Checks a change of these settings, which the caller has just read from the catalog.

@@ -4,12 +4,12 @@
 
 use alloc::collections::BTreeMap;
 
-use crate::address::ServerAddress;
-use crate::config::{ApiConfig, Timing};
-use crate::id::Incarnation;
-use crate::membership::Membership;
-use crate::time::Instant;
-use crate::wire::Heartbeat;
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::base::time::Instant;
+use crate::cluster::config::{ApiConfig, Timing};
+use crate::cluster::membership::Membership;
+use crate::cluster::wire::Heartbeat;
 
 /// How many runs are remembered for an address.
 const MOST_RUNS: usize = 16;

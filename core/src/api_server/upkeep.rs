@@ -95,18 +95,19 @@ use self::telling::Telling;
 use self::throttle::Throttle;
 use super::known_settings::KnownSettings;
 use super::messages::upkeep::UpkeepInput;
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::id::{Incarnation, OperationId, RequestId};
+use crate::base::time::Instant;
 use crate::catalog::stale::CatalogStanding;
 use crate::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Garbage};
-use crate::config::{ApiConfig, UpkeepConfig};
-use crate::id::{Incarnation, OperationId, RequestId};
-use crate::inventory::CommittedBlob;
-use crate::membership::Membership;
-use crate::placement::domains::Domains;
-use crate::refusal::Refusal;
-use crate::time::Instant;
-use crate::transfer::RemoveOutcome;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Garbage};
+use crate::cluster::config::{ApiConfig, UpkeepConfig};
+use crate::cluster::inventory::CommittedBlob;
+use crate::cluster::membership::Membership;
+use crate::http::refusal::Refusal;
+use crate::http::transfer::RemoveOutcome;
+use crate::object::BlobId;
+use crate::redundancy::placement::domains::Domains;
 
 /// The upkeep of one API server: its tasks and their shared state.
 #[derive(Debug, Clone)]

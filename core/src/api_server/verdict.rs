@@ -15,10 +15,10 @@ use core::cmp::Reverse;
 use core::fmt;
 
 use super::{ApiServer, Unhealthy};
-use crate::address::ServerAddress;
-use crate::refusal::Refusal;
+use crate::base::address::ServerAddress;
+use crate::base::time::Instant;
+use crate::http::refusal::Refusal;
 use crate::s3::health::HealthCheck;
-use crate::time::Instant;
 
 /// How many disks a verdict names for one cause.
 const MOST_NAMED: usize = 8;

@@ -23,10 +23,10 @@ use self::remove::RemoveVersion;
 use super::context::Context;
 use super::messages::versions::VersionOperation;
 use super::requests::ActiveRequest;
+use crate::base::id::RequestId;
 use crate::catalog::changes::Watched;
 use crate::catalog::{BucketLock, CatalogRequest, UploadRequest};
-use crate::id::RequestId;
-use crate::refusal::Refusal;
+use crate::http::refusal::Refusal;
 
 /// Starts an operation for a client.
 pub(super) fn begin(request: RequestId, operation: VersionOperation, context: &mut Context<'_>) -> ActiveRequest {

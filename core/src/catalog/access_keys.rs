@@ -5,7 +5,7 @@
 
 use alloc::vec::Vec;
 
-use crate::access_key::{AccessKey, KeyId};
+use crate::auth::access_key::{AccessKey, KeyId};
 
 /// A request about access keys. `Debug` prints no secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,12 +11,13 @@ use super::stale::{CatalogId, CatalogStanding, Reading};
 use super::upkeep::UpkeepAnswer;
 use super::version_listing::{ListedVersion, VersionPage};
 use super::{
-    BlobId, Bucket, BucketRecord, BucketSettings, BucketSize, Found, HeldBlob, KeyAnswer, LifecycleTurn, Retention,
-    Upload, UploadParts, UploadRecord, Version, VersionRecord,
+    BucketRecord, BucketSettings, Found, HeldBlob, KeyAnswer, LifecycleTurn, Upload, UploadParts, UploadRecord,
+    VersionRecord,
 };
-use crate::address::ServerAddress;
-use crate::id::Incarnation;
-use crate::time::WallTime;
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
+use crate::object::{BlobId, Bucket, BucketSize, Retention, Version};
 
 /// An answer of the catalog. [`CatalogRequest`](super::CatalogRequest) says which requests have which answers.
 #[derive(Debug, Clone, PartialEq, Eq)]

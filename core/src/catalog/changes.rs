@@ -42,15 +42,15 @@ pub use self::field::{BucketField, VersionField};
 pub(crate) use self::text::{record_of, record_to_json};
 use super::pieces::Pieces;
 use super::runs::BlobRange;
-use super::versioning::NOTES;
 use super::{
-    BlobId, Bucket, BucketRecord, CatalogAnswer, CatalogRequest, Commit, KeyAnswer, KeyRequest, LifecycleRequest,
-    LockChange, LockRequest, ObjectPath, Retention, SettingName, State, Version, VersionRecord,
+    BucketRecord, CatalogAnswer, CatalogRequest, Commit, KeyAnswer, KeyRequest, LifecycleRequest, LockChange,
+    LockRequest, SettingName, State, VersionRecord,
 };
-use crate::access_key::KeyId;
+use crate::auth::access_key::KeyId;
+use crate::base::decimal;
+use crate::base::time::WallTime;
 use crate::catalog::uploads::id::UploadId;
-use crate::decimal;
-use crate::time::WallTime;
+use crate::object::{BlobId, Bucket, LOG_KEY, NOTES, ObjectPath, Retention, Version};
 
 /// How long the log says that something is gone, except for access keys. A backup of the catalog that is older does not learn of it.
 pub const KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -182,15 +182,8 @@ pub struct ParseChangeError;
 /// The object whose versions are the batches. Its key is not the name of a bucket.
 #[must_use]
 pub fn path() -> ObjectPath {
-    let (Ok(bucket), Ok(key)) = (NOTES.parse(), KEY.parse()) else { unreachable!("both names are valid") };
+    let (Ok(bucket), Ok(key)) = (NOTES.parse(), LOG_KEY.parse()) else { unreachable!("both names are valid") };
     ObjectPath { bucket, key }
-}
-
-const KEY: &str = "all/changes";
-
-/// Whether the versions of this object are the batches.
-pub(crate) fn is_log(path: &ObjectPath) -> bool {
-    path.key.as_str() == KEY && path.bucket.as_str() == NOTES
 }
 
 /// What a request may change, if the log must tell of it. A catalog carries out such a request, and marks its

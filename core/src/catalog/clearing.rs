@@ -14,7 +14,7 @@ use futures_util::FutureExt as _;
 use super::uploads::id::UploadId;
 use super::uploads::single::first_recent_id;
 use super::{CatalogAnswer, Upload, lock};
-use crate::time::WallTime;
+use crate::base::time::WallTime;
 
 /// How many keys one request looks at while it searches for old versions. Other writers may wait for that long.
 const KEYS_AT_A_TIME: usize = 1000;

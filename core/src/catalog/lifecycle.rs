@@ -3,9 +3,9 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{Bucket, ObjectPath, Version};
-use crate::id::Incarnation;
-use crate::time::WallTime;
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
+use crate::object::{Bucket, ObjectPath, Version};
 
 /// The name of the setting with the rules of a bucket.
 pub(super) const SETTING: &str = "lifecycle";

@@ -8,12 +8,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-use super::key::after_all_with;
 use super::version_listing::ListedContent;
-use super::{Bucket, Key, Version};
-use crate::checksum::Checksum;
-use crate::etag::s3::S3ETag;
-use crate::time::WallTime;
+use crate::base::checksum::Checksum;
+use crate::base::time::WallTime;
+use crate::object::etag::s3::S3ETag;
+use crate::object::{Bucket, Key, Version, after_all_with};
 
 /// Maximum number of objects and prefixes on one page.
 pub const MAX_PAGE: usize = 1000;

@@ -39,14 +39,12 @@ use core::time::Duration;
 
 pub(super) use self::buckets::apply_defaults;
 pub use self::buckets::{BucketNote, buckets_in, notes_in};
-use super::versioning::{NOTES, Versioning};
-use super::{
-    BlobId, CatalogAnswer, HeldBlob, ObjectPath, Properties, PropertiesError, SettingName, State, Version,
-    VersionRecord, VersionRules, tagging,
-};
-use crate::decimal;
+use super::versioning::Versioning;
+use super::{CatalogAnswer, HeldBlob, SettingName, State, VersionRecord, VersionRules, tagging};
+use crate::base::decimal;
+use crate::object::{BlobId, NOTES, ObjectPath, Properties, PropertiesError, Version};
 
-use crate::time::WallTime;
+use crate::base::time::WallTime;
 
 /// How strict a retention is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -34,14 +34,14 @@ use super::uploads::table::Progress;
 use super::uploads::{NeededUpload, query_of_uploads};
 use super::write::{self, Before};
 use super::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, Found, Garbage, HeldBlob, Key, ObjectPath, Retention, State,
-    Upload, Version, VersionRecord, Written, lock,
+    CatalogAnswer, CatalogRequest, Commit, Found, Garbage, HeldBlob, State, Upload, VersionRecord, Written, lock,
 };
-use crate::address::ServerAddress;
-use crate::catalog::s3_properties::storage_class;
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
 use crate::catalog::uploads::id::UploadId;
-use crate::id::Incarnation;
-use crate::time::WallTime;
+use crate::object::s3_properties::storage_class;
+use crate::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
 
 /// A catalog in memory.
 #[derive(Debug, Clone)]

@@ -10,10 +10,10 @@ use core::str::FromStr;
 
 #[doc(hidden)]
 pub use super::uploads::{NeededUpload, OfUpload, parts_prefix, retention_of, upload_path};
-use super::{Properties, PropertiesError};
+use crate::base::checksum::Checksum;
+use crate::base::decimal;
 use crate::catalog::uploads::id::UploadId;
-use crate::checksum::Checksum;
-use crate::decimal;
+use crate::object::{Properties, PropertiesError};
 
 /// The most uploads that one object can list. All of them fit into the space that is reserved for Lode's own properties. It
 /// keeps further ones through parts of these that have the property themselves.
@@ -132,7 +132,7 @@ impl Properties {
     /// Records that the object consists of pieces.
     ///
     /// # Errors
-    /// If the text would be longer than [`MAX_PROPERTIES_BYTES`](super::MAX_PROPERTIES_BYTES).
+    /// If the text would be longer than [`MAX_PROPERTIES_BYTES`](crate::object::MAX_PROPERTIES_BYTES).
     pub fn with_pieces(mut self, pieces: &Pieces) -> Result<Self, PropertiesError> {
         self.set(Self::PIECES, &alloc::format!("{pieces}")).map(|()| self)
     }
@@ -167,8 +167,9 @@ pub fn is_upload_id(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalog::{Metadata, OWN_PROPERTIES_BYTES, Stored};
-    use crate::time::WallTime;
+    use crate::base::time::WallTime;
+    use crate::catalog::Stored;
+    use crate::object::{Metadata, OWN_PROPERTIES_BYTES};
     use alloc::string::{String, ToString as _};
 
     fn id(number: u8) -> UploadId {

@@ -5,7 +5,7 @@
 //!
 //! ```
 //! use lode_core::catalog::{Bucket, model, query};
-//! use lode_core::time::WallTime;
+//! use lode_core::base::time::WallTime;
 //!
 //! let (request, answer) = query::buckets().split();
 //! let buckets = answer.of(model::Catalog::new().answer(WallTime::EPOCH, &request))?;
@@ -22,13 +22,14 @@ use super::stale::{CatalogStanding, Reading};
 use super::uploads::id::UploadId;
 use super::version_listing::{ListedVersion, VersionPage, VersionQuery, WhichVersion};
 use super::{
-    BlobId, Bucket, BucketRecord, BucketSettings, BucketSize, CatalogAnswer, CatalogFailure, CatalogRequest, Fate,
-    Found, Garbage, HeldBlob, KeyAnswer, KeyRequest, LockChange, LockRequest, ObjectPath, Retention, SettingName,
-    SettingValue, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest, Version, VersionRecord, Versioning,
+    BucketRecord, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, Found, Garbage, HeldBlob,
+    KeyAnswer, KeyRequest, LockChange, LockRequest, SettingName, SettingValue, Upload, UploadParts, UploadQuery,
+    UploadRecord, UploadRequest, VersionRecord, Versioning,
 };
-use crate::access_key::{AccessKey, KeyId};
-use crate::address::ServerAddress;
-use crate::id::Incarnation;
+use crate::auth::access_key::{AccessKey, KeyId};
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::object::{BlobId, Bucket, BucketSize, ObjectPath, Retention, Version};
 
 /// A request that is answered by a `T`.
 #[derive(Debug)]

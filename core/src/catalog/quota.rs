@@ -3,9 +3,9 @@
 //! A quota is the [setting](super::BucketSettings) [`QUOTA`] of its bucket. API servers check it before they take a new
 //! object, and the catalog does not. So writes that are under way at the same time can exceed it together.
 
-use super::BucketSize;
-use crate::decimal;
-use crate::refusal::Refusal;
+use crate::base::decimal;
+use crate::http::refusal::Refusal;
+use crate::object::BucketSize;
 
 /// The name of the setting. Its value is a number of bytes.
 pub const QUOTA: &str = "quota";

@@ -40,15 +40,14 @@ pub(crate) use self::guesses::{Guesses, above_all};
 pub(crate) use self::shards::is_readable;
 use super::settings_copy::{self, FoundSettings, Series};
 use super::versioning::{Versioning, versioned_bucket};
-use super::{
-    BlobId, Bucket, Described, Description, HeldBlob, Metadata, ObjectPath, Retention, State, Stored, Version,
-    VersionLabel, VersionRecord, lock, tagging, uploads,
+use super::{HeldBlob, State, Stored, VersionRecord, lock, tagging, uploads};
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
+use crate::object::{
+    BlobId, Bucket, Described, Description, Metadata, ObjectPath, Retention, Version, VersionLabel, s3_properties,
 };
-use crate::address::ServerAddress;
-use crate::catalog::s3_properties;
-use crate::checksum::Checksum;
-use crate::id::Incarnation;
-use crate::time::WallTime;
 
 /// How long after it was stored a blob may still be on its way into the catalog, while later blobs overtake it. Clocks
 /// of servers may differ by this much, too.

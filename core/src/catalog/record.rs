@@ -3,13 +3,13 @@
 use alloc::vec::Vec;
 
 use super::pieces::of_manifest;
-use super::{BlobId, ContentType, Metadata, ObjectPath, Version};
-use crate::address::ServerAddress;
-use crate::checksum::Checksum;
-use crate::conditions::{Conditions, Current};
-use crate::etag::ETag;
-use crate::etag::s3::S3ETag;
-use crate::time::WallTime;
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::time::WallTime;
+use crate::http::conditions::{Conditions, Current};
+use crate::object::etag::ETag;
+use crate::object::etag::s3::S3ETag;
+use crate::object::{BlobId, ContentType, Metadata, ObjectPath, Version};
 
 /// One version of a key.
 #[derive(Debug, Clone, PartialEq, Eq)]

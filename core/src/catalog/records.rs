@@ -34,10 +34,10 @@ pub use self::leases::leases;
 use super::stale::{CatalogId, Reading};
 use super::upkeep::{Owners, UpkeepAnswer};
 use super::{CatalogAnswer, KeyAnswer, KeyRequest, SickReport};
-use crate::access_key::{AccessKey, SecretKey};
-use crate::address::ServerAddress;
-use crate::id::Incarnation;
-use crate::time::WallTime;
+use crate::auth::access_key::{AccessKey, SecretKey};
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
 
 /// Reads some records of one kind, and decides what to write and what to answer.
 pub struct Procedure<'a, T> {

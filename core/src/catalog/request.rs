@@ -11,18 +11,16 @@ use super::stale::{CatalogId, HeldVersion};
 use super::upkeep::UpkeepRequest;
 use super::version_listing::{VersionQuery, WhichVersion};
 use super::versioning::{BucketVersioning, Versioning};
-use super::{
-    BlobId, Bucket, HeldBlob, Key, KeyRequest, LifecycleRequest, LockRequest, ObjectPath, Retention, SettingName,
-    SettingValue, State, UploadRequest, Version,
-};
-use crate::address::ServerAddress;
-use crate::conditions::Conditions;
-use crate::id::Incarnation;
-use crate::time::WallTime;
+use super::{HeldBlob, KeyRequest, LifecycleRequest, LockRequest, SettingName, SettingValue, State, UploadRequest};
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
+use crate::http::conditions::Conditions;
+use crate::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
 
 /// A request to the catalog. Each is one transaction. The documentation of each variant names the possible answers.
 ///
-/// Holders of blobs are [entries](crate::erasure::Holder::entry), and are compared exactly. So the catalog treats each shard
+/// Holders of blobs are [entries](crate::redundancy::erasure::Holder::entry), and are compared exactly. So the catalog treats each shard
 /// like a copy on a server of its own.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CatalogRequest {
@@ -325,7 +323,7 @@ pub enum CatalogRequest {
     /// Like [`Commit`](Self::Commit), for the tombstone of a DELETE from an S3 client: if the bucket keeps versions, it
     /// becomes a delete marker even if there is no object.
     CommitMarker(Commit),
-    /// Changes one [property](super::Properties) of an object's version, or removes it. The version keeps its number and
+    /// Changes one [property](crate::object::Properties) of an object's version, or removes it. The version keeps its number and
     /// its time. Data servers do not learn of the change. Answered by `Done`, `NoSuchVersion` or `TooLong`. A lock is not
     /// changed in this way: the answer is `Locked`. A change of the tags [marks](super::tagging) the version.
     /// A tombstone takes one change only, the [mark](super::versioning) `Suspended`, which gives it the id `null`.

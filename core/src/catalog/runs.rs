@@ -18,9 +18,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::upkeep::{LeaseRequest, UpkeepAnswer};
-use super::{BlobId, Bucket, CatalogAnswer, CatalogRequest, Version};
-use crate::id::Incarnation;
-use crate::time::WallTime;
+use super::{CatalogAnswer, CatalogRequest};
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
+use crate::object::{BlobId, Bucket, Version};
 
 /// How many further ids a lease covers. No run stores so many blobs between two renewals.
 pub(crate) const RESERVED_IDS: u64 = 1 << 28;

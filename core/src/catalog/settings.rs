@@ -11,11 +11,11 @@ use core::str::FromStr;
 
 use smol_str::SmolStr;
 
-use super::bucket::{Bucket, BucketSize, Retention};
 use super::lock::BucketLock;
 use super::quota::QUOTA;
 use super::versioning::{BucketVersioning, VersionRules};
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::object::{Bucket, BucketSize, Retention};
 
 /// Maximum length of the value of a setting in bytes. A thousand lifecycle rules fit.
 pub const MAX_SETTING_BYTES: usize = 1024 * 1024;

@@ -15,12 +15,12 @@ use core::fmt;
 use core::str::FromStr;
 
 use super::stale::{CatalogId, Reading};
-use super::versioning::NOTES;
-use super::{BlobId, CatalogRequest, Metadata, ObjectPath, State, VersionRecord};
-use crate::address::ServerAddress;
-use crate::checksum::Checksum;
-use crate::id::{Incarnation, ParseIdError};
-use crate::time::WallTime;
+use super::{CatalogRequest, State, VersionRecord};
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::{Incarnation, ParseIdError};
+use crate::base::time::WallTime;
+use crate::object::{BlobId, Metadata, NOTES, ObjectPath};
 
 /// The entry of the object's metadata that has the id of the series.
 const SERIES: &str = "series";
@@ -131,7 +131,8 @@ mod tests {
     use core::time::Duration;
 
     use super::*;
-    use crate::catalog::{Stored, Version};
+    use crate::catalog::Stored;
+    use crate::object::Version;
 
     #[test]
     fn a_copy_is_written_again_after_a_change_or_an_accepted_backup_and_not_after_a_reconciled_one() {

@@ -12,8 +12,9 @@
 use super::pieces::Pieces;
 use super::uploads::single::{is_single, part_path, upload_sharing};
 use super::write::NotWritten;
-use super::{BlobId, Commit, Fate, Metadata, ObjectPath, Properties, State, Stored, VersionRecord};
-use crate::conditions::Conditions;
+use super::{Commit, Fate, State, Stored, VersionRecord};
+use crate::http::conditions::Conditions;
+use crate::object::{BlobId, Metadata, ObjectPath, Properties};
 
 /// A property in the description of the manifest, with the number of the version. The catalog does not get it. It tells a
 /// recovery that this blob is no new version, and counts only if the [change log](super::changes::Subject::Sharing) says so.

@@ -27,11 +27,11 @@ use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
 
-use super::{BlobId, ObjectPath, Version};
-use crate::address::ServerAddress;
-use crate::id::{Incarnation, ParseIdError};
-use crate::inventory::MAX_BLOBS_AT_A_TIME;
-use crate::wire::OwnerId;
+use crate::base::address::ServerAddress;
+use crate::base::id::{Incarnation, ParseIdError};
+use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
+use crate::cluster::wire::OwnerId;
+use crate::object::{BlobId, ObjectPath, Version};
 
 /// How many commits are remembered for one run of an API server. Commits that run at the same time may be answered in
 /// another order than the catalog carried them out; more than this many rarely run at once.
@@ -59,7 +59,7 @@ impl CatalogId {
     #[doc(hidden)]
     #[must_use]
     pub fn as_owner(self) -> Option<OwnerId> {
-        (self != crate::recovery::UNFINISHED).then_some(OwnerId(self.0))
+        (self != UNFINISHED).then_some(OwnerId(self.0))
     }
 
     /// The id under which data servers remember the ids that replaced this one, each as an [entry](Self::as_entry).
@@ -76,8 +76,7 @@ impl CatalogId {
     #[doc(hidden)]
     pub fn successors_in(self, entries: &[BlobId]) -> impl Iterator<Item = Self> {
         // All lost catalogs have had the same id for a while. And the successors of a list of successors are commits.
-        let counts =
-            move |entry: &&BlobId| self != crate::recovery::UNFINISHED && Self::of_entry(**entry).as_entry() == **entry;
+        let counts = move |entry: &&BlobId| self != UNFINISHED && Self::of_entry(**entry).as_entry() == **entry;
         entries.iter().filter(counts).map(|entry| Self::of_entry(*entry))
     }
 
@@ -213,6 +212,9 @@ pub fn remember(known: &[BlobId], told: &[BlobId]) -> Vec<BlobId> {
     let of_others = known.iter().filter(|blob| !runs.contains(&blob.uploader()));
     told.iter().chain(of_others).copied().take(MAX_BLOBS_AT_A_TIME).collect()
 }
+
+/// The id of a lost catalog while it is being filled. It tells the next attempt that all blobs belong to it.
+pub const UNFINISHED: CatalogId = CatalogId::new(u64::from_be_bytes(*b"recovery"));
 
 #[cfg(test)]
 mod tests {

@@ -7,9 +7,9 @@
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 
-use super::versioning::NOTES;
-use super::{BlobId, HeldBlob, ObjectPath, Properties, PropertiesError, State, VersionRecord};
-use crate::catalog::s3_properties::TAGGING;
+use super::{HeldBlob, State, VersionRecord};
+use crate::object::s3_properties::TAGGING;
+use crate::object::{BlobId, NOTES, ObjectPath, Properties, PropertiesError};
 
 /// How the keys of the notes begin.
 const NOTE: &str = "tags/";

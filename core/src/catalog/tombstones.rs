@@ -17,8 +17,9 @@
 
 use core::time::Duration;
 
-use super::{Bucket, HeldBlob, State, Version, VersionRules};
-use crate::time::WallTime;
+use super::{HeldBlob, State, VersionRules};
+use crate::base::time::WallTime;
+use crate::object::{Bucket, Version};
 
 /// Whether tombstones in this bucket can expire. The plain interface shows those of `objects` and counts the versions of
 /// each key from 1. The numbers in hidden buckets count attempts.

@@ -6,11 +6,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::runs::{Lease, RunRequest};
-use super::{BlobId, CatalogAnswer, CatalogRequest};
-use crate::address::ServerAddress;
-use crate::erasure::Settings;
-use crate::id::Incarnation;
-use crate::wire::OwnerId;
+use super::{CatalogAnswer, CatalogRequest};
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::cluster::wire::OwnerId;
+use crate::object::BlobId;
+use crate::redundancy::erasure::Settings;
 
 /// A request of the upkeep.
 #[derive(Debug, Clone, PartialEq, Eq)]

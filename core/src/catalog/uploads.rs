@@ -31,11 +31,11 @@ pub mod waiting;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use super::State;
 use super::listing::ListQuery;
 use super::pieces::is_upload_id;
-use super::{Bucket, ObjectPath, Retention, State};
-use crate::catalog::s3_properties;
 use crate::catalog::uploads::id::UploadId;
+use crate::object::{Bucket, ObjectPath, Retention, s3_properties};
 
 impl Bucket {
     /// The bucket of the uploads and their parts. It is created with the first upload, and hidden from clients.
@@ -48,7 +48,7 @@ impl Bucket {
     /// even if a new catalog has created it again.
     #[must_use]
     pub fn is_hidden(&self) -> bool {
-        *self == Self::uploads() || self.as_str() == super::versioning::NOTES
+        *self == Self::uploads() || self.as_str() == crate::object::NOTES
     }
 }
 
@@ -102,7 +102,7 @@ pub fn parts_prefix(upload: &UploadId) -> String {
 pub fn retention_of(path: &ObjectPath, bucket: Retention) -> Retention {
     match OfUpload::at(path) {
         Some(OfUpload::Part(_)) => Retention::Unlimited,
-        None if super::changes::is_log(path) => Retention::Unlimited,
+        None if crate::object::is_log(path) => Retention::Unlimited,
         Some(OfUpload::Itself(_)) | None => bucket,
     }
 }
@@ -178,8 +178,8 @@ mod tests {
     use alloc::string::ToString as _;
 
     use super::*;
-    use crate::catalog::Properties;
     use crate::catalog::pieces::Pieces;
+    use crate::object::Properties;
 
     fn id(number: u8) -> UploadId {
         UploadId::new(&alloc::format!("{number:048x}")).unwrap()
@@ -203,8 +203,13 @@ mod tests {
     #[test]
     fn a_write_names_the_uploads_that_it_needs() {
         let object = |properties: Properties| {
-            let metadata = crate::catalog::Metadata::default().with_properties(properties);
-            State::Object(crate::catalog::Stored::of_blob(2, crate::checksum::Checksum::new([1; 32]), None, metadata))
+            let metadata = crate::object::Metadata::default().with_properties(properties);
+            State::Object(crate::catalog::Stored::of_blob(
+                2,
+                crate::base::checksum::Checksum::new([1; 32]),
+                None,
+                metadata,
+            ))
         };
         let pieces = Pieces::new(10, 2, alloc::vec![id(1), id(2)]).unwrap();
         let mut properties = Properties::default().with_pieces(&pieces).unwrap();

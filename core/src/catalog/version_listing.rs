@@ -7,14 +7,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-use super::key::after_all_with;
 use super::listing::{MAX_PAGE, fold};
 use super::versioning::{VersionRules, Versioning};
-use super::{Bucket, Key, Properties, Version};
-use crate::catalog::s3_properties::storage_class;
-use crate::checksum::Checksum;
-use crate::etag::s3::S3ETag;
-use crate::time::WallTime;
+use crate::base::checksum::Checksum;
+use crate::base::time::WallTime;
+use crate::object::etag::s3::S3ETag;
+use crate::object::s3_properties::storage_class;
+use crate::object::{Bucket, Key, Properties, Version, after_all_with};
 
 /// Which versions to list.
 #[derive(Debug, Clone, PartialEq, Eq)]

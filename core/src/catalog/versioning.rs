@@ -27,9 +27,11 @@ use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
 
-use super::{Bucket, HeldBlob, ObjectPath, Properties, Retention, State, lock};
-use crate::decimal;
-use crate::time::WallTime;
+use super::{HeldBlob, State, lock};
+use crate::base::decimal;
+use crate::base::time::WallTime;
+pub use crate::object::NOTES;
+use crate::object::{Bucket, ObjectPath, Properties, Retention};
 
 /// Whether a bucket keeps versions, once this has been set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -52,9 +54,6 @@ pub struct BucketVersioning {
     /// Versions without a mark that were written until then have the id `null`. Every later version has a later time.
     pub since: WallTime,
 }
-
-/// The bucket that contains the notes about other buckets. It is hidden from S3 clients.
-pub const NOTES: &str = "lode.buckets";
 
 /// The object that records the versioning of this bucket for the case that the catalog is lost. `None` never happens,
 /// because the name of every bucket is a key.

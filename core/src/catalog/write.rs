@@ -3,9 +3,10 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{CatalogAnswer, Commit, Fate, Retention, State, Version, VersionRecord, VersionRules, Written};
-use crate::conditions::{Access, Current, Evaluated};
-use crate::time::WallTime;
+use super::{CatalogAnswer, Commit, Fate, State, VersionRecord, VersionRules, Written};
+use crate::base::time::WallTime;
+use crate::http::conditions::{Access, Current, Evaluated};
+use crate::object::{Retention, Version};
 
 /// What the transaction has read before it writes.
 #[derive(Debug, Clone, Copy)]

@@ -1,18 +1,18 @@
 //! What a data server says and hears on the message bus.
 //!
-//! It sends heartbeats, and answers who holds what. With a [cluster key](crate::cluster_key), it seals what it says, and
+//! It sends heartbeats, and answers who holds what. With a [cluster key](crate::cluster::cluster_key), it seals what it says, and
 //! ignores the questions of strangers.
 
 use super::DataServer;
 use super::holdings::Query;
 use super::messages::DataEffect;
-use crate::bus::{BusCommand, BusEvent, BusMessage};
-use crate::cluster_key::ClusterGuard;
-use crate::machine::Effects;
-use crate::placement::hardware::Hardware;
-use crate::time::Instant;
-use crate::wire::seal::Sealed;
-use crate::wire::{DiskOwner, Heartbeat, HeartbeatDetails, Hello, OwnerId, Warnings, Whereabouts};
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::cluster::bus::{BusCommand, BusEvent, BusMessage};
+use crate::cluster::cluster_key::ClusterGuard;
+use crate::cluster::wire::seal::Sealed;
+use crate::cluster::wire::{DiskOwner, Heartbeat, HeartbeatDetails, Hello, OwnerId, Warnings, Whereabouts};
+use crate::redundancy::placement::hardware::Hardware;
 
 impl DataServer {
     /// Sets the cluster key. Without one, the server answers the questions of everybody on the bus. The driver must use

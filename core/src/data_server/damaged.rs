@@ -12,7 +12,7 @@
 
 use alloc::collections::BTreeSet;
 
-use crate::catalog::BlobId;
+use crate::object::BlobId;
 
 /// The blobs known to be damaged. This type can be used on its own.
 #[derive(Debug, Clone)]

@@ -24,13 +24,13 @@ use alloc::string::{String, ToString as _};
 use super::messages::{DataEffect, DiskFailure};
 use super::receiving::refusal_of;
 use super::{DataServer, Disk, refuse};
-use crate::catalog::BlobId;
-use crate::id::{OperationId, RequestId};
-use crate::machine::Effects;
-use crate::refusal::Refusal;
-use crate::space::Space;
-use crate::time::Instant;
-use crate::wire::DiskTrouble;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::cluster::wire::DiskTrouble;
+use crate::http::refusal::Refusal;
+use crate::object::BlobId;
+use crate::redundancy::space::Space;
 
 impl DataServer {
     /// Why the server accepts no objects now, as a sentence for people; `None` if it accepts them.

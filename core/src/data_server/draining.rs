@@ -11,9 +11,9 @@
 
 use super::messages::{Counts, DataEffect, DataResponse, DiskFailure, DrainCommand, DrainReport};
 use super::{DataServer, Work};
-use crate::id::{OperationId, RequestId};
-use crate::machine::Effects;
-use crate::time::Instant;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
 
 impl DataServer {
     pub(super) fn asked_to_drain(

@@ -14,14 +14,14 @@ use alloc::collections::VecDeque;
 
 use super::damaged::Damaged;
 use super::messages::{BlobInfo, DataEffect, DiskFailure};
-use crate::address::ServerAddress;
-use crate::bus::{BusCommand, BusMessage};
-use crate::catalog::BlobId;
-use crate::cluster_key::ClusterGuard;
-use crate::id::{Incarnation, OperationId, OperationIds};
-use crate::machine::Effects;
-use crate::wire::seal::Sealed;
-use crate::wire::{Answerer, Held, ReceivedQuery};
+use crate::base::address::ServerAddress;
+use crate::base::id::{Incarnation, OperationId, OperationIds};
+use crate::base::machine::Effects;
+use crate::cluster::bus::{BusCommand, BusMessage};
+use crate::cluster::cluster_key::ClusterGuard;
+use crate::cluster::wire::seal::Sealed;
+use crate::cluster::wire::{Answerer, Held, ReceivedQuery};
+use crate::object::BlobId;
 
 /// The locate queries that are being looked up. This type can be used on its own.
 #[derive(Debug, Clone)]

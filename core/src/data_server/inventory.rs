@@ -12,11 +12,10 @@ use alloc::vec::Vec;
 
 use super::messages::{Checked, DataEffect, DataResponse, DescribedPage, DiskFailure};
 use super::{DataServer, Disk, Work};
-use crate::id::{OperationId, RequestId};
-use crate::inventory::{CommittedBlob, InventoryPage, MAX_BLOBS_AT_A_TIME};
-use crate::machine::Effects;
-use crate::resource::data::InventoryQuery;
-use crate::time::Instant;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::cluster::inventory::{CommittedBlob, InventoryPage, InventoryQuery, MAX_BLOBS_AT_A_TIME};
 
 impl DataServer {
     pub(super) fn asked_held(

@@ -10,24 +10,23 @@ pub use self::upkeep::{
     Checked, Counts, DescribedPage, DrainCommand, DrainReport, SCRUB_FOLDERS, ScrubCommand, ScrubPart, ScrubPlace,
     ScrubRecord, ScrubReport,
 };
-use crate::bus::{BusCommand, BusEvent};
-use crate::catalog::{BlobId, Description, VersionLabel};
-use crate::checksum::Checksum;
-use crate::digest::{ComputedDigests, RequestedDigests};
-use crate::id::{OperationId, RequestId};
-use crate::inventory::{CommittedBlob, FullPage, InventoryPage};
-use crate::name::ObjectName;
-use crate::refusal::Refusal;
-use crate::resource::data::InventoryQuery;
-use crate::select::{ObjectHead, Selection};
-use crate::space::Space;
-use crate::time::Instant;
-use crate::transfer::BodyFault;
+use crate::base::checksum::Checksum;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::name::ObjectName;
+use crate::base::time::Instant;
+use crate::cluster::bus::{BusCommand, BusEvent};
+use crate::cluster::inventory::{CommittedBlob, FullPage, InventoryPage, InventoryQuery};
+use crate::http::digest::{ComputedDigests, RequestedDigests};
+use crate::http::refusal::Refusal;
+use crate::http::select::{ObjectHead, Selection};
+use crate::http::transfer::BodyFault;
+use crate::object::{BlobId, Description, VersionLabel};
+use crate::redundancy::space::Space;
 
 /// An input to a data server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DataInput {
-    /// The time of [`next_deadline`](crate::machine::Machine::next_deadline) has come.
+    /// The time of [`next_deadline`](crate::base::machine::Machine::next_deadline) has come.
     DeadlineReached,
     /// An event from the bus.
     Bus(BusEvent),
@@ -85,12 +84,12 @@ pub enum DataInput {
         /// Which of the blobs are on the disk, and which are damaged.
         outcome: Result<Checked, DiskFailure>,
     },
-    /// Deleted blobs still take so much of the [segments](crate::segments). The next heartbeats tell it.
+    /// Deleted blobs still take so much of the [segments](crate::data_server::segments). The next heartbeats tell it.
     DeadBytesCounted { bytes: u64 },
     /// The labels of these blobs could not be stored, in [`DataEffect::Check`] or [`DataEffect::Label`]. The server
     /// tries again later.
     LabelsFailed {
-        /// At most [`MAX_BLOBS_AT_A_TIME`](crate::inventory::MAX_BLOBS_AT_A_TIME).
+        /// At most [`MAX_BLOBS_AT_A_TIME`](crate::cluster::inventory::MAX_BLOBS_AT_A_TIME).
         blobs: Vec<CommittedBlob>,
     },
     /// Completes [`DataEffect::List`].
@@ -168,7 +167,7 @@ pub enum DataOperation {
     },
     /// Returns which of these blobs are on the disk, and stores with them the versions that the catalog made of them.
     Held {
-        /// At most [`MAX_BLOBS_AT_A_TIME`](crate::inventory::MAX_BLOBS_AT_A_TIME).
+        /// At most [`MAX_BLOBS_AT_A_TIME`](crate::cluster::inventory::MAX_BLOBS_AT_A_TIME).
         blobs: Vec<CommittedBlob>,
     },
     /// Lists all blobs on the disk, page by page.

@@ -8,10 +8,10 @@
 use alloc::string::ToString as _;
 
 use super::messages::{DiskFailure, ReceiveFailure, ReceivedBody};
-use crate::checksum::Checksum;
-use crate::digest::RequestedDigests;
-use crate::refusal::Refusal;
-use crate::transfer::BodyFault;
+use crate::base::checksum::Checksum;
+use crate::http::digest::RequestedDigests;
+use crate::http::refusal::Refusal;
+use crate::http::transfer::BodyFault;
 
 /// An upload whose body is being received. This type can be used on its own.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -22,10 +22,10 @@ use core::time::Duration;
 
 use super::messages::{DataEffect, DiskFailure};
 pub use super::messages::{SCRUB_FOLDERS, ScrubPart, ScrubPlace, ScrubRecord, ScrubReport};
-use crate::catalog::BlobId;
-use crate::id::{OperationId, OperationIds};
-use crate::machine::Effects;
-use crate::time::Instant;
+use crate::base::id::{OperationId, OperationIds};
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::object::BlobId;
 
 /// Maximum number of files found at a time.
 pub const SCRUB_PAGE: usize = 1000;

@@ -4,14 +4,14 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::*;
-use crate::bus::{BusCommand, BusEvent, BusMessage, ReplyTo};
-use crate::catalog::{Bucket, Described, Description, ObjectPath};
-use crate::checksum::Checksum;
+use crate::base::checksum::Checksum;
+use crate::base::name::ObjectName;
+use crate::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyTo};
+use crate::cluster::wire::{Heartbeat, Held, Hello, LocateAnswer, LocateQuery, encode_text};
 use crate::data_server::messages::{ReceiveFailure, ReceivedBody};
-use crate::digest::{ComputedDigests, RequestedDigests};
-use crate::name::ObjectName;
-use crate::transfer::BodyFault;
-use crate::wire::{Heartbeat, Held, Hello, LocateAnswer, LocateQuery, encode_text};
+use crate::http::digest::{ComputedDigests, RequestedDigests};
+use crate::http::transfer::BodyFault;
+use crate::object::{Bucket, Described, Description, ObjectPath};
 
 mod counters;
 mod disk;

@@ -3,11 +3,11 @@
 use super::messages::{DataEffect, DataResponse, DiskFailure, ReceiveFailure, ReceivedBody};
 use super::receiving::Stored;
 use super::{DataServer, Disk, Work, refuse};
-use crate::catalog::Description;
-use crate::id::OperationId;
-use crate::machine::Effects;
-use crate::refusal::Refusal;
-use crate::time::Instant;
+use crate::base::id::OperationId;
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::http::refusal::Refusal;
+use crate::object::Description;
 
 impl DataServer {
     pub(super) fn refuses_upload(

@@ -13,8 +13,8 @@ use alloc::collections::BTreeMap;
 use core::time::Duration;
 
 use super::messages::{DataEffect, DataInput};
-use crate::id::OperationId;
-use crate::time::{Instant, earliest};
+use crate::base::id::OperationId;
+use crate::base::time::{Instant, earliest};
 
 const SHORT_WORK: Duration = Duration::from_secs(3);
 const LONG_WORK: Duration = Duration::from_secs(30);

@@ -9,16 +9,15 @@ use alloc::vec::Vec;
 use super::finding::Finding;
 use super::survey::{Log, Origin};
 use super::{Choices, Event, SettingsSource, Survey};
+use crate::auth::access_key::{AccessKey, KeyId};
+use crate::base::time::WallTime;
 use crate::catalog::changes::{BucketField, Change, Entry, Fact, MIGRATED, Subject};
 use crate::catalog::lock::{self, BucketLock};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
-use crate::catalog::versioning::NOTES;
-use crate::catalog::{
-    Bucket, BucketRecord, BucketSettings, BucketVersioning, ObjectPath, Properties, Retention, SettingName, Versioning,
-};
-use crate::s3::access::{AccessKey, KeyId, is_public, settings_for_public};
+use crate::catalog::{BucketRecord, BucketSettings, BucketVersioning, SettingName, Versioning};
+use crate::object::{Bucket, NOTES, ObjectPath, Properties, Retention};
+use crate::s3::access::{is_public, settings_for_public};
 use crate::s3::call::BucketSetting;
-use crate::time::WallTime;
 
 /// What the blobs of one name of a bucket show.
 #[derive(Debug, Default)]

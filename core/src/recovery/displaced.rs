@@ -5,9 +5,10 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::finding::Finding;
+use crate::base::time::WallTime;
 use crate::catalog::changes::{Entry, Subject};
-use crate::catalog::{Version, VersionRules, Versioning};
-use crate::time::WallTime;
+use crate::catalog::{VersionRules, Versioning};
+use crate::object::Version;
 
 /// The writes to one key that can have displaced earlier versions.
 #[derive(Default)]

@@ -8,18 +8,16 @@ use alloc::vec::Vec;
 use serde_json::{Value, json};
 
 use super::parts::upload_of;
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::time::WallTime;
 use crate::catalog::changes::{Entry, Fact, Subject, VersionField, record_of, record_to_json};
 use crate::catalog::rebuild::{FoundCopy, is_readable};
 use crate::catalog::share::SHARES;
-use crate::catalog::{
-    BlobId, Described, HeldBlob, Lock, LockChange, ObjectPath, Properties, State, VersionLabel, VersionRecord, lock,
-    tagging,
-};
-use crate::erasure::Holder;
-use crate::inventory::{FullEntry, FullPage};
+use crate::catalog::{HeldBlob, Lock, LockChange, State, VersionRecord, lock, tagging};
+use crate::cluster::inventory::{FullEntry, FullPage};
+use crate::object::{BlobId, Described, ObjectPath, Properties, VersionLabel};
+use crate::redundancy::erasure::Holder;
 use crate::s3::kept::{ACL, ACL_IS_LOGGED, TAGGING};
-use crate::time::WallTime;
 
 /// Separates the lines about one blob. No line contains it.
 pub(super) const SEPARATOR: &str = "\u{1e}";

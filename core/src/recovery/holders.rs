@@ -15,12 +15,13 @@ use alloc::vec::Vec;
 
 use super::finding::{Finding, SEPARATOR};
 use super::{Outside, PAGE, Recovery, RecoveryError, Survey, garbled};
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
 use crate::catalog::rebuild::FoundCopy;
 use crate::catalog::upkeep::{RepairStep, UpkeepRequest};
-use crate::catalog::{BlobId, CatalogRequest, HeldBlob, State};
-use crate::erasure::Holder;
-use crate::id::Incarnation;
+use crate::catalog::{CatalogRequest, HeldBlob, State};
+use crate::object::BlobId;
+use crate::redundancy::erasure::Holder;
 
 /// How the holders of a blob differ from those in the catalog.
 pub(super) struct Moved {

@@ -24,15 +24,13 @@ use super::buckets::{BucketPlan, Certainty};
 use super::displaced::Writes;
 use super::finding::{Finding, SEPARATOR};
 use super::{Choices, Survey};
+use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, Entry, Fact, Subject};
 use crate::catalog::rebuild::{Guesses, LATE, Rebuild};
 use crate::catalog::settings_copy::Series;
-use crate::catalog::{
-    BlobId, Described, HeldBlob, Lock, ObjectPath, Retention, State, Version, VersionRecord, lock, settings_copy,
-    tombstones, uploads,
-};
-use crate::erasure::Holder;
-use crate::time::WallTime;
+use crate::catalog::{HeldBlob, Lock, State, VersionRecord, lock, settings_copy, tombstones, uploads};
+use crate::object::{BlobId, Described, ObjectPath, Retention, Version};
+use crate::redundancy::erasure::Holder;
 
 /// Longer than any store is old.
 const ANY_AGE: Duration = Duration::from_secs(1 << 33);

@@ -13,21 +13,21 @@ use futures_util::future::try_join_all;
 use super::buckets::{BucketPlan, Certainty};
 use super::finding::path_of;
 use super::key::{Findings, KeyPlan};
-use super::{Choices, Event, Groups, Outside, PAGE, Pass, RecoveryError, Survey, UNFINISHED, garbled};
+use super::{Choices, Event, Groups, Outside, PAGE, Pass, RecoveryError, Survey, garbled};
+use crate::auth::access_key::{AccessKey, KeyId};
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
 use crate::catalog::changes::{self, BucketField, Change, ChangeRequest, Entry, Fact, Subject};
 use crate::catalog::rebuild::above_all;
 use crate::catalog::runs::RunRequest;
-use crate::catalog::stale::CatalogId;
+use crate::catalog::stale::{CatalogId, UNFINISHED};
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{
-    BlobId, Bucket, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, Fate, HeldBlob, KeyRequest, Lock,
-    LockChange, LockRequest, ObjectPath, Properties, Retention, State, UploadRequest, Version, VersionRecord,
-    Versioning, query, tagging,
+    BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, Fate, HeldBlob, KeyRequest, Lock, LockChange,
+    LockRequest, State, UploadRequest, VersionRecord, Versioning, query, tagging,
 };
-use crate::id::Incarnation;
-use crate::s3::access::{AccessKey, KeyId};
+use crate::object::{BlobId, Bucket, ObjectPath, Properties, Retention, Version, is_log};
 use crate::s3::kept::{ACL, TAGGING};
-use crate::time::WallTime;
 
 /// How many keys are changed concurrently, so that their transactions share syncs.
 const AT_A_TIME: usize = 16;
@@ -233,7 +233,7 @@ impl Survey<'_> {
 
     fn report(&self, plan: &KeyPlan) {
         let (path, report) = (&plan.path, |event| self.outside.0.report(event));
-        if changes::is_log(path) {
+        if is_log(path) {
             return;
         }
         plan.removed.iter().for_each(|&(version, _)| report(Event::Removed { path, version }));

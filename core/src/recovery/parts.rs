@@ -22,8 +22,9 @@ use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::is_single;
 use crate::catalog::uploads::{OfUpload, upload_path};
-use crate::catalog::{Bucket, CatalogRequest, HeldBlob, ObjectPath, Retention, State, Upload, query};
-use crate::erasure::Holder;
+use crate::catalog::{CatalogRequest, HeldBlob, State, Upload, query};
+use crate::object::{Bucket, ObjectPath, Retention};
+use crate::redundancy::erasure::Holder;
 use crate::s3::manifest::Manifest;
 
 // What a version is to an upload. A line has one of these words, and the version with the holders that were found.

@@ -20,15 +20,13 @@ use alloc::vec::Vec;
 
 use super::finding::Clue;
 use super::{Outside, RecoveryError, Survey, garbled};
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::pieces::Pieces;
-use crate::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, HeldBlob, ObjectPath, State, Stored, VersionLabel,
-    VersionRecord, query, share,
-};
-use crate::conditions::Conditions;
-use crate::erasure::Holder;
+use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, HeldBlob, State, Stored, VersionRecord, query, share};
+use crate::http::conditions::Conditions;
+use crate::object::{BlobId, Bucket, ObjectPath, VersionLabel};
+use crate::redundancy::erasure::Holder;
 
 /// How many clues about one blob are read at a time. Most blobs have fewer.
 const CLUES: usize = 32;

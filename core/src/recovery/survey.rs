@@ -11,15 +11,14 @@ use super::buckets::Evidence;
 use super::finding::{Clue, Finding, SEPARATOR};
 use super::holders::Moved;
 use super::{Event, Groups, Options, Outside, PAGE, Pass, Recovery, RecoveryError, SettingsSource, garbled};
-use crate::catalog::changes::{
-    Batch, BucketField, Change, Entry, Fact, MIGRATED, Subject, VersionField, entries_of, is_log,
-};
+use crate::auth::access_key::KeyId;
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
+use crate::catalog::changes::{Batch, BucketField, Change, Entry, Fact, MIGRATED, Subject, VersionField, entries_of};
+use crate::catalog::query;
 use crate::catalog::runs::BlobRange;
 use crate::catalog::settings_copy::Series;
-use crate::catalog::{BlobId, Bucket, query};
-use crate::id::Incarnation;
-use crate::s3::access::KeyId;
-use crate::time::WallTime;
+use crate::object::{BlobId, Bucket, is_log};
 
 /// How many batches are read concurrently.
 const AT_A_TIME: usize = 8;

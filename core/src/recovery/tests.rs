@@ -15,20 +15,22 @@ use std::sync::Mutex;
 use proptest::prelude::*;
 
 use super::*;
+use crate::auth::access_key::{Access, SecretKey};
+use crate::base::checksum::Checksum;
+use crate::base::id::OperationIds;
 use crate::catalog::changes::{Batch, Subject};
 use crate::catalog::model::Catalog;
+use crate::catalog::stale::CatalogId;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{
-    Commit, Described, Description, Found, KeyAnswer, KeyRequest, Lock, LockChange, LockRequest, Metadata, State,
-    Stored, UploadRecord, UploadRequest, VersionLabel, Versioning,
+    Commit, Found, KeyAnswer, KeyRequest, Lock, LockChange, LockRequest, State, Stored, UploadRecord, UploadRequest,
+    Versioning,
 };
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
-use crate::id::OperationIds;
-use crate::s3::access::{Access, BucketPolicy, is_public};
+use crate::http::conditions::Conditions;
+use crate::object::{Described, Description, Metadata, VersionLabel};
+use crate::s3::access::{BucketPolicy, is_public};
 use crate::s3::call::BucketSetting;
 use crate::s3::kept::{ACL, TAGGING};
-use crate::s3::signature::SecretKey;
 
 /// A catalog whose copies are on one data server. Its clock goes on by a second with each request.
 #[derive(Default)]
@@ -85,7 +87,7 @@ impl Store {
 
     fn put_if(&self, path: ObjectPath, content: String, properties: &str, conditions: Conditions) -> Version {
         let record = self.settings(path.bucket.clone()).record;
-        let properties: crate::catalog::Properties =
+        let properties: crate::object::Properties =
             format!("bucket-created={}{properties}", record.created.unwrap().as_millis()).parse().unwrap();
         let metadata = Metadata::default().with_properties(properties.with_versioning(record.rules().mark()));
         let stored = Stored::of_blob(content.len() as u64, Checksum::new([1; 32]), None, metadata);

@@ -38,11 +38,11 @@ pub use self::policy::{
     settings_for_public,
 };
 use super::call::{BucketCall, ObjectCall, S3Call, SettingAction};
-pub use crate::access_key::{
-    Access, AccessError, AccessKey, AccessKeyError, KeyId, MAX_KEY_NAME_CHARACTERS, Right, Rights,
-};
+pub use crate::auth::access_key::{Access, Right};
+use crate::object::Bucket;
 
-use crate::catalog::Bucket;
+#[doc(hidden)]
+pub use crate::old_paths::s3_access::*;
 
 impl Access {
     /// Whether the key may make this call, in a bucket without ACLs. The table of the [module](self) says what each call needs.

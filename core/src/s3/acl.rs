@@ -31,9 +31,9 @@ use core::str::FromStr;
 
 pub use self::document::unknown_user;
 pub use self::ownership::Ownership;
-use super::access::KeyId;
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
+use crate::auth::access_key::KeyId;
 
 /// The most grants that a list can have, as on Amazon S3.
 const MAX_GRANTS: usize = 100;

@@ -17,12 +17,12 @@ use super::body::{DeleteObjects, Versioning};
 use super::call::{Owner, VersionId};
 use super::checksum::ObjectChecksum;
 use super::error::S3Error;
-use super::etag::S3ETag;
 use super::kept::UploadChecksum;
 use super::time::XmlTime;
 use super::xml::{Element, NAMESPACE};
-use crate::catalog::Key;
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::object::Key;
+use crate::object::etag::s3::S3ETag;
 
 /// For this region, S3 returns an empty text.
 const FIRST_REGION: &str = "us-east-1";

@@ -9,12 +9,12 @@ use super::call::{PartNumber, VersionId};
 use super::checksum::{ChecksumAlgorithm, S3Checksum};
 use super::conditions::DeleteConditions;
 use super::error::{ErrorCode, S3Error};
-use super::etag::S3ETag;
 use super::tags::Tags;
 pub use super::xml::read::MAX_XML_BYTES;
 use super::xml::read::{Received, document, malformed};
-use crate::catalog::Key;
 pub use crate::catalog::Versioning;
+use crate::object::Key;
+use crate::object::etag::s3::S3ETag;
 
 /// The maximum number of keys in one delete request.
 pub const MAX_DELETED_KEYS: usize = 1000;

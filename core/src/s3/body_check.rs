@@ -117,8 +117,9 @@ fn mismatch(code: ErrorCode, expected: &S3Checksum, computed: Option<&S3Checksum
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::auth::access_key::SecretKey;
     use crate::s3::samples::{SECRET_KEY, SIGNED_AT, Sample};
-    use crate::s3::signature::{Claim, SecretKey, SigningKey};
+    use crate::s3::signature::{Claim, SigningKey};
 
     const CRC32: &str = "NhCmhg==";
 

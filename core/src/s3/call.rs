@@ -40,7 +40,7 @@ pub use self::source::CopySource;
 use super::error::{ErrorCode, S3Error};
 use super::members;
 use super::request::RequestHead;
-use crate::catalog::{Bucket, ObjectPath, Version};
+use crate::object::{Bucket, ObjectPath, Version};
 
 /// A parsed request.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -219,7 +219,7 @@ impl ChunkedBody {
         let left = u64::from_str_radix(size, 16).ok().filter(|_| is_size);
         let left = left.ok_or_else(|| malformed("A chunk must begin with its size in hexadecimal digits."))?;
         if self.signer.is_some() {
-            let signature = extension.strip_prefix("chunk-signature=").and_then(crate::hex::read);
+            let signature = extension.strip_prefix("chunk-signature=").and_then(crate::base::hex::read);
             self.signature = signature.ok_or_else(|| malformed("Each chunk must have a chunk-signature."))?;
         }
         self.received_bytes = self.received_bytes.saturating_add(left);
@@ -273,7 +273,7 @@ impl ChunkedBody {
     fn check_trailer(&mut self, signature: &str) -> Result<(), S3Error> {
         let Some(signer) = &mut self.signer else { return Ok(()) };
         let lines = self.trailer.hash.clone().finalize().into();
-        let signature = crate::hex::read(signature).ok_or_else(wrong_signature)?;
+        let signature = crate::base::hex::read(signature).ok_or_else(wrong_signature)?;
         self.state = State::End;
         if signer.verify_trailer(lines, signature) { Ok(()) } else { Err(wrong_signature()) }
     }

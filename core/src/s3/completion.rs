@@ -10,7 +10,7 @@ use super::call::UploadId;
 use super::checksum::{ChecksumAlgorithm, ObjectChecksum, S3Checksum};
 use super::kept;
 use crate::catalog::{State, VersionRecord};
-use crate::conditions::{Conditions, Current};
+use crate::http::conditions::{Conditions, Current};
 
 /// The checksum of an object whose parts have these checksums and lengths in bytes. A composite one covers the checksums
 /// of the parts, the other kind covers the content. `None` if the algorithm cannot do that.
@@ -63,9 +63,10 @@ pub fn unchanged(latest: Option<&VersionRecord>) -> Conditions {
 #[allow(deprecated, reason = "superseded items must go on working")]
 mod tests {
     use super::*;
-    use crate::catalog::{BlobId, Metadata, Stored, Version};
-    use crate::checksum::Checksum;
-    use crate::time::WallTime;
+    use crate::base::checksum::Checksum;
+    use crate::base::time::WallTime;
+    use crate::catalog::Stored;
+    use crate::object::{BlobId, Metadata, Version};
 
     fn version(number: u64, metadata: Metadata) -> VersionRecord {
         let state = State::Object(Stored::of_blob(1, Checksum::new([1; 32]), None, metadata));
@@ -107,7 +108,7 @@ mod tests {
     #[test]
     fn a_version_names_its_upload() {
         let upload = UploadId::read("7").unwrap();
-        let etag = crate::s3::etag::S3ETag::Content([1; 16]);
+        let etag = crate::object::etag::s3::S3ETag::Content([1; 16]);
         let made = kept::of_upload(Metadata::default(), "7", &etag, None, None).unwrap();
         assert!(is_made_by(&version(1, made), &upload));
         assert!(!is_made_by(&version(1, Metadata::default()), &upload));

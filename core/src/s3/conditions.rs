@@ -6,10 +6,10 @@ use alloc::vec::Vec;
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
 use super::xml::read::Received;
+use crate::base::time::WallTime;
 use crate::catalog::{State, VersionRecord};
-use crate::conditions::{Access, Conditions, Current, Evaluated, date};
-use crate::select::Content;
-use crate::time::WallTime;
+use crate::http::conditions::{Access, Conditions, Current, Evaluated, date};
+use crate::http::select::Content;
 
 /// Conditions by date on the source of a copy. RFC 9110 lets servers ignore `If-Unmodified-Since` if it contains no date.
 /// These headers are Amazon's own, and to ignore them would copy what the client did not want.
@@ -154,8 +154,8 @@ fn quoted(value: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checksum::Checksum;
-    use crate::etag::ETag;
+    use crate::base::checksum::Checksum;
+    use crate::object::etag::ETag;
 
     const MD5: &str = "d41d8cd98f00b204e9800998ecf8427e";
     const HERE: Current = Current::Tagged(ETag::new(Checksum::new([7; 32])));

@@ -38,8 +38,8 @@ pub use self::bucket::permit_client_keys;
 pub use self::operator::{OperatorKeys, OperatorKeysError};
 pub use self::request::{CustomerKey, Requested};
 use super::error::{ErrorCode, S3Error};
-use crate::catalog::{ObjectPath, Properties};
-use crate::hex;
+use crate::base::hex;
+use crate::object::{ObjectPath, Properties};
 
 /// The only method.
 const AES256: &str = "AES256";

@@ -32,8 +32,8 @@ use super::call::key_of;
 use super::error::{ErrorCode, S3Error};
 use super::tags::{MAX_OBJECT_TAGS, Tags};
 use super::xml;
-use crate::catalog::Key;
-use crate::name::escape::{escape_except, is_unreserved};
+use crate::base::name::escape::{escape_except, is_unreserved};
+use crate::object::Key;
 
 /// The fields of a form, up to its file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::name::escape::escape_except;
+use crate::base::name::escape::escape_except;
 
 const WORD_START: &str = "=?UTF-8?B?";
 const WORD_END: &str = "?=";
@@ -46,7 +46,7 @@ pub(super) fn of_standard(name: &str, value: &str) -> String {
     text
 }
 
-/// The value to send for a stored header of [`Properties::HEADERS`](crate::catalog::Properties::HEADERS). Earlier releases
+/// The value to send for a stored header of [`Properties::HEADERS`](crate::object::Properties::HEADERS). Earlier releases
 /// have stored one with characters beyond ASCII as an encoded word.
 #[must_use]
 pub fn to_send(stored: &str) -> Cow<'_, str> {

@@ -25,17 +25,17 @@ use super::body_check::BodySums;
 use super::checksum::{ChecksumAlgorithm, ObjectChecksum};
 use super::encryption::kept as encryption;
 use super::error::{ErrorCode, S3Error};
-use super::etag::S3ETag;
 use super::request::RequestHead;
 use super::tags::Tags;
 use super::upload::UploadHeaders;
+use crate::base::checksum::Checksum;
 use crate::catalog::pieces::Pieces;
-pub(crate) use crate::catalog::s3_properties::ACL_IS_LOGGED;
-pub use crate::catalog::s3_properties::{ACL, STORAGE_CLASS, TAGGING, storage_class, upload};
-use crate::catalog::s3_properties::{COMPLETED, UPLOAD};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
-use crate::catalog::{ContentType, Metadata, Properties, PropertiesError};
-use crate::checksum::Checksum;
+use crate::object::etag::s3::S3ETag;
+pub(crate) use crate::object::s3_properties::ACL_IS_LOGGED;
+pub use crate::object::s3_properties::{ACL, STORAGE_CLASS, TAGGING, storage_class, upload};
+use crate::object::s3_properties::{COMPLETED, UPLOAD};
+use crate::object::{ContentType, Metadata, Properties, PropertiesError};
 
 const ETAG: &str = Properties::S3_TAG;
 const CHECKSUM: &str = "s3-checksum";
@@ -114,7 +114,7 @@ pub fn with_upload_base(metadata: Metadata, version: u64) -> Result<Metadata, S3
 #[must_use]
 #[deprecated(note = "the catalog completes an upload in the transaction of its commit")]
 pub fn upload_base(properties: &Properties) -> Option<u64> {
-    properties.get(UPLOAD_BASE).and_then(crate::decimal::read)
+    properties.get(UPLOAD_BASE).and_then(crate::base::decimal::read)
 }
 
 /// The metadata of an object created by a multipart upload, based on the metadata of the upload. `pieces` describes the

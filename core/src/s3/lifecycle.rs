@@ -15,8 +15,8 @@ use self::filter::Filter;
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
 use super::tags::Tags;
-use crate::name::escape::{escape_except, is_unreserved};
-use crate::time::WallTime;
+use crate::base::name::escape::{escape_except, is_unreserved};
+use crate::base::time::WallTime;
 
 /// The header with the least size of objects that rules move to other storage classes, and its default. It has no effect here,
 /// but Terraform waits until it is reported.

@@ -9,10 +9,10 @@ use super::request::RequestHead;
 use super::time::XmlTime;
 use super::xml::read::{Received, document, malformed};
 use super::xml::{Element, NAMESPACE};
+use crate::base::time::WallTime;
 use crate::catalog::lock::{DefaultRetention, LockEnd, LockMode, LockPeriod, LockRetention};
 use crate::catalog::{BucketLock, Lock, LockChange};
-use crate::conditions::date;
-use crate::time::WallTime;
+use crate::http::conditions::date;
 
 const MODE: &str = "x-amz-object-lock-mode";
 const UNTIL: &str = "x-amz-object-lock-retain-until-date";

@@ -48,10 +48,10 @@ pub(crate) use self::plan::MAX_OTHER_UPLOADS;
 pub use self::plan::{PartContent, UploadedPart, parts_to_store};
 use super::call::{PartNumber, UploadId};
 use super::checksum::S3Checksum;
-use super::etag::S3ETag;
+use crate::base::hex;
 use crate::catalog::pieces::{MAX_PIECE_UPLOADS, Pieces, PiecesError, is_upload_id, parts_prefix};
-use crate::catalog::{Bucket, ObjectPath};
-use crate::hex;
+use crate::object::etag::s3::S3ETag;
+use crate::object::{Bucket, ObjectPath};
 
 /// The most pieces that an object can have.
 pub const MAX_PIECES: usize = 100_000;

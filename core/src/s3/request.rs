@@ -5,8 +5,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::error::{ErrorCode, S3Error};
-use crate::name::escape::{escape_except, is_unreserved, unescape};
-use crate::resource::path_and_query;
+use crate::base::name::escape::{escape_except, is_unreserved, unescape};
+use crate::http::path_and_query;
 
 /// The beginnings of the names of headers that choose an option. Some clients send them empty if their user has chosen
 /// none. Other headers are not here on purpose: without its source, a copy would store an empty object, and without its
@@ -47,7 +47,7 @@ pub struct RequestHead<'a> {
 
 impl<'a> RequestHead<'a> {
     /// The path, still escaped.
-    pub(super) fn path(&self) -> &'a [u8] {
+    pub(crate) fn path(&self) -> &'a [u8] {
         match path_and_query(self.target).0 {
             b"" => b"/",
             path => path,
@@ -66,7 +66,7 @@ impl<'a> RequestHead<'a> {
     }
 
     /// The values of all headers with this name, without surrounding white space. `name` must be in lower case.
-    pub(super) fn values(&self, name: &str) -> impl Iterator<Item = &'a [u8]> {
+    pub(crate) fn values(&self, name: &str) -> impl Iterator<Item = &'a [u8]> {
         self.headers
             .iter()
             .filter(move |(sent, _)| sent.eq_ignore_ascii_case(name))

@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::request::RequestHead;
-use crate::time::WallTime;
+use crate::base::time::WallTime;
 
 pub(super) const ACCESS_KEY: &str = "LODEEXAMPLEKEY000001";
 pub(super) const SECRET_KEY: &str = "an/example+secret/that/opens=nothing";

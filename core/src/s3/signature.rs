@@ -38,9 +38,11 @@ use self::version4::{Place, StringToSign, Version4};
 use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
 use super::time::{XmlTime, stamp};
-pub use crate::access_key::SecretKey;
-use crate::proxy::Forwarded;
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::s3::proxy::Forwarded;
+
+#[doc(hidden)]
+pub use crate::old_paths::s3_signature::*;
 
 /// The maximum difference between the clocks of client and server.
 pub const MAX_SKEW: Duration = Duration::from_secs(15 * 60);

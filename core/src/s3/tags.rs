@@ -7,7 +7,7 @@ use super::error::{ErrorCode, S3Error};
 use super::request::{Part, RequestHead, decode};
 use super::xml::read::{Received, document};
 use super::xml::{Element, NAMESPACE};
-use crate::name::escape::{escape_except, is_unreserved};
+use crate::base::name::escape::{escape_except, is_unreserved};
 
 /// The maximum number of tags of an object.
 pub const MAX_OBJECT_TAGS: usize = 10;

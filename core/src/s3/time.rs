@@ -3,8 +3,8 @@
 use core::fmt;
 use core::ops::Range;
 
-use crate::conditions::date::{MONTHS, WEEKDAYS, days_since_1970, number};
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::http::conditions::date::{MONTHS, WEEKDAYS, days_since_1970, number};
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
@@ -15,7 +15,7 @@ pub(super) struct XmlTime(pub(super) WallTime);
 
 /// A time for a header: `Sun, 20 Dec 2026 12:07:14 GMT`.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct HttpDate(pub(super) WallTime);
+pub(crate) struct HttpDate(pub(crate) WallTime);
 
 /// The 16 bytes of a time in the format for signatures.
 pub(super) fn stamp(time: WallTime) -> [u8; 16] {

@@ -12,9 +12,10 @@ use super::error::{ErrorCode, S3Error};
 use super::header_text;
 use super::request::RequestHead;
 use super::tags::Tags;
-use crate::catalog::s3_properties::STORAGE_CLASSES;
-pub use crate::catalog::s3_properties::{DEFAULT_STORAGE_CLASS, storage_class_named};
-use crate::catalog::{Lock, Metadata, MetadataError};
+use crate::catalog::Lock;
+use crate::object::s3_properties::STORAGE_CLASSES;
+pub use crate::object::s3_properties::{DEFAULT_STORAGE_CLASS, storage_class_named};
+use crate::object::{Metadata, MetadataError};
 
 /// The content type of an object that was uploaded without one.
 pub const DEFAULT_CONTENT_TYPE: &str = "binary/octet-stream";

@@ -7,8 +7,9 @@ use alloc::vec::Vec;
 use super::answer::{ListedUpload, Page};
 use super::call::{ListUploads, Owner, UploadId};
 use super::kept::UploadChecksum;
-use crate::catalog::{Bucket, Key, UploadQuery, UploadRecord};
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::catalog::{UploadQuery, UploadRecord};
+use crate::object::{Bucket, Key};
 
 /// An upload that is neither completed nor aborted.
 #[derive(Debug, Clone)]
@@ -72,7 +73,7 @@ impl<'a> UploadListing<'a> {
     }
 
     /// What to read from the catalog first.
-    pub(super) fn first_query(&self, bucket: &Bucket) -> UploadQuery {
+    pub(crate) fn first_query(&self, bucket: &Bucket) -> UploadQuery {
         let ListUploads { prefix, delimiter, key_marker, upload_marker, max_uploads, .. } = self.list;
         let limit = if delimiter.is_some() { STEP.min(max_uploads + 1) } else { max_uploads + 1 };
         let query = UploadQuery::new(bucket.clone(), prefix, limit);
@@ -80,7 +81,7 @@ impl<'a> UploadListing<'a> {
     }
 
     /// What to read after this result of a query was added. `None` if the page is complete.
-    pub(super) fn next_query(&self, query: UploadQuery, read: &[UploadRecord]) -> Option<UploadQuery> {
+    pub(crate) fn next_query(&self, query: UploadQuery, read: &[UploadRecord]) -> Option<UploadQuery> {
         let next = query.next(read).filter(|_| self.entries.len() <= self.list.max_uploads)?;
         Some(self.folder_of(&read.last()?.path.key).iter().fold(next, |next, folder| next.behind_all_with(folder)))
     }

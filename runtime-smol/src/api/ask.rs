@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::checksum::Checksum;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::name::ObjectName;
+use lode_core::cluster::locate::Probe;
 use lode_core::data_server::messages::DataOperation;
-use lode_core::locate::Probe;
-use lode_core::name::ObjectName;
-use lode_core::transfer::{DirectAnswer, RemoveOutcome, TransferFailure};
+use lode_core::http::transfer::{DirectAnswer, RemoveOutcome, TransferFailure};
 
 use super::failure::{broken_off, etag_of, failure_of_status, transfer_failure};
 use super::node::Node;
-use crate::data_client::shard::{CHECKED_HEADER, is_shard, is_usable};
-pub(super) use crate::data_client::{finish, target_of};
 use crate::http::client::{HttpClient, Request, Response};
 use crate::http::deadline::Deadline;
+use crate::node::data_client::shard::{CHECKED_HEADER, is_shard, is_usable};
+pub(super) use crate::node::data_client::{finish, target_of};
 
 /// Time limit for looking at a blob that was just stored, and for removing it.
 const CHECK_PATIENCE: Duration = Duration::from_secs(10);

@@ -9,26 +9,27 @@ use async_io::Timer;
 use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest};
-use lode_core::digest::{Digest, DigestError, RequestedDigests};
-use lode_core::resource::access::{AccessResource, BasicLogin, KEY_REQUIRED, KeyRule, is_of_another_page};
-use lode_core::resource::routes::Routed;
-use lode_core::resource::versions::VersionResource;
-use lode_core::s3::access::AccessKey;
-use lode_core::s3::service::{Admission, Arrival, Entrance, Login, Rejection, Service, Settings};
+use lode_core::auth::access_key::AccessKey;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::http::digest::{Digest, DigestError, RequestedDigests};
+use lode_core::object::Bucket;
+use lode_core::routes::access::{AccessResource, BasicLogin, KEY_REQUIRED, KeyRule, is_of_another_page};
+use lode_core::routes::registry::Routed;
+use lode_core::routes::versions::VersionResource;
 use lode_core::s3::signature::Payload;
+use lode_core::s3_service::{Admission, Arrival, Entrance, Login, Rejection, Service, Settings};
 use serde::Serialize;
 
 use super::host;
 use super::node::Node;
 use super::replies::reply_of;
 use super::versions::ask;
-use crate::engine::Engine;
+use crate::catalog::root_key::RootKey;
 use crate::http::server::{Exchange, HeadCopy, Noted};
-use crate::reply::{Misunderstood, Reply};
-use crate::request;
-use crate::s3::RootKey;
-use crate::served::{KEY_MISSING, KEY_REFUSED};
+use crate::node::engine::Engine;
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
+use crate::node::served::{KEY_MISSING, KEY_REFUSED};
 
 /// How often the catalog is asked whether a key is required.
 const PERIOD: Duration = Duration::from_secs(3);
@@ -173,7 +174,7 @@ impl Auth {
             }
             (Method::Put, Some(is_required)) if exchange.body_bytes() == Some(0) => is_required,
             (_, _) => {
-                let error = lode_core::resource::access::AccessResourceError;
+                let error = lode_core::routes::access::AccessResourceError;
                 return Reply::error(StatusCode::BadRequest, "bad_target", &error.to_string());
             }
         };

@@ -7,9 +7,9 @@ use lode_core::catalog::query;
 use smol::lock::Mutex;
 
 use super::node::Node;
-use crate::clock::within;
-use crate::engine::Engine;
-use crate::metrics::{BucketMetrics, bucket_metrics};
+use crate::base::clock::within;
+use crate::node::engine::Engine;
+use crate::node::metrics::{BucketMetrics, bucket_metrics};
 
 /// How old the figures may be. With thousands of buckets, it takes milliseconds to collect them.
 const KEPT_FOR: Duration = Duration::from_secs(10);

@@ -6,19 +6,20 @@ use futures::future::join_all;
 use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
-use lode_core::catalog::{Bucket, BucketSettings, CatalogAnswer, CatalogRequest, QUOTA};
-use lode_core::refusal::Refusal;
-use lode_core::resource::versions::{VersionResource, VersionResourceError};
+use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, QUOTA};
+use lode_core::http::refusal::Refusal;
+use lode_core::object::Bucket;
+use lode_core::routes::versions::{VersionResource, VersionResourceError};
 use lode_core::s3::access::{self, settings_for_public};
-use lode_core::s3::service::UnknownOutcome;
+use lode_core::s3_service::UnknownOutcome;
 
 use super::node::Node;
 use super::replies::{reply_of, reply_of_buckets};
 use super::versions::ask;
-use crate::engine::Engine;
 use crate::http::server::Exchange;
-use crate::reply::{Misunderstood, Reply};
-use crate::request;
+use crate::node::engine::Engine;
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
 
 /// How many buckets are looked at concurrently.
 const AT_A_TIME: usize = 32;

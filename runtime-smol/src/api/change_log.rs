@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use async_io::Timer;
-use lode_core::s3::service::Service;
+use lode_core::s3_service::Service;
 
 /// The shortest and the longest pause between two looks for changes that no client waits for. It doubles with each failure.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(16));

@@ -1,16 +1,17 @@
-//! The connection to a client as the [`Exchange`](service::Exchange) of the core's rules of S3.
+//! The connection to a client as the [`Exchange`](s3_service::Exchange) of the core's rules of S3.
 
 use std::sync::Arc;
 
 use http_types::StatusCode;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
-use lode_core::refusal::Refusal;
+use lode_core::http::refusal::Refusal;
 use lode_core::s3::answer::Deletion;
 use lode_core::s3::body::ObjectToDelete;
 use lode_core::s3::error::{ErrorCode, S3Error};
-use lode_core::s3::service::{
-    self, BoxFuture, Head, HeadOf, Note, ReceivedBody, RequestBody, Response, Sealing, Source, Stored,
+use lode_core::s3_service;
+use lode_core::s3_service::{
+    BoxFuture, Head, HeadOf, Note, ReceivedBody, RequestBody, Response, Sealing, Source, Stored,
 };
 
 use super::auth::note_login;
@@ -18,10 +19,10 @@ use super::node::Node;
 use super::places::{Class, Place, client_of};
 use super::replies::reply_of;
 use super::versions::{CopiesBody, FirstBytes, carry_out};
-use crate::engine::Engine;
 use crate::http::body::BodyError;
 use crate::http::server::{BodyWriter, ErrorSaid, Exchange, NamedObject, Outcome, RespondError, ResponseHead};
-use crate::request;
+use crate::node::engine::Engine;
+use crate::node::request;
 
 /// The client of one request.
 pub(super) struct Client<'a> {
@@ -86,7 +87,7 @@ impl RequestBody for Client<'_> {
     }
 }
 
-impl service::Exchange for Client<'_> {
+impl s3_service::Exchange for Client<'_> {
     fn take_place(&mut self) -> Result<(), Refusal> {
         let places = &self.engine.own.places;
         self.place = self.waiting.as_deref().map(|exchange| places.take(Class::Client, exchange)).transpose()?;

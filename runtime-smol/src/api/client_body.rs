@@ -1,15 +1,15 @@
 //! The body of an object that is being stored. Counts the bytes, and checks them against the client's checksums.
 
-use lode_core::digest::RequestedDigests;
+use lode_core::http::digest::RequestedDigests;
+use lode_core::http::transfer::BodyFault;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::error::S3Error;
-use lode_core::s3::service::{ReceivedBody, Sealing};
-use lode_core::transfer::BodyFault;
+use lode_core::s3_service::{ReceivedBody, Sealing};
 
 use super::held::HeldBody;
 use super::versions::StoredBody;
-use crate::digesting::Digesting;
-use crate::encryption::Sealer;
+use crate::base::digesting::Digesting;
+use crate::base::encryption::Sealer;
 use crate::http::server::Exchange;
 
 /// The body of a new object, with the number of bytes taken so far.

@@ -3,13 +3,13 @@
 mod totals;
 mod upkeep;
 
-use lode_core::address::ServerAddress;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::verdict::Observed;
-use lode_core::copies::Copies as ConfiguredCopies;
-use lode_core::health::Symptom;
-use lode_core::membership::{BusState, Member, Trust, TurnedAway};
-use lode_core::time::Instant;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::time::Instant;
+use lode_core::cluster::health::Symptom;
+use lode_core::cluster::membership::{BusState, Member, Trust, TurnedAway};
+use lode_core::redundancy::copies::Copies as ConfiguredCopies;
 use serde::Serialize;
 
 pub(super) use self::totals::usage;
@@ -17,7 +17,7 @@ use self::totals::{Totals, Usage};
 use self::upkeep::Upkeep;
 use super::node::CatalogView;
 use super::redundancy::Redundancy;
-use crate::clock::{millis, since_ms};
+use crate::base::clock::{millis, since_ms};
 
 /// The cluster from the point of view of one API server.
 #[derive(Debug, Serialize)]
@@ -215,7 +215,7 @@ impl Cluster {
             bus: Bus { state, since_ms: since_ms(now, since) },
             api: Api {
                 address,
-                software: lode_core::wire::SoftwareVersion::of_this_crate().to_string(),
+                software: lode_core::cluster::wire::SoftwareVersion::of_this_crate().to_string(),
                 incarnation: machine.incarnation().to_string(),
                 uptime_ms: since_ms(now, Instant::START),
                 heartbeat_period_ms: millis(machine.config().timing.heartbeat_period()),

@@ -1,4 +1,4 @@
-//! The server's side of the [console](lode_core::resource::console). The browser's side is in `runtime-smol/console`.
+//! The server's side of the [console](lode_core::routes::console). The browser's side is in `runtime-smol/console`.
 
 mod files;
 mod traffic;
@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use http_types::StatusCode;
-use lode_core::resource::access::BasicLogin;
-use lode_core::resource::console::{LinkRequest, S3Url, Session, ended_cookie};
-use lode_core::s3::access::AccessKey;
-use lode_core::s3::service::Entrance;
+use lode_core::auth::access_key::AccessKey;
+use lode_core::routes::access::BasicLogin;
+use lode_core::routes::console::{LinkRequest, S3Url, Session, ended_cookie};
+use lode_core::s3_service::Entrance;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -22,11 +22,11 @@ use super::auth::Auth;
 use super::keys::KeyRow;
 use super::node::Node;
 use super::s3_handler::S3Handler;
-use crate::clock::time_of_day;
-use crate::engine::Engine;
+use crate::api::s3::S3Endpoint;
+use crate::base::clock::time_of_day;
 use crate::http::server::{Exchange, HeadCopy};
-use crate::reply::Reply;
-use crate::s3::S3Endpoint;
+use crate::node::engine::Engine;
+use crate::node::reply::Reply;
 use crate::tls::ServerTls;
 
 /// The largest JSON body of a request, in bytes.
@@ -108,7 +108,7 @@ impl Console {
         let told = json!({
             "key": login.map(|login| KeyRow::of(&login.key)),
             "is_root": login.is_some_and(|login| login.is_root),
-            "software": lode_core::wire::SoftwareVersion::of_this_crate().to_string(),
+            "software": lode_core::cluster::wire::SoftwareVersion::of_this_crate().to_string(),
             "has_catalog": engine.own.catalog.is_some(),
             "can_encrypt": engine.own.encryption.is_some(),
             "s3_url": self.s3_url(exchange).map(|url| url.to_string()),

@@ -8,19 +8,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use async_io::Timer;
-use lode_core::address::ServerAddress;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiInput;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::Instant;
 use lode_core::catalog::query;
-use lode_core::id::Incarnation;
-use lode_core::membership::Trust;
-use lode_core::time::Instant;
+use lode_core::cluster::membership::Trust;
 
 use super::maintenance::is_drained;
 use super::node::Node;
-use super::upkeep::exchange_former;
-use crate::engine::Engine;
-use crate::rebuild::{recollection, tell_current, tell_former};
+use crate::node::engine::Engine;
+use crate::node::questions::exchange_former;
+use crate::recovery::{recollection, tell_current, tell_former};
 
 /// The pause between two rounds. In a cluster where no server is missing, drained or forgotten, a round sends nothing.
 const PERIOD: Duration = Duration::from_secs(3);

@@ -5,17 +5,17 @@ use std::sync::atomic::Ordering;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput};
 use lode_core::api_server::messages::{ApiEffect, ApiInput};
-use lode_core::bus::BusEvent;
+use lode_core::base::id::OperationId;
 use lode_core::catalog::{CatalogRequest, settings_copy};
-use lode_core::id::OperationId;
+use lode_core::cluster::bus::BusEvent;
 
 use super::node::Node;
 use super::versions::store_marker;
 use super::{ask, upkeep};
 use crate::bus::Role;
 use crate::catalog::Asked;
-use crate::data_client::fetch_heartbeat;
-use crate::engine::{Engine, Kind};
+use crate::node::data_client::fetch_heartbeat;
+use crate::node::engine::{Engine, Kind};
 
 impl Kind for Node {
     type Machine = Machine;

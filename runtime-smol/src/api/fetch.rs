@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::{RelayBody, RelayFailure};
-use lode_core::content_range::ContentRange;
-use lode_core::name::ObjectName;
-use lode_core::select::ObjectHead;
-use lode_core::transfer::{FetchOutcome, TransferFailure};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::name::ObjectName;
+use lode_core::http::content_range::ContentRange;
+use lode_core::http::select::ObjectHead;
+use lode_core::http::transfer::{FetchOutcome, TransferFailure};
 
 use super::ask::target_of;
 use super::failure::{etag_of, failure_of_status, transfer_failure};
 use super::relay::{Relay, broken_off};
 use crate::http::client::{HttpClient, Request, Response};
 use crate::http::server::Exchange;
-use crate::{reply, request};
+use crate::node::{reply, request};
 
 /// Headers of the client's request that are forwarded. Data servers of the seed ignore them.
 const CONDITIONS: [&str; 2] = ["if-match", "if-none-match"];

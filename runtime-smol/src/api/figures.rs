@@ -2,20 +2,20 @@
 
 use std::sync::atomic::Ordering;
 
-use lode_core::address::ServerAddress;
 use lode_core::api_server::upkeep::report::{Rebalancing, RebalancingState, UpkeepReport};
 use lode_core::api_server::{ApiServer as Machine, Strangers};
-use lode_core::health::Symptom;
-use lode_core::membership::{Membership, Trust};
-use lode_core::refusal::Refusal;
-use lode_core::time::Instant;
-use lode_core::wire::DiskTrouble;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::time::Instant;
+use lode_core::cluster::health::Symptom;
+use lode_core::cluster::membership::{Membership, Trust};
+use lode_core::cluster::wire::DiskTrouble;
+use lode_core::http::refusal::Refusal;
 
 use super::health::{WRITES, observe};
 use super::node::{CatalogView, Node};
 use super::redundancy::Redundancy;
-use crate::engine::Engine;
-use crate::metrics::{DiskState, Figures, Trouble};
+use crate::node::engine::Engine;
+use crate::node::metrics::{DiskState, Figures, Trouble};
 
 const DOUBTED: &str = "doubted";
 const SICK: &str = "sick";

@@ -8,26 +8,27 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use http_types::StatusCode;
-use lode_core::address::ServerAddress;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::losses::Search;
 use lode_core::api_server::messages::ApiInput;
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, HeldBlob, ObjectPath, UploadRequest, query};
-use lode_core::erasure::{Holder, is_readable};
-use lode_core::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
-use lode_core::refusal::Refusal;
-use lode_core::transfer::TransferFailure;
+use lode_core::base::address::ServerAddress;
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, HeldBlob, UploadRequest, query};
+use lode_core::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
+use lode_core::http::refusal::Refusal;
+use lode_core::http::transfer::TransferFailure;
+use lode_core::object::{BlobId, ObjectPath};
+use lode_core::redundancy::erasure::{Holder, is_readable};
 use serde_json::json;
 
 use super::departures::working;
 use super::maintenance::is_drained;
 use super::node::Node;
-use super::upkeep::ask_held;
-use crate::engine::Engine;
 use crate::http::server::Exchange;
-use crate::rebuild::{recollection, tell_former};
-use crate::reply::Reply;
-use crate::request::CommandMethod;
+use crate::node::engine::Engine;
+use crate::node::questions::ask_held;
+use crate::node::reply::Reply;
+use crate::node::request::CommandMethod;
+use crate::recovery::{recollection, tell_former};
 
 /// Time limit for a data server's answer about a page.
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -11,10 +11,10 @@ use lode_core::api_server::{ApiServer as Machine, Unhealthy};
 use lode_core::s3::health::HealthCheck;
 
 use super::node::{CatalogView, Node};
-use crate::engine::Engine;
-use crate::reply::Reply;
-use crate::request;
-use crate::served::NOT_READY;
+use crate::node::engine::Engine;
+use crate::node::reply::Reply;
+use crate::node::request;
+use crate::node::served::NOT_READY;
 
 /// What `/readyz` asks.
 pub(super) const WRITES: HealthCheck = HealthCheck::Writes { is_for_maintenance: false };

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use async_io::Timer;
 use futures::StreamExt as _;
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiInput;
-use lode_core::bus::{BusEvent, BusMessage};
-use lode_core::heartbeat::polling::Polling;
-use lode_core::wire::Heartbeat;
+use lode_core::api_server::polling::Polling;
+use lode_core::base::address::ServerAddress;
+use lode_core::cluster::bus::{BusEvent, BusMessage};
+use lode_core::cluster::wire::Heartbeat;
 
 use super::node::Node;
-use crate::data_client::fetch_heartbeat;
-use crate::engine::Engine;
 use crate::http::client::HttpClient;
+use crate::node::data_client::fetch_heartbeat;
+use crate::node::engine::Engine;
 
 /// Time limit for the answer of a data server.
 const TIMEOUT: Duration = Duration::from_secs(1);

@@ -11,9 +11,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_io::Timer;
-use lode_core::fair_share::{Client, MemoryShares};
+use lode_core::auth::fair_share::{Client, MemoryShares};
 
-use crate::pieces::PIECE_BYTES;
+use crate::base::pieces::PIECE_BYTES;
 
 /// Default limit for all buffered bodies together.
 pub(super) const DEFAULT_BYTES: u64 = 256 << 20;

@@ -7,21 +7,21 @@ use async_io::Timer;
 use futures::FutureExt as _;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
+use lode_core::auth::access_key::AccessKey;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
-use lode_core::checksum::Checksum;
-use lode_core::refusal::Refusal;
-use lode_core::s3::access::AccessKey;
+use lode_core::http::refusal::Refusal;
 use lode_core::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 use lode_core::s3::encryption::Salt;
 use lode_core::s3::lifecycle::Calendar;
-use lode_core::s3::service::{BoxFuture, Event, Host, Sealing, Service, Settings, Source, State, Stored};
-use lode_core::time::{Instant, WallTime};
+use lode_core::s3_service::{BoxFuture, Event, Host, Sealing, Service, Settings, Source, State, Stored};
 
 use super::node::Node;
 use super::versions::{CopiesBody, StoredBody, ask, store};
-use crate::clock::time_of_day;
-use crate::encryption::random_salt;
-use crate::engine::Engine;
+use crate::base::clock::time_of_day;
+use crate::base::encryption::random_salt;
+use crate::node::engine::Engine;
 
 pub(super) struct Server(pub(super) Arc<Engine<Node>>);
 

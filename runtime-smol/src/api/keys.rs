@@ -6,19 +6,18 @@
 use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
+use lode_core::auth::access_key::{AccessKey, SecretKey};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
-use lode_core::resource::keys::{KeyChange, KeyResource, KeyResourceError, escaped_secret};
-use lode_core::s3::access::AccessKey;
-use lode_core::s3::signature::SecretKey;
+use lode_core::routes::keys::{KeyChange, KeyResource, KeyResourceError, escaped_secret};
 use serde::Serialize;
 
 use super::node::Node;
 use super::replies::{reply_of, told};
 use super::versions::ask;
-use crate::engine::Engine;
 use crate::http::server::Exchange;
-use crate::reply::{Misunderstood, Reply};
-use crate::request;
+use crate::node::engine::Engine;
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
 
 /// The header of a PUT with the secret of a new key.
 const SECRET: &str = "x-lode-secret";
@@ -99,8 +98,8 @@ impl<'a> KeyRow<'a> {
             name: &key.name,
             enabled: key.is_enabled,
             rights: key.access.rights.to_string(),
-            buckets: key.access.buckets.iter().map(lode_core::catalog::Bucket::as_str).collect(),
-            prefixes: key.access.prefixes.iter().map(lode_core::catalog::Key::as_str).collect(),
+            buckets: key.access.buckets.iter().map(lode_core::object::Bucket::as_str).collect(),
+            prefixes: key.access.prefixes.iter().map(lode_core::object::Key::as_str).collect(),
             created: humantime::format_rfc3339_seconds(told(key.created)).to_string(),
         }
     }

@@ -6,7 +6,7 @@ use async_io::Timer;
 use lode_core::api_server::upkeep::report::LifecyclePass;
 
 use super::node::Node;
-use crate::engine::Engine;
+use crate::node::engine::Engine;
 
 /// How often to look for a new pass.
 const PERIOD: Duration = Duration::from_secs(1);

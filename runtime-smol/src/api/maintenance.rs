@@ -4,20 +4,21 @@
 use std::time::Duration;
 
 use http_types::{Method, StatusCode};
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiInput;
+use lode_core::base::address::ServerAddress;
 use lode_core::catalog::upkeep::LeaseRequest;
-use lode_core::refusal::Refusal;
-use lode_core::resource::maintenance::{Maintenance, MaintenanceResource, replaced_in};
+use lode_core::http::refusal::Refusal;
+use lode_core::routes::maintenance::{Maintenance, MaintenanceResource, replaced_in};
 use serde_json::Value;
 
 use super::forget;
 use super::node::Node;
-use crate::engine::Engine;
 use crate::http::client::{HttpClient, Request};
 use crate::http::server::Exchange;
-use crate::reply::{Misunderstood, Reply};
-use crate::request::{self, CommandMethod};
+use crate::node::engine::Engine;
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
+use crate::node::request::CommandMethod;
 
 /// A data server counts its files before it answers. `lode` waits a little longer, so it gets the reason of a failure.
 const PATIENCE: Duration = Duration::from_secs(55);

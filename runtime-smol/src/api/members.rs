@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_io::Timer;
-use lode_core::address::ServerAddress;
 use lode_core::api_server::{ApiServer as Machine, Shortfall, Strangers};
-use lode_core::id::Incarnation;
-use lode_core::membership::{Member, Membership, Trust};
-use lode_core::time::Instant;
-use lode_core::wire::FolderName;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::Instant;
+use lode_core::cluster::membership::{Member, Membership, Trust};
+use lode_core::cluster::wire::FolderName;
 
 use super::node::Node;
-use crate::engine::Engine;
-use crate::flood_log;
+use crate::base::flood_log;
+use crate::node::engine::Engine;
 
 /// How often to check for changes.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -221,9 +221,9 @@ impl Change {
 
 #[cfg(test)]
 mod tests {
-    use lode_core::space::Space;
-    use lode_core::transfer::TransferFailure;
-    use lode_core::wire::{DiskTrouble, Heartbeat, HeartbeatDetails, SoftwareVersion};
+    use lode_core::cluster::wire::{DiskTrouble, Heartbeat, HeartbeatDetails, SoftwareVersion};
+    use lode_core::http::transfer::TransferFailure;
+    use lode_core::redundancy::space::Space;
 
     use super::*;
 

@@ -4,23 +4,23 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use lode_core::address::DiskId;
+use lode_core::base::address::DiskId;
 use lode_core::catalog::query::Query;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
-use lode_core::proxy::TrustedProxies;
 use lode_core::s3::encryption::OperatorKeys;
-use lode_core::s3::service::State;
+use lode_core::s3::proxy::TrustedProxies;
+use lode_core::s3_service::State;
 
 use super::bucket_figures::BucketFigures;
 use super::console::Traffic;
 use super::held::HeldMemory;
 use super::maintenance::CatalogScrub;
 use super::places::Places;
-use crate::audit::AuditLog;
+use crate::base::clock::within;
 use crate::catalog::Catalog;
-use crate::clock::within;
 use crate::data::LocalDisks;
 use crate::http::client::HttpClient;
+use crate::node::audit::AuditLog;
 
 /// Time limit for the check whether the catalog answers.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
@@ -54,7 +54,7 @@ pub(crate) struct Node {
     /// Whether this server has changed keys or settings of buckets since it last compared their copy.
     pub(super) settings_have_changed: AtomicBool,
     /// Encrypts access keys for the change log.
-    pub(super) sealer: Option<crate::settings::KeySealer>,
+    pub(super) sealer: Option<crate::catalog::settings::KeySealer>,
 }
 
 /// The state of a catalog.

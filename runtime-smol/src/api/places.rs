@@ -1,4 +1,4 @@
-//! The places for the requests of an API server. [`lode_core::fair_share`] decides who gets one.
+//! The places for the requests of an API server. [`lode_core::auth::fair_share`] decides who gets one.
 //!
 //! | request | its place |
 //! |---|---|
@@ -15,15 +15,16 @@ use std::time::{Duration, Instant};
 
 use async_io::Timer;
 use futures::StreamExt as _;
+use lode_core::auth::access_key::{AccessKey, KeyId};
+use lode_core::auth::fair_share::{Client, RequestShares, Ticket};
 use lode_core::catalog::query;
-use lode_core::fair_share::{Client, RequestShares, Ticket};
-use lode_core::refusal::Refusal;
-use lode_core::s3::access::{AccessKey, KeyId, KnownKeys};
+use lode_core::http::refusal::Refusal;
+use lode_core::s3::access::KnownKeys;
 
 use super::node::Node;
-use crate::clock::within;
+use crate::base::clock::within;
 use crate::http::server::{Cause, Crowd, Exchange, Interrupt};
-use crate::metrics::Figures;
+use crate::node::metrics::Figures;
 
 /// How many requests of operators are served at a time, beside those of clients.
 const FOR_OPERATORS: usize = 256;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use lode_core::address::DiskId;
 use lode_core::api_server::ApiServer as Machine;
-use lode_core::membership::BusState;
+use lode_core::base::address::DiskId;
+use lode_core::cluster::membership::BusState;
 
 use super::node::Node;
-use crate::engine::Engine;
+use crate::node::engine::Engine;
 
 /// Reports whether a running API server is ready.
 #[derive(Clone)]

@@ -9,23 +9,25 @@ use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
 use lode_core::api_server::upkeep::report;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::Instant;
+use lode_core::catalog::redundancy_change::{Change, ChangeRefusal};
 use lode_core::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest};
-use lode_core::erasure::{CODED_FROM_BYTES, Change, ChangeRefusal, Settings};
-use lode_core::id::Incarnation;
-use lode_core::resource::redundancy::{ChangeTargetError, INHERIT, parse_change};
-use lode_core::time::Instant;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::object::Bucket;
+use lode_core::redundancy::erasure::{CODED_FROM_BYTES, Settings};
+use lode_core::routes::redundancy::{ChangeTargetError, INHERIT, parse_change};
 
 pub(super) use self::json::Redundancy;
 use self::json::{Amount, Conversion, Stored};
 use super::node::Node;
 use super::replies::reply_of;
 use super::versions::ask;
-use crate::engine::Engine;
 use crate::http::server::Exchange;
-use crate::metrics::Figures;
-use crate::reply::{Misunderstood, Reply};
-use crate::request;
+use crate::node::engine::Engine;
+use crate::node::metrics::Figures;
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
 
 /// How long other changes are refused if a server dies in the middle of one.
 const LEASE_LASTS: Duration = Duration::from_secs(30);

@@ -1,12 +1,12 @@
 //! Passes the body of a data server's response on to a client, one piece at a time.
 
 use lode_core::api_server::messages::RelayFailure;
-use lode_core::transfer::TransferFailure;
+use lode_core::http::transfer::TransferFailure;
 
 use super::failure::transfer_failure;
+use crate::base::pieces::{Buffer, PieceRoom};
 use crate::http::client::{ClientError, Response};
 use crate::http::server::BodyWriter;
-use crate::pieces::{Buffer, PieceRoom};
 
 /// The buffer for one body.
 ///

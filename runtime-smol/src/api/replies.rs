@@ -6,16 +6,16 @@ use http_types::StatusCode;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::VersionResponse;
 use lode_core::catalog::CatalogAnswer;
-use lode_core::erasure;
-use lode_core::locate::Holder;
-use lode_core::resource::versions::VersionsPage;
+use lode_core::cluster::locate::Holder;
+use lode_core::redundancy::erasure;
+use lode_core::routes::versions::VersionsPage;
 use serde::Serialize;
 
 use self::versions::page_of_versions;
 pub(super) use self::versions::{reply_of_buckets, told, version_head};
 use crate::http::server::Exchange;
-use crate::reply::Reply;
-use crate::request;
+use crate::node::reply::Reply;
+use crate::node::request;
 
 /// Sends the response.
 pub(super) async fn respond(exchange: Exchange, response: ApiResponse) {

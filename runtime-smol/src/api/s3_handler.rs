@@ -1,29 +1,29 @@
 //! Passes the requests of S3 to the core's [`Service`]: those at its own address, those that come [through the plain
-//! interface](lode_core::resource::s3_passage), and those [of the console](lode_core::resource::console).
+//! interface](lode_core::routes::s3_passage), and those [of the console](lode_core::routes::console).
 
 use std::sync::Arc;
 
 use http_types::StatusCode;
-use lode_core::resource::access::SANDBOX;
-use lode_core::resource::console::{CONTENT_POLICY, SESSION_HEADER, is_safe_to_open};
-use lode_core::resource::operation::logged_parameters;
-use lode_core::resource::s3_passage::{MARK, is_signed};
-use lode_core::s3::access::AccessKey;
+use lode_core::auth::access_key::AccessKey;
+use lode_core::routes::access::SANDBOX;
+use lode_core::routes::console::{CONTENT_POLICY, SESSION_HEADER, is_safe_to_open};
+use lode_core::routes::operation::logged_parameters;
+use lode_core::routes::s3_passage::{MARK, is_signed};
 use lode_core::s3::call::S3Call;
 use lode_core::s3::health::HealthCheck;
-use lode_core::s3::service::{Entrance, Request, Service};
+use lode_core::s3_service::{Entrance, Request, Service};
 
 use super::client::Client;
 use super::health::{answer_health_check, readyz};
 use super::host;
 use super::node::Node;
-use crate::audit::Interface;
-use crate::engine::Engine;
+use crate::api::s3::S3Endpoint;
 use crate::http::server::{Answered, Exchange, Handler, HeadCopy, Noted, Operation};
-use crate::reply::Reply;
-use crate::request;
-use crate::s3::S3Endpoint;
-use crate::served::KEY_MISSING;
+use crate::node::audit::Interface;
+use crate::node::engine::Engine;
+use crate::node::reply::Reply;
+use crate::node::request;
+use crate::node::served::KEY_MISSING;
 
 /// The path at which load balancers can check, without a key, whether a PUT could succeed. No bucket can have this
 /// name.

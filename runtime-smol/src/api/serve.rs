@@ -5,11 +5,12 @@ use std::sync::Arc;
 use futures::future::join;
 use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiOperation;
-use lode_core::locate::Collect;
-use lode_core::name::ObjectName;
-use lode_core::resource::access::{AccessResource, SANDBOX};
-use lode_core::resource::routes::{Handler as Routing, Offer, Right, Routed, openapi};
-use lode_core::resource::{self, Resource, s3_passage};
+use lode_core::base::name::ObjectName;
+use lode_core::cluster::locate::Collect;
+use lode_core::routes;
+use lode_core::routes::access::{AccessResource, SANDBOX};
+use lode_core::routes::registry::{Handler as Routing, Offer, Right, Routed, openapi};
+use lode_core::routes::{Resource, s3_passage};
 
 use super::auth::Auth;
 use super::cluster::{Cluster, usage};
@@ -18,14 +19,16 @@ use super::node::Node;
 use super::places::Class;
 use super::s3_handler::S3Handler;
 use super::{bucket_figures, buckets, figures, keys, maintenance, redundancy, uncatalogued, versions};
-use crate::audit::Interface;
-use crate::engine::Engine;
-use crate::http::server::{Answered, Exchange, Handler, Noted, Operation, REQUEST_ID, ResponseHead};
-use crate::reply::{Misunderstood, Reply};
-use crate::request::{self, Asked, ObjectMethod};
+use crate::http::server::{Answered, Exchange, Handler, Noted, REQUEST_ID, ResponseHead};
+use crate::node::audit::Interface;
+use crate::node::engine::Engine;
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
+use crate::node::request::{Asked, ObjectMethod};
 
 use super::health::{observe, readyz};
-use crate::served::KEY_MISSING;
+use crate::http::server::Operation;
+use crate::node::served::KEY_MISSING;
 
 /// Serves the plain interface at one address of an API server.
 pub(super) struct Service {
@@ -52,7 +55,7 @@ impl Handler for Service {
         let admitted = self.auth.admit(&exchange, routed, self.console.is_some()).await;
         if let Some(s3) = self.s3.as_ref().filter(|_| routed.handler() == Some(Routing::ConsoleS3) && admitted.is_ok())
             && let Some(key) = exchange.noted().login().map(|login| Arc::clone(&login.key))
-            && exchange.pass_to_s3(resource::console::s3_target)
+            && exchange.pass_to_s3(routes::console::s3_target)
         {
             self.guard(&mut exchange);
             return Box::pin(s3.serve(Box::new(exchange), Some(&key))).await;
@@ -136,11 +139,11 @@ fn is_answer_to_probe(answered: &Answered<'_>) -> bool {
 
 /// Notes what the request asks for, and gives it an id with which the client can find it in the audit log.
 fn note(exchange: &mut Exchange, routed: Routed) {
-    let resource::operation::Operation { name, bucket, key } =
-        resource::operation::Operation::routed(routed, exchange.target().as_bytes());
+    let routes::operation::Operation { name, bucket, key } =
+        routes::operation::Operation::routed(routed, exchange.target().as_bytes());
     let name = if is_probe(exchange) { PROBE } else { name };
     let bucket = bucket.map(|bucket| bucket.to_string());
-    let parameters = resource::operation::logged_parameters(exchange.target().as_bytes());
+    let parameters = routes::operation::logged_parameters(exchange.target().as_bytes());
     exchange.noted().note_operation(Operation { name: name.into(), bucket, key, parameters, source: None });
     let id = format!("{:016X}", fastrand::u64(..));
     exchange.add_to_answer(ResponseHead::new(StatusCode::Ok).header(REQUEST_ID, &id));
@@ -256,15 +259,15 @@ mod tests {
 
     use http_types::Method;
     use lode_core::api_server::messages::ApiInput;
-    use lode_core::bus::BusEvent;
+    use lode_core::cluster::bus::BusEvent;
 
     use super::*;
     use crate::api::ApiServer;
+    use crate::base::clock::within;
+    use crate::base::shutdown::Shutdown;
     use crate::bus::EmbeddedBus;
     use crate::catalog::MemoryCatalog;
-    use crate::clock::within;
     use crate::http::client::{ClientLimits, HttpClient, Request};
-    use crate::shutdown::Shutdown;
 
     async fn get(server: SocketAddr, target: &str) -> (u16, String) {
         let (client, server) = (HttpClient::new(ClientLimits::default()), server.to_string().parse().unwrap());

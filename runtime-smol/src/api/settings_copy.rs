@@ -10,20 +10,20 @@ use std::time::{Duration, Instant};
 use async_io::Timer;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::NewVersion;
+use lode_core::base::checksum::Checksum;
 use lode_core::catalog::settings_copy::{self, Series};
 use lode_core::catalog::stale::{CatalogStanding, Reading};
 use lode_core::catalog::{CatalogRequest, VersionRecord, query};
-use lode_core::checksum::Checksum;
-use lode_core::refusal::Refusal;
+use lode_core::http::refusal::Refusal;
 use lode_core::s3::completion::unchanged;
-use lode_core::s3::service::Source;
+use lode_core::s3_service::Source;
 
 use super::node::Node;
 use super::versions::{CopiesBody, StoredBody, store};
+use crate::base::clock::within;
 use crate::catalog::Catalog;
-use crate::clock::within;
-use crate::engine::Engine;
-use crate::settings::{SealingKey, Secret, Settings, SettingsError, known_copy};
+use crate::catalog::settings::{SealingKey, Secret, Settings, SettingsError, known_copy};
+use crate::node::engine::Engine;
 
 /// The shortest and the longest pause between two comparisons. It doubles with each failure.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));

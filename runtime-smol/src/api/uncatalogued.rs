@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, RelayBody};
-use lode_core::id::OperationId;
-use lode_core::select::ObjectHead;
-use lode_core::transfer::{FetchOutcome, TransferFailure};
+use lode_core::base::id::OperationId;
+use lode_core::http::select::ObjectHead;
+use lode_core::http::transfer::{FetchOutcome, TransferFailure};
 
 use super::auth::Admitted;
 use super::client_body::ClientBody;
@@ -15,12 +15,12 @@ use super::node::Node;
 use super::places::client_of;
 use super::replies::reply_of;
 use super::upload::UploadBody;
-use crate::engine::Engine;
+use crate::base::mailbox::Mailbox;
 use crate::http::client::Response;
 use crate::http::server::Exchange;
-use crate::mailbox::Mailbox;
-use crate::reply::Reply;
-use crate::request;
+use crate::node::engine::Engine;
+use crate::node::reply::Reply;
+use crate::node::request;
 
 /// Passes the operation to the state machine, and carries out its effects until the client has its response.
 pub(super) async fn serve(engine: &Engine<Node>, exchange: Exchange, operation: Box<ApiOperation>, admitted: Admitted) {

@@ -2,25 +2,23 @@
 
 mod batches;
 mod copy;
-mod questions;
 mod recode;
 mod uploads;
 
 #[cfg(test)]
 mod tests;
 
-use lode_core::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome, UpkeepEffect, UpkeepInput};
+use lode_core::api_server::messages::upkeep::{RecodeOutcome, UpkeepEffect, UpkeepInput};
 use lode_core::catalog::stale::Memory;
+use lode_core::http::transfer::CopyOutcome;
 
 use self::batches::{Transfer, remove_many};
 use self::copy::verify_blob;
-pub(super) use self::questions::ask_held;
-pub(crate) use self::questions::{exchange_former, exchange_memory};
-use self::questions::{list_blobs, list_versions};
 use self::recode::Recode;
 use super::node::Node;
 use super::versions;
-use crate::engine::Engine;
+use crate::node::engine::Engine;
+use crate::node::questions::{ask_held, exchange_memory, list_blobs, list_versions};
 
 /// Starts an effect that the state machine requests.
 pub(super) fn carry_out(engine: &Engine<Node>, effect: UpkeepEffect) {

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::{ApiInput, UploadTerms};
-use lode_core::id::RequestId;
-use lode_core::name::ObjectName;
-use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::RequestId;
+use lode_core::base::name::ObjectName;
+use lode_core::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
 use super::ask::{finish, target_of};
 use super::client_body::ClientBody;
@@ -16,10 +16,10 @@ use super::failure::{etag_of, failure_of_status, transfer_failure};
 use super::held::HeldBody;
 use super::members::while_alive;
 use super::node::Node;
-use crate::engine::Engine;
+use crate::base::pieces::PieceRoom;
 use crate::http::client::{ClientError, Request, Response, Upload, UploadState};
 use crate::http::server::Exchange;
-use crate::pieces::PieceRoom;
+use crate::node::engine::Engine;
 
 /// The body of one PUT, and the part of it that is buffered.
 pub(super) struct UploadBody {

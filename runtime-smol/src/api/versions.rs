@@ -28,9 +28,9 @@ use lode_core::api_server::messages::versions::{
     NewVersion, VersionEffect, VersionHead, VersionOperation, VersionResponse,
 };
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse, RelayFailure};
-use lode_core::refusal::Refusal;
-use lode_core::s3::service::{Service, Stored};
-use lode_core::select::Content;
+use lode_core::http::refusal::Refusal;
+use lode_core::http::select::Content;
+use lode_core::s3_service::{Service, Stored};
 
 pub(crate) use self::copies::CopiesBody;
 use self::copies::CopiesWanted;
@@ -46,11 +46,11 @@ use super::auth::Admitted;
 use super::node::Node;
 use super::places::client_of;
 use super::replies;
-use crate::engine::Engine;
+use crate::base::mailbox::Mailbox;
 use crate::http::server::{BodyWriter, Exchange, ResponseHead};
-use crate::mailbox::Mailbox;
-use crate::reply::Reply;
-use crate::request;
+use crate::node::engine::Engine;
+use crate::node::reply::Reply;
+use crate::node::request;
 
 /// A request about versions that the state machine is processing. If this is dropped early, because the client
 /// disconnected or the server is stopping, the state machine is informed.

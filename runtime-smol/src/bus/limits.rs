@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lode_core::bus::BusMessage;
+use lode_core::cluster::bus::BusMessage;
 
 /// The largest body in bytes, for sent and received messages. Messages with larger bodies are dropped and counted.
 pub const MAX_BODY_BYTES: usize = 64 * 1024;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use lode_core::bus::{BusCommand, BusEvent};
+use lode_core::cluster::bus::{BusCommand, BusEvent};
 use smol::channel::{Receiver, Sender, TrySendError};
 
 /// Sends a server's commands to the bus. Clones share one queue.
@@ -207,7 +207,7 @@ pub(super) fn link_to(events: EventSink) -> (BusLink, LinkEnd) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lode_core::bus::BusMessage;
+    use lode_core::cluster::bus::BusMessage;
 
     #[test]
     fn over_the_bound_commands_are_dropped_and_counted() {

@@ -34,7 +34,7 @@ use std::time::{Duration, Instant};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use lode_core::bus::BusEvent;
+use lode_core::cluster::bus::BusEvent;
 use smol::future::or;
 
 use self::amqp::SessionError;

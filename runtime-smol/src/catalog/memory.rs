@@ -4,11 +4,10 @@ use std::sync::{Mutex, PoisonError};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use lode_core::catalog::model;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, model};
 
 use super::Catalog;
-use crate::clock::time_of_day;
+use crate::base::clock::time_of_day;
 
 /// A catalog in memory, for tests and experiments. Nothing in it is durable.
 #[derive(Debug, Default)]

@@ -11,9 +11,8 @@
 use std::path::Path;
 
 use lode_core::catalog::listing::{ListQuery, MAX_PAGE};
-use lode_core::catalog::{
-    Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, KeyRequest, UploadQuery, UploadRequest,
-};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, KeyRequest, UploadQuery, UploadRequest};
+use lode_core::object::Bucket;
 
 use super::postgres::Import;
 use super::sqlite::{Export, OpenError};

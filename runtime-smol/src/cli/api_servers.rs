@@ -7,17 +7,17 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::resource::s3_passage::{MARK, PREFIX};
+use lode_core::base::address::ServerAddress;
+use lode_core::routes::s3_passage::{MARK, PREFIX};
 use lode_smol::http::client::{ClientError, Request, Response, Upload};
 use lode_smol::tls::Trust;
 use serde_json::Value;
 
-use super::args::ClusterArgs;
 use super::client_key::{ClientKey, with_lines};
 use super::cluster::{Cluster, header, is_of_s3_interface, refusal};
-use super::failure::Failure;
 use super::local_server::{self, Chosen, Way};
+use crate::startup::args::ClusterArgs;
+use crate::startup::failure::Failure;
 
 /// The maximum size of the answer to the check for the kind of server, in bytes.
 const SMALL_BODY_BYTES: usize = 64 * 1024;
@@ -266,8 +266,8 @@ mod tests {
     use std::thread;
     use std::time::Duration;
 
-    use super::super::args::CommandTlsArgs;
     use super::*;
+    use crate::startup::args::CommandTlsArgs;
 
     /// Starts one server per answer. Each answers every request with it and then closes the connection.
     fn servers(answers: &[&'static str]) -> ApiServers {

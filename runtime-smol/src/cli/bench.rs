@@ -22,7 +22,7 @@ use std::io;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
-use lode_smol::shutdown::Shutdown;
+use lode_smol::base::shutdown::Shutdown;
 
 use self::objects::{Objects, Presence};
 use self::phase::Phase;
@@ -31,12 +31,11 @@ use self::store::Store;
 use self::tally::{Clock, Tally};
 use self::work::{End, Kind, Operation, Work};
 use super::api_servers::ApiServers;
-use super::args::{BenchArgs, Workload};
-use super::failure::Failure;
-use super::open_files;
-use super::output::Output;
-use super::progress::Counting;
-use super::signals;
+use crate::startup::args::{BenchArgs, Workload};
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
+use crate::startup::progress::Counting;
+use crate::startup::{open_files, signals};
 
 /// The total size of all objects in bytes, if the user gives no number of objects.
 const ALL_BYTES: u64 = 1 << 30;

@@ -2,20 +2,19 @@
 
 use bytesize::ByteSize;
 use http_types::Method;
-use lode_core::catalog::versioning::NOTES;
-use lode_core::catalog::{Bucket, Retention};
-use lode_core::resource::s3_passage::PREFIX;
+use lode_core::object::{Bucket, NOTES, Retention};
+use lode_core::routes::s3_passage::PREFIX;
 use lode_smol::http::client::Request;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::api_servers::ApiServers;
-use super::args::{BucketAction, BucketArgs, ClusterArgs, OneBucketArgs, Public, Quota};
 use super::bucket_sizes::Sizes;
 use super::cluster::small_body;
-use super::failure::Failure;
-use super::output::Output;
 use super::table::{Cell, Table};
+use crate::startup::args::{BucketAction, BucketArgs, ClusterArgs, OneBucketArgs, Public, Quota};
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
 
 /// The answer to `GET /buckets`.
 #[derive(Debug, Deserialize)]

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::api_servers::ApiServers;
 use super::cluster::small_body;
-use super::failure::Failure;
+use crate::startup::failure::Failure;
 
 /// The answer to `GET /buckets?sizes`. An API server of an earlier release ignores the query and tells no sizes.
 #[derive(Debug, Default, Deserialize)]

@@ -4,7 +4,6 @@ mod accept;
 pub(super) mod job;
 mod moving;
 mod recover;
-pub(super) mod report;
 pub(super) mod servers;
 mod start_afresh;
 
@@ -14,10 +13,11 @@ use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::catalog::{Catalog, CatalogUrl};
 use serde_json::json;
 
-use super::args::{CatalogAction, CatalogArgs, SaveArgs};
-use super::failure::Failure;
-use super::output::Output;
-use super::{keys_in_use, open_catalog, settings_file};
+use super::{keys_in_use, settings_file};
+use crate::startup::args::{CatalogAction, CatalogArgs, SaveArgs};
+use crate::startup::failure::Failure;
+use crate::startup::open_catalog;
+use crate::startup::output::Output;
 
 /// Carries out the command.
 pub(super) fn run(args: &CatalogArgs, output: Output) -> Result<(), Failure> {

@@ -5,19 +5,19 @@
 use std::path::Path;
 use std::sync::Once;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::time::WallTime;
 use lode_core::s3::signature::Signer;
-use lode_core::time::WallTime;
+use lode_smol::api::s3::REGION;
+use lode_smol::catalog::root_key::RootKey;
 use lode_smol::http::client::Request;
-use lode_smol::s3::{REGION, RootKey};
 
-use super::args::ClusterArgs;
-use super::failure::Failure;
-use super::output::remark;
-use super::{profile, root_key, secret_file};
-
-/// The names of the two variables, which a file may have as well.
-pub(super) const LINES: [&str; 2] = ["LODE_ACCESS_KEY", "LODE_SECRET_KEY"];
+use super::profile;
+use crate::startup::args::ClusterArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::remark;
+use crate::startup::root_key::CLIENT_LINES;
+use crate::startup::{root_key, secret_file};
 
 /// The error code of an API server that requires a key and got none.
 pub(super) const KEY_REQUIRED: &str = "key_required";
@@ -82,7 +82,7 @@ pub(super) fn with_lines<'a>(request: &Request<'a>, lines: &'a str) -> Request<'
 fn find(args: &ClusterArgs) -> Result<Option<RootKey>, Failure> {
     let (key, file) = if let Some(profile) = &args.profile {
         profile::key_of(profile)?
-    } else if let Some(key) = root_key::of_variables(LINES)? {
+    } else if let Some(key) = root_key::of_variables(CLIENT_LINES)? {
         return Ok(Some(key));
     } else if let Some(file) = &args.key_file {
         (of_file(file)?, file.clone())
@@ -101,7 +101,7 @@ fn find(args: &ClusterArgs) -> Result<Option<RootKey>, Failure> {
 /// # Errors
 /// If there is no valid key in it.
 fn of_file(file: &Path) -> Result<RootKey, Failure> {
-    root_key::of_file(file, LINES)
+    root_key::of_file(file, CLIENT_LINES)
 }
 
 fn now() -> WallTime {
@@ -112,7 +112,6 @@ fn now() -> WallTime {
 mod tests {
     use http_types::Method;
 
-    use super::super::key;
     use super::*;
 
     #[test]
@@ -120,7 +119,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("key");
         let server = "127.0.0.1:7401".parse().unwrap();
-        for names in [LINES, root_key::LINES, key::LINES] {
+        for names in [CLIENT_LINES, root_key::LINES, root_key::AWS_LINES] {
             std::fs::write(&file, format!("{}=tester\n{}=tester-secret\n", names[0], names[1])).unwrap();
             let key = ClientKey(
                 of_file(&file)

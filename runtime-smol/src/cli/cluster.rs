@@ -4,20 +4,20 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::resource::s3_passage::MARK;
-use lode_smol::cluster_key::Credentials;
+use lode_core::base::address::ServerAddress;
+use lode_core::routes::s3_passage::MARK;
 use lode_smol::http::client::{ClientError, ClientLimits, HttpClient, Request, Response, Upload};
+use lode_smol::http::cluster_key::Credentials;
 use lode_smol::tls::{Trust, TrustError};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::args::{ClusterArgs, CommandTlsArgs};
 use super::client_key::{self, KEY_REQUIRED};
-use super::failure::Failure;
 use super::local_server::Way;
 use super::s3_answer;
-use super::tls::with_tls;
+use crate::startup::args::{ClusterArgs, CommandTlsArgs};
+use crate::startup::failure::Failure;
+use crate::startup::tls::with_tls;
 
 /// Longest time to look up and connect to one server, before the next one is tried.
 const CONNECT_LIMIT: Duration = Duration::from_secs(3);

@@ -5,22 +5,22 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use http_types::Method;
-use lode_core::address::{DiskId, ServerAddress};
-use lode_core::heartbeat::HEARTBEAT_TARGET;
-use lode_core::resource::maintenance::{Maintenance, MaintenanceResource};
-use lode_smol::cluster_key::Credentials;
+use lode_core::base::address::{DiskId, ServerAddress};
+use lode_core::cluster::heartbeat::HEARTBEAT_TARGET;
+use lode_core::routes::maintenance::{Maintenance, MaintenanceResource};
 use lode_smol::data::DISKS_TARGET;
 use lode_smol::http::client::{HttpClient, Request};
-use lode_smol::rebuild::{recollection, tell_former};
+use lode_smol::http::cluster_key::Credentials;
+use lode_smol::recovery::{recollection, tell_former};
 use serde::de::DeserializeOwned;
 
 use super::api_servers::ApiServers;
-use super::args::RouteArgs;
 use super::client_key::KEY_REQUIRED;
 use super::cluster::{Cluster, ask_data_server, refusal, small_body};
-use super::cluster_key;
-use super::failure::Failure;
 use super::forget::Forgotten;
+use crate::startup::args::RouteArgs;
+use crate::startup::cluster_key;
+use crate::startup::failure::Failure;
 
 /// How long a data server may take to say whether it serves a command.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use async_io::Timer;
 use http_types::Method;
-use lode_core::checksum::Checksum;
-use lode_core::content_range::ContentRange;
+use lode_core::base::checksum::Checksum;
+use lode_core::http::content_range::ContentRange;
 use lode_smol::http::client::{Request, Response};
 
 use super::api_servers::ApiServers;
 use super::cluster::{header, refusal};
-use super::failure::Failure;
-use super::progress::Progress;
 use super::sink::Sink;
 use super::sums::{Sums, Verdict};
+use crate::startup::failure::Failure;
+use crate::startup::progress::Progress;
 
 /// Bytes received and written at a time.
 const PIECE_BYTES: usize = 256 * 1024;

@@ -4,16 +4,16 @@ use std::time::{Duration, Instant};
 
 use async_io::Timer;
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::resource::maintenance::Maintenance;
+use lode_core::base::address::ServerAddress;
+use lode_core::routes::maintenance::Maintenance;
 use serde::{Deserialize, Serialize};
 
-use super::args::DrainArgs;
 use super::data_server::{DataServer, Route};
-use super::failure::Failure;
 use super::forget::remark_on_untold;
-use super::output::{Output, remark};
-use super::progress::Counting;
+use crate::startup::args::DrainArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, remark};
+use crate::startup::progress::Counting;
 
 /// How often the data server is asked for its progress. It counts its files each time.
 const ASK_EVERY: Duration = Duration::from_secs(1);

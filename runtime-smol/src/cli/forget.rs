@@ -1,19 +1,19 @@
 //! `lode forget` and `lode replace`: ending the membership of a data server that is lost.
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::resource::maintenance::{Maintenance, MaintenanceResource, replacement_target};
+use lode_core::base::address::ServerAddress;
+use lode_core::routes::maintenance::{Maintenance, MaintenanceResource, replacement_target};
 use lode_smol::http::client::Request;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::api_servers::ApiServers;
-use super::args::{ForgetArgs, ReplaceArgs};
 use super::cluster::small_body;
-use super::failure::Failure;
-use super::output::{Output, remark};
-use super::progress::Counting;
+use crate::startup::args::{ForgetArgs, ReplaceArgs};
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, remark};
+use crate::startup::progress::Counting;
 
 /// How many versions a message names.
 const NAMED: usize = 10;

@@ -4,21 +4,21 @@ use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
 use http_types::Method;
-use lode_core::content_range::ContentRange;
+use lode_core::http::content_range::ContentRange;
 use lode_smol::http::client::Request;
 use serde_json::json;
 
 use super::api_servers::ApiServers;
-use super::args::GetArgs;
 use super::cluster::header;
 use super::download::Download;
-use super::failure::Failure;
 use super::object::{Object, Place};
-use super::output::{Output, remark};
-use super::progress::Progress;
-use super::s3_url::is_s3_url;
 use super::sink::Sink;
 use super::sums::Sums;
+use crate::startup::args::GetArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, remark};
+use crate::startup::progress::Progress;
+use crate::startup::s3_url::is_s3_url;
 
 /// Carries out the command.
 pub(super) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {

@@ -9,12 +9,12 @@ use std::io::{self, Read, Write};
 use std::net::TcpStream;
 use std::sync::mpsc;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 use serde_json::Value;
 
-use super::args::HealthArgs;
-use super::failure::Failure;
-use super::output::print;
+use crate::startup::args::HealthArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::print;
 
 const TAKES_WRITES: &str = "/-/ready";
 const SERVES_CLIENTS: &str = "/minio/health/ready";

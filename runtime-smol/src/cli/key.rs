@@ -1,24 +1,22 @@
 //! `lode key`: the access keys of clients.
 
 use http_types::Method;
-use lode_core::s3::access::{Access, Rights};
+use lode_core::auth::access_key::{Access, Rights};
+use lode_smol::catalog::root_key::RootKey;
 use lode_smol::http::client::Request;
-use lode_smol::s3::RootKey;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::api_servers::ApiServers;
-use super::args::{ClusterArgs, CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
 use super::cluster::{refusal, small_body};
-use super::failure::Failure;
-use super::name::{escape_for_query, for_people};
-use super::output::{Output, remark};
-use super::root_key;
-use super::secret_file::shell::quote;
 use super::table::{Cell, Table};
-
-/// The names of the two lines that `lode key create` prints. Many S3 clients read these variables.
-pub(super) const LINES: [&str; 2] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
+use crate::startup::args::{ClusterArgs, CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
+use crate::startup::failure::Failure;
+use crate::startup::name::{escape_for_query, for_people};
+use crate::startup::output::{Output, remark};
+use crate::startup::root_key;
+use crate::startup::root_key::AWS_LINES;
+use crate::startup::secret_file::shell::quote;
 
 /// The longest list of keys, in bytes. This is enough for tens of thousands.
 const LIST_BYTES_MAX: usize = 16 << 20;
@@ -59,7 +57,7 @@ pub(super) async fn run(args: &KeyArgs, output: Output) -> Result<(), Failure> {
 
 async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     let key = match &args.from {
-        Some(file) => root_key::of_file(file, LINES)?,
+        Some(file) => root_key::of_file(file, AWS_LINES)?,
         None => RootKey::random().map_err(|error| Failure::Start(format!("no key can be made: {error}")))?,
     };
     let access = access_of(args);
@@ -73,7 +71,7 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
     // To add the same key twice is to add it once. So if one server fails, another can be asked.
     small_body(servers.read(&request).await?).await.map_err(without_keys)?;
-    let [id_line, secret_line] = LINES;
+    let [id_line, secret_line] = AWS_LINES;
     output.answer(
         &format!("{id_line}={id}\n{secret_line}={}\n", quote(secret)),
         &json!({

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 
 use lode_core::catalog::query::{self, Query};
-use lode_core::catalog::{Bucket, HeldBlob, ObjectPath, Properties, State, UploadQuery, Version};
+use lode_core::catalog::{HeldBlob, State, UploadQuery};
+use lode_core::object::{Bucket, ObjectPath, Properties, Version};
 use lode_core::s3::encryption::kept::encryption_of_upload;
 use lode_core::s3::encryption::{Encryption, Keeper, OperatorKeys};
 use lode_smol::catalog::Catalog;
 use serde_json::{Value, json};
 
-use super::args::{EncryptionKeyArgs, EncryptionKeysArgs};
-use super::encryption_key;
-use super::failure::Failure;
-use super::output::Output;
+use crate::startup::args::{EncryptionKeyArgs, EncryptionKeysArgs};
+use crate::startup::encryption_key;
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
 
 /// How many blobs to read from the catalog at a time.
 const PAGE: usize = 1000;
@@ -147,11 +148,12 @@ fn as_json(uses: &Uses) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use lode_core::address::ServerAddress;
-    use lode_core::catalog::{BlobId, CatalogRequest, Commit, Metadata, Stored};
-    use lode_core::checksum::Checksum;
-    use lode_core::conditions::Conditions;
-    use lode_core::id::{Incarnation, OperationIds};
+    use lode_core::base::address::ServerAddress;
+    use lode_core::base::checksum::Checksum;
+    use lode_core::base::id::{Incarnation, OperationIds};
+    use lode_core::catalog::{CatalogRequest, Commit, Stored};
+    use lode_core::http::conditions::Conditions;
+    use lode_core::object::{BlobId, Metadata};
     use lode_core::s3::encryption::NewKey;
     use lode_core::s3::encryption::kept::{with_encryption, with_encryption_of_upload};
     use lode_smol::catalog::MemoryCatalog;

@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::api_servers::ApiServers;
-use super::args::{ListArgs, VersionsArgs};
 use super::cluster::{header, refusal};
-use super::failure::Failure;
-use super::name::{UrlName, escape_for_query, for_people};
 use super::object::{Object, Place, is_plain};
-use super::output::{Output, print};
-use super::progress::size;
-use super::s3_url::S3Url;
+use crate::startup::args::{ListArgs, VersionsArgs};
+use crate::startup::failure::Failure;
+use crate::startup::name::{UrlName, escape_for_query, for_people};
+use crate::startup::output::{Output, print};
+use crate::startup::progress::size;
+use crate::startup::s3_url::S3Url;
 
 /// Objects in a page.
 const PAGE: usize = 1000;

@@ -3,9 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
-use super::args::{ApiAddress, ClusterArgs};
+use crate::startup::args::{ApiAddress, ClusterArgs};
 
 /// Where `lode api` and `lode dev` listen by default.
 const API: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7401);

@@ -1,19 +1,19 @@
 //! `lode locate`: shows which data servers hold an object.
 
 use http_types::Method;
-use lode_core::resource::s3_passage::LOCATE;
+use lode_core::routes::s3_passage::LOCATE;
 use lode_smol::http::client::Request;
 use serde::Deserialize;
 use serde_json::json;
 
 use super::api_servers::ApiServers;
-use super::args::LocateArgs;
 use super::cluster::{header, small_body};
-use super::failure::Failure;
 use super::object::{Object, Place, s3_target};
-use super::output::{Output, remark};
-use super::progress::size;
 use super::table::{Cell, Table};
+use crate::startup::args::LocateArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, remark};
+use crate::startup::progress::size;
 
 /// A data server in the answer to `GET /locate/<name>?all=1`.
 #[derive(Debug, Deserialize)]

@@ -2,14 +2,14 @@
 
 use std::ffi::OsStr;
 
-use lode_core::catalog::{Bucket, ObjectPath};
-use lode_core::resource::s3_passage::PREFIX;
+use lode_core::object::{Bucket, ObjectPath};
+use lode_core::routes::s3_passage::PREFIX;
 
 use super::api_servers::ApiServers;
-use super::args::{NameArgs, VersionArg};
-use super::failure::Failure;
-use super::name::{UrlName, for_people, object_name};
-use super::s3_url::S3Url;
+use crate::startup::args::{NameArgs, VersionArg};
+use crate::startup::failure::Failure;
+use crate::startup::name::{UrlName, for_people, object_name};
+use crate::startup::s3_url::S3Url;
 
 /// An object, and the interface through which it is reached.
 #[derive(Debug)]

@@ -3,10 +3,10 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use lode_smol::s3::RootKey;
+use lode_smol::catalog::root_key::RootKey;
 
-use super::failure::Failure;
-use super::secret_file;
+use crate::startup::failure::Failure;
+use crate::startup::secret_file;
 
 const KEY: &str = "aws_access_key_id";
 const SECRET: &str = "aws_secret_access_key";

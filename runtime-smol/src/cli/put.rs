@@ -7,19 +7,19 @@ use std::ffi::OsStr;
 use std::path::Path;
 
 use http_types::Method;
-use lode_core::checksum::Checksum;
+use lode_core::base::checksum::Checksum;
 use lode_smol::http::client::{Request, Upload, UploadState};
 use serde_json::json;
 
 use self::source::Source;
 use super::api_servers::{ApiServer, ApiServers, Attempts};
-use super::args::PutArgs;
 use super::cluster::{header, small_body};
-use super::failure::Failure;
 use super::object::Object;
-use super::output::Output;
-use super::progress::Progress;
 use super::sums::Sums;
+use crate::startup::args::PutArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
+use crate::startup::progress::Progress;
 
 /// Bytes read and sent at a time.
 const PIECE_BYTES: usize = 256 * 1024;

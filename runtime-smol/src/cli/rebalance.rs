@@ -1,15 +1,15 @@
 //! `lode rebalance`: pausing and resuming the moves from full disks to empty ones.
 
 use http_types::Method;
-use lode_core::resource::maintenance::REBALANCING_PAUSE_TARGET;
+use lode_core::routes::maintenance::REBALANCING_PAUSE_TARGET;
 use lode_smol::http::client::Request;
 use serde_json::json;
 
 use super::api_servers::ApiServers;
-use super::args::{RebalanceAction, RebalanceArgs};
 use super::cluster::small_body;
-use super::failure::Failure;
-use super::output::Output;
+use crate::startup::args::{RebalanceAction, RebalanceArgs};
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
 
 /// Carries out the command.
 pub(super) async fn run(args: &RebalanceArgs, output: Output) -> Result<(), Failure> {

@@ -3,19 +3,19 @@
 
 mod new_catalog;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 use lode_core::catalog::stale::CatalogId;
 use lode_smol::catalog::MemoryCatalog;
-use lode_smol::rebuild;
+use lode_smol::recovery;
 use serde_json::{Value, json};
 
 use self::new_catalog::NewCatalog;
-use super::args::RebuildArgs;
 use super::catalog::job::{self, Job, Mending, Outcome};
 use super::catalog::servers::Servers;
-use super::failure::Failure;
-use super::output::{Output, remark};
-use super::settings_copy::{Copied, SettingsReader};
+use crate::startup::args::RebuildArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, remark};
+use crate::startup::settings_copy::{Copied, SettingsReader};
 
 /// Result of the command.
 struct Told<'a> {
@@ -33,7 +33,7 @@ pub(super) fn run(args: &RebuildArgs, output: Output) -> Result<(), Failure> {
     let servers = &smol::block_on(Servers::named(client, &args.data_servers, &args.without))?;
     // The catalog number does not matter here. Servers that do not answer are reported later, when they are read.
     servers
-        .assert_named(&smol::block_on(rebuild::memory_of_some(client, &servers.asked, CatalogId::new(0))).0.servers)?;
+        .assert_named(&smol::block_on(recovery::memory_of_some(client, &servers.asked, CatalogId::new(0))).0.servers)?;
 
     let empty = MemoryCatalog::default();
     let (catalog, folder) = (new.as_ref().map_or(&empty as _, NewCatalog::catalog), job::folder_for(&args.catalog));

@@ -3,18 +3,18 @@
 use std::io;
 
 use http_types::Method;
-use lode_core::erasure::{Change, ChangeRefusal};
-use lode_core::resource::redundancy::{PATH, target_of};
+use lode_core::catalog::redundancy_change::{Change, ChangeRefusal};
+use lode_core::routes::redundancy::{PATH, target_of};
 use lode_smol::http::client::{Request, Response};
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::api_servers::ApiServers;
-use super::args::{RedundancyAction, RedundancyArgs};
 use super::cluster::refusal;
-use super::failure::Failure;
-use super::output::{Output, colours};
 use super::status::{Redundancy, VIEW_BYTES};
+use crate::startup::args::{RedundancyAction, RedundancyArgs};
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, colours};
 
 /// Carries out the command.
 pub(super) async fn run(args: &RedundancyArgs, output: Output) -> Result<(), Failure> {

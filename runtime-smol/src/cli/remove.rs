@@ -5,11 +5,11 @@ use lode_smol::http::client::{Request, Response};
 use serde_json::json;
 
 use super::api_servers::ApiServers;
-use super::args::RemoveArgs;
 use super::cluster::{refusal, small_body};
-use super::failure::Failure;
 use super::object::Object;
-use super::output::Output;
+use crate::startup::args::RemoveArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
 
 /// Carries out the command.
 pub(super) async fn run(args: &RemoveArgs, output: Output) -> Result<(), Failure> {

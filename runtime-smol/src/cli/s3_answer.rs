@@ -1,12 +1,12 @@
 //! Reads the XML documents and the errors with which S3 answers.
 
-use lode_core::catalog::Bucket;
+use lode_core::object::Bucket;
 use percent_encoding::percent_decode_str;
 use roxmltree::{Document, Node};
 
 use super::client_key::KEY_REFUSED;
-use super::failure::Failure;
-use super::name::for_people;
+use crate::startup::failure::Failure;
+use crate::startup::name::for_people;
 
 /// An element of a document.
 #[derive(Clone, Copy)]

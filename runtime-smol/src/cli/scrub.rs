@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use async_io::Timer;
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::resource::maintenance::Maintenance;
+use lode_core::base::address::ServerAddress;
+use lode_core::routes::maintenance::Maintenance;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::args::ScrubArgs;
 use super::data_server::{DataServer, Route};
-use super::failure::Failure;
-use super::output::Output;
-use super::progress::{Counting, size};
+use crate::startup::args::ScrubArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
+use crate::startup::progress::{Counting, size};
 
 /// How often the data servers are asked for their progress.
 const ASK_EVERY: Duration = Duration::from_millis(500);

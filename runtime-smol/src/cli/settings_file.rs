@@ -5,13 +5,14 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use lode_smol::settings::{self, Imported, Settings, SettingsError, Surplus};
+use lode_smol::catalog::settings;
+use lode_smol::catalog::settings::{Imported, Settings, SettingsError, Surplus};
 use serde_json::json;
 
-use super::args::{ImportArgs, SaveArgs};
-use super::failure::Failure;
-use super::output::{Output, remark};
-use super::text_file;
+use crate::startup::args::{ImportArgs, SaveArgs};
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, remark};
+use crate::startup::text_file;
 
 /// Writes the file.
 pub(super) fn export(args: &SaveArgs, output: Output) -> Result<(), Failure> {

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::OFlags;
 
-use super::failure::Failure;
-use super::output::stdout_failed;
 use super::sums::Sums;
+use crate::startup::failure::Failure;
+use crate::startup::output::stdout_failed;
 
 /// Mode of the unfinished file, which may contain secrets. The mode of the file that it replaces is only applied at the
 /// end, when the content is complete.

@@ -20,13 +20,13 @@ use self::survival::Survival;
 use self::totals::Totals;
 use self::upkeep::Upkeep;
 use super::api_servers::ApiServers;
-use super::args::StatusArgs;
 use super::cluster::refusal;
-use super::failure::Failure;
-use super::name::for_people;
-use super::output::{Output, colours, print};
-use super::progress::size;
 use super::table::{Cell, Table, Tone};
+use crate::startup::args::StatusArgs;
+use crate::startup::failure::Failure;
+use crate::startup::name::for_people;
+use crate::startup::output::{Output, colours, print};
+use crate::startup::progress::size;
 
 /// The maximum size of the answer in bytes. Enough for more than ten thousand data servers.
 pub(super) const VIEW_BYTES: usize = 16 * 1024 * 1024;

@@ -1,11 +1,11 @@
 //! The checksums of the bytes that a command sends or receives, to compare them with the entity tag of the object.
 
-use lode_core::checksum::Checksum;
-use lode_core::etag::ETag;
-use lode_core::s3::etag::S3ETag;
+use lode_core::base::checksum::Checksum;
+use lode_core::object::etag::ETag;
+use lode_core::object::etag::s3::S3ETag;
 use md5::{Digest as _, Md5};
 
-use super::failure::Failure;
+use crate::startup::failure::Failure;
 
 /// The checksums of the bytes so far.
 #[derive(Debug, Default)]

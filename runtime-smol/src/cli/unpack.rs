@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use lode_smol::disk::BlobStore;
 use serde_json::json;
 
-use super::args::UnpackArgs;
-use super::failure::Failure;
-use super::output::Output;
-use super::progress::Counting;
+use crate::startup::args::UnpackArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
+use crate::startup::progress::Counting;
 
 /// Carries out the command.
 pub(super) fn run(args: &UnpackArgs, output: Output) -> Result<(), Failure> {

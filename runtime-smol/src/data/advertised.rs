@@ -4,16 +4,16 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use async_io::Timer;
-use lode_core::address::ServerAddress;
-use lode_core::id::Incarnation;
-use lode_core::transfer::TransferFailure;
-use lode_core::wire::Heartbeat;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::cluster::wire::Heartbeat;
+use lode_core::http::transfer::TransferFailure;
 
 use super::node::Node;
-use crate::cluster_key::Credentials;
-use crate::data_client::fetch_heartbeat;
-use crate::engine::Engine;
 use crate::http::client::{ClientLimits, HttpClient};
+use crate::http::cluster_key::Credentials;
+use crate::node::data_client::fetch_heartbeat;
+use crate::node::engine::Engine;
 use crate::tls::Trust;
 
 /// A proxy in front may need a moment to start.

@@ -15,24 +15,23 @@ use std::time::{Duration, Instant};
 use async_io::Timer;
 use futures::{StreamExt as _, stream};
 use http_types::StatusCode;
-use lode_core::address::ServerAddress;
-use lode_core::api_server::messages::upkeep::CopyOutcome;
-use lode_core::inventory::text::{committed_from_text, held_from_text};
-use lode_core::inventory::{CommittedBlob, bundle};
-use lode_core::transfer::TransferFailure;
+use lode_core::base::address::ServerAddress;
+use lode_core::cluster::inventory::text::{committed_from_text, held_from_text};
+use lode_core::cluster::inventory::{CommittedBlob, bundle};
+use lode_core::http::transfer::{CopyOutcome, TransferFailure};
 
 use self::blob::Content;
 use super::maintenance::{QUESTION_BYTES, text};
 use super::node::Node;
-use crate::cluster_key::Credentials;
-use crate::data_client::failure::is_out_of_reach;
-use crate::data_client::read_bundle;
-use crate::data_client::source::Source;
-use crate::engine::Engine;
 use crate::http::client::{ClientLimits, HttpClient};
+use crate::http::cluster_key::Credentials;
 use crate::http::server::{Exchange, RespondError, ResponseHead};
-use crate::reply::{Misunderstood, Reply};
-use crate::request;
+use crate::node::data_client::failure::is_out_of_reach;
+use crate::node::data_client::read_bundle;
+use crate::node::data_client::source::Source;
+use crate::node::engine::Engine;
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
 use crate::tls::Trust;
 
 /// How many blobs of one request are stored or removed at a time.

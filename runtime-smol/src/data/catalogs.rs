@@ -3,12 +3,13 @@
 
 use http_types::StatusCode;
 use lode_core::catalog::stale::{CatalogId, Memory};
-use lode_core::refusal::Refusal;
+use lode_core::http::refusal::Refusal;
 
 use crate::disk::{BlobStore, StoreError};
 use crate::http::server::Exchange;
-use crate::reply::{Misunderstood, Reply};
-use crate::request::{self, CommandMethod};
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
+use crate::node::request::CommandMethod;
 
 /// Maximum length of a request body, in bytes: one line for each of 1,000 blobs and 1,000 addresses.
 const BODY_BYTES: u64 = 512 * 1024;

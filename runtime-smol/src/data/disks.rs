@@ -11,11 +11,11 @@ use std::sync::{Arc, Weak};
 use async_io::Timer;
 use futures::StreamExt as _;
 use futures::future::join;
-use lode_core::address::{DiskId, ServerAddress};
-use lode_core::config::DataConfig;
-use lode_core::placement::hardware::HardwareName;
-use lode_core::space::Space;
-use lode_core::wire::{DiskOwner, DiskTrouble};
+use lode_core::base::address::{DiskId, ServerAddress};
+use lode_core::cluster::config::DataConfig;
+use lode_core::cluster::wire::{DiskOwner, DiskTrouble};
+use lode_core::redundancy::placement::hardware::HardwareName;
+use lode_core::redundancy::space::Space;
 use smol::Async;
 use smol::channel::Receiver;
 
@@ -26,16 +26,16 @@ use super::advertised::Advertised;
 use super::local::LocalDisks;
 use super::node::Node;
 use super::reachable;
+use crate::base::flood_log;
+use crate::base::shutdown::Shutdown;
+use crate::base::workers::Workers;
 use crate::bus::Bus;
-use crate::cluster_key::Credentials;
-use crate::engine::Engine;
-use crate::flood_log;
+use crate::http::cluster_key::Credentials;
 use crate::http::server::{Limits, serve_tls};
-use crate::served::Served;
-use crate::shutdown::Shutdown;
-use crate::start::{StartError, listen};
+use crate::node::engine::Engine;
+use crate::node::served::Served;
+use crate::node::start::{StartError, listen};
 use crate::tls::{ServerTls, Trust};
-use crate::workers::Workers;
 
 /// The data servers of one machine, behind one address. A request names its disk in the header `Host`. Without the cluster
 /// key, only `/healthz` answers.

@@ -1,13 +1,13 @@
 //! Keeps out clients that do not know the cluster key.
 
 use http_types::StatusCode;
-use lode_core::address::ServerAddress;
-use lode_core::cluster_key::handshake::{ADDRESS_HEADER, HANDSHAKE_TARGET, NONCE_HEADER, PROOF_HEADER};
-use lode_core::cluster_key::{ClusterGuard, Nonce};
+use lode_core::base::address::ServerAddress;
+use lode_core::cluster::cluster_key::handshake::{ADDRESS_HEADER, HANDSHAKE_TARGET, NONCE_HEADER, PROOF_HEADER};
+use lode_core::cluster::cluster_key::{ClusterGuard, Nonce};
 
-use crate::cluster_key::Credentials;
+use crate::http::cluster_key::Credentials;
 use crate::http::server::Exchange;
-use crate::reply::Reply;
+use crate::node::reply::Reply;
 
 /// The pages that everybody may read. Monitoring needs them, and they name no objects.
 const OPEN: &[&str] = &["/healthz", "/readyz", "/metrics"];
@@ -81,14 +81,14 @@ mod tests {
     use std::sync::Arc;
 
     use http_types::Method;
-    use lode_core::cluster_key::{ClusterKey, ClusterKeys, KeyMode};
+    use lode_core::cluster::cluster_key::{ClusterKey, ClusterKeys, KeyMode};
     use smol::{Async, Executor};
 
     use super::*;
+    use crate::base::shutdown::Shutdown;
     use crate::http::client::{ClientLimits, HttpClient, Request};
     use crate::http::server::{Limits, serve_tls};
-    use crate::request;
-    use crate::shutdown::Shutdown;
+    use crate::node::request;
     use crate::tls::tests::{server_with, trust};
     use crate::tls::{ServerTls, TlsMode};
 

@@ -1,8 +1,8 @@
 //! The figures of a data server for `GET /metrics`.
 
 use super::node::Node;
-use crate::engine::Engine;
-use crate::metrics::Figures;
+use crate::node::engine::Engine;
+use crate::node::metrics::Figures;
 
 /// Collects the current figures.
 pub(super) fn of(engine: &Engine<Node>) -> Figures {

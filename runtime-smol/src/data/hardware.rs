@@ -13,7 +13,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use lode_core::placement::hardware::{HardwareName, MAX_NAME_BYTES};
+use lode_core::redundancy::placement::hardware::{HardwareName, MAX_NAME_BYTES};
 
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const MOUNTS: &str = "/proc/self/mountinfo";

@@ -17,27 +17,27 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
-use lode_core::address::{DiskId, ServerAddress};
-use lode_core::catalog::{BlobId, Properties};
-use lode_core::checksum::Checksum;
+use lode_core::base::address::{DiskId, ServerAddress};
+use lode_core::base::checksum::Checksum;
+use lode_core::base::name::ObjectName;
+use lode_core::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use lode_core::data_server::messages::{DataOperation, DataResponse, ReceiveFailure, SendFailure};
 use lode_core::data_server::receiving::refusal_of;
-use lode_core::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
-use lode_core::name::ObjectName;
-use lode_core::refusal::Refusal;
-use lode_core::select::{ObjectHead, Selection};
-use lode_core::transfer::TransferFailure;
+use lode_core::http::refusal::Refusal;
+use lode_core::http::select::{ObjectHead, Selection};
+use lode_core::http::transfer::TransferFailure;
+use lode_core::object::{BlobId, Properties};
 use smol::channel::Receiver;
 
 pub(crate) use self::body::LocalBody;
 use super::node::Node;
 use super::receive::{client, describe, disk};
 use super::serve::{Caller, Service, serve};
+use crate::base::pieces::PIECE_BYTES;
+use crate::base::workers::{Lane, Workers, lane, let_others_go_first};
 use crate::disk::{BlobReader, BlobWriter, MAX_PACKED_BYTES, Written};
-use crate::engine::Engine;
 use crate::http::deadline::within;
-use crate::pieces::PIECE_BYTES;
-use crate::workers::{Lane, Workers, lane, let_others_go_first};
+use crate::node::engine::Engine;
 
 /// How many requests may wait for the threads of one disk. If these hang, the machine never sees the requests.
 const MOST_WAITING: usize = 16 * 1024;
@@ -71,7 +71,7 @@ pub(crate) enum Body {
 
 /// A part of a streamed body.
 pub(crate) enum Chunk {
-    /// The disk may keep them until more follow. Whole pages of a [`Buffer`](crate::pieces::Buffer) need no copy.
+    /// The disk may keep them until more follow. Whole pages of a [`Buffer`](crate::base::pieces::Buffer) need no copy.
     Bytes(Bytes),
     /// The body is complete, and has this checksum. The properties are added to the description of its blob.
     End(Checksum, Properties),

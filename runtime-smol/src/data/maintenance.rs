@@ -1,18 +1,19 @@
 //! Requests that only data servers answer: API servers ask about many blobs at a time, and operators send commands.
 
 use http_types::StatusCode;
-use lode_core::bus::BusMessage;
+use lode_core::base::time::Instant;
+use lode_core::cluster::bus::BusMessage;
+use lode_core::cluster::inventory::FullPage;
+use lode_core::cluster::inventory::text::committed_from_text;
 use lode_core::data_server::messages::{Counts, DataOperation, DrainCommand, DrainReport, ScrubCommand};
 use lode_core::data_server::scrub::{SCRUB_FOLDERS, ScrubReport};
-use lode_core::inventory::FullPage;
-use lode_core::inventory::text::committed_from_text;
-use lode_core::resource::data::DataResource;
-use lode_core::time::Instant;
+use lode_core::routes::data::DataResource;
 use serde_json::json;
 
 use crate::http::server::Exchange;
-use crate::reply::{Misunderstood, Reply};
-use crate::request::{self, CommandMethod};
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
+use crate::node::request::CommandMethod;
 
 /// Maximum length of a request body, in bytes: one line of less than 100 bytes for each of 1,000 blobs.
 pub(super) const QUESTION_BYTES: u64 = 128 * 1024;

@@ -5,19 +5,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use async_io::Timer;
-use lode_core::bus::BusEvent;
+use lode_core::cluster::bus::BusEvent;
+use lode_core::cluster::inventory::CommittedBlob;
+use lode_core::cluster::wire::{DiskTrouble, FolderName};
 use lode_core::data_server::DataServer as Machine;
 use lode_core::data_server::messages::{BlobInfo, DataEffect, DataInput, DiskFailure};
 use lode_core::data_server::scrub::SCRUB_PAGE;
-use lode_core::inventory::CommittedBlob;
-use lode_core::wire::{DiskTrouble, FolderName};
 
 use super::batches::Batches;
 use super::door::Door;
 use super::errands::Errands;
 use crate::bus::Role;
 use crate::disk::{self, BlobStore, StoreError};
-use crate::engine::{Engine, Kind};
+use crate::node::engine::{Engine, Kind};
 
 /// What a data server needs beside its machine: its disk, and who may use it.
 pub(super) struct Node {

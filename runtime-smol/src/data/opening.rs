@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use lode_core::address::ServerAddress;
-use lode_core::config::DataConfig;
+use lode_core::base::address::ServerAddress;
+use lode_core::cluster::config::DataConfig;
+use lode_core::cluster::wire::{DiskOwner, Whereabouts};
 use lode_core::data_server::DataServer as Machine;
-use lode_core::placement::hardware::{Hardware, HardwareName};
-use lode_core::wire::{DiskOwner, Whereabouts};
+use lode_core::redundancy::placement::hardware::{Hardware, HardwareName};
 use smol::Executor;
 
 use super::batches::Batches;
@@ -18,9 +18,9 @@ use super::hardware;
 use super::node::Node;
 use crate::bus::Bus;
 use crate::disk::{BlobStore, Doing, StoreError};
-use crate::engine::Engine;
 use crate::http::client::HttpClient;
-use crate::start::{StartError, fresh_incarnation};
+use crate::node::engine::Engine;
+use crate::node::start::{StartError, fresh_incarnation};
 
 /// What a data server needs, whether or not it has a listener of its own.
 pub(super) struct Opening {

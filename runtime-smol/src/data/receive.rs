@@ -1,14 +1,14 @@
 //! Writes the body of a PUT request to the store.
 
-use lode_core::catalog::Properties;
+use lode_core::cluster::inventory::Notes;
 use lode_core::data_server::messages::{DiskFailure, ReceiveFailure};
-use lode_core::erasure::ShardNote;
-use lode_core::inventory::Notes;
-use lode_core::transfer::BodyFault;
+use lode_core::http::transfer::BodyFault;
+use lode_core::object::Properties;
+use lode_core::redundancy::erasure::ShardNote;
 
+use crate::base::pieces::PieceRoom;
 use crate::disk::{BlobWriter, StoreError, Written};
 use crate::http::server::Exchange;
-use crate::pieces::PieceRoom;
 
 /// Writes the body of the request.
 ///

@@ -2,12 +2,12 @@
 
 use lode_core::data_server::messages::{DiskFailure, SendFailure};
 use lode_core::data_server::receiving::refusal_of;
-use lode_core::select::{Content, ObjectHead};
+use lode_core::http::select::{Content, ObjectHead};
 
 use crate::disk::{BlobReader, BlobStream, StoreError};
 use crate::http::server::{Exchange, ResponseHead};
-use crate::reply::{self, Reply};
-use crate::request;
+use crate::node::reply::Reply;
+use crate::node::{reply, request};
 
 /// Sends the head of the response, and the bytes of the blob that it announces.
 ///

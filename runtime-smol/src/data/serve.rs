@@ -3,34 +3,35 @@
 use std::sync::Arc;
 
 use http_types::StatusCode;
-use lode_core::catalog::BlobId;
+use lode_core::base::name::ObjectName;
 use lode_core::catalog::stale::CatalogId;
+use lode_core::cluster::heartbeat::HEARTBEAT_TARGET;
+use lode_core::cluster::inventory::Notes;
+use lode_core::cluster::inventory::text::held_to_text;
+use lode_core::cluster::wire::DiskTrouble;
 use lode_core::data_server::messages::{
     DataEffect, DataInput, DataOperation, DataResponse, DiskFailure, ReceiveFailure, ReceivedBody, SendFailure,
 };
-use lode_core::erasure::CELL_BYTES;
-use lode_core::heartbeat::HEARTBEAT_TARGET;
-use lode_core::inventory::Notes;
-use lode_core::inventory::text::held_to_text;
-use lode_core::name::ObjectName;
-use lode_core::refusal::Refusal;
-use lode_core::resource::Resource;
-use lode_core::resource::data::DataResource;
-use lode_core::resource::maintenance::Maintenance;
-use lode_core::select::ObjectHead;
-use lode_core::wire::DiskTrouble;
+use lode_core::http::refusal::Refusal;
+use lode_core::http::select::ObjectHead;
+use lode_core::object::BlobId;
+use lode_core::redundancy::erasure::CELL_BYTES;
+use lode_core::routes::Resource;
+use lode_core::routes::data::DataResource;
+use lode_core::routes::maintenance::Maintenance;
 
 use super::batches::Batch;
 use super::node::{Node, described, report_unlabeled};
 use super::{catalogs, figures, maintenance, receive, send};
-use crate::data_client::shard::{CHECKED_HEADER, has_changed};
+use crate::base::mailbox::Mailbox;
+use crate::base::workers::{Workers, lane};
 use crate::disk::{BlobReader, BlobWriter, WantedDigests, Written};
-use crate::engine::Engine;
 use crate::http::server::{Answered, Exchange, Handler};
-use crate::mailbox::Mailbox;
-use crate::reply::{Misunderstood, Reply};
-use crate::request::{self, Asked, ObjectMethod};
-use crate::workers::{Workers, lane};
+use crate::node::data_client::shard::{CHECKED_HEADER, has_changed};
+use crate::node::engine::Engine;
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
+use crate::node::request::{Asked, ObjectMethod};
 
 /// How many requests may wait for a disk that hangs. Each keeps one of the connections that all disks of a machine share.
 const MOST_WHILE_STUCK: usize = 256;

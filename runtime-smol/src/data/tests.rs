@@ -11,16 +11,16 @@ use std::sync::Arc;
 use std::thread;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::catalog::BlobId;
-use lode_core::inventory::{FullPage, Notes};
+use lode_core::base::address::ServerAddress;
+use lode_core::cluster::inventory::{FullPage, Notes};
+use lode_core::object::BlobId;
 use serde_json::{Value, json};
 
 use super::DataServer;
+use crate::base::shutdown::{Shutdown, ShutdownTrigger};
 use crate::bus::EmbeddedBus;
 use crate::disk::bad_sectors;
 use crate::http::client::{ClientLimits, HttpClient, Request};
-use crate::shutdown::{Shutdown, ShutdownTrigger};
 
 /// A data server in a thread of its own.
 pub(crate) struct Server {

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use lode_core::catalog::BlobId;
+use lode_core::base::time::WallTime;
+use lode_core::cluster::inventory::{CommittedBlob, FullPage, InventoryEntry, InventoryPage};
 use lode_core::data_server::messages::{Checked, Counts, DescribedPage};
-use lode_core::inventory::{CommittedBlob, FullPage, InventoryEntry, InventoryPage};
-use lode_core::segments::{Labeled, Place};
-use lode_core::time::WallTime;
+use lode_core::data_server::segments::{Labeled, Place};
+use lode_core::object::BlobId;
 use rustix::fs::AtFlags;
 use rustix::io::Errno;
 
@@ -16,7 +16,7 @@ use super::error::{Doing, StoreError};
 use super::layout::{BlobPath, FolderId, Layout, Tree};
 use super::reader::{self, LookedAt};
 use super::{BlobStore, Shared};
-use crate::clock::time_of_day;
+use crate::base::clock::time_of_day;
 
 /// How many blobs we look at concurrently, so that the disk can reorder its reads, and merge the syncs of labels.
 const LOOKED_AT: usize = 16;

@@ -6,22 +6,22 @@
 //! | `ROOT/catalogs/<id>` | a blob that was committed to this catalog, the latest first; or [a later id](CatalogId::successors) of a catalog |
 //! | `ROOT/catalogs/owner` | the store that this disk belongs to |
 //! | `ROOT/catalogs/data-servers` | the address of a data server, and the day when it was last mentioned, counted from 1970 |
-//! | `ROOT/catalogs/former-data-servers` | the address of a data server that [has left](lode_core::membership::former) |
+//! | `ROOT/catalogs/former-data-servers` | the address of a data server that [has left](lode_core::cluster::membership::former) |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
 use std::path::Path;
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::BlobId;
+use lode_core::base::address::ServerAddress;
 use lode_core::catalog::stale::{CatalogId, MAX_SERVERS_AT_A_TIME, Memory, remember};
-use lode_core::inventory::text::{held_from_text, held_to_text};
-use lode_core::wire::OwnerId;
+use lode_core::cluster::inventory::text::{held_from_text, held_to_text};
+use lode_core::cluster::wire::OwnerId;
+use lode_core::object::BlobId;
 
 use super::BlobStore;
 use super::error::{Doing, StoreError};
-use crate::clock::time_of_day;
+use crate::base::clock::time_of_day;
 
 const FOLDER: &str = "catalogs";
 const OWNER: &str = "owner";

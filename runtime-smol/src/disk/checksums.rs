@@ -1,7 +1,7 @@
 //! Computes all checksums of a body in one pass while it is written, and verifies what is read.
 
-use lode_core::checksum::Checksum;
-use lode_core::digest::{ComputedDigests, RequestedDigests};
+use lode_core::base::checksum::Checksum;
+use lode_core::http::digest::{ComputedDigests, RequestedDigests};
 use md5::{Digest as _, Md5};
 use sha2::Sha256;
 

@@ -14,7 +14,7 @@ use rustix::io::Errno;
 
 use super::file_system::writes_in_place;
 use super::pool::Pool;
-use crate::pieces::{Buffer, PAGE_BYTES, PIECE_BYTES};
+use crate::base::pieces::{Buffer, PAGE_BYTES, PIECE_BYTES};
 
 /// Shorter bodies go through the page cache. They gain little, and are often read soon.
 pub(super) const DIRECT_FROM_BYTES: u64 = 2 << 20;

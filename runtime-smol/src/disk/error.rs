@@ -3,8 +3,8 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use lode_core::base::name::ObjectName;
 use lode_core::data_server::messages::DiskFailure;
-use lode_core::name::ObjectName;
 use rustix::io::Errno;
 
 /// What went wrong in a blob store.

@@ -5,8 +5,8 @@ use std::os::fd::AsFd as _;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use lode_core::catalog::BlobId;
-use lode_core::segments::BlobSet;
+use lode_core::data_server::segments::BlobSet;
+use lode_core::object::BlobId;
 use rustix::fs::Dir;
 use rustix::io::Errno;
 

@@ -8,8 +8,8 @@
 //!                 1  the name, UTF-8
 //!                 2  BLAKE3 of the body, 32 bytes
 //!                 3  time of writing, milliseconds since 1970-01-01T00:00Z, 8 bytes
-//!                 4  its description (`lode_core::catalog::Description`), if it was stored with one
-//!                 5  further properties of the object (`lode_core::catalog::Properties`), if there are any
+//!                 4  its description (`lode_core::object::Description`), if it was stored with one
+//!                 5  further properties of the object (`lode_core::object::Properties`), if there are any
 //!                 other keys are ignored, so later versions of Lode can add optional entries
 //! version     20 bytes:
 //! slot            version number 8 | its time of writing, milliseconds since 1970 8 | CRC-32C of these 16 bytes 4
@@ -37,8 +37,8 @@
 pub(super) mod metadata;
 mod slot;
 
-use lode_core::catalog::{BlobId, Description, VersionLabel};
-use lode_core::checksum::Checksum;
+use lode_core::base::checksum::Checksum;
+use lode_core::object::{BlobId, Description, VersionLabel};
 
 use super::error::Damage;
 

@@ -7,9 +7,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use lode_core::base::name::ObjectName;
+use lode_core::data_server::segments::SegmentId;
 use lode_core::data_server::unreadable::{Trial, Unreadable};
-use lode_core::name::ObjectName;
-use lode_core::segments::SegmentId;
 use rustix::fs::{Advice, Dir, Mode, OFlags};
 use rustix::io::Errno;
 

@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
 
-use lode_core::catalog::BlobId;
-use lode_core::segments::Change;
+use lode_core::data_server::segments::Change;
+use lode_core::object::BlobId;
 
 use super::Shared;
 use super::error::{Doing, StoreError};

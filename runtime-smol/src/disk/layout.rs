@@ -44,7 +44,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use lode_core::data_server::scrub::ScrubRecord;
-use lode_core::space::Space;
+use lode_core::redundancy::space::Space;
 use rustix::fs::{AtFlags, Mode, OFlags, StatVfs};
 use rustix::io::Errno;
 

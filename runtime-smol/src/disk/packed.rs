@@ -1,4 +1,4 @@
-//! Small blobs, which are packed into segments. [`lode_core::segments`] makes the decisions, and describes the records.
+//! Small blobs, which are packed into segments. [`lode_core::data_server::segments`] makes the decisions, and describes the records.
 //! This file reads them. The payload of a record is:
 //!
 //! ```text
@@ -16,9 +16,9 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use lode_core::catalog::BlobId;
-use lode_core::segments::{FileName, Index, NewBlob, Place, SegmentId};
-use lode_core::time::WallTime;
+use lode_core::base::time::WallTime;
+use lode_core::data_server::segments::{FileName, Index, NewBlob, Place, SegmentId};
+use lode_core::object::BlobId;
 use lru::LruCache;
 use rustix::fs::{Advice, AtFlags, Mode, OFlags};
 use rustix::io::Errno;

@@ -7,10 +7,10 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use lode_core::catalog::{BlobId, VersionLabel};
-use lode_core::inventory::{CommittedBlob, FullEntry, Notes};
-use lode_core::name::ObjectName;
-use lode_core::time::WallTime;
+use lode_core::base::name::ObjectName;
+use lode_core::base::time::WallTime;
+use lode_core::cluster::inventory::{CommittedBlob, FullEntry, Notes};
+use lode_core::object::{BlobId, VersionLabel};
 use rustix::fs::Stat;
 use rustix::io::Errno;
 
@@ -23,8 +23,8 @@ use super::packed::{Descriptor, Whole};
 use super::pool::DroppedOnPool;
 use super::positioned::{read_at, write_at};
 use super::{BlobInfo, Shared};
+use crate::base::pieces::{Buffer, PieceRoom};
 use crate::http::server::ResponseHead;
-use crate::pieces::{Buffer, PieceRoom};
 
 /// How much of the end of a file we read first. This is enough for the description, and for the block table of bodies
 /// up to 60 MB.

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::os::fd::AsFd as _;
 
+use lode_core::base::name::ObjectName;
 use lode_core::data_server::scrub::{SCRUB_PACKED, ScrubPart, ScrubPlace, ScrubRecord};
-use lode_core::name::ObjectName;
 use rustix::fs::Dir;
 use rustix::io::Errno;
 

@@ -15,10 +15,10 @@ mod verified;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use lode_core::catalog::BlobId;
-use lode_core::inventory::{CommittedBlob, Notes};
-use lode_core::name::ObjectName;
-use lode_core::time::WallTime;
+use lode_core::base::name::ObjectName;
+use lode_core::base::time::WallTime;
+use lode_core::cluster::inventory::{CommittedBlob, Notes};
+use lode_core::object::BlobId;
 
 use super::layout::BlobPath;
 use super::{BlobInfo, BlobStore, StoreError, WantedDigests};

@@ -14,12 +14,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use futures::channel::oneshot;
-use lode_core::catalog::{BlobId, Properties, PropertiesError};
-use lode_core::checksum::Checksum;
-use lode_core::digest::ComputedDigests;
-use lode_core::inventory::Notes;
-use lode_core::name::ObjectName;
-use lode_core::segments::{Change, NewBlob};
+use lode_core::base::checksum::Checksum;
+use lode_core::base::name::ObjectName;
+use lode_core::cluster::inventory::Notes;
+use lode_core::data_server::segments::{Change, NewBlob};
+use lode_core::http::digest::ComputedDigests;
+use lode_core::object::{BlobId, Properties, PropertiesError};
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
@@ -32,7 +32,7 @@ use super::packed::{MAX_BODY_BYTES, new_blob};
 use super::positioned::write_at;
 use super::sync::sync_outcome;
 use super::{BlobInfo, BlobStore, Shared};
-use crate::pieces::PieceRoom;
+use crate::base::pieces::PieceRoom;
 
 /// Pieces of at least this many bytes are written as they come.
 const UNGATHERED_BYTES: usize = 64 * 1024;

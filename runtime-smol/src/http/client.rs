@@ -28,7 +28,7 @@ use std::io::IoSlice;
 use std::sync::Arc;
 use std::time::Instant;
 
-use lode_core::address::{DiskId, ServerAddress};
+use lode_core::base::address::{DiskId, ServerAddress};
 
 pub use self::answer::{AnswerFrame, AnswerHead};
 pub use self::directory::Directory;
@@ -45,7 +45,7 @@ use self::exchange::Exchange;
 use self::pool::Pool;
 use self::request::BodyLength;
 use self::security::Security;
-use crate::cluster_key::Credentials;
+use crate::http::cluster_key::Credentials;
 use crate::tls::Trust;
 
 /// Sends requests over persistent connections. Cheap to clone. All clones share one connection pool, which closes when

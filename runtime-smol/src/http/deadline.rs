@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use futures::FutureExt as _;
 use smol::future::or;
 
-use crate::workers::Alarm;
+use crate::base::workers::Alarm;
 
 /// The time limit passed before the operation completed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

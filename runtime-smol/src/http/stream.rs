@@ -8,10 +8,10 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
 use futures::{AsyncRead, AsyncWrite};
-use lode_core::cluster_key::handshake::Channel;
+use lode_core::cluster::cluster_key::handshake::Channel;
 
+use crate::base::workers::Socket;
 use crate::tls::TlsStream;
-use crate::workers::Socket;
 
 /// A connection between a client and a server.
 #[derive(Debug)]

@@ -2,7 +2,7 @@
 
 use std::io::{self, IoSlice, Read as _, Write as _};
 
-use lode_core::cluster_key::handshake::Channel;
+use lode_core::cluster::cluster_key::handshake::Channel;
 use rustls::{Connection, ProtocolVersion};
 
 /// Encrypts what one side sends, and decrypts what it receives. The caller moves the bytes between this and a socket.

@@ -10,10 +10,10 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 
 use futures::{AsyncRead, AsyncWrite};
-use lode_core::cluster_key::handshake::Channel;
+use lode_core::cluster::cluster_key::handshake::Channel;
 
 use super::session::Session;
-use crate::workers::Socket;
+use crate::base::workers::Socket;
 
 /// How many bytes are received, or read from a file, at a time.
 const PIECE_BYTES: usize = 64 * 1024;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
 
-use crate::flood_log;
+use crate::base::flood_log;
 
 /// How many causes are remembered. While there are more, further ones are not logged.
 const CAUSES_MAX: usize = 64;

@@ -65,8 +65,8 @@ fn may_lie_elsewhere(facts: &Facts<'_>, name: &Name<'_>, call: &Call) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, DATA, Sample, at, unsound};
-    use crate::node::Node;
 
     fn stored() -> Sample {
         Sample::new().put(1, (2, 5), Outcome::Stored)

@@ -5,8 +5,8 @@
 
 use super::facts::Facts;
 use super::verdict::Verdict;
+use crate::base::node::Node;
 use crate::history::{Asked, Call, Outcome};
-use crate::node::Node;
 
 /// Checks every call that has an outcome.
 #[must_use]

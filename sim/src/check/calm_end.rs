@@ -128,9 +128,9 @@ impl<'a> Copies<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, CALM, DATA, GET, Sample, body, described, refused};
     use crate::history::HoldingEnd;
-    use crate::node::Node;
 
     const OTHER: Node = Node::Data(2);
     const AFTERWARDS: (u64, u64) = (CALM + 10, CALM + 12);

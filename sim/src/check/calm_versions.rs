@@ -15,8 +15,8 @@ use std::collections::BTreeMap;
 
 use super::facts::{Facts, content_seen, is_our_data_server};
 use super::verdict::{Span, Verdict};
+use crate::history::survival::is_readable;
 use crate::history::{Asked, Call, Catalogued, Committed, NameId, Outcome, Recovered};
-use crate::survival::is_readable;
 
 /// Checks the final reads.
 #[must_use]
@@ -79,9 +79,9 @@ fn has_good_copy(facts: &Facts<'_>, commit: &Committed, span: Span) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{CALM, DATA, Sample, body, refused};
     use crate::history::HoldingEnd;
-    use crate::node::Node;
 
     const AFTERWARDS: (u64, u64) = (CALM + 10, CALM + 12);
 

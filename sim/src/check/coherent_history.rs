@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 
 use super::facts::{Facts, is_our_data_server};
 use super::verdict::{Lay, Verdict};
+use crate::base::node::Node;
 use crate::history::{Asked, Belief, Call, ContentId, Holding, Outcome};
-use crate::node::Node;
 
 /// Checks the records themselves.
 #[must_use]

@@ -12,12 +12,12 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::facts::Facts;
 use super::verdict::Verdict;
+use crate::base::node::Node;
 use crate::history::{Committed, ContentId, Holding, HoldingEnd, NameId};
-use crate::node::Node;
 
 /// Checks all copies of blobs.
 #[must_use]

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::verdict::Span;
+use crate::base::node::Node;
 use crate::history::{Asked, Belief, Body, Call, ContentId, History, Holding, NameId, Outcome};
-use crate::node::Node;
 
 /// A history, sorted for lookups.
 #[derive(Debug, Clone)]

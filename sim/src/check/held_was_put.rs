@@ -9,8 +9,8 @@
 
 use super::facts::Facts;
 use super::verdict::Verdict;
+use crate::base::node::Node;
 use crate::history::Holding;
-use crate::node::Node;
 
 /// Checks everything that was on the disks of Lode data servers.
 #[must_use]

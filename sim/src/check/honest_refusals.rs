@@ -6,7 +6,7 @@
 //! - `corrupt` is only sent for a copy that is damaged.
 //! - `cannot_delete` is only sent if a seed data server may hold the name.
 //!
-//! Source: the messages of [`lode_core::refusal::Refusal`]. `not_stored` and `no_space` are not judged: a data server
+//! Source: the messages of [`lode_core::http::refusal::Refusal`]. `not_stored` and `no_space` are not judged: a data server
 //! that did not answer in time, or whose last sync failed, may still have stored the object, or may store it later.
 //!
 //! Refusals by seed servers are not judged. At a shared address, the damaged copy may belong to the other process.
@@ -92,8 +92,8 @@ fn judge_cannot_delete(name: &Name<'_>) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, DATA, GET, Sample, refused, unsound};
-    use crate::node::Node;
 
     fn put_refused(code: &'static str) -> Sample {
         Sample::new().put(1, (2, 4), refused(code))

@@ -1,7 +1,7 @@
 //! Rule: if a client is told that its write became a certain version, the write did become exactly that version. A
 //! write that was refused, except with "outcome unknown", changes nothing, neither then nor later.
 //!
-//! Source: the messages of [`lode_core::refusal::Refusal`] ("nothing was changed", "nothing was stored") and the
+//! Source: the messages of [`lode_core::http::refusal::Refusal`] ("nothing was changed", "nothing was stored") and the
 //! contract of the catalog (core/src/catalog.rs, 2 and 3). This checker knows what the catalog has done, not only what
 //! clients were told, so it also covers versions that were never read.
 

@@ -13,8 +13,8 @@
 
 use super::facts::{Facts, Name};
 use super::verdict::{Lay, Verdict};
+use crate::base::node::Node;
 use crate::history::{Asked, Call, Holding, HoldingEnd};
-use crate::node::Node;
 
 /// Checks everything durable on the disks of Lode data servers.
 #[must_use]

@@ -35,8 +35,8 @@ use std::collections::BTreeSet;
 use super::facts::{Facts, Name, content_seen};
 use super::linearize::{Entry, Model, Search, linearize};
 use super::verdict::{Span, Told, Verdict};
+use crate::base::node::Node;
 use crate::history::{Asked, Call, ContentId, Holding, HoldingEnd, Outcome};
-use crate::node::Node;
 
 /// The search gives up after this many configurations, which takes some tenths of a second. If few calls overlap, there
 /// is one configuration per call. Measured on random histories of sixty calls on one name, most of them overlapping,

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 /// The object that the calls operate on, described by the operations that are possible in each state.
 pub trait Model {

@@ -2,7 +2,7 @@
 //! some content of that name at some instant during the call. Each server that is listed as unanswered was believed to
 //! be alive during the call, or up to one heartbeat period before.
 //!
-//! Source: core/src/locate.rs: only answers to this query count, so the answer can only name servers that held the
+//! Source: core/src/cluster/locate.rs: only answers to this query count, so the answer can only name servers that held the
 //! object during the query. The API server waits for all members, and for servers that it forgot less than one
 //! heartbeat period before the query began.
 //!
@@ -10,12 +10,12 @@
 //! The answer of a Lode data server to a seed API server is checked: the seed opens a new queue for each query, so an
 //! answer to another query cannot arrive there. At a shared address, the other process may have answered.
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::facts::{Facts, Name};
 use super::verdict::{Span, Verdict};
+use crate::base::node::Node;
 use crate::history::{Asked, Call, Outcome};
-use crate::node::Node;
 
 /// Checks every answer to a locate.
 #[must_use]

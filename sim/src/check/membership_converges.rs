@@ -10,12 +10,12 @@
 
 use std::collections::BTreeSet;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::facts::{Facts, is_our_data_server};
 use super::verdict::Verdict;
+use crate::base::node::Node;
 use crate::history::{Belief, History};
-use crate::node::Node;
 
 /// Checks which data servers each API server believes to be alive at the end.
 #[must_use]

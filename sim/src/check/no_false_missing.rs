@@ -3,7 +3,7 @@
 //! after it ended. For a request to a Lode data server, it is that server itself.
 //!
 //! Source: README.md, "Guarantees" (404 means that there is no such object; while a server that may hold the
-//! object has not answered, the answer is 503) and core/src/locate.rs. The rule applies to GET, HEAD, DELETE and
+//! object has not answered, the answer is 503) and core/src/cluster/locate.rs. The rule applies to GET, HEAD, DELETE and
 //! locate. An overwrite during the call leaves no gap. A copy with a flipped bit is refused with 503 and is no reason
 //! for a 404 either, because a disk never reports a damaged blob as missing.
 //!
@@ -52,9 +52,9 @@ fn is_locate_at_data_server(call: &Call) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, DATA, GET, Sample};
     use crate::history::HoldingEnd;
-    use crate::node::Node;
 
     fn held() -> Sample {
         Sample::new().believes(API, DATA).holds(DATA, 1, 2)

@@ -1,7 +1,7 @@
 //! Rule: the answer to a locate of all holders is complete. If a Lode data server held the name all the time, and the
 //! API server believed all the time that it was alive, then it is listed either as a holder or as unanswered.
 //!
-//! Source: core/src/locate.rs, `Collect::All`: the query ends when all servers have answered, or at the deadline with a
+//! Source: core/src/cluster/locate.rs, `Collect::All`: the query ends when all servers have answered, or at the deadline with a
 //! list of those that have not; runtime-smol/docs/http.md (they are listed in the header `Lode-Unanswered`).
 //!
 //! Limits because of the seed: its API servers do not support this request, and its data servers say "no" by staying
@@ -9,8 +9,8 @@
 
 use super::facts::{Facts, Name, held_throughout};
 use super::verdict::{Span, Verdict};
+use crate::base::node::Node;
 use crate::history::{Asked, Call, Outcome};
-use crate::node::Node;
 
 /// Checks every answer to a locate of all holders.
 #[must_use]

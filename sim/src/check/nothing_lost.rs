@@ -9,12 +9,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::facts::Facts;
 use super::verdict::{Span, Verdict};
+use crate::history::survival::is_readable;
 use crate::history::{Asked, Call, Catalogued, Committed, ContentId, HoldingEnd, NameId, Outcome};
-use crate::survival::is_readable;
 
 /// How long it takes without faults until data servers learn of a commit.
 const TOLD_AFTER: Duration = Duration::from_secs(3);
@@ -79,9 +79,9 @@ fn judge_write(catalogued: &Catalogued, call: &Call) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, DATA, Sample, at};
     use crate::history::KnownStale;
-    use crate::node::Node;
 
     const SET_BACK: u64 = 20;
 

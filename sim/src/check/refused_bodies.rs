@@ -64,8 +64,8 @@ fn fault_of(facts: &Facts<'_>, content: ContentId) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, DATA, Sample, body, described, refused, unsound};
-    use crate::node::Node;
 
     fn answered(outcome: Outcome) -> Sample {
         Sample::new().call(API, unsound(1), (0, 2), outcome)

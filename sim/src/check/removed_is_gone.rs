@@ -78,9 +78,9 @@ fn come_back<'a>(holdings: &[&'a Holding], span: Span) -> Option<&'a Holding> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, DATA, Sample};
     use crate::history::{Asked, HoldingEnd};
-    use crate::node::Node;
 
     const OTHER: Node = Node::Data(2);
 

@@ -16,7 +16,7 @@ mod writes;
 
 use self::facts::Facts;
 use super::verdict::Verdict;
-use crate::s3_log::{Call, Log, Moment, Told};
+use crate::history::s3_log::{Call, Log, Moment, Told};
 
 /// `None` if the rule says nothing about the call.
 type Judgement = Option<Result<(), String>>;

@@ -56,10 +56,10 @@ mod tests {
     use lode_core::s3::call::UploadId;
 
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, Sample, at};
     use crate::history::s3::Extent;
     use crate::history::{ContentId, NameId};
-    use crate::node::Node;
 
     fn read(asked: S3Asked, answer: Option<S3Answer>) -> Sample {
         let mut sample = Sample::versioned();

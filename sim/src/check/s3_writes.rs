@@ -11,13 +11,13 @@
 //! - A read returns the current version, and 404 only if there is no object.
 #![allow(deprecated, reason = "this judges the deprecated history")]
 
+use lode_core::base::time::Instant;
 use lode_core::s3::call::UploadId;
-use lode_core::time::Instant;
 
 use super::facts::Facts;
 use super::verdict::Verdict;
+use crate::base::node::Node;
 use crate::history::s3::{S3Answer, S3Asked, S3Call, S3History, S3Version};
-use crate::node::Node;
 
 /// Checks all calls and all versions.
 #[must_use]

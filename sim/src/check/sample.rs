@@ -3,16 +3,16 @@
 
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::ALL;
 use super::facts::Facts;
 use super::verdict::Verdict;
+use crate::base::node::Node;
 use crate::history::{
     Asked, Belief, Body, Call, Catalogued, Committed, ContentId, Gone, History, Holding, HoldingEnd, NameId, Outcome,
     Required, Retired,
 };
-use crate::node::Node;
 use crate::plan::CatalogSetup;
 
 pub(super) const NAME: NameId = NameId(1);

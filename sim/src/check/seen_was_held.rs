@@ -54,9 +54,9 @@ fn was_held(facts: &Facts<'_>, name: &Name<'_>, call: &Call, span: Span) -> Opti
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, DATA, GET, Sample, body, described, size_of};
     use crate::history::{Asked, HoldingEnd};
-    use crate::node::Node;
 
     /// Content 1 until time 5, content 2 after that.
     fn overwritten() -> Sample {

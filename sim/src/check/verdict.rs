@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
+use crate::base::node::Node;
 use crate::history::{Asked, Call, Holding, Violation};
-use crate::node::Node;
 
 /// The result of one checker for one run.
 #[derive(Debug, Clone, PartialEq, Eq)]

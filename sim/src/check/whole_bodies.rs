@@ -11,7 +11,7 @@
 //!   data server held the object (failure 3). It does not support ranges either. So the only check is that such a body
 //!   is the beginning of an object.
 
-use lode_core::range::{ByteRange, Resolved};
+use lode_core::http::range::{ByteRange, Resolved};
 
 use super::facts::{Facts, Name, Put, is_ours};
 use super::verdict::{Span, Verdict};
@@ -173,9 +173,9 @@ impl std::fmt::Display for Part {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::node::Node;
     use crate::check::sample::{API, GET, Sample, body, described, part, size_of};
     use crate::history::NameId;
-    use crate::node::Node;
 
     const SEED_API: Node = Node::SeedApi(1);
 

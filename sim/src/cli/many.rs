@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use lode_sim::coverage::{Coverage, Row};
+use lode_sim::base::coverage::{Coverage, Row};
+use lode_sim::base::trace::Keep;
 use lode_sim::draw::LASTING_SEEDS;
 use lode_sim::run::Run;
 use lode_sim::swarm::{Progress, Report, Swarm};
-use lode_sim::trace::Keep;
 
 use super::args::WishArgs;
 use super::failure::{Exit, Failure};

@@ -1,6 +1,6 @@
 //! Runs one plan and prints its trace.
 
-use lode_sim::trace::{LEGEND, Trace};
+use lode_sim::base::trace::{LEGEND, Trace};
 
 use super::args::WishArgs;
 use super::case::Case;

@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use lode_sim::assertion::guarded;
+use lode_sim::base::trace::Keep;
 use lode_sim::history::Violation;
 use lode_sim::plan::Plan;
 use lode_sim::run::Run;
 use lode_sim::scenario;
 use lode_sim::shrink::{self, Shrunk};
-use lode_sim::trace::Keep;
 
 use super::args::WishArgs;
 use super::case::{self, Case};

@@ -3,11 +3,10 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use lode_sim::assertion;
 use lode_sim::history::Violation;
 use lode_sim::run::Run;
-use lode_sim::scenario;
 use lode_sim::swarm::{Report, Swarm};
+use lode_sim::{assertion, scenario};
 
 use super::case::{self, Case};
 use super::figures::{count, counted, duration, rate, speed};

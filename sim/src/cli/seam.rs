@@ -1,10 +1,10 @@
 //! The functions that the command line calls. Tests replace them with a fake simulator.
 
+use lode_sim::base::trace::{Keep, Record};
 use lode_sim::history::Violation;
 use lode_sim::plan::{Demands, Plan};
 use lode_sim::run::Run;
 use lode_sim::scenario::{self, Scenario};
-use lode_sim::trace::{Keep, Record};
 
 /// The functions that the command line calls.
 #[derive(Debug, Clone, Copy)]

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lode_sim::coverage::Row;
+use lode_sim::base::coverage::Row;
+use lode_sim::base::node::Node;
 use lode_sim::history::Violation;
-use lode_sim::node::Node;
 use lode_sim::plan::Plan;
 use lode_sim::swarm::{Failure, Report, Swarm, Tally};
 use serde::Serialize;

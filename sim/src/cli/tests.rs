@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use lode_core::time::Instant;
-use lode_sim::coverage::{Coverage, Point};
+use lode_core::base::time::Instant;
+use lode_sim::base::coverage::{Coverage, Point};
+use lode_sim::base::node::Node;
+use lode_sim::base::trace::{Keep, MarkKind, Record, Trace};
 use lode_sim::history::{History, Violation};
-use lode_sim::node::Node;
 use lode_sim::plan::{Action, Fault, FaultKind, Operation, Plan};
 use lode_sim::run::Run;
 use lode_sim::scenario::Scenario;
-use lode_sim::trace::{Keep, MarkKind, Record, Trace};
 use serde_json::Value;
 
 use super::*;

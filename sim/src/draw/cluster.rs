@@ -1,6 +1,6 @@
 //! Draws the servers and their settings. Each setting has its default in many runs, and extreme values in some.
 
-use lode_core::config::SHORTEST_PERIOD;
+use lode_core::cluster::config::SHORTEST_PERIOD;
 
 use crate::draw::{Source, Streams};
 use crate::plan::{CatalogSetup, Cluster, Pace, UpkeepSetup};

@@ -1,9 +1,9 @@
 //! Gives a third of the plans with a catalog erasure codes, which operators change during the faults.
 
-use lode_core::erasure::{CELL_BYTES, Code, Redundancy};
+use lode_core::redundancy::erasure::{CELL_BYTES, Code, Redundancy};
 
 use super::{Source, cluster};
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::{Action, BodyFlaw, Cluster, Operation, Plan, Scope};
 
 pub(super) const MOST_SETTINGS: u64 = 5;

@@ -1,10 +1,10 @@
 //! Links of one node that break one after another and recover in a different order. Whole partitions never show this,
 //! because they begin and end for all nodes at the same time.
 
+use crate::base::node::Node;
 use crate::draw::mix::Mix;
 use crate::draw::stage::Stage;
 use crate::draw::{Source, Streams};
-use crate::node::Node;
 use crate::plan::kind::{Kind, Subject};
 use crate::plan::{Fault, FaultKind};
 

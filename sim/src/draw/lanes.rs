@@ -89,8 +89,8 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::base::node::Node;
     use crate::draw::{SeedStreams, Streams as _};
-    use crate::node::Node;
 
     proptest! {
         #[test]

@@ -1,9 +1,9 @@
 //! Draws the servers outside the healthy core, and their permanent faults.
 
+use crate::base::node::Node;
 use crate::draw::lanes::Lanes;
 use crate::draw::stage::Stage;
 use crate::draw::{Source, Streams, strength};
-use crate::node::Node;
 use crate::plan::kind::{ALWAYS, Kind, Subject};
 use crate::plan::{FOREVER_US, Fault};
 

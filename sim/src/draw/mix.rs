@@ -1,8 +1,8 @@
 //! The fault profile of a run: which kinds of faults there are, how many, and which nodes they affect.
 
+use crate::base::node::Node;
 use crate::draw::stage::Stage;
 use crate::draw::{Source, Streams};
-use crate::node::Node;
 use crate::plan::kind::{Kind, Place, Subject};
 
 /// Maximum number of single faults.

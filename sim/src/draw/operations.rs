@@ -1,10 +1,9 @@
 //! Draws the operations of clients: in bursts, and around the instants at which something else happens.
 
-use crate::draw::s3;
+use crate::base::node::Node;
 use crate::draw::stage::Stage;
 use crate::draw::workload::{Verb, Workload, draw_size};
-use crate::draw::{Source, Streams};
-use crate::node::Node;
+use crate::draw::{Source, Streams, s3};
 use crate::plan::{Action, BodyFlaw, Condition, Fault, Operation};
 
 /// The longest time for which a client's body stalls.

@@ -1,8 +1,8 @@
 //! Draws what clients do through S3, in half of the runs with a catalog. Each run leaves out about half of the themes.
 
+use crate::base::node::Node;
 use crate::draw::stage::Stage;
 use crate::draw::{Source, Streams};
-use crate::node::Node;
 use crate::plan::{
     Action, BucketChange, COPIED_BYTES, Condition, Fault, LifecycleRule, Operation, S3Action, S3Lock, S3Policy,
     S3Retention, SECOND_BUCKET_FROM, UploadEnd,

@@ -2,7 +2,7 @@
 
 use fastrand::Rng;
 
-use crate::chance;
+use crate::base::chance;
 
 /// A sequence of choices. Callers must map 0 to the simplest choice. Then input that has run out, or that a fuzzer has
 /// minimized, gives a simple plan.

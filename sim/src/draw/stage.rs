@@ -1,8 +1,8 @@
 //! What all entries of a plan share: the servers, the length of the run, and the moments at which many things happen.
 
+use crate::base::node::Node;
 use crate::draw::workload::Workload;
 use crate::draw::{Source, Streams};
-use crate::node::Node;
 use crate::plan::Cluster;
 use crate::plan::kind::Subject;
 

@@ -3,7 +3,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 
 use super::*;
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::kind::{Kind, Subject};
 use crate::plan::validate::validate;
 use crate::plan::{Action, BodyFlaw};

@@ -2,7 +2,7 @@
 //! to different sizes. Each still has room for everything.
 
 use super::{MOST_OPERATIONS, Source};
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::{Action, BodyFlaw, Cluster, Fault, Operation, Plan};
 
 const OBJECTS: u16 = 20;

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use lode_core::base::time::Instant;
 use lode_core::s3::call::UploadId;
-use lode_core::time::Instant;
 
 use super::{ContentId, NameId};
-use crate::node::Node;
+use crate::base::node::Node;
 
 /// Everything that happened through S3.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 use serde_json::{Value, json};
 
-use crate::node::Node;
+use crate::base::node::Node;
+use crate::base::trace::Record;
 use crate::plan::Plan;
-use crate::trace::Record;
 
 use super::events::{Event, Events, What};
 use super::legend;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
+use crate::base::node::Node;
+use crate::base::trace::{MarkKind, MessageKind, Record};
 use crate::history::Violation;
-use crate::node::Node;
 use crate::plan::Plan;
-use crate::trace::{MarkKind, MessageKind, Record};
 
 use super::spans::{Span, spans};
 

@@ -1,9 +1,9 @@
 //! Plain descriptions of faults, for the marks at their beginning and end. The text of the mark itself is for readers
 //! who know the code.
 
-use crate::node::Node;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 use crate::plan::{Fault, FaultKind, Plan};
-use crate::trace::MarkKind;
 
 use super::events::Event;
 use super::words::{fault, fault_name};
@@ -44,8 +44,8 @@ mod tests {
     use super::super::events::Events;
     use super::super::sample;
     use super::*;
-    use crate::trace::Record;
-    use lode_core::time::Instant;
+    use crate::base::trace::Record;
+    use lode_core::base::time::Instant;
 
     #[test]
     fn each_mark_is_explained_by_the_fault_that_it_quotes() {

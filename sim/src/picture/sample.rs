@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use fastrand::Rng;
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
+use crate::base::node::Node;
+use crate::base::trace::{MarkKind, MessageKind, Record};
 use crate::history::Violation;
-use crate::node::Node;
 use crate::plan::{Action, BodyFlaw, Cluster, Demands, Fault, FaultKind, Operation, Pace, Plan};
-use crate::trace::{MarkKind, MessageKind, Record};
 
 /// Everything that a picture is drawn from.
 pub(super) struct Sample {

@@ -1,9 +1,9 @@
 //! Finds everything with a duration by matching the marks of its beginning and its end.
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
-use crate::node::Node;
-use crate::trace::MarkKind;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 
 use super::events::Event;
 
@@ -119,7 +119,7 @@ mod tests {
     use super::super::events::Events;
     use super::super::sample;
     use super::*;
-    use crate::trace::Record;
+    use crate::base::trace::Record;
 
     fn mark(at_s: u64, kind: MarkKind, text: &str) -> Record {
         Record::Mark { at: Instant::from_nanos(at_s * 1_000_000_000), node: Node::Data(1), kind, text: text.into() }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use crate::node::Node;
+use crate::base::node::Node;
+use crate::base::trace::{MarkKind, Record};
 use crate::plan::Plan;
-use crate::trace::{MarkKind, Record};
 
 use super::events::{Event, Events, What};
 use super::words::{count, escaped, fault_name, grouped, time, verb};

@@ -1,6 +1,6 @@
 //! Numbers, faults and operations in plain words.
 
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::{Action, BodyFlaw, Condition, FaultKind, Operation};
 
 /// Escapes the text for HTML, including attributes.
@@ -206,7 +206,7 @@ fn share(permille: u16) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::Node;
+    use crate::base::node::Node;
 
     #[test]
     fn times_are_short() {

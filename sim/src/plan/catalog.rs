@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use lode_core::catalog::Retention;
-use lode_core::config::{ApiConfig, UpkeepConfig};
-use lode_core::copies::{Copies, MAX_COPIES};
+use lode_core::cluster::config::{ApiConfig, UpkeepConfig};
+use lode_core::object::Retention;
+use lode_core::redundancy::copies::{Copies, MAX_COPIES};
 use serde::{Deserialize, Serialize};
 
 /// How the catalog of a cluster is set up.

@@ -1,7 +1,7 @@
 //! The faults of a disk when they strike the catalog. Each ends with a recovery, and needs upkeep.
 
 use super::FaultKind;
-use crate::node::Node;
+use crate::base::node::Node;
 
 /// What the catalog loses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

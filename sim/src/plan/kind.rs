@@ -7,8 +7,8 @@ mod place;
 use std::fmt;
 
 pub use self::place::{Place, Subject, is_api, is_data};
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::plan::FaultKind;
 
 macro_rules! option {

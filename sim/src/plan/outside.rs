@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::{Kind, Subject, is_api, is_data};
 use super::{Fault, Plan};
-use crate::node::Node;
+use crate::base::node::Node;
 
 /// The end of a permanent fault: one year, while no run lasts longer than a day.
 pub const FOREVER_US: u64 = 365 * 24 * 60 * 60 * 1_000_000;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use lode_core::erasure::{Code, Redundancy};
+use lode_core::redundancy::erasure::{Code, Redundancy};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::{Action, Plan};

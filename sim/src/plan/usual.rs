@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lode_core::config::{ApiConfig, DataConfig};
+use lode_core::cluster::config::{ApiConfig, DataConfig};
 
 use super::{Cluster, Pace};
 

@@ -8,13 +8,13 @@ mod tests;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::catalog::Version;
-use lode_core::config::{ApiConfig, ConfigError, DataConfig, Timing};
-use lode_core::copies::{Copies, MAX_COPIES};
-use lode_core::wire::SoftwareVersion;
+use lode_core::cluster::config::{ApiConfig, ConfigError, DataConfig, Timing};
+use lode_core::cluster::wire::SoftwareVersion;
+use lode_core::object::Version;
+use lode_core::redundancy::copies::{Copies, MAX_COPIES};
 
 pub use self::error::{FaultError, OperationError, PlanError};
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::kind::{self, ALWAYS, Kind, Lane, Measure};
 use crate::plan::{Action, BodyFlaw, CatalogSetup, Cluster, Fault, FaultKind, Operation, Pace, Plan, UpkeepSetup};
 

@@ -1,12 +1,13 @@
 //! Runs a plan, and extracts measurements from the run.
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 use serde::Serialize;
 
+use crate::base::trace::Keep;
+use crate::history::outcome::Run;
 use crate::history::{Belief, Call, History};
 use crate::plan::{FaultKind, Plan};
-use crate::run::{Run, run};
-use crate::trace::Keep;
+use crate::run::run;
 
 /// The distribution of durations.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]

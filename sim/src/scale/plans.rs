@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
-use crate::chance;
-use crate::node::Node;
+use crate::base::chance;
+use crate::base::node::Node;
+use crate::draw::steady::SETTLED_US;
 use crate::plan::{Action, BodyFlaw, CatalogSetup, Cluster, Demands, Fault, FaultKind, Operation, Pace, Plan};
-use crate::steady::SETTLED_US;
 
 /// The size of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]

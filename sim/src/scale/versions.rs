@@ -4,8 +4,8 @@ use serde::Serialize;
 
 use super::measured::{self, Spread, float, run_of};
 use super::plans::{self, Size};
+use crate::history::outcome::Run;
 use crate::history::{Call, Outcome};
-use crate::run::Run;
 
 /// Measured with three copies, objects of 1,000 bytes, and one request at a time.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]

@@ -2,9 +2,9 @@
 
 use super::sizes::{LARGE, SMALL};
 use super::{Scenario, Seen, Story, ensure, expect_outcome, expect_within};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
 use crate::history::{Call, Outcome};
-use crate::node::Node::{Api, Data};
 use crate::plan::{CatalogSetup, FaultKind};
 
 pub(super) const ONE_ROUND_TRIP: Scenario = Scenario {

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::sizes::{HELD, SMALL};
 use super::{Scenario, Seen, Story, ensure, expect_outcome, second};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
+use crate::base::trace::MarkKind;
 use crate::history::Outcome;
-use crate::node::Node::{Api, Data};
 use crate::plan::FaultKind;
-use crate::trace::MarkKind;
 
 pub(super) const DOWN_UNDER_LOAD: Scenario = Scenario {
     name: "broker-down-for-a-minute-under-load",

@@ -2,9 +2,9 @@
 
 use super::sizes::SMALL;
 use super::{Scenario, Seen, Story, ensure, told};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Catalog};
 use crate::history::{Call, Outcome};
-use crate::node::Node::{Api, Catalog};
 use crate::plan::{CatalogSetup, Condition, FaultKind};
 
 fn cluster() -> Story {

@@ -2,11 +2,11 @@
 
 use super::sizes::{HELD, LARGE, SMALL};
 use super::{Scenario, Seen, Story, ensure, expect_outcome, expect_within, second, told};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
+use crate::base::trace::MarkKind;
 use crate::history::Outcome;
-use crate::node::Node::{Api, Data};
 use crate::plan::FaultKind;
-use crate::trace::MarkKind;
 
 pub(super) const POWER_LOST_AT_RENAME: Scenario = Scenario {
     name: "power-lost-between-rename-and-folder-sync",
@@ -274,7 +274,7 @@ pub(super) const READ_ONLY: Scenario = Scenario {
 };
 
 /// The number of PUTs that reached the state machine of a data server in `from..until`.
-fn put_requests(seen: Seen<'_>, data: crate::node::Node, from: f64, until: f64) -> usize {
+fn put_requests(seen: Seen<'_>, data: crate::base::node::Node, from: f64, until: f64) -> usize {
     let inputs = seen.steps(data).filter(|(at, ..)| second(from) <= *at && *at < second(until));
     inputs.filter(|(_, input, _)| input.starts_with("request") && input.contains(": PUT")).count()
 }

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use super::sizes::{HELD, LARGE};
 use super::{Scenario, Seen, Story, ensure, second};
-use crate::coverage::Point;
-use crate::node::Node::{Api, Data};
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
+use crate::history::outcome::Run;
 use crate::plan::{Action, CatalogSetup, FaultKind, Scope, UpkeepSetup};
-use crate::run::Run;
 
 fn cluster(datas: u16) -> Story {
     Story::of(2, datas).with_catalog(CatalogSetup::kept_up())

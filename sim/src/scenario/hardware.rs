@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::sizes::{LARGE, SMALL};
 use super::{Scenario, Seen, Story, ensure};
-use crate::node::Node::{Api, Data};
+use crate::base::node::Node::{Api, Data};
 use crate::plan::{CatalogSetup, FaultKind, UpkeepSetup};
 
 /// The disks of these servers need 8 s for whatever they are asked at second 20.

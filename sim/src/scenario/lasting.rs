@@ -2,10 +2,10 @@
 
 use super::sizes::{HELD, SMALL};
 use super::{Scenario, Seen, Story, ensure};
-use crate::coverage::Point;
-use crate::node::Node::{Api, Catalog, Data};
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Catalog, Data};
+use crate::history::outcome::Run;
 use crate::plan::{CatalogSetup, Demands, FaultKind, UpkeepSetup};
-use crate::run::Run;
 
 /// Three copies on six data servers, with clients that write and read continuously from second 9 on.
 fn busy() -> Story {

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::sizes::SMALL;
 use super::{Scenario, Seen, Story, ensure, expect_outcome, second};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::node::Node::{Api, Data};
+use crate::base::trace::{MarkKind, MessageKind};
 use crate::history::Outcome;
-use crate::node::Node::{self, Api, Data};
 use crate::plan::FaultKind;
-use crate::trace::{MarkKind, MessageKind};
 
 const EXPIRY: Duration = Duration::from_secs(10);
 

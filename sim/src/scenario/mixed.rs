@@ -2,9 +2,9 @@
 
 use super::sizes::{HELD, LARGE, SMALL};
 use super::{Scenario, Seen, Story, ensure, expect_outcome, told};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data, SeedApi, SeedData};
 use crate::history::{Asked, Outcome};
-use crate::node::Node::{Api, Data, SeedApi, SeedData};
 use crate::plan::FaultKind;
 
 pub(super) const SEED_BOTH_WAYS: Scenario = Scenario {

@@ -1,10 +1,10 @@
 //! Copies move from full disks to a new one.
 
 use super::{Scenario, Seen, Story, ensure, second};
+use crate::base::node::Node::{Api, Data};
 use crate::history::Holding;
-use crate::node::Node::{Api, Data};
+use crate::history::outcome::Run;
 use crate::plan::{Action, CatalogSetup, FaultKind, UpkeepSetup};
-use crate::run::Run;
 
 const OBJECT_BYTES: u64 = 50_000;
 /// For how many objects each disk has room.

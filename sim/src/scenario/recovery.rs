@@ -1,8 +1,8 @@
 //! Catalogs that are lost, and recovered from the disks.
 
 use super::{Scenario, Seen, Story};
-use crate::coverage::InnerPoint;
-use crate::node::Node::{Api, Catalog, Data};
+use crate::base::coverage::InnerPoint;
+use crate::base::node::Node::{Api, Catalog, Data};
 use crate::plan::{CatalogSetup, FaultKind, UpkeepSetup};
 
 const BYTES: u64 = 1_000;

@@ -1,10 +1,10 @@
 //! Uploads in parts through S3. The checkers for S3 judge what became of them.
 
 use super::{Scenario, Seen, Story, ensure};
-use crate::coverage::Point;
-use crate::node::Node::{Api, Data};
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
+use crate::history::outcome::Run;
 use crate::plan::{CatalogSetup, FaultKind, S3Action, UploadEnd};
-use crate::run::Run;
 
 /// Parts this small are copied into one piece.
 const SMALL: u64 = 50;

@@ -4,11 +4,11 @@ mod inside;
 
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::story::micros;
+use crate::history::outcome::Run;
 use crate::history::{Asked, Call, ContentId, Outcome};
-use crate::run::Run;
 
 /// A finished run to check. A failed check returns a sentence that says what was wrong. All times are seconds of the
 /// plan.

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use crate::node::Node;
+use crate::base::node::Node;
+use crate::base::trace::Keep;
 use crate::plan::{
     Action, BodyFlaw, CatalogSetup, Cluster, Condition, Demands, FOREVER_US, Fault, FaultKind, Operation, Pace, Plan,
     S3Action,
 };
 use crate::run;
-use crate::trace::Keep;
 
 /// The second at which an undisturbed cluster has finished discovery. Requests after this are answered without delay.
 pub const SETTLED: f64 = 6.0;
@@ -19,11 +19,11 @@ pub const SETTLED: f64 = 6.0;
 /// client.
 ///
 /// ```
-/// use lode_sim::node::Node::{Api, Data};
+/// use lode_sim::base::node::Node::{Api, Data};
 /// use lode_sim::plan::FaultKind;
 /// use lode_sim::run::run;
 /// use lode_sim::scenario::{Seen, Story};
-/// use lode_sim::trace::Keep;
+/// use lode_sim::base::trace::Keep;
 ///
 /// // Of one API server and two data servers, one that holds an object is killed while it sends it.
 /// let plan = Story::of(1, 2)
@@ -318,7 +318,7 @@ fn whole_micros(time: Duration) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::Node::{Api, Data};
+    use crate::base::node::Node::{Api, Data};
     use crate::plan::validate::validate;
 
     #[test]

@@ -2,11 +2,11 @@
 
 use super::sizes::{HELD, LARGE, SMALL};
 use super::{Scenario, Seen, Story, ensure, second};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
+use crate::base::trace::MessageKind;
 use crate::history::Outcome;
-use crate::node::Node::{Api, Data};
 use crate::plan::{BodyFlaw, FaultKind};
-use crate::trace::MessageKind;
 
 pub(super) const HELD_GOES_ELSEWHERE: Scenario = Scenario {
     name: "a-held-body-goes-elsewhere",

@@ -3,9 +3,10 @@
 
 use super::sizes::{HELD, SMALL};
 use super::{Scenario, Seen, Story, ensure};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::node::Node::{Api, Catalog, Data};
 use crate::history::{HoldingEnd, Outcome};
-use crate::node::Node::{self, Api, Catalog, Data};
 use crate::plan::{CatalogSetup, FaultKind};
 
 /// A data server is given up 5 s after it is forgotten. Copies are counted every 10 s, and garbage is kept for 20 s.

@@ -2,9 +2,9 @@
 
 use super::sizes::{HELD, LARGE, SMALL};
 use super::{Scenario, Seen, Story, ensure, expect_outcome, told};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
 use crate::history::{Asked, HoldingEnd, Outcome};
-use crate::node::Node::{Api, Data};
 use crate::plan::{CatalogSetup, Condition, FaultKind};
 
 const PRECONDITION_FAILED: Outcome = Outcome::Refused { status: 412, code: "precondition_failed" };

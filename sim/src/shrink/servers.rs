@@ -1,7 +1,7 @@
 //! Removes servers and clients.
 
 use super::Search;
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::{Cluster, Plan};
 
 /// One kind of server, or the clients.

@@ -1,6 +1,6 @@
 //! Simplifies the entries of a plan, so that it is easier to read.
 
-use lode_core::erasure::{Code, Redundancy};
+use lode_core::redundancy::erasure::{Code, Redundancy};
 
 use super::{Search, settings};
 use crate::plan::kind::{ALWAYS, Measure};

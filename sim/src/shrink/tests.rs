@@ -2,11 +2,11 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::assertion;
-use crate::coverage::Coverage;
+use crate::base::coverage::Coverage;
+use crate::base::node::Node;
+use crate::base::trace::Trace;
 use crate::history::History;
-use crate::node::Node;
 use crate::plan::{Action, BodyFlaw, Cluster, Demands, Fault, FaultKind, Operation, Pace};
-use crate::trace::Trace;
 
 /// A plan with this many faults and operations, all of them different.
 fn large(faults: u16, operations: u16) -> Plan {
@@ -161,7 +161,8 @@ fn the_same_failure_is_that_of_the_same_checker() {
             assert!(plan.faults.is_empty(), "faults and no operations");
         }
         let violation = assertion::Assertion { message: "m".into(), place: "p".into() };
-        let violation = Violation { checker, ..violation.violation(lode_core::time::Instant::START, Node::Broker) };
+        let violation =
+            Violation { checker, ..violation.violation(lode_core::base::time::Instant::START, Node::Broker) };
         Run {
             violations: vec![violation],
             trace: Trace::new(Keep::Nothing),
@@ -169,7 +170,7 @@ fn the_same_failure_is_that_of_the_same_checker() {
             coverage: Coverage::default(),
             steps: 0,
             lasted: std::time::Duration::ZERO,
-            traffic: crate::run::Traffic::default(),
+            traffic: crate::history::outcome::Traffic::default(),
         }
     };
     let plan = large(12, 12);

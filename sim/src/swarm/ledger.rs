@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use super::{FAILURES_KEPT, Failure, Progress, Report, Swarm, Tally};
-use crate::coverage::Coverage;
+use crate::base::coverage::Coverage;
 use crate::history::Violation;
-use crate::run::Run;
+use crate::history::outcome::Run;
 
 /// The state of one swarm. Seeds are identified by an index from 0, because the seed numbers may wrap around.
 #[derive(Debug)]

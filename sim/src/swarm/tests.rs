@@ -1,13 +1,13 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use lode_core::time::Instant as CoreInstant;
+use lode_core::base::time::Instant as CoreInstant;
 
 use super::*;
 use crate::assertion::CHECKER;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::Trace;
 use crate::history::History;
-use crate::node::Node;
-use crate::trace::Trace;
 
 fn swarm(threads: usize, collect: bool) -> Swarm {
     Swarm { first_seed: 100, runs: 500, threads: NonZeroUsize::new(threads).unwrap(), collect }
@@ -29,7 +29,7 @@ fn run_of(seed: u64, checkers: &[&'static str]) -> Run {
         coverage,
         steps: seed,
         lasted: Duration::from_millis(seed),
-        traffic: crate::run::Traffic::default(),
+        traffic: crate::history::outcome::Traffic::default(),
     }
 }
 

@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::queue::{Place, Queue};
 

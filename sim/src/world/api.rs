@@ -14,13 +14,13 @@ use std::collections::BTreeMap;
 use lode_core::api_server::ApiServer;
 use lode_core::api_server::messages::versions::{VersionInput, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse, RelayFailure, UploadTerms};
-use lode_core::bus::BusEvent;
-use lode_core::catalog::Properties;
-use lode_core::id::{OperationId, RequestId};
-use lode_core::locate::Probe;
-use lode_core::machine::{Effects, Machine as _};
-use lode_core::select::Selection;
-use lode_core::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::base::machine::{Effects, Machine as _};
+use lode_core::cluster::bus::BusEvent;
+use lode_core::cluster::locate::Probe;
+use lode_core::http::select::Selection;
+use lode_core::http::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
+use lode_core::object::Properties;
 
 use self::upkeep::Copying;
 use self::versions::VersionedTask;
@@ -29,11 +29,11 @@ use super::exchange::{Answer, Ask, BodyEnd, Exchange, ExchangeId, Owner, Party, 
 use super::queue::Event;
 use super::watch::{ApiWatch, Noticed};
 use super::window::Window;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::Record;
 use crate::history::NameId;
-use crate::node::Node;
 use crate::plan::CODED_FROM_BYTES;
-use crate::trace::Record;
 
 /// One API server.
 #[derive(Debug, Default)]
@@ -314,7 +314,7 @@ impl World<'_> {
         let left = relay.map(|relay| task.relayed(relay, Err(RelayFailure::Client)));
         // The uploads of a versioned request are independent tasks once the whole body has arrived.
         let uploads = if is_versioned { Vec::new() } else { task.uploads.clone() };
-        let at_once = self.chance.of(node, crate::chance::Purpose::Choice).bool();
+        let at_once = self.chance.of(node, crate::base::chance::Purpose::Choice).bool();
         if let Some(left) = left {
             self.hit(Point::ClientLeftRelay);
             self.forget_task(node, request);

@@ -9,19 +9,19 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lode_core::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
-use lode_core::time::Instant;
-use lode_core::wire::{Heartbeat, Hello};
+use lode_core::base::time::Instant;
+use lode_core::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
+use lode_core::cluster::wire::{Heartbeat, Hello};
 
 use super::World;
 use super::queue::Event;
 use super::watch::Noticed;
-use crate::chance::Purpose;
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::chance::Purpose;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::{MarkKind, MessageKind, Record};
+use crate::history::outcome::Flow;
 use crate::plan::kind::Kind;
-use crate::run::Flow;
-use crate::trace::{MarkKind, MessageKind, Record};
 
 /// The minimum time until a node notices a broker that does not answer, and the maximum additional time. The runtime
 /// checks the broker every 3 s and waits 4 s for the answer.

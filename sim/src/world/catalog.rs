@@ -21,23 +21,24 @@ mod ways;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lode_core::base::id::{Incarnation, OperationId};
+use lode_core::base::name::ObjectName;
+use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::model::Catalog;
-use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Description, HeldBlob};
-use lode_core::erasure::Settings;
-use lode_core::id::{Incarnation, OperationId};
-use lode_core::name::ObjectName;
-use lode_core::time::{Instant, WallTime};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob};
+use lode_core::object::{BlobId, Bucket, Description};
+use lode_core::redundancy::erasure::Settings;
 
 use super::World;
 use super::ending::recovered::Snapshot;
 use super::exchange::Party;
 use super::forms::{Place, Retirement};
 use super::window::Window;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 use crate::history::{NameId, SHARD_SHIFT};
-use crate::node::Node;
 use crate::plan::{CatalogSetup, Plan};
-use crate::trace::MarkKind;
 
 /// How long an API server waits for the catalog. Same as `REQUEST_LIMIT` of
 /// `runtime-smol/src/catalog/postgres/limits.rs`.
@@ -170,7 +171,7 @@ impl CatalogNode {
         let bucket = CatalogRequest::SetBucket { bucket: Bucket::objects(), retention: setup.retention() };
         model.answer(BEGINNING, &bucket);
         if !super::s3::keys(plan).is_empty() {
-            for bucket in crate::s3_log::BUCKETS.map(super::s3::parsed) {
+            for bucket in crate::history::s3_log::BUCKETS.map(super::s3::parsed) {
                 model.answer(BEGINNING, &CatalogRequest::CreateBucket { bucket });
             }
         }

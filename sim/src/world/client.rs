@@ -5,20 +5,20 @@ use std::time::Duration;
 
 use lode_core::catalog::upkeep::LeaseRequest;
 use lode_core::catalog::{CatalogAnswer, State};
+use lode_core::cluster::locate::Collect;
 use lode_core::data_server::messages::{DataOperation, DrainCommand, ScrubCommand};
-use lode_core::locate::Collect;
-use lode_core::range::ByteRange;
-use lode_core::select::{Content, Selection};
+use lode_core::http::range::ByteRange;
+use lode_core::http::select::{Content, Selection};
 
 use super::World;
 use super::exchange::{Answer, AnswerBody, Ask, ExchangeId, Owner, Party, PutBody, VersionedAsk};
 use super::queue::{Event, Lane};
-use crate::chance::Purpose;
-use crate::coverage::Point;
+use crate::base::chance::Purpose;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 use crate::history::{Asked, Body, Call, ContentId, NameId, Outcome, Required};
-use crate::node::Node;
 use crate::plan::{Action, BodyFlaw, Condition, Operation};
-use crate::trace::MarkKind;
 
 impl World<'_> {
     /// Carries out an operation of the plan.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 /// Converts between a process's own time and the world's time.
 #[derive(Debug, Clone, Copy)]

@@ -1,17 +1,17 @@
 //! Records for the coverage table what a step has exercised.
 
-use lode_core::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome, UpkeepEffect, UpkeepInput};
+use lode_core::api_server::messages::upkeep::{RecodeOutcome, UpkeepEffect, UpkeepInput};
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, RelayBody, RelayFailure};
-use lode_core::bus::{BusCommand, BusEvent, ReplyRoute};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate};
+use lode_core::cluster::bus::{BusCommand, BusEvent, ReplyRoute};
+use lode_core::cluster::wire::Hello;
 use lode_core::data_server::messages::{DataEffect, DataInput, DataOperation, ReceiveFailure, SendFailure};
-use lode_core::erasure::{Holder, Shard};
-use lode_core::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, UploadOutcome};
-use lode_core::wire::Hello;
+use lode_core::http::transfer::{CopyOutcome, DirectAnswer, FetchOutcome, RemoveOutcome, UploadOutcome};
+use lode_core::redundancy::erasure::{Holder, Shard};
 
 use super::World;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
 use crate::history::Outcome;
 
 impl World<'_> {

@@ -7,21 +7,21 @@ mod receiving;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::bus::BusEvent;
-use lode_core::catalog::VersionLabel;
-use lode_core::config::DataConfig;
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::base::machine::{Effects, Machine as _};
+use lode_core::base::time::Instant;
+use lode_core::cluster::bus::BusEvent;
+use lode_core::cluster::config::DataConfig;
 use lode_core::data_server::DataServer;
 use lode_core::data_server::messages::{
     BlobInfo, DataEffect, DataInput, DataOperation, DataResponse, DiskFailure, SendFailure,
 };
 use lode_core::data_server::receiving::refusal_of;
-use lode_core::digest::RequestedDigests;
-use lode_core::id::{OperationId, RequestId};
-use lode_core::machine::{Effects, Machine as _};
-use lode_core::placement::hardware::Hardware;
-use lode_core::select::ObjectHead;
-use lode_core::space::Space;
-use lode_core::time::Instant;
+use lode_core::http::digest::RequestedDigests;
+use lode_core::http::select::ObjectHead;
+use lode_core::object::VersionLabel;
+use lode_core::redundancy::placement::hardware::Hardware;
+use lode_core::redundancy::space::Space;
 
 use super::World;
 use super::disk::{Blob, BulkStep, Disk, DiskStep};
@@ -29,13 +29,13 @@ use super::exchange::{Answer, AnswerBody, Ask, BodyEnd, ExchangeId, PutBody};
 use super::process::End;
 use super::queue::Event;
 use super::window::Window;
-use crate::chance::Purpose;
-use crate::coverage::Point;
+use crate::base::chance::Purpose;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::Record;
 use crate::history::NameId;
-use crate::node::Node;
 use crate::plan::BodyFlaw;
 use crate::plan::kind::Kind;
-use crate::trace::Record;
 
 /// One data server, with its disk. The disk survives a restart of the process.
 #[derive(Debug, Default)]

@@ -7,14 +7,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::base::time::Instant;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::{BlobId, VersionLabel};
+use lode_core::cluster::inventory::{CommittedBlob, InventoryQuery};
 use lode_core::data_server::scrub::{ScrubPlace, ScrubRecord};
-use lode_core::id::{OperationId, RequestId};
-use lode_core::inventory::CommittedBlob;
-use lode_core::resource::data::InventoryQuery;
-use lode_core::space::Space;
-use lode_core::time::Instant;
+use lode_core::object::{BlobId, VersionLabel};
+use lode_core::redundancy::space::Space;
 
 use super::exchange::ExchangeId;
 use crate::history::{ContentId, NameId};

@@ -9,15 +9,15 @@ mod upkeep;
 use std::time::Duration;
 
 use lode_core::api_server::messages::ApiInput;
-use lode_core::config::ApiConfig;
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
+use lode_core::cluster::config::ApiConfig;
 
 use super::exchange::{Owner, STALL_LIMIT};
 use super::queue::Event;
 use super::{World, catalog, exchange, twins_of};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::{Holding, Outcome};
-use crate::node::Node;
 use crate::plan::{Action, BodyFlaw, Operation, Plan};
 
 impl World<'_> {

@@ -9,18 +9,18 @@ mod request;
 
 use std::time::Duration;
 
-use lode_core::id::{OperationId, RequestId};
-use lode_core::time::Instant;
-use lode_core::transfer::TransferFailure;
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::base::time::Instant;
+use lode_core::http::transfer::TransferFailure;
 
 pub(crate) use self::messages::{Answer, AnswerBody, Ask, PutBody, S3Put, VersionedAsk};
 use super::World;
 use super::queue::{Event, Lane};
-use crate::chance::Purpose;
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::chance::Purpose;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::{MessageKind, Record};
 use crate::plan::kind::Kind;
-use crate::trace::{MessageKind, Record};
 
 /// Time limit for opening a connection.
 pub(crate) const CONNECT_LIMIT: Duration = Duration::from_secs(2);

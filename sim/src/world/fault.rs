@@ -2,12 +2,12 @@
 
 use super::World;
 use super::process::End;
-use crate::chance::Purpose;
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::chance::Purpose;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 use crate::plan::kind::Kind;
 use crate::plan::{CatalogLoss, FOREVER_US, Fault, FaultKind};
-use crate::trace::MarkKind;
 
 /// The two instants at which a fault may act, besides its effect while it is active.
 #[derive(Clone, Copy)]

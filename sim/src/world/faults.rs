@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::FaultKind;
 use crate::plan::kind::{Kind, Subject};
 

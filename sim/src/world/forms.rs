@@ -3,21 +3,22 @@
 #[cfg(test)]
 mod tests;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::time::Instant;
 use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest, HeldBlob, Properties, State};
-use lode_core::checksum::Checksum;
-use lode_core::copies::Copies;
-use lode_core::erasure::{Holder, Layout, Redundancy, Settings, Shard, ShardNote};
-use lode_core::time::Instant;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, State};
+use lode_core::object::{BlobId, Properties};
+use lode_core::redundancy::copies::Copies;
+use lode_core::redundancy::erasure::{Holder, Layout, Redundancy, Settings, Shard, ShardNote};
 
 use super::World;
 use super::disk::Blob;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 use crate::history::NameId;
-use crate::node::Node;
 use crate::plan::CODED_FROM_BYTES;
-use crate::trace::MarkKind;
 
 /// A data server, and the name of a copy or a shard on it.
 pub(crate) type Place = (Node, NameId);

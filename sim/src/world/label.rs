@@ -4,15 +4,15 @@ mod upkeep;
 mod versions;
 
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse, RelayBody};
-use lode_core::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
+use lode_core::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
+use lode_core::cluster::locate::Collect;
+use lode_core::cluster::wire::{Held, Hello, LocateAnswer, decode_text};
 use lode_core::data_server::messages::{DataEffect, DataInput, DataOperation, DataResponse};
-use lode_core::locate::Collect;
-use lode_core::select::{Content, ObjectHead};
-use lode_core::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, UploadOutcome};
-use lode_core::wire::{Held, Hello, LocateAnswer, decode_text};
+use lode_core::http::select::{Content, ObjectHead};
+use lode_core::http::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, UploadOutcome};
 
 use super::exchange::{Answer, Ask};
-use crate::trace::MessageKind;
+use crate::base::trace::MessageKind;
 
 pub(crate) use self::versions::{catalog_outcome, catalog_request};
 

@@ -7,11 +7,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::bus::Heard;
 use super::watch::Noticed;
-use crate::node::Node;
+use crate::base::node::Node;
 
 /// The data servers that sent a heartbeat within the expiry period. The set does not change while the bus is down.
 #[derive(Debug, Default)]

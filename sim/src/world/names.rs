@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::address::ServerAddress;
-use lode_core::erasure::Holder;
-use lode_core::name::ObjectName;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::name::ObjectName;
+use lode_core::redundancy::erasure::Holder;
 
 use super::World;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::NameId;
-use crate::node::Node;
 use crate::plan::Plan;
 use crate::plan::kind::Kind;
 
@@ -57,7 +57,8 @@ impl World<'_> {
             return node;
         }
         self.hit(Point::FaultSharedAddress);
-        let takes_twin = self.run_of(node).is_none() || self.chance.of(node, crate::chance::Purpose::Choice).bool();
+        let takes_twin =
+            self.run_of(node).is_none() || self.chance.of(node, crate::base::chance::Purpose::Choice).bool();
         if takes_twin { twin } else { node }
     }
 

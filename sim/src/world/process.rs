@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use fastrand::Rng;
-use lode_core::id::{Incarnation, RequestId};
-use lode_core::time::Instant;
+use lode_core::base::id::{Incarnation, RequestId};
+use lode_core::base::time::Instant;
 
 use super::World;
 use super::alarm::Alarm;
@@ -12,12 +12,12 @@ use super::bus::{BROKER_PATIENCE, Session};
 use super::clock::Clock;
 use super::exchange::{ExchangeId, ExchangeStep, STALL_LIMIT};
 use super::queue::{Event, Place};
-use crate::chance::Purpose;
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::chance::Purpose;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::{MarkKind, Record};
 use crate::plan::kind::Kind;
-use crate::trace::{MarkKind, Record};
-use lode_core::transfer::TransferFailure;
+use lode_core::http::transfer::TransferFailure;
 
 /// The process of one server, with the state that all kinds of servers need.
 #[derive(Debug)]

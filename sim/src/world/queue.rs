@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 
 use lode_core::api_server::messages::ApiInput;
+use lode_core::base::time::Instant;
 use lode_core::data_server::messages::DataInput;
-use lode_core::time::Instant;
 
 use super::bus::{Letter, Way};
 use super::catalog::CatalogStep;
 use super::disk::DiskStep;
 use super::exchange::{ExchangeId, ExchangeStep};
-use crate::node::Node;
+use crate::base::node::Node;
 
 /// A future event. An event for a specific run of a process names the run, and is ignored after that run has ended.
 #[derive(Debug)]

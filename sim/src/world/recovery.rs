@@ -15,30 +15,28 @@ mod ids;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::changes::{Subject, Watched};
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::upkeep::LeaseRequest;
-use lode_core::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogRequest, HeldBlob, LockRequest, ObjectPath, State, VersionLabel,
-    VersionRecord,
-};
-use lode_core::time::{Instant, WallTime};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, LockRequest, State, VersionRecord};
+use lode_core::object::{BlobId, Bucket, ObjectPath, VersionLabel};
 
 use self::content::Content;
 use self::doubts::{DOUBT_LASTS, Doubts};
 use super::exchange::Ask;
 use super::process::End;
 use super::{World, content_of};
-use crate::chance::Purpose;
-use crate::coverage::InnerPoint;
+use crate::base::chance::Purpose;
+use crate::base::coverage::InnerPoint;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
+use crate::history::survival::is_readable;
 use crate::history::{Committed, Gone, NameId, Recovered};
-use crate::node::Node;
 use crate::plan::CatalogLoss;
 use crate::plan::kind::Kind;
-use crate::survival::is_readable;
-use crate::trace::MarkKind;
 
 #[derive(Debug, Default)]
 pub(crate) struct Recoveries {

@@ -25,13 +25,14 @@ use std::time::Duration;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::upkeep::UpkeepInput;
 use lode_core::api_server::messages::versions::{VersionHead, VersionOperation};
+use lode_core::base::checksum::Checksum;
+use lode_core::base::id::{OperationId, RequestId};
 use lode_core::catalog::changes::Subject;
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogFailure, ObjectPath, Version};
-use lode_core::checksum::Checksum;
-use lode_core::config::ApiConfig;
-use lode_core::erasure::Redundancy;
-use lode_core::id::{OperationId, RequestId};
-use lode_core::s3::service::{Host as _, Service};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure};
+use lode_core::cluster::config::ApiConfig;
+use lode_core::object::{Bucket, ObjectPath, Version};
+use lode_core::redundancy::erasure::Redundancy;
+use lode_core::s3_service::{Host as _, Service};
 
 use self::client::{Client, Records};
 use self::ending::Ending;
@@ -44,13 +45,13 @@ use super::World;
 use super::catalog::{Waiter, wall_time};
 use super::exchange::{Answer, AnswerBody, Ask, ExchangeId, Fate, Owner, Party, PutBody, VersionedAsk};
 use super::queue::Event;
-use crate::chance::{Purpose, stream};
-use crate::coverage::Point;
+use crate::base::chance::{Purpose, stream};
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::NameId;
-use crate::node::Node;
+use crate::history::s3_log::{Bytes, Call, DAY, Log, Signer, Told};
 use crate::plan::kind::Kind;
 use crate::plan::{Action, BodyFlaw, BucketChange, FaultKind, Operation, Plan, S3Action, Scope};
-use crate::s3_log::{Bytes, Call, DAY, Log, Signer, Told};
 
 /// Everything about S3 in a world.
 #[derive(Default)]
@@ -142,7 +143,7 @@ impl World<'_> {
     /// Whether a client has waited until this subject was in the change log. Nobody waits for what lifecycle rules remove, for
     /// the buckets of the beginning, or here for the plain interface.
     pub(crate) fn s3_waits_for(&self, subject: &Subject) -> bool {
-        use crate::s3_log::{Asked, Facet};
+        use crate::history::s3_log::{Asked, Facet};
         let log = self.s3.records.log.borrow();
         let sets_rules = log.calls.iter().any(|call| matches!(call.asked, Asked::Set { facet: Facet::Lifecycle, .. }));
         let changes_commits =

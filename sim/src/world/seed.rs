@@ -8,22 +8,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::bus::{BusEvent, BusMessage, ReplyRoute, ReplyTo};
-use lode_core::id::{OperationId, OperationIds, RequestId};
-use lode_core::name::ObjectName;
-use lode_core::select::{Content, ObjectHead};
-use lode_core::time::Instant;
-use lode_core::wire::{decode_text, encode_text};
+use lode_core::base::id::{OperationId, OperationIds, RequestId};
+use lode_core::base::name::ObjectName;
+use lode_core::base::time::Instant;
+use lode_core::cluster::bus::{BusEvent, BusMessage, ReplyRoute, ReplyTo};
+use lode_core::cluster::wire::{decode_text, encode_text};
+use lode_core::http::select::{Content, ObjectHead};
 
 use super::World;
 use super::bus::Fanout;
 use super::exchange::{Answer, AnswerBody, Ask, BodyEnd, ExchangeId, Owner, Party, PutBody};
 use super::process::End;
 use super::queue::Event;
-use crate::chance::Purpose;
-use crate::coverage::Point;
+use crate::base::chance::Purpose;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::{ContentId, NameId};
-use crate::node::Node;
 use crate::plan::BodyFlaw;
 
 /// How long it takes until an operator notices that a seed server has crashed, and restarts it.
@@ -250,7 +250,12 @@ impl World<'_> {
         if open.is_locate {
             return self.finish_seed_task(node, task, Answer::Located(vec![holder], Vec::new()));
         }
-        self.seed_goes_on(node, task, holder, Ask::Get { name, selection: lode_core::select::Selection::default() });
+        self.seed_goes_on(
+            node,
+            task,
+            holder,
+            Ask::Get { name, selection: lode_core::http::select::Selection::default() },
+        );
     }
 
     fn seed_task_of(&mut self, node: Node, query: OperationId) -> Option<(u64, NameId)> {

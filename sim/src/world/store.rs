@@ -1,20 +1,20 @@
 //! How blobs on a simulated disk become visible and durable, and how they are damaged and removed. Records each change
 //! in the history.
 
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::base::time::Instant;
 use lode_core::data_server::messages::{DataInput, DiskFailure};
-use lode_core::id::{OperationId, RequestId};
-use lode_core::time::Instant;
 
 use super::World;
 use super::disk::{Blob, Disk, DiskStep, File, Pending, WRITE_BACK};
 use super::process::End;
 use super::queue::Event;
-use crate::chance::Purpose;
-use crate::coverage::Point;
+use crate::base::chance::Purpose;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 use crate::history::{Holding, HoldingEnd, NameId};
-use crate::node::Node;
 use crate::plan::kind::Kind;
-use crate::trace::MarkKind;
 
 impl World<'_> {
     /// The temporary file of an upload was synced, or the sync failed.

@@ -18,15 +18,15 @@ mod versions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::versions::VersionOperation;
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation};
-use lode_core::bus::BusEvent;
-use lode_core::erasure::Shard;
-use lode_core::id::{OperationId, RequestId};
-use lode_core::machine::Effects;
-use lode_core::membership::{Member, Membership};
-use lode_core::time::Instant;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::base::machine::Effects;
+use lode_core::base::time::Instant;
+use lode_core::cluster::bus::BusEvent;
+use lode_core::cluster::membership::{Member, Membership};
+use lode_core::redundancy::erasure::Shard;
 
 use self::versions::{Copies, Sending};
 use super::World;
@@ -34,9 +34,9 @@ use super::bus::Heard;
 use super::forms::stored_bytes;
 use super::members::{Change, Members};
 use crate::assertion::Assertion;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 use crate::history::{Belief, NameId, Violation};
-use crate::node::Node;
-use crate::trace::MarkKind;
 
 /// What the models need to know about an input. It is extracted before the state machine consumes the input.
 #[derive(Debug)]
@@ -360,7 +360,7 @@ impl World<'_> {
         let queries = machine.queries_under_way();
         let config = &self.api_config;
         let late = machine.late_copies_under_way();
-        let most_late = config.max_requests * lode_core::copies::MAX_COPIES;
+        let most_late = config.max_requests * lode_core::redundancy::copies::MAX_COPIES;
         let too_many = requests > config.max_requests || late > most_late;
         // A read that searches for its blob asks for a copy, and for each shard.
         let reads = || watch.open.values().filter(|open| open.may_search).count();

@@ -1,7 +1,7 @@
 //! The clock of a process, calculated from the faults of a plan. It converts between nanoseconds of the world and
 //! nanoseconds since the start of the process.
 
-use lode_sim::node::Node;
+use lode_sim::base::node::Node;
 use lode_sim::plan::{FaultKind, Plan};
 
 /// The clock of one run of a process.

@@ -1,7 +1,7 @@
 //! Direct questions over HTTP while the bus is up: as many at the same time as the limit allows, and the others as soon
 //! as there is a free slot.
 
-use lode_sim::node::Node;
+use lode_sim::base::node::Node;
 use proptest::prelude::*;
 
 use crate::clock::Clock;

@@ -1,7 +1,7 @@
 //! A data server that is killed, suspended or too slow is forgotten at the exact nanosecond, by the clock of the API
 //! server. One whose heartbeats arrive in time is never forgotten.
 
-use lode_sim::node::Node;
+use lode_sim::base::node::Node;
 use lode_sim::plan::{FaultKind, Plan};
 use lode_sim::run::Run;
 use proptest::collection::vec;

@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
+use lode_sim::base::node::Node;
+use lode_sim::base::trace::{MarkKind, Record};
 use lode_sim::draw::from_seed;
-use lode_sim::node::Node;
 use lode_sim::plan::{Cluster, FaultKind, Plan};
-use lode_sim::trace::{MarkKind, Record};
 
 use crate::clock::Clock;
 use crate::plans::{beliefs, joined, numbered, run_of};

@@ -1,10 +1,10 @@
 //! Checks when a locate ends, and with which answer.
 
+use lode_sim::base::node::Node;
+use lode_sim::base::trace::{MessageKind, Record};
 use lode_sim::history::{NameId, Outcome};
-use lode_sim::node::Node;
 use lode_sim::plan::Plan;
 use lode_sim::run::Run;
-use lode_sim::trace::{MessageKind, Record};
 use proptest::prelude::*;
 
 use crate::clock::Clock;

@@ -4,7 +4,7 @@
 use std::ops::Range;
 use std::slice;
 
-use lode_sim::node::Node;
+use lode_sim::base::node::Node;
 use lode_sim::plan::{FaultKind, Plan};
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -1,12 +1,12 @@
 //! Plans that are built by hand. All delays are constant, so that everything in the run can be calculated.
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
+use lode_sim::base::node::Node;
+use lode_sim::base::trace::{Keep, MessageKind, Record};
 use lode_sim::history::History;
-use lode_sim::node::Node;
 use lode_sim::plan::validate::validate;
 use lode_sim::plan::{Action, BodyFlaw, Cluster, Fault, FaultKind, Operation, Pace, Plan};
 use lode_sim::run::{Run, run};
-use lode_sim::trace::{Keep, MessageKind, Record};
 use proptest::prelude::*;
 use proptest::test_runner::Config;
 

@@ -2,8 +2,8 @@
 //! when it ends, and with which answer. Lode servers answer "yes" or "no"; a seed server answers "yes" or stays silent
 //! (core/docs/seed.md §2).
 
+use lode_sim::base::node::Node;
 use lode_sim::history::Outcome;
-use lode_sim::node::Node;
 use lode_sim::plan::{Action, FaultKind, Plan};
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
-use lode_tests::curl::Curl;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
 
 use crate::plain_keys::SIGNED;
 

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::process::Output;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::wait;
 use lode_tests::cluster::{Cluster, is_ready};
 use lode_tests::http::{self, Request};
 use lode_tests::lode::{self, Server};
-use lode_tests::postgres::Postgres;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::postgres::Postgres;
 use lode_tests::upkeep::{held, hurried};
-use lode_tests::wait;
 
 const LIMIT: Duration = Duration::from_secs(60);
 /// Longer than garbage is kept in a [`hurried`] cluster (6 s), plus the time for the sweep and the collection that

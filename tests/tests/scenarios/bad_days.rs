@@ -2,13 +2,14 @@
 
 use std::fs;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::base::wait::LIMIT;
 use lode_tests::cluster::{self, Cluster};
-use lode_tests::folder::SmallDisk;
+use lode_tests::disks::folder::SmallDisk;
 use lode_tests::lode::{self, Server};
-use lode_tests::scratch::Scratch;
+use lode_tests::peers::broker::Broker;
 use lode_tests::verdict::{Judged as _, commands};
-use lode_tests::wait::{self, LIMIT};
 
 use crate::cluster_key::{new_key, write_keys};
 use crate::tls::Certificates;

@@ -1,15 +1,15 @@
 //! `lode bench` against a real cluster, against another store, and against a server that returns wrong data or dies.
 
-use std::fs;
 use std::process::{Command, Output};
-use std::thread;
+use std::{fs, thread};
 
-use lode_tests::broker::Broker;
-use lode_tests::claim::Claim;
+use lode_tests::base::claim::Claim;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
-use lode_tests::process::Process;
-use lode_tests::scratch::Scratch;
-use lode_tests::{http, lode, wait};
+use lode_tests::peers::broker::Broker;
+use lode_tests::{http, lode};
 use serde_json::Value;
 
 use crate::s3_clients::Store;

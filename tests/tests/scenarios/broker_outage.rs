@@ -3,11 +3,11 @@
 use std::thread;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::extent::some_or_all;
 use lode_tests::cluster::Cluster;
-use lode_tests::extent::some_or_all;
 use lode_tests::http::DEFAULT_LIMIT;
-use lode_tests::load::{Load, Plan};
+use lode_tests::peers::broker::Broker;
+use lode_tests::workload::load::{Load, Plan};
 
 /// Longer than the expiry of 10 s. The API servers must not forget any data server during the outage.
 const OUTAGE: Duration = Duration::from_secs(13);

@@ -17,9 +17,10 @@ mod tombstones;
 mod traps;
 mod uploads;
 
-use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored};
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
+use lode_core::base::checksum::Checksum;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, Commit, State, Stored};
+use lode_core::http::conditions::Conditions;
+use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::Catalog;
 
 /// Sends a request to the catalog and returns the answer.

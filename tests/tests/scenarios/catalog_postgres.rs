@@ -13,9 +13,10 @@ mod standbys;
 mod starting;
 mod tls;
 
-use lode_core::catalog::{BlobId, Bucket, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored};
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
+use lode_core::base::checksum::Checksum;
+use lode_core::catalog::{CatalogRequest, Commit, State, Stored};
+use lode_core::http::conditions::Conditions;
+use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::PostgresCatalog;
 
 fn connect(url: &str) -> PostgresCatalog {

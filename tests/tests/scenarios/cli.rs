@@ -6,14 +6,13 @@ use std::process::{Command, Output, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::content;
 use lode_tests::lode;
-use lode_tests::process::Process;
-use lode_tests::proxy::{Proxy, Spoil};
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::proxy::{Proxy, Spoil};
 
 const USAGE: i32 = 2;
 const NOT_FOUND: i32 = 3;

@@ -1,19 +1,18 @@
 //! A cluster whose servers share a secret, and servers and clients that do not know it.
 
-use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
-use lode_tests::curl::Curl;
 use lode_tests::http;
-use lode_tests::load::{Kind, Load, Outcome, Plan, body_of};
 use lode_tests::lode::{self, Server};
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
+use lode_tests::workload::load::{Kind, Load, Outcome, Plan, body_of};
 
 /// A new key, as the program prints it.
 pub(super) fn new_key() -> String {

@@ -1,7 +1,8 @@
 //! The console in Chromium. The tests are in `tests/console`; this gives them a broker.
 
-use lode_tests::broker::Broker;
-use lode_tests::{lode, python};
+use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::python;
 
 #[test]
 #[ignore = "a browser needs the machine for itself: tests/run console"]

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
 use lode_tests::http::{self, Connection};
-use lode_tests::load::{Kind, Load, Plan, body_of};
-use lode_tests::{content, wait};
+use lode_tests::peers::broker::Broker;
+use lode_tests::workload::load::{Kind, Load, Plan, body_of};
 use rustix::process::Signal;
 
 /// How long a data server that makes no progress may delay others: the default of `lode-core`.

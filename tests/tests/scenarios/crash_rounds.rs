@@ -8,13 +8,12 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::extent::rounds;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::content;
-use lode_tests::extent::rounds;
-use lode_tests::folder;
+use lode_tests::disks::folder;
 use lode_tests::http::{Connection, DEFAULT_LIMIT, Request};
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
 
 const UPLOADERS: usize = 4;
 const SIZES_BYTES: [usize; 6] = [1, 4096, 70_000, 1_000_000, 1_500_000, 6_000_000];

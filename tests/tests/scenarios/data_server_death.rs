@@ -3,10 +3,10 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::wait;
 use lode_tests::cluster::{Cluster, expired};
-use lode_tests::load::{Kind, Load, Outcome, Plan, Record};
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::workload::load::{Kind, Load, Outcome, Plan, Record};
 
 const VICTIM: usize = 2;
 
@@ -43,7 +43,7 @@ fn after_a_kill_no_put_fails_and_only_gets_of_what_it_alone_held() {
     for record in &failed {
         assert_excused(record, killed_at..dead_at, believed_at);
         assert_eq!(holders(&cluster, &record.name), [dead.to_string()], "{record}");
-        let body = lode_tests::load::body_of(&record.name, record.size_bytes);
+        let body = lode_tests::workload::load::body_of(&record.name, record.size_bytes);
         let got = cluster.apis[0].get(&format!("/objects/{}", record.name)).expect(200).body;
         assert!(got == body, "{} is not what was put", record.name);
     }

@@ -6,14 +6,12 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use lode_tests::claim::Claim;
-use lode_tests::content;
-use lode_tests::folder::SmallDisk;
-use lode_tests::http;
-use lode_tests::lode;
-use lode_tests::process::Process;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::base::claim::Claim;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::{content, wait};
+use lode_tests::disks::folder::SmallDisk;
+use lode_tests::{http, lode};
 
 /// A running `lode dev`.
 pub(crate) struct Dev {

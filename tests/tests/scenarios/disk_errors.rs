@@ -7,14 +7,16 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::{self, Cluster};
-use lode_tests::ext4::Ext4;
-use lode_tests::folder::{self, SmallDisk};
-use lode_tests::process::Process;
-use lode_tests::scratch::Scratch;
+use lode_tests::disks::ext4::Ext4;
+use lode_tests::disks::folder;
+use lode_tests::disks::folder::SmallDisk;
+use lode_tests::peers::broker::Broker;
 use lode_tests::upkeep::{LIMIT, held, hurried};
-use lode_tests::{content, http, lode, wait};
+use lode_tests::{http, lode};
 
 const OBJECTS: usize = 40;
 

@@ -15,15 +15,16 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use lode_core::s3::signature::{SecretKey, Signer};
-use lode_core::time::WallTime;
-use lode_tests::broker::Broker;
+use lode_core::auth::access_key::SecretKey;
+use lode_core::base::time::WallTime;
+use lode_core::s3::signature::Signer;
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
-use lode_tests::curl::Curl;
-use lode_tests::folder::files;
+use lode_tests::disks::folder::files;
 use lode_tests::http::{self, Request};
 use lode_tests::lode;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
 
 use self::table::{DATA, PLAIN, S3};
 

@@ -8,9 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lode_core::catalog::BlobId;
-use lode_core::erasure::{CODED_FROM_BYTES, Redundancy, Shard};
-use lode_tests::{folder, wait};
+use lode_core::object::BlobId;
+use lode_core::redundancy::erasure::{CODED_FROM_BYTES, Redundancy, Shard};
+use lode_tests::base::wait;
+use lode_tests::disks::folder;
 
 const LIMIT: Duration = Duration::from_secs(180);
 

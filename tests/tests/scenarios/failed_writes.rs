@@ -7,14 +7,14 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::time::Duration;
 
-use lode_core::catalog::BlobId;
-use lode_core::inventory::Notes;
+use lode_core::cluster::inventory::Notes;
+use lode_core::object::BlobId;
 use lode_smol::disk::{BlobStore, StoreError, WantedDigests};
-use lode_tests::disk::Disk;
-use lode_tests::ext4::Ext4;
-use lode_tests::folder;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::disks::disk::Disk;
+use lode_tests::disks::ext4::Ext4;
+use lode_tests::disks::folder;
 use smol::future::poll_once;
 
 const LIMIT: Duration = Duration::from_secs(60);

@@ -1,10 +1,10 @@
 //! One client that takes all it can get, beside other clients, operators and health checks.
 
-use lode_tests::broker::Broker;
+use lode_tests::base::scratch::Scratch;
 use lode_tests::cluster::Cluster;
 use lode_tests::lode;
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::python::python;
 
 #[test]
 fn a_greedy_client_keeps_nobody_out() {

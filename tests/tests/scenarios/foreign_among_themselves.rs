@@ -3,13 +3,12 @@
 
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
-use lode_tests::claim::Claim;
-use lode_tests::content;
+use lode_tests::base::claim::Claim;
+use lode_tests::base::{content, wait};
 use lode_tests::http::{self, Request};
-use lode_tests::load::{Load, Outcome, Plan};
-use lode_tests::python::{Message, Probe, SeedNode};
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::python::{Message, Probe, SeedNode};
+use lode_tests::workload::load::{Load, Outcome, Plan};
 
 use crate::foreign_nodes::get_in_time;
 
@@ -107,7 +106,7 @@ fn the_load_notices_the_seeds_fifth_failure() {
         limit: http::DEFAULT_LIMIT,
     });
     wait::until_true(wait::LIMIT, "objects are stored", || {
-        lode_tests::folder::files(&seed.datas[0].objects()).len() >= 20
+        lode_tests::disks::folder::files(&seed.datas[0].objects()).len() >= 20
     });
     let killed_at = load.elapsed();
     seed.datas[0].process.kill();

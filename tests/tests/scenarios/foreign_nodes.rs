@@ -4,12 +4,11 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::{self, Cluster};
-use lode_tests::content;
 use lode_tests::http::{self, Reply, Request};
-use lode_tests::python::{Probe, SeedNode, Seen};
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::python::{Probe, SeedNode, Seen};
 
 const SIZES_BYTES: [usize; 7] = [0, 1, 2048, 2049, 70_000, 1_048_577, 5_000_000];
 
@@ -154,7 +153,7 @@ fn all_four_kinds_form_one_cluster() {
             content::assert_same(&get_in_time(api, &target).expect(200).body, &body, &target);
         }
     }
-    let at_the_seed = lode_tests::folder::files(&mixed.seed_data.objects()).len();
+    let at_the_seed = lode_tests::disks::folder::files(&mixed.seed_data.objects()).len();
     assert!((1..24).contains(&at_the_seed), "the seed's data server has {at_the_seed} of 24");
     time_to_miss(apis[0]);
     time_to_miss(apis[1]);

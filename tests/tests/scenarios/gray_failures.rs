@@ -8,15 +8,15 @@ use std::net::SocketAddr;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lode_core::inventory::FullPage;
-use lode_tests::broker::Broker;
+use lode_core::cluster::inventory::FullPage;
+use lode_tests::base::wait;
 use lode_tests::cluster::{Cluster, is_ready};
-use lode_tests::disk::Disk;
-use lode_tests::ext4::Ext4;
+use lode_tests::disks::disk::Disk;
+use lode_tests::disks::ext4::Ext4;
 use lode_tests::http::{self, Connection, Request};
-use lode_tests::load::{Kind, Load, Outcome, Plan, Record, Records};
 use lode_tests::lode::Server;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::workload::load::{Kind, Load, Outcome, Plan, Record, Records};
 
 /// How many PUTs succeed before a fault, and after all API servers have noticed it.
 const PUTS: usize = 300;

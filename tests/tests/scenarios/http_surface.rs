@@ -2,12 +2,12 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use lode_tests::broker::Broker;
+use lode_tests::base::content;
+use lode_tests::base::scratch::Scratch;
 use lode_tests::cluster::Cluster;
-use lode_tests::content;
-use lode_tests::curl::Curl;
 use lode_tests::http::{Connection, DEFAULT_LIMIT};
-use lode_tests::scratch::Scratch;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
 use sha2::{Digest as _, Sha256};
 
 /// A cluster with two API servers and three data servers.

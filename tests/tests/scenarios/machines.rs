@@ -5,7 +5,7 @@ mod stage;
 
 use std::process::Output;
 
-use lode_tests::wait;
+use lode_tests::base::wait;
 use serde_json::Value;
 
 use self::network::in_own_network;
@@ -74,7 +74,7 @@ fn machines_with_tls_start_while_the_broker_is_down() {
         let mut stage = Stage::start(true);
         let writers = Writers::start(&stage.client);
         writers.go_on(&stage, &[0, 1, 2]);
-        let plain = lode_tests::curl::Curl::run(&[
+        let plain = lode_tests::peers::curl::Curl::run(&[
             "--noproxy",
             "*",
             &format!("http://{}/healthz", stage.machines[0].endpoint()),

@@ -5,14 +5,16 @@ use std::sync::Arc;
 use std::{env, fs, thread};
 
 use lode_smol::api::ApiServer;
+use lode_smol::api::s3::S3Endpoint;
+use lode_smol::base::shutdown::Shutdown;
 use lode_smol::bus::EmbeddedBus;
 use lode_smol::catalog::MemoryCatalog;
-use lode_smol::s3::{RootKey, S3Endpoint};
-use lode_smol::shutdown::Shutdown;
-use lode_tests::curl::Curl;
-use lode_tests::python::python;
-use lode_tests::scratch::{Scratch, target_folder};
-use lode_tests::{lode, wait};
+use lode_smol::catalog::root_key::RootKey;
+use lode_tests::base::scratch::{Scratch, target_folder};
+use lode_tests::base::wait;
+use lode_tests::lode;
+use lode_tests::peers::curl::Curl;
+use lode_tests::peers::python::python;
 
 use crate::s3_clients::Store;
 

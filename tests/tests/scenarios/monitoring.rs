@@ -4,12 +4,13 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use lode_tests::claim::Claim;
-use lode_tests::curl::Curl;
-use lode_tests::folder::SmallDisk;
-use lode_tests::postgres::Postgres;
-use lode_tests::scratch::Scratch;
-use lode_tests::{http, wait};
+use lode_tests::base::claim::Claim;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::disks::folder::SmallDisk;
+use lode_tests::http;
+use lode_tests::peers::curl::Curl;
+use lode_tests::peers::postgres::Postgres;
 
 use crate::dev::Dev;
 use crate::plain_keys::SIGNED;

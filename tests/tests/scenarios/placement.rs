@@ -1,16 +1,16 @@
 //! Machines and disks, data servers that leave the cluster, and disks that spin up.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::process::Output;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::disk::Disk;
+use lode_tests::disks::disk::Disk;
+use lode_tests::peers::broker::Broker;
 use lode_tests::upkeep::{LIMIT, held};
-use lode_tests::{content, http, lode, wait};
+use lode_tests::{http, lode};
 use serde_json::{Value, json};
 
 fn owned(arguments: &[&str]) -> Vec<String> {

@@ -3,16 +3,14 @@
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
-use lode_tests::claim::Claim;
+use lode_tests::base::claim::Claim;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::{Cluster, is_ready};
-use lode_tests::content;
-use lode_tests::curl::Curl;
-use lode_tests::http;
-use lode_tests::lode;
-use lode_tests::process::Process;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
+use lode_tests::{http, lode};
 
 use crate::dev::Dev;
 use crate::s3_clients::installed;

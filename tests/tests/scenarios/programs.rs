@@ -5,16 +5,16 @@
 use std::error::Error;
 use std::sync::Arc;
 
-use lode_tests::scratch::Scratch;
+use lode_tests::base::scratch::Scratch;
 
 type Ended = Result<(), Box<dyn Error>>;
 
 #[test]
 fn who_lives_is_told() -> Ended {
     use core::time::Duration;
-    use lode_core::membership::{Heard, Membership};
-    use lode_core::time::Instant;
-    use lode_core::wire::Heartbeat;
+    use lode_core::base::time::Instant;
+    use lode_core::cluster::membership::{Heard, Membership};
+    use lode_core::cluster::wire::Heartbeat;
 
     let mut membership = Membership::new(Duration::from_secs(10), 1000);
     membership.bus_up(Instant::START);
@@ -31,13 +31,13 @@ fn who_lives_is_told() -> Ended {
 fn a_whole_machine_is_driven() -> Ended {
     use lode_core::api_server::ApiServer;
     use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse};
-    use lode_core::bus::BusEvent;
-    use lode_core::config::ApiConfig;
-    use lode_core::id::{Incarnation, RequestId};
-    use lode_core::machine::{Effects, Machine as _};
-    use lode_core::name::ObjectName;
-    use lode_core::refusal::Refusal;
-    use lode_core::time::Instant;
+    use lode_core::base::id::{Incarnation, RequestId};
+    use lode_core::base::machine::{Effects, Machine as _};
+    use lode_core::base::name::ObjectName;
+    use lode_core::base::time::Instant;
+    use lode_core::cluster::bus::BusEvent;
+    use lode_core::cluster::config::ApiConfig;
+    use lode_core::http::refusal::Refusal;
 
     let mut server = ApiServer::new(ApiConfig::default(), Incarnation::new(1))?;
     let mut effects = Effects::new();
@@ -55,7 +55,7 @@ fn a_whole_machine_is_driven() -> Ended {
 
 #[test]
 fn blobs_are_written_and_read() -> Ended {
-    use lode_core::name::ObjectName;
+    use lode_core::base::name::ObjectName;
     use lode_smol::disk::{BlobStore, WantedDigests};
 
     let folder = Scratch::new();
@@ -78,9 +78,9 @@ fn blobs_are_written_and_read() -> Ended {
 #[test]
 fn whole_servers_run_in_another_program() -> Ended {
     use lode_smol::api::ApiServer;
+    use lode_smol::base::shutdown::Shutdown;
     use lode_smol::bus::EmbeddedBus;
     use lode_smol::data::DataServer;
-    use lode_smol::shutdown::Shutdown;
 
     let folder = Scratch::new();
     let bus = Arc::new(EmbeddedBus::new());

@@ -4,11 +4,11 @@ use std::fs;
 use std::net::{SocketAddr, TcpStream};
 use std::process::Command;
 
-use lode_tests::claim::Claim;
-use lode_tests::process::Process;
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::base::claim::Claim;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::peers::python::python;
 use serde_json::{Map, json};
 
 use crate::s3_clients::Store;

@@ -1,18 +1,18 @@
 //! Browsers whose pages come from elsewhere, quotas of buckets, and settings that outlive a catalog.
 
-use std::fs;
 use std::sync::Arc;
-use std::thread;
+use std::{fs, thread};
 
 use lode_core::catalog::CatalogRequest;
 use lode_smol::api::ApiServer;
+use lode_smol::api::s3::S3Endpoint;
+use lode_smol::base::shutdown::Shutdown;
 use lode_smol::bus::EmbeddedBus;
+use lode_smol::catalog::root_key::RootKey;
 use lode_smol::catalog::{Catalog as _, MemoryCatalog};
-use lode_smol::s3::{RootKey, S3Endpoint};
-use lode_smol::shutdown::Shutdown;
-use lode_tests::curl::Curl;
 use lode_tests::lode;
-use lode_tests::python::python;
+use lode_tests::peers::curl::Curl;
+use lode_tests::peers::python::python;
 
 use crate::s3_clients::Store;
 use crate::s3_rebuilt::rebuild;
@@ -49,7 +49,7 @@ fn pages_and_quotas_keep_to_the_rules_of_a_bucket() {
 #[test]
 fn buckets_with_host_names_have_rules_too() {
     let catalog = Arc::new(MemoryCatalog::new());
-    let bucket: lode_core::catalog::Bucket = "photos".parse().expect("a bucket");
+    let bucket: lode_core::object::Bucket = "photos".parse().expect("a bucket");
     let rules = "<CORSConfiguration><CORSRule><AllowedMethod>GET</AllowedMethod><AllowedOrigin>http://a</AllowedOrigin>\
                  </CORSRule></CORSConfiguration>";
     let (name, value) = ("cors".parse().expect("a name"), Some(rules.parse().expect("a value")));

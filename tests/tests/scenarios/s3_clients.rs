@@ -11,12 +11,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use lode_tests::claim::Claim;
-use lode_tests::postgres::Postgres;
-use lode_tests::process::Process;
-use lode_tests::python::python;
-use lode_tests::scratch::{Scratch, target_folder};
-use lode_tests::{content, http, lode, wait};
+use lode_tests::base::claim::Claim;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::{Scratch, target_folder};
+use lode_tests::base::{content, wait};
+use lode_tests::peers::postgres::Postgres;
+use lode_tests::peers::python::python;
+use lode_tests::{http, lode};
 
 use crate::dev::Dev;
 

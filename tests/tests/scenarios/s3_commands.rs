@@ -4,9 +4,9 @@ use std::fs;
 use std::process::Command;
 
 use lode_core::s3::encryption::OperatorKeys;
+use lode_tests::base::scratch::Scratch;
 use lode_tests::lode;
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
+use lode_tests::peers::python::python;
 
 use crate::s3_clients::Store;
 

@@ -5,15 +5,16 @@ use std::sync::{Arc, Mutex};
 use futures::future::BoxFuture;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_smol::api::ApiServer;
+use lode_smol::api::s3::S3Endpoint;
+use lode_smol::base::shutdown::Shutdown;
 use lode_smol::bus::EmbeddedBus;
+use lode_smol::catalog::root_key::RootKey;
+use lode_smol::catalog::settings::SettingsKey;
 use lode_smol::catalog::{Catalog, MemoryCatalog};
 use lode_smol::data::DataServer;
-use lode_smol::s3::{RootKey, S3Endpoint};
-use lode_smol::settings::SettingsKey;
-use lode_smol::shutdown::Shutdown;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::http::{self, DEFAULT_LIMIT, Request};
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
 
 const OPEN_TO_ALL: &str =
     r#"{"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::photos/*"}]}"#;

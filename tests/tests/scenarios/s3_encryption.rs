@@ -4,8 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use lode_core::s3::encryption::OperatorKeys;
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::peers::python::python;
 
 use crate::s3_clients::Store;
 use crate::s3_rebuilt::{rebuild, replace_catalog};

@@ -1,8 +1,8 @@
 //! Lifecycle rules of S3 buckets, in a cluster where a day takes two seconds.
 
+use lode_tests::base::wait;
 use lode_tests::http;
-use lode_tests::python::python;
-use lode_tests::wait;
+use lode_tests::peers::python::python;
 
 use crate::s3_clients::Store;
 

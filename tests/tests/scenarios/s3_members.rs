@@ -4,8 +4,8 @@ use std::fs;
 
 use lode_core::s3::encryption::OperatorKeys;
 use lode_core::s3::members::{EXTENSIONS, MISSING, OPERATIONS, Operations, Treatment, Values};
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::peers::python::python;
 use serde_json::{Value, json};
 
 use crate::s3_clients::Store;

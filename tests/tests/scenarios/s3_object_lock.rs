@@ -1,8 +1,9 @@
 //! S3 Object Lock: no request removes a locked version, and locks survive the loss of the catalog.
 
+use lode_tests::base::wait;
 use lode_tests::http::{self, Request};
-use lode_tests::python::python;
-use lode_tests::{lode, wait};
+use lode_tests::lode;
+use lode_tests::peers::python::python;
 
 use crate::s3_clients::{Store, installed};
 use crate::s3_rebuilt::{rebuild, replace_catalog};

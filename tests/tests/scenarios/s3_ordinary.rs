@@ -2,9 +2,10 @@
 
 use std::fs;
 
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
-use lode_tests::{content, lode};
+use lode_tests::base::content;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::lode;
+use lode_tests::peers::python::python;
 
 use crate::s3_clients::{Store, installed};
 use crate::s3_pieces::cluster_with_s3;

@@ -4,17 +4,16 @@
 use std::io::Write as _;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::content;
-use lode_tests::curl::Curl;
 use lode_tests::http::{self, Connection, DEFAULT_LIMIT, Request};
 use lode_tests::lode;
-use lode_tests::process::Process;
-use lode_tests::proxy::{Proxy, Spoil};
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
+use lode_tests::peers::proxy::{Proxy, Spoil};
+use lode_tests::peers::python::python;
 
 use crate::plain_keys::SIGNED;
 use crate::s3_clients::{Store, installed};

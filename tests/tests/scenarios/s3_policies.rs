@@ -1,7 +1,7 @@
 //! Policies of S3 buckets.
 
 use lode_tests::lode;
-use lode_tests::python::python;
+use lode_tests::peers::python::python;
 
 use crate::s3_clients::Store;
 

@@ -6,17 +6,18 @@ use std::process::Command;
 use std::time::Duration;
 
 use lode_core::catalog::version_listing::{VersionPage, VersionQuery};
-use lode_core::catalog::{Bucket, BucketRecord, CatalogAnswer, CatalogRequest};
+use lode_core::catalog::{BucketRecord, CatalogAnswer, CatalogRequest};
+use lode_core::object::Bucket;
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
-use lode_tests::broker::Broker;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::curl::Curl;
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
+use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
+use lode_tests::peers::python::python;
 use lode_tests::upkeep::held;
-use lode_tests::wait;
-use lode_tests::{content, lode};
 
 use crate::plain_keys::SIGNED;
 use crate::s3_clients::{Store, installed};

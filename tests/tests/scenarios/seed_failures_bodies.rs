@@ -1,13 +1,13 @@
 //! The failures of the seed that come from how it transfers bodies (core/docs/seed.md §4: 3, 4, 6, 7, 8), each repeated with
 //! Lode.
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::content;
-use lode_tests::curl::Curl;
-use lode_tests::folder::{self, SmallDisk};
+use lode_tests::disks::folder;
+use lode_tests::disks::folder::SmallDisk;
 use lode_tests::http::{Connection, DEFAULT_LIMIT, Failure};
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
 
 const MIB: usize = 1024 * 1024;
 

@@ -4,12 +4,11 @@
 use std::net::TcpListener;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::{self, Cluster};
-use lode_tests::content;
 use lode_tests::lode::Server;
-use lode_tests::python::{Message, Probe};
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::python::{Message, Probe};
 
 /// A heartbeat that makes the seed panic because of the space at its end. It is still valid JSON, so Lode reads it.
 const SPACED: &[u8] = b"\"127.0.0.1:80\" ";

@@ -3,13 +3,12 @@
 
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::content;
 use lode_tests::http::{Connection, DEFAULT_LIMIT};
-use lode_tests::load::{Load, Plan};
-use lode_tests::python::{Message, Probe};
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::python::{Message, Probe};
+use lode_tests::workload::load::{Load, Plan};
 
 #[test]
 fn failure_05_no_put_fails_after_a_data_server_died() {

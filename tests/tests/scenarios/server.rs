@@ -19,8 +19,9 @@ mod watchdog;
 
 use std::process::Output;
 
+use lode_tests::base::wait;
+use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
-use lode_tests::{folder, wait};
 
 /// A running store with the bucket `photos`, which has the objects `0` to `9`.
 fn filled(folders: usize) -> OneMachine {

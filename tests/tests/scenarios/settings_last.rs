@@ -6,12 +6,13 @@ mod full;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
-use lode_tests::curl::Curl;
-use lode_tests::process::Process;
-use lode_tests::scratch::Scratch;
-use lode_tests::{lode, wait};
+use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
 
 use crate::plain_keys::SIGNED;
 

@@ -10,11 +10,11 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use lode_tests::claim::Claim;
+use lode_tests::base::claim::Claim;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::http::{self, Reply, Request};
-use lode_tests::scratch::Scratch;
 use lode_tests::server::OneMachine;
-use lode_tests::wait;
 
 use crate::dev::Dev;
 

@@ -5,13 +5,13 @@ use std::net::{IpAddr, SocketAddr};
 use std::process::Command;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::cluster::{Cluster, is_ready, wait_until_known};
-use lode_tests::curl::Curl;
-use lode_tests::load::{Load, Plan};
 use lode_tests::lode::{self, Server};
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
+use lode_tests::workload::load::{Load, Plan};
 
 use super::cluster_key::{is_of_a_start, new_key, write_keys};
 

@@ -1,5 +1,5 @@
 //! The guarantees of the mode with versions and copies, tested with real processes: `lode api` and `lode data`,
-//! RabbitMQ, SQLite and PostgreSQL, HTTP. Each file has constants for durations and repetitions; `lode_tests::extent`
+//! RabbitMQ, SQLite and PostgreSQL, HTTP. Each file has constants for durations and repetitions; `lode_tests::base::extent`
 //! says when they are larger.
 
 mod broker_outage;

@@ -6,18 +6,19 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use lode_core::catalog::{BlobId, Bucket, CatalogRequest, HeldBlob, ObjectPath, State, Stored, Version, VersionRecord};
-use lode_core::checksum::Checksum;
-use lode_core::time::WallTime;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::time::WallTime;
+use lode_core::catalog::{CatalogRequest, HeldBlob, State, Stored, VersionRecord};
+use lode_core::object::{BlobId, Bucket, ObjectPath, Version};
 use lode_smol::api::ApiServer;
+use lode_smol::base::shutdown::{Shutdown, ShutdownTrigger};
 use lode_smol::bus::EmbeddedBus;
 use lode_smol::catalog::{Catalog as _, MemoryCatalog};
 use lode_smol::data::DataServer;
-use lode_smol::shutdown::{Shutdown, ShutdownTrigger};
-use lode_tests::curl::Curl;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::http;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::curl::Curl;
 
 const LIMIT: Duration = wait::LIMIT;
 
@@ -76,7 +77,7 @@ impl Cluster {
     /// The number of blobs on all data servers.
     fn blobs(&self) -> usize {
         let roots = std::fs::read_dir(self.folder.path()).unwrap().flatten();
-        roots.map(|root| lode_tests::folder::blobs(&root.path()).len()).sum()
+        roots.map(|root| lode_tests::disks::folder::blobs(&root.path()).len()).sum()
     }
 
     fn stop_data(&mut self) {

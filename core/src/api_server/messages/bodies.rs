@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use crate::config::ApiConfig;
-use crate::transfer::TransferFailure;
+use crate::cluster::config::ApiConfig;
+use crate::http::transfer::TransferFailure;
 
 /// The timeouts for sending a body to a data server, and how much of the body to hold in memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

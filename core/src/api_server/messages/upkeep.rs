@@ -11,14 +11,15 @@ use core::time::Duration;
 
 use super::ApiResponse;
 use super::versions::VersionOperation;
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::OperationId;
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{BlobId, Description, ObjectPath, Version};
-use crate::checksum::Checksum;
-use crate::erasure::Holder;
-use crate::id::OperationId;
-use crate::inventory::{CommittedBlob, FullPage, InventoryPage};
-use crate::transfer::{RemoveOutcome, TransferFailure, Verdict};
+use crate::cluster::inventory::{CommittedBlob, FullPage, InventoryPage};
+pub use crate::http::transfer::CopyOutcome;
+use crate::http::transfer::{RemoveOutcome, TransferFailure};
+use crate::object::{BlobId, Description, ObjectPath, Version};
+use crate::redundancy::erasure::Holder;
 
 /// An event for the upkeep.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -90,7 +91,7 @@ pub enum UpkeepEffect {
     AskHeld {
         ask: OperationId,
         server: ServerAddress,
-        /// At most [`MAX_BLOBS_AT_A_TIME`](crate::inventory::MAX_BLOBS_AT_A_TIME).
+        /// At most [`MAX_BLOBS_AT_A_TIME`](crate::cluster::inventory::MAX_BLOBS_AT_A_TIME).
         blobs: Vec<CommittedBlob>,
         /// The timeout for the answer.
         patience: Duration,
@@ -152,7 +153,7 @@ pub enum UpkeepEffect {
         blob: CommittedBlob,
         size_bytes: u64,
         checksum: Checksum,
-        /// According to the catalog; see [`describe`](crate::erasure::ShardNote::describe).
+        /// According to the catalog; see [`describe`](crate::redundancy::erasure::ShardNote::describe).
         description: Box<Description>,
         /// One copy, or `k` different shards of one code.
         from: Vec<Holder>,
@@ -204,31 +205,4 @@ pub enum RecodeOutcome {
     TargetFailed(Holder, TransferFailure),
     /// Each source looks right, but together they do not give the blob.
     Mismatch,
-}
-
-/// The result of copying a blob.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CopyOutcome {
-    /// The target holds the same bytes durably.
-    Copied,
-    /// The source has no copy, or a damaged one.
-    SourceMissing,
-    /// The source failed.
-    SourceFailed(TransferFailure),
-    /// The target failed.
-    TargetFailed(TransferFailure),
-}
-
-impl CopyOutcome {
-    /// What this says about the target.
-    pub(crate) const fn verdict(&self) -> Verdict<'_> {
-        match self {
-            Self::Copied => Some(Ok(())),
-            // The upkeep handles full disks itself, because it knows the size of the blob.
-            Self::TargetFailed(TransferFailure::Full) => None,
-            Self::TargetFailed(failure) => Some(Err(failure)),
-            // The source is judged by other reads.
-            Self::SourceMissing | Self::SourceFailed(_) => None,
-        }
-    }
 }

@@ -14,20 +14,18 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::bodies::{RelayFailure, UploadTerms};
-use crate::address::ServerAddress;
-use crate::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, ContentType, Description, Found, Metadata,
-    ObjectPath, Properties, Retention, Version,
-};
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
-use crate::erasure::{Layout, Shard, ShardNote};
-use crate::id::{OperationId, RequestId};
-use crate::locate::Collect;
-use crate::range::ByteRange;
-use crate::s3::etag::S3ETag;
-use crate::select::{ObjectHead, Selection};
-use crate::time::WallTime;
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::time::WallTime;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Found};
+use crate::cluster::locate::Collect;
+use crate::http::conditions::Conditions;
+use crate::http::range::ByteRange;
+use crate::http::select::{ObjectHead, Selection};
+use crate::object::etag::s3::S3ETag;
+use crate::object::{BlobId, Bucket, ContentType, Description, Metadata, ObjectPath, Properties, Retention, Version};
+use crate::redundancy::erasure::{Layout, Shard, ShardNote};
 
 /// An event that concerns versions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,7 +53,7 @@ pub enum VersionInput {
     /// The driver has learned more about the object of a PUT because the whole body has passed: an MD5, or a checksum
     /// from a trailer. Send this before an [`ApiInput::Uploaded`] reports a complete copy. These properties replace
     /// existing ones with the same names. Together they must fit in
-    /// [`OWN_PROPERTIES_BYTES`](crate::catalog::OWN_PROPERTIES_BYTES), less 100.
+    /// [`OWN_PROPERTIES_BYTES`](crate::object::OWN_PROPERTIES_BYTES), less 100.
     ///
     /// [`ApiInput::Uploaded`]: super::ApiInput::Uploaded
     Described {
@@ -249,7 +247,7 @@ pub enum VersionEffect {
     /// [its id](BlobId::of_shard) and with its [`ShardNote`]. The driver checks that each server has stored its shard, and
     /// reports the length and checksum of the whole body. While the body is held, this effect can come again for other servers.
     ///
-    /// A streamed body should be read only when a quorum has [consented](crate::transfer::pace::Pace::check_start). If there is
+    /// A streamed body should be read only when a quorum has [consented](crate::http::transfer::pace::Pace::check_start). If there is
     /// none, or no memory for coding, all uploads fail as resendable. The body is then sent as a new blob, as shards or copies.
     /// That can also happen to a held body.
     UploadShards {
@@ -293,8 +291,8 @@ pub enum VersionEffect {
         fetches: Vec<OperationId>,
         /// How long the body of a shard may stall.
         patience: Duration,
-        /// The fetches that healthy servers can stand in for, and how long each may [lag](crate::transfer::lag). After that, the
-        /// driver should report it as [given up](crate::transfer::TransferFailure::GivenUp).
+        /// The fetches that healthy servers can stand in for, and how long each may [lag](crate::http::transfer::lag). After that, the
+        /// driver should report it as [given up](crate::http::transfer::TransferFailure::GivenUp).
         replaceable: Vec<(OperationId, Duration)>,
     },
     /// Abort the response that was begun, because the rest of the body is unavailable. This ends the request.

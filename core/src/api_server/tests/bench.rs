@@ -5,13 +5,13 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::*;
-use crate::address::ServerAddress;
 use crate::api_server::messages::UploadTerms;
-use crate::bus::{BusCommand, BusEvent, BusMessage, ReplyTo};
-use crate::id::OperationIds;
-use crate::name::ObjectName;
-use crate::space::Space;
-use crate::wire::{Answerer, Heartbeat, HeartbeatDetails, Held, ReceivedQuery, SoftwareVersion};
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationIds;
+use crate::base::name::ObjectName;
+use crate::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyTo};
+use crate::cluster::wire::{Answerer, Heartbeat, HeartbeatDetails, Held, ReceivedQuery, SoftwareVersion};
+use crate::redundancy::space::Space;
 
 pub(super) struct Bench {
     pub(super) server: ApiServer,
@@ -164,8 +164,8 @@ pub(super) fn refusal(effects: &[ApiEffect]) -> &Refusal {
     }
 }
 
-pub(super) fn unreachable_server() -> crate::transfer::TransferFailure {
-    crate::transfer::TransferFailure::Unreachable { reason: "connection refused".to_string() }
+pub(super) fn unreachable_server() -> crate::http::transfer::TransferFailure {
+    crate::http::transfer::TransferFailure::Unreachable { reason: "connection refused".to_string() }
 }
 
 /// An id that this API server did not create.

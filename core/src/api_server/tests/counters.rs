@@ -5,12 +5,12 @@ use core::time::Duration;
 use super::bench::{Bench, YES, address, direct_asks, name, of_ours, of_the_seed, query};
 use crate::api_server::ApiCounters;
 use crate::api_server::messages::{ApiInput, ApiOperation};
-use crate::bus::{BusEvent, BusMessage, ReplyRoute};
-use crate::id::Incarnation;
-use crate::locate::Collect;
-use crate::machine::Machine as _;
-use crate::transfer::DirectAnswer;
-use crate::wire::encode_text;
+use crate::base::id::Incarnation;
+use crate::base::machine::Machine as _;
+use crate::cluster::bus::{BusEvent, BusMessage, ReplyRoute};
+use crate::cluster::locate::Collect;
+use crate::cluster::wire::encode_text;
+use crate::http::transfer::DirectAnswer;
 
 fn locate() -> ApiOperation {
     ApiOperation::Locate { name: name(), collect: Collect::First }
@@ -38,7 +38,7 @@ fn heartbeats_joiners_and_the_dead_are_counted() {
 #[test]
 fn heartbeats_of_more_than_are_allowed_are_counted_and_dropped() {
     let mut bench = Bench::with(0, 0);
-    bench.server.membership = crate::membership::Membership::new(Duration::from_secs(10), 1);
+    bench.server.membership = crate::cluster::membership::Membership::new(Duration::from_secs(10), 1);
     for number in 1..=3 {
         bench.hear(&of_ours(number));
     }
@@ -70,7 +70,7 @@ fn queries_and_what_became_of_their_answers_are_counted() {
 fn answers_to_a_query_that_has_ended_are_not_read() {
     let mut bench = Bench::with(2, 0);
     let asked = query(&bench.request(locate()));
-    let crate::bus::BusCommand::Query { route, message: BusMessage { correlation_id, .. } } = &asked else {
+    let crate::cluster::bus::BusCommand::Query { route, message: BusMessage { correlation_id, .. } } = &asked else {
         panic!("{asked:?}")
     };
     let late = BusMessage { correlation_id: correlation_id.clone(), body: b"null".to_vec(), ..BusMessage::default() };

@@ -4,12 +4,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::bench::{Bench, YES, address, name, query, refusal, response, unreachable_server};
-use crate::address::ServerAddress;
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse};
-use crate::id::OperationId;
-use crate::refusal::Refusal;
-use crate::transfer::RemoveOutcome;
-use crate::wire::Held;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::cluster::wire::Held;
+use crate::http::refusal::Refusal;
+use crate::http::transfer::RemoveOutcome;
 
 /// Two of three data servers hold the object. Returns the removals that follow.
 fn delete_two_copies(bench: &mut Bench) -> Vec<(OperationId, ServerAddress)> {

@@ -8,18 +8,18 @@ use core::time::Duration;
 use proptest::prelude::*;
 
 use super::bench::Bench;
-use crate::address::{DiskId, ServerAddress};
 use crate::api_server::ApiServer;
 use crate::api_server::messages::{ApiEffect, ApiInput};
-use crate::bus::{BusEvent, BusMessage};
-use crate::cluster_key::KeyMode;
-use crate::cluster_key::tests::guard;
-use crate::config::{ApiConfig, DataConfig};
+use crate::base::address::{DiskId, ServerAddress};
+use crate::base::id::{Incarnation, OperationId};
+use crate::cluster::bus::{BusEvent, BusMessage};
+use crate::cluster::cluster_key::KeyMode;
+use crate::cluster::cluster_key::tests::guard;
+use crate::cluster::config::{ApiConfig, DataConfig};
+use crate::cluster::wire::{FolderName, Heartbeat, Whereabouts};
 use crate::data_server::DataServer;
-use crate::id::{Incarnation, OperationId};
-use crate::space::Space;
-use crate::transfer::TransferFailure;
-use crate::wire::{FolderName, Heartbeat, Whereabouts};
+use crate::http::transfer::TransferFailure;
+use crate::redundancy::space::Space;
 
 const DISK: DiskId = DiskId::new(0xd1);
 

@@ -5,17 +5,17 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::bench::{Bench, YES, address, name, of_ours, of_the_seed, query, upload};
-use crate::address::ServerAddress;
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse};
-use crate::bus::{BusCommand, BusEvent, BusMessage, ReplyTo};
-use crate::cluster_key::tests::guard;
-use crate::cluster_key::{ClusterGuard, KeyMode};
-use crate::id::{Incarnation, OperationId};
-use crate::locate::Collect;
-use crate::refusal::Refusal;
-use crate::transfer::TransferFailure;
-use crate::wire::seal::Sealed;
-use crate::wire::{Answerer, Held, ReceivedQuery};
+use crate::base::address::ServerAddress;
+use crate::base::id::{Incarnation, OperationId};
+use crate::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyTo};
+use crate::cluster::cluster_key::tests::guard;
+use crate::cluster::cluster_key::{ClusterGuard, KeyMode};
+use crate::cluster::locate::Collect;
+use crate::cluster::wire::seal::Sealed;
+use crate::cluster::wire::{Answerer, Held, ReceivedQuery};
+use crate::http::refusal::Refusal;
+use crate::http::transfer::TransferFailure;
 
 fn ours() -> ClusterGuard {
     guard(1, KeyMode::Require)

@@ -5,12 +5,12 @@ use core::time::Duration;
 
 use super::bench::{Bench, YES, address, direct_asks, fetch, name, query, refusal, unreachable_server};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation, RelayBody, RelayFailure};
-use crate::bus::BusEvent;
-use crate::range::ByteRange;
-use crate::refusal::Refusal;
-use crate::select::{Content, Selection};
-use crate::transfer::{DirectAnswer, FetchOutcome, TransferFailure};
-use crate::wire::Held;
+use crate::cluster::bus::BusEvent;
+use crate::cluster::wire::Held;
+use crate::http::range::ByteRange;
+use crate::http::refusal::Refusal;
+use crate::http::select::{Content, Selection};
+use crate::http::transfer::{DirectAnswer, FetchOutcome, TransferFailure};
 
 fn get() -> ApiOperation {
     ApiOperation::Get { name: name(), selection: Selection::default() }
@@ -191,7 +191,7 @@ fn without_a_data_server_it_is_503_and_not_404() {
 fn a_client_that_goes_away_takes_its_query_along() {
     let mut bench = Bench::with(2, 1);
     let asked = query(&bench.request(get()));
-    let effects = bench.feed(ApiInput::RequestGone { request: crate::id::RequestId(1) });
+    let effects = bench.feed(ApiInput::RequestGone { request: crate::base::id::RequestId(1) });
     assert_eq!(effects.len(), 1, "the private queue is closed: {effects:?}");
     assert_eq!((bench.server.requests_under_way(), bench.server.queries_under_way()), (0, 0));
     assert_eq!(bench.answer(&asked, 1, YES), []);

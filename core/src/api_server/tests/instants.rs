@@ -5,12 +5,12 @@ use core::time::Duration;
 
 use super::bench::{Bench, address, direct_asks, name, of_ours, query, refusal};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation};
-use crate::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
-use crate::locate::Collect;
-use crate::machine::Machine as _;
-use crate::refusal::Refusal;
-use crate::transfer::DirectAnswer;
-use crate::wire::{Held, encode_text};
+use crate::base::machine::Machine as _;
+use crate::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
+use crate::cluster::locate::Collect;
+use crate::cluster::wire::{Held, encode_text};
+use crate::http::refusal::Refusal;
+use crate::http::transfer::DirectAnswer;
 
 const NANOSECOND: Duration = Duration::from_nanos(1);
 /// A heartbeat period plus a tenth of it.

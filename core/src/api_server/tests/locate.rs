@@ -4,10 +4,10 @@ use core::time::Duration;
 
 use super::bench::{Bench, YES, address, foreign_id, name, of_ours, query, refusal, response};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse};
-use crate::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
-use crate::locate::Collect;
-use crate::refusal::Refusal;
-use crate::wire::{Held, encode_text};
+use crate::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
+use crate::cluster::locate::Collect;
+use crate::cluster::wire::{Held, encode_text};
+use crate::http::refusal::Refusal;
 
 fn locate(collect: Collect) -> ApiOperation {
     ApiOperation::Locate { name: name(), collect }

@@ -4,12 +4,12 @@ use core::time::Duration;
 
 use super::bench::{Bench, address, of_ours};
 use crate::api_server::messages::{ApiEffect, ApiInput};
-use crate::bus::{BusEvent, BusMessage};
-use crate::health::Work;
-use crate::machine::Machine as _;
-use crate::membership::Trust;
-use crate::refusal::Refusal;
-use crate::transfer::{DirectAnswer, TransferFailure};
+use crate::base::machine::Machine as _;
+use crate::cluster::bus::{BusEvent, BusMessage};
+use crate::cluster::health::Work;
+use crate::cluster::membership::Trust;
+use crate::http::refusal::Refusal;
+use crate::http::transfer::{DirectAnswer, TransferFailure};
 
 #[test]
 fn it_is_ready_once_a_data_server_has_been_heard_of() {

@@ -4,10 +4,10 @@ use alloc::collections::BTreeSet;
 
 use super::bench::{Bench, address, name, of_ours, refusal, response, unreachable_server, upload};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse};
-use crate::bus::BusEvent;
-use crate::health::DOUBT_LASTS;
-use crate::refusal::Refusal;
-use crate::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use crate::cluster::bus::BusEvent;
+use crate::cluster::health::DOUBT_LASTS;
+use crate::http::refusal::Refusal;
+use crate::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
 fn put(declared_bytes: Option<u64>) -> ApiOperation {
     ApiOperation::Put { name: name(), declared_bytes }

@@ -8,14 +8,14 @@ use proptest::prelude::*;
 
 use super::bench::{Bench, YES, address, name, of_ours, of_the_seed, unreachable_server};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation};
-use crate::bus::{BusCommand, BusEvent};
-use crate::config::{DEFAULT_EXPIRY, DEFAULT_HEARTBEAT_PERIOD, DEFAULT_LOCATE_DEADLINE};
-use crate::id::RequestId;
-use crate::locate::Collect;
-use crate::machine::Machine as _;
-use crate::time::Instant;
-use crate::transfer::DirectAnswer;
-use crate::wire::{Held, Hello};
+use crate::base::id::RequestId;
+use crate::base::machine::Machine as _;
+use crate::base::time::Instant;
+use crate::cluster::bus::{BusCommand, BusEvent};
+use crate::cluster::config::{DEFAULT_EXPIRY, DEFAULT_HEARTBEAT_PERIOD, DEFAULT_LOCATE_DEADLINE};
+use crate::cluster::locate::Collect;
+use crate::cluster::wire::{Held, Hello};
+use crate::http::transfer::DirectAnswer;
 
 #[derive(Debug, Clone, Copy)]
 enum Event {

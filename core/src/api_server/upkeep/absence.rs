@@ -13,8 +13,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::address::ServerAddress;
-use crate::time::Instant;
+use crate::base::address::ServerAddress;
+use crate::base::time::Instant;
 
 /// The data servers that are not members and may hold copies. This type can be used on its own.
 #[derive(Debug, Clone)]

@@ -17,10 +17,10 @@ use core::time::Duration;
 
 use super::Task;
 use super::context::UpkeepContext;
-use crate::address::ServerAddress;
 use crate::api_server::probe::probe;
+use crate::base::address::ServerAddress;
+use crate::base::time::Instant;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
-use crate::time::Instant;
 
 /// Without the word of another API server, a data server must have been sick for this many times `repair_after`.
 const ALONE: u32 = 6;

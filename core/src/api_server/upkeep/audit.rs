@@ -46,14 +46,15 @@ use super::repair::Next;
 use super::repairs::Repairs;
 use super::report::{Audited, CodingReport, CodingTally};
 use super::throttle::{Priority, least_period};
-use crate::address::ServerAddress;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath};
-use crate::config::UpkeepConfig;
-use crate::id::OperationId;
-use crate::membership::Membership;
-use crate::placement::domains::Domains;
-use crate::time::{Instant, earliest};
-use crate::transfer::TransferFailure;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::base::time::{Instant, earliest};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::cluster::config::UpkeepConfig;
+use crate::cluster::membership::Membership;
+use crate::http::transfer::TransferFailure;
+use crate::object::{BlobId, ObjectPath};
+use crate::redundancy::placement::domains::Domains;
 
 /// If something changed during a count, the next count starts after this many times the duration of the last one.
 const TIMES_AS_LONG: u32 = 10;

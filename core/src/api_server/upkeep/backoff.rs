@@ -6,8 +6,8 @@
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
-use crate::address::ServerAddress;
-use crate::time::Instant;
+use crate::base::address::ServerAddress;
+use crate::base::time::Instant;
 
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);

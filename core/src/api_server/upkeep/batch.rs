@@ -18,16 +18,17 @@ use super::Task;
 use super::context::UpkeepContext;
 use super::repair::{Next, Progress, Repair};
 use super::repairs::{Kind, RepairJob};
-use crate::address::ServerAddress;
-use crate::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome};
+use crate::api_server::messages::upkeep::RecodeOutcome;
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::{Incarnation, OperationId};
+use crate::base::time::{Instant, earliest};
 use crate::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Description};
-use crate::checksum::Checksum;
-use crate::erasure::Holder;
-use crate::id::{Incarnation, OperationId};
-use crate::inventory::CommittedBlob;
-use crate::time::{Instant, earliest};
-use crate::transfer::{RemoveOutcome, TransferFailure};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::cluster::inventory::CommittedBlob;
+use crate::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
+use crate::object::{BlobId, Description};
+use crate::redundancy::erasure::Holder;
 
 /// How long answers wait for those of slower servers.
 const STRAGGLERS: Duration = Duration::from_millis(250);

@@ -24,13 +24,14 @@ use core::time::Duration;
 use super::Task;
 use super::context::UpkeepContext;
 use super::staleness::MOST_TOLD;
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::base::time::{Instant, earliest};
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
-use crate::id::OperationId;
-use crate::inventory::{InventoryPage, MAX_BLOBS_AT_A_TIME};
-use crate::time::{Instant, earliest};
-use crate::transfer::TransferFailure;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::cluster::inventory::{InventoryPage, MAX_BLOBS_AT_A_TIME};
+use crate::http::transfer::TransferFailure;
+use crate::object::BlobId;
 
 /// How long to wait for more data servers after the first one was heard. All live servers answer the same greeting.
 const WAIT_FOR_MORE: Duration = Duration::from_millis(100);

@@ -7,7 +7,7 @@
 //! | asking  | there may be more to remove | resting for a moment                 |
 //! | asking  | that was all, or it failed  | resting until the next collection    |
 //!
-//! The parts of a dead upload stay for [`garbage_age`](crate::config::UpkeepConfig::garbage_age), because somebody may
+//! The parts of a dead upload stay for [`garbage_age`](crate::cluster::config::UpkeepConfig::garbage_age), because somebody may
 //! be reading an object that was deleted. They go at once if the disk of any data server is nearly full.
 //!
 //! Like the collection, this stops while the catalog is stale.
@@ -16,8 +16,8 @@ use core::time::Duration;
 
 use super::Task;
 use super::context::UpkeepContext;
+use crate::base::time::Instant;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
-use crate::time::Instant;
 
 /// How many versions one request removes. Other writers may have to wait for it.
 const CLEARED_AT_A_TIME: usize = 500;

@@ -31,13 +31,14 @@ use super::Task;
 use super::context::UpkeepContext;
 use super::leases::Duty;
 use super::throttle::Priority;
-use crate::address::ServerAddress;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, Garbage};
-use crate::erasure::Holder;
-use crate::id::OperationId;
-use crate::inventory::MAX_BLOBS_AT_A_TIME;
-use crate::time::Instant;
-use crate::transfer::RemoveOutcome;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::base::time::Instant;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate, Garbage};
+use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
+use crate::http::transfer::RemoveOutcome;
+use crate::object::BlobId;
+use crate::redundancy::erasure::Holder;
 
 /// How many entries are forgotten in one transaction.
 const FORGOTTEN_AT_A_TIME: usize = 1000;

@@ -17,20 +17,21 @@ use super::report::UpkeepCounters;
 use super::sickness::SickServers;
 use super::staleness::LastCommits;
 use super::throttle::{Priority, Throttle};
-use crate::address::ServerAddress;
 use crate::api_server::known_settings::KnownSettings;
 use crate::api_server::messages::ApiEffect;
 use crate::api_server::messages::upkeep::UpkeepEffect;
 use crate::api_server::messages::versions::{VersionEffect, VersionOperation};
 use crate::api_server::pending::{Owner, Pending};
+use crate::base::address::ServerAddress;
+use crate::base::id::{Incarnation, OperationId, OperationIds};
+use crate::base::machine::Effects;
+use crate::base::time::Instant;
+use crate::catalog::CatalogRequest;
 use crate::catalog::stale::{CatalogId, MAX_SERVERS_AT_A_TIME};
-use crate::catalog::{BlobId, CatalogRequest, ObjectPath, Version};
-use crate::config::{ApiConfig, UpkeepConfig};
-use crate::id::{Incarnation, OperationId, OperationIds};
-use crate::inventory::CommittedBlob;
-use crate::machine::Effects;
-use crate::membership::{Member, Membership, Trust};
-use crate::time::Instant;
+use crate::cluster::config::{ApiConfig, UpkeepConfig};
+use crate::cluster::inventory::CommittedBlob;
+use crate::cluster::membership::{Member, Membership, Trust};
+use crate::object::{BlobId, ObjectPath, Version};
 
 /// The clock, members, settings, list of effects, and the shared state of the upkeep tasks.
 pub(in crate::api_server) struct UpkeepContext<'a> {
@@ -59,7 +60,7 @@ pub(in crate::api_server) struct UpkeepState {
     /// data servers, they are not registered.
     pub(super) uploaders: BTreeSet<Incarnation>,
     /// The codes of the shards that sweeps have met. A catalog that was set back may know nothing of them.
-    pub(super) stored_codes: BTreeSet<crate::erasure::Code>,
+    pub(super) stored_codes: BTreeSet<crate::redundancy::erasure::Code>,
     /// Servers that are no members and were not forgotten, and on which the catalog lists copies.
     pub(in crate::api_server) absent_holders: BTreeSet<ServerAddress>,
     /// How many versions were written with fewer copies than usual.

@@ -13,9 +13,9 @@ use core::time::Duration;
 use super::Task;
 use super::context::UpkeepContext;
 use crate::api_server::messages::ApiEffect;
+use crate::base::time::Instant;
 use crate::catalog::{CatalogAnswer, CatalogFailure, Garbage};
-use crate::erasure::Holder;
-use crate::time::Instant;
+use crate::redundancy::erasure::Holder;
 
 /// The least time between two comparisons, so that a busy server makes one for many writes.
 const PAUSE: Duration = Duration::from_millis(20);

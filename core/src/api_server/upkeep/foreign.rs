@@ -6,7 +6,7 @@
 use alloc::collections::BTreeMap;
 
 use super::report::ForeignCopies;
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
 
 /// The number of such copies on each data server.
 #[derive(Debug, Clone, Default)]

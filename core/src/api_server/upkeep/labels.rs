@@ -15,13 +15,13 @@ use self::held_answers::HeldAnswers;
 use super::Task;
 use super::context::UpkeepContext;
 use super::settling::Settling;
-use crate::address::ServerAddress;
-use crate::catalog::BlobId;
+use crate::base::address::ServerAddress;
+use crate::base::id::{Incarnation, OperationId};
+use crate::base::time::{Instant, earliest};
 use crate::catalog::rebuild::LATE;
-use crate::erasure::Holder;
-use crate::id::{Incarnation, OperationId};
-use crate::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
-use crate::time::{Instant, earliest};
+use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
+use crate::object::BlobId;
+use crate::redundancy::erasure::Holder;
 
 /// The delay after the first blob, unless one server is due to hear of very many blobs before that. During a rebuild, a
 /// blob without a label counts as the latest version of its key, as long as no labeled version was written [`LATE`]
@@ -131,9 +131,9 @@ fn doubt(unlabelled: Vec<BlobId>, settling: &mut Settling, context: &UpkeepConte
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalog::{BlobId, Version};
-    use crate::id::OperationId;
-    use crate::time::WallTime;
+    use crate::base::id::OperationId;
+    use crate::base::time::WallTime;
+    use crate::object::{BlobId, Version};
 
     /// Adds this many committed blobs, all on one server.
     fn add(labels: &mut Labels, blobs: usize) {

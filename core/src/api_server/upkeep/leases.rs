@@ -25,11 +25,11 @@ use siphasher::sip::SipHasher13;
 
 use super::Task;
 use super::context::UpkeepContext;
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::base::time::Instant;
 use crate::catalog::upkeep::{LeaseAnswer, LeaseRequest, PassResult, UpkeepAnswer};
 use crate::catalog::{CatalogAnswer, CatalogFailure};
-use crate::id::OperationId;
-use crate::time::Instant;
 
 /// How long a lease lasts at most, and so how long the death of its holder delays the work.
 const LONGEST_LEASE: Duration = Duration::from_secs(15);

@@ -37,19 +37,20 @@ use super::context::UpkeepContext;
 use super::report::LifecyclePass;
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
+use crate::base::id::OperationId;
+use crate::base::time::{Instant, WallTime};
 use crate::catalog::listing::{Listed, Page};
 use crate::catalog::uploads::marker::Adoption;
 use crate::catalog::{
-    Bucket, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Found, LifecycleRequest, LifecycleTurn,
-    ObjectPath, State, UploadQuery, UploadRecord, UploadRequest,
+    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Found, LifecycleRequest, LifecycleTurn, State,
+    UploadQuery, UploadRecord, UploadRequest,
 };
-use crate::conditions::Conditions;
-use crate::id::OperationId;
-use crate::refusal::Refusal;
+use crate::http::conditions::Conditions;
+use crate::http::refusal::Refusal;
+use crate::object::{Bucket, ObjectPath};
 use crate::s3::call::{BucketSetting, UploadId};
 use crate::s3::kept;
 use crate::s3::lifecycle::{Calendar, Lifecycle};
-use crate::time::{Instant, WallTime};
 
 /// How many removals run at the same time.
 const AT_A_TIME: usize = 16;

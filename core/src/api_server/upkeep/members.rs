@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 
 use super::context::UpkeepContext;
 use super::{Task, Tasks};
-use crate::address::ServerAddress;
-use crate::erasure::Redundancy;
-use crate::membership::Trust;
-use crate::placement::domains::Domains;
+use crate::base::address::ServerAddress;
+use crate::cluster::membership::Trust;
+use crate::redundancy::erasure::Redundancy;
+use crate::redundancy::placement::domains::Domains;
 
 impl Tasks {
     /// A data server was removed from the members because its heartbeats stopped.

@@ -17,11 +17,12 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use crate::address::ServerAddress;
-use crate::copies::Copies;
-use crate::placement::hardware::Hardware;
-use crate::placement::position::{self, Position};
-use crate::placement::spread::Spot;
+use crate::base::address::ServerAddress;
+use crate::redundancy::copies::Copies;
+use crate::redundancy::placement::hardware::Hardware;
+use crate::redundancy::placement::position;
+use crate::redundancy::placement::position::Position;
+use crate::redundancy::placement::spread::Spot;
 
 /// The former name of [`BlobCopies`].
 pub use self::BlobCopies as Situation;

@@ -1,6 +1,6 @@
 //! Tells the disks of this store from those of other stores on the same bus.
 //!
-//! Each disk names its [owner](crate::wire::DiskOwner). The catalog keeps the owners that stand for this store:
+//! Each disk names its [owner](crate::cluster::wire::DiskOwner). The catalog keeps the owners that stand for this store:
 //!
 //! | an owner counts if                           | so disks stay with their store through |
 //! |----------------------------------------------|----------------------------------------|
@@ -23,12 +23,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::address::ServerAddress;
-use crate::bus::BusMessage;
+use crate::base::address::ServerAddress;
+use crate::base::time::Instant;
 use crate::catalog::upkeep::{LeaseRequest, Owners, UpkeepAnswer};
 use crate::catalog::{CatalogAnswer, CatalogRequest};
-use crate::time::Instant;
-use crate::wire::{DiskOwner, OwnerId};
+use crate::cluster::bus::BusMessage;
+use crate::cluster::wire::{DiskOwner, OwnerId};
 
 /// The pause between two rounds of questions, while there are disks of other owners.
 const ASK_EVERY: Duration = Duration::from_secs(1);

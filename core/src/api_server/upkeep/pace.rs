@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use crate::time::Instant;
+use crate::base::time::Instant;
 
 /// Limits transfers to a number of bytes per second, on average: each copy delays the ones after it. This type can be
 /// used on its own.

@@ -31,11 +31,11 @@ use alloc::vec::Vec;
 pub(super) use self::evidence::Evidence;
 pub(super) use self::form::Form;
 pub(super) use self::places::{Site, compare_move};
-use crate::address::ServerAddress;
-use crate::erasure::{Holder, Shard, Wanted};
-use crate::placement::balance::Move;
-use crate::placement::position::Position;
-use crate::placement::spread::Spot;
+use crate::base::address::ServerAddress;
+use crate::redundancy::erasure::{Holder, Shard, Wanted};
+use crate::redundancy::placement::balance::Move;
+use crate::redundancy::placement::position::Position;
+use crate::redundancy::placement::spread::Spot;
 
 /// What is known about the pieces of one blob, and about the cluster.
 #[derive(Debug, Clone)]

@@ -32,10 +32,11 @@ use super::repairs::{RepairJob, Repairs};
 use super::report::{Rebalancing, RebalancingState};
 use super::throttle::Priority;
 use crate::api_server::capacity::Sharing;
+use crate::base::time::Instant;
 use crate::catalog::upkeep::{LeaseRequest, MoveProgress, UpkeepAnswer};
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob};
-use crate::placement::balance::{Aim, Balance};
-use crate::time::Instant;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob};
+use crate::object::BlobId;
+use crate::redundancy::placement::balance::{Aim, Balance};
 
 /// How often the disks are compared, the pause is read and the lease is renewed.
 const POLL_EVERY: Duration = Duration::from_secs(5);

@@ -61,16 +61,16 @@ use super::context::UpkeepContext;
 use super::need::{BlobCopies, Need};
 use super::plan::Evidence;
 use super::repairs::RepairJob;
-use crate::address::ServerAddress;
-use crate::api_server::messages::upkeep::CopyOutcome;
+use crate::base::address::ServerAddress;
+use crate::base::time::Instant;
 use crate::catalog::upkeep::RepairStep;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure};
-use crate::copies::Copies;
-use crate::erasure::{Code, Holder, Shard};
-use crate::inventory::CommittedBlob;
-use crate::placement::balance::Move;
-use crate::time::Instant;
-use crate::transfer::{RemoveOutcome, TransferFailure};
+use crate::catalog::{CatalogAnswer, CatalogFailure};
+use crate::cluster::inventory::CommittedBlob;
+use crate::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
+use crate::object::BlobId;
+use crate::redundancy::copies::Copies;
+use crate::redundancy::erasure::{Code, Holder, Shard};
+use crate::redundancy::placement::balance::Move;
 
 /// The repair of one blob.
 #[derive(Debug, Clone)]

@@ -16,14 +16,15 @@ use super::batch::{Batch, Ended};
 use super::context::{UpkeepContext, UpkeepState};
 use super::repair::{Repair, has_shards};
 use super::throttle::Priority;
-use crate::catalog::{BlobId, Described, Description, HeldBlob, State, VersionRecord};
-use crate::checksum::Checksum;
-use crate::config::UpkeepConfig;
-use crate::erasure::Wanted;
-use crate::inventory::CommittedBlob;
-use crate::inventory::bundle::{MAX_BLOB_BYTES, MAX_BUNDLE_BYTES};
-use crate::placement::balance::Move;
-use crate::time::Instant;
+use crate::base::checksum::Checksum;
+use crate::base::time::Instant;
+use crate::catalog::{HeldBlob, State, VersionRecord};
+use crate::cluster::config::UpkeepConfig;
+use crate::cluster::inventory::CommittedBlob;
+use crate::cluster::inventory::bundle::{MAX_BLOB_BYTES, MAX_BUNDLE_BYTES};
+use crate::object::{BlobId, Described, Description};
+use crate::redundancy::erasure::Wanted;
+use crate::redundancy::placement::balance::Move;
 
 /// About how many of the latest batches say how long a repair takes.
 const AVERAGE_OF: u32 = 64;
@@ -409,8 +410,8 @@ fn most_of(urgency: Urgency, config: &UpkeepConfig) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::catalog::{Bucket, ObjectPath, Version};
-    use crate::time::WallTime;
+    use crate::base::time::WallTime;
+    use crate::object::{Bucket, ObjectPath, Version};
 
     fn job(number: u8, copies: usize) -> RepairJob {
         let blob = BlobId::from_bytes([number; 16]);

@@ -5,9 +5,9 @@ use core::fmt;
 use core::num::NonZeroU64;
 use core::time::Duration;
 
+use crate::base::time::Instant;
 use crate::catalog::upkeep::MoveProgress;
-use crate::erasure::Code;
-use crate::time::Instant;
+use crate::redundancy::erasure::Code;
 
 /// The copies of the blobs of all versions.
 ///

@@ -13,11 +13,12 @@ use core::time::Duration;
 
 use super::Task;
 use super::context::UpkeepContext;
+use crate::base::id::{Incarnation, RequestId};
+use crate::base::time::Instant;
 use crate::catalog::runs::{BlobRange, Lease, RESERVED_IDS, RunRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure};
-use crate::id::{Incarnation, RequestId};
-use crate::time::Instant;
+use crate::catalog::{CatalogAnswer, CatalogFailure};
+use crate::object::BlobId;
 
 const PERIOD: Duration = Duration::from_secs(10);
 

@@ -19,13 +19,14 @@ use alloc::vec::Vec;
 use super::Task;
 use super::context::UpkeepContext;
 use super::labels::Labels;
+use crate::base::id::OperationId;
+use crate::base::time::Instant;
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, HeldBlob};
-use crate::id::OperationId;
-use crate::inventory::CommittedBlob;
-use crate::time::Instant;
-use crate::transfer::RemoveOutcome;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate, HeldBlob};
+use crate::cluster::inventory::CommittedBlob;
+use crate::http::transfer::RemoveOutcome;
+use crate::object::BlobId;
 
 /// Further doubts are left to the sweep.
 const MAX_DOUBTS: usize = 20_000;

@@ -14,7 +14,7 @@
 use alloc::collections::BTreeSet;
 
 use super::agreement::Word;
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
 
 /// One in this many members is given up at a time, but at least one.
 const ONE_IN: usize = 10;
@@ -27,7 +27,7 @@ pub(in crate::api_server) struct SickServers {
     being_replaced: usize,
     /// Tests set here which servers are sick, and since when.
     #[cfg(test)]
-    pub(in crate::api_server) reported: alloc::collections::BTreeMap<ServerAddress, crate::time::Instant>,
+    pub(in crate::api_server) reported: alloc::collections::BTreeMap<ServerAddress, crate::base::time::Instant>,
 }
 
 impl SickServers {

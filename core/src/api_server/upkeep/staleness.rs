@@ -35,13 +35,14 @@ use self::last_commits::Check;
 pub(super) use self::last_commits::LastCommits;
 use super::Task;
 use super::context::UpkeepContext;
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::base::time::{Instant, earliest};
 use crate::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest};
-use crate::id::OperationId;
-use crate::inventory::FullPage;
-use crate::time::{Instant, earliest};
-use crate::transfer::TransferFailure;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::cluster::inventory::FullPage;
+use crate::http::transfer::TransferFailure;
+use crate::object::BlobId;
 
 /// How often the catalog is compared with the known commits. It happens more often if `garbage_age` is so short that a
 /// lost version could be collected as garbage in the meantime.
@@ -238,7 +239,7 @@ impl Staleness {
         let Step::Listing { server } = &self.step else { return };
         let server = server.clone();
         let Ok(page) = outcome else { return self.has_failed(&server, context) };
-        let version = |entry: crate::inventory::FullEntry| {
+        let version = |entry: crate::cluster::inventory::FullEntry| {
             let version = entry.label?.version;
             Some(HeldVersion { path: entry.description.path, version, blob: entry.blob.split_shard().0 })
         };

@@ -33,7 +33,7 @@
 //!
 //! If the catalog has never known a blob as a version, it may have lost that version when it was reset to an older
 //! state. Such a blob is *set aside*: it can no longer be committed, and its copies stay for
-//! [`set_aside_for`](crate::config::UpkeepConfig::set_aside_for) from then on, unless their disk is nearly full.
+//! [`set_aside_for`](crate::cluster::config::UpkeepConfig::set_aside_for) from then on, unless their disk is nearly full.
 
 mod inquiry;
 
@@ -50,14 +50,15 @@ use super::foreign::Foreign;
 use super::leases::{Duty, Turn};
 use super::report::{ForeignCopies, SetAside};
 use super::throttle::{Priority, least_period};
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::id::{Incarnation, OperationId};
+use crate::base::time::Instant;
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate};
-use crate::erasure::{Holder, Shard};
-use crate::id::{Incarnation, OperationId};
-use crate::inventory::{FullPage, InventoryEntry, InventoryPage};
-use crate::time::Instant;
-use crate::transfer::TransferFailure;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate};
+use crate::cluster::inventory::{FullPage, InventoryEntry, InventoryPage};
+use crate::http::transfer::TransferFailure;
+use crate::object::BlobId;
+use crate::redundancy::erasure::{Holder, Shard};
 
 /// The running sweep, and the next ones.
 #[derive(Debug, Clone)]

@@ -16,12 +16,12 @@ use core::time::Duration;
 use super::Task;
 use super::context::UpkeepContext;
 use super::staleness::LastCommits;
-use crate::address::ServerAddress;
-use crate::catalog::BlobId;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::base::time::Instant;
 use crate::catalog::stale::CatalogId;
-use crate::erasure::Holder;
-use crate::id::OperationId;
-use crate::time::Instant;
+use crate::object::BlobId;
+use crate::redundancy::erasure::Holder;
 
 /// The delay before data servers are told about a commit. All commits made until then are sent together.
 const DELAY: Duration = Duration::from_secs(1);

@@ -7,8 +7,8 @@
 
 use core::time::Duration;
 
-use crate::id::RequestId;
-use crate::time::Instant;
+use crate::base::id::RequestId;
+use crate::base::time::Instant;
 
 /// Clients count as present for this long after a request has begun.
 const PRESENT_FOR: Duration = Duration::from_secs(1);

@@ -1,14 +1,14 @@
 //! What writes tell the upkeep, so that a recovery knows what has become of their blobs. See [`crate::catalog::runs`].
 
 use super::{HeldAnswer, Task, Tasks, Upkeep, UpkeepContext};
-use crate::address::ServerAddress;
 use crate::api_server::context::Context;
 use crate::api_server::pending::Owner;
-use crate::catalog::BlobId;
+use crate::base::address::ServerAddress;
+use crate::base::id::RequestId;
+use crate::base::time::Instant;
 use crate::catalog::rebuild::LATE;
-use crate::id::RequestId;
-use crate::inventory::CommittedBlob;
-use crate::time::Instant;
+use crate::cluster::inventory::CommittedBlob;
+use crate::object::BlobId;
 
 impl Context<'_> {
     /// Asks for the lease of this run, unless it has that. A write calls this before it registers.

@@ -6,10 +6,10 @@ use core::time::Duration;
 
 use super::Severity::{Critical, Warning};
 use super::{Cause, Judge, MOST_NAMED, Observed, sentence};
-use crate::address::ServerAddress;
 use crate::api_server::ApiServer;
-use crate::refusal::Refusal;
-use crate::time::Instant;
+use crate::base::address::ServerAddress;
+use crate::base::time::Instant;
+use crate::http::refusal::Refusal;
 
 /// How long the catalog counts as full after it has said so. A load balancer then sends no write that could show otherwise.
 const FULL_FOR: Duration = Duration::from_secs(10);

@@ -8,9 +8,9 @@ use core::fmt;
 
 use super::Severity::{Critical, Notice, Warning};
 use super::{Cause, Judge, MOST_NAMED, counted};
-use crate::address::ServerAddress;
-use crate::membership::Member;
-use crate::wire::Whereabouts;
+use crate::base::address::ServerAddress;
+use crate::cluster::membership::Member;
+use crate::cluster::wire::Whereabouts;
 
 impl Judge<'_> {
     pub(super) fn disks(&mut self) {

@@ -7,8 +7,8 @@ use core::time::Duration;
 use super::Severity::{Critical, Notice, Warning};
 use super::{Cause, Judge, counted, sentence};
 use crate::api_server::redundancy::takes_versions;
-use crate::erasure::Code;
-use crate::refusal::Refusal;
+use crate::http::refusal::Refusal;
+use crate::redundancy::erasure::Code;
 
 /// How long a weak write is reported. Its repair begins at once, and Prometheus looks more often.
 const WEAK_FOR: Duration = Duration::from_secs(20);

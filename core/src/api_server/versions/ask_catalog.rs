@@ -6,11 +6,12 @@
 use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
 use super::context::refusal_of;
+use crate::base::id::RequestId;
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Retention, SettingName, SettingValue};
-use crate::erasure::Settings;
-use crate::id::RequestId;
-use crate::refusal::Refusal;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, SettingName, SettingValue};
+use crate::http::refusal::Refusal;
+use crate::object::{Bucket, Retention};
+use crate::redundancy::erasure::Settings;
 
 /// A request that only asks the catalog.
 #[derive(Debug, Clone)]

@@ -20,10 +20,11 @@ use alloc::vec::Vec;
 
 use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
-use crate::address::ServerAddress;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Garbage, ObjectPath, Version};
-use crate::id::RequestId;
-use crate::transfer::RemoveOutcome;
+use crate::base::address::ServerAddress;
+use crate::base::id::RequestId;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Garbage};
+use crate::http::transfer::RemoveOutcome;
+use crate::object::{ObjectPath, Version};
 
 /// A tombstone that is written and may be removed.
 #[derive(Debug, Clone)]

@@ -6,13 +6,14 @@ use super::super::context::Context;
 use super::super::messages::ApiEffect;
 use super::super::messages::versions::VersionEffect;
 use super::stops;
-use crate::address::ServerAddress;
-use crate::catalog::{BlobId, CatalogFailure, CatalogRequest, Garbage};
-use crate::config::ApiConfig;
-use crate::erasure::Holder;
-use crate::id::{OperationId, RequestId};
-use crate::refusal::Refusal;
-use crate::transfer::TransferFailure;
+use crate::base::address::ServerAddress;
+use crate::base::id::{OperationId, RequestId};
+use crate::catalog::{CatalogFailure, CatalogRequest, Garbage};
+use crate::cluster::config::ApiConfig;
+use crate::http::refusal::Refusal;
+use crate::http::transfer::TransferFailure;
+use crate::object::BlobId;
+use crate::redundancy::erasure::Holder;
 
 /// How long a data server may stall if others can do the same work.
 pub(super) fn patience_with_others(config: &ApiConfig) -> Duration {

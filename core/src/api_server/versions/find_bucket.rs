@@ -15,14 +15,12 @@ use super::super::context::Context;
 use super::super::messages::versions::NewVersion;
 use super::context::refusal_of_read;
 use super::put::PutVersion;
+use crate::base::id::RequestId;
 use crate::catalog::share::SHARES;
-use crate::catalog::{
-    Bucket, BucketRecord, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath, Properties, PropertiesError,
-    Version,
-};
-use crate::conditions::Conditions;
-use crate::id::RequestId;
-use crate::refusal::Refusal;
+use crate::catalog::{BucketRecord, CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::http::conditions::Conditions;
+use crate::http::refusal::Refusal;
+use crate::object::{Bucket, ObjectPath, Properties, PropertiesError, Version};
 
 /// The property of a [prepared](NewVersion::prepare_for) object. No header of a client becomes this property. It is taken
 /// off before anything is stored, so no copy of an object inherits it either.

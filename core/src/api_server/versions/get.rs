@@ -30,7 +30,7 @@
 //! the shards are more trusted.
 //!
 //! A server that is late is given up early while others may have a copy. If none has, the disks may only be asleep. So
-//! the late servers are asked once more, and get the rest of [`last_patience`](crate::config::ApiConfig::last_patience).
+//! the late servers are asked once more, and get the rest of [`last_patience`](crate::cluster::config::ApiConfig::last_patience).
 //! A repair may finish meanwhile, so the catalog is polled. If a poll fails, the wait goes on.
 //!
 //! The catalog is read again before all servers are asked, because a version that was overwritten in the meantime has
@@ -49,21 +49,20 @@ use super::super::context::Context;
 use super::super::messages::RelayFailure;
 use super::super::messages::versions::{BrokenRelay, ObjectInPieces, VersionEffect, VersionHead, VersionResponse};
 use super::context::{patience_with_others, refusal_of_read};
-use crate::address::ServerAddress;
-use crate::catalog::{
-    BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Found, ObjectPath, Properties, State, Version,
-};
-use crate::checksum::Checksum;
-use crate::copies::CopyRead;
-use crate::erasure::{Holder, Shard, ShardRead};
-use crate::etag::ETag;
-use crate::id::{OperationId, RequestId};
-use crate::membership::Trust;
-use crate::range::ByteRange;
-use crate::refusal::Refusal;
-use crate::select::{ObjectHead, Selection};
-use crate::time::Instant;
-use crate::transfer::{FetchOutcome, TransferFailure};
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::time::Instant;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Found, State};
+use crate::cluster::membership::Trust;
+use crate::http::range::ByteRange;
+use crate::http::refusal::Refusal;
+use crate::http::select::{ObjectHead, Selection};
+use crate::http::transfer::{FetchOutcome, TransferFailure};
+use crate::object::etag::ETag;
+use crate::object::{BlobId, ObjectPath, Properties, Version};
+use crate::redundancy::copies::CopyRead;
+use crate::redundancy::erasure::{Holder, Shard, ShardRead};
 
 /// A running GET or HEAD of a version.
 #[derive(Debug, Clone)]

@@ -14,8 +14,8 @@ use alloc::vec::Vec;
 use super::super::context::Context;
 use super::super::pending::LateCopy;
 use crate::catalog::CatalogRequest;
-use crate::erasure::Holder;
-use crate::transfer::UploadOutcome;
+use crate::http::transfer::UploadOutcome;
+use crate::redundancy::erasure::Holder;
 
 impl LateCopy {
     /// The upload has ended.

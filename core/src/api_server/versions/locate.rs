@@ -23,13 +23,15 @@ use super::super::context::Context;
 use super::super::locate_queries::Wanted;
 use super::super::messages::ApiResponse;
 use super::context::refusal_of_read;
-use crate::address::ServerAddress;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Found, ObjectPath, State};
-use crate::checksum::Checksum;
-use crate::erasure::{self, Code, Layout, Shard};
-use crate::id::{OperationId, RequestId};
-use crate::locate::{Collect, Holder, LocateOutcome};
-use crate::refusal::Refusal;
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::{OperationId, RequestId};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Found, State};
+use crate::cluster::locate::{Collect, Holder, LocateOutcome};
+use crate::http::refusal::Refusal;
+use crate::object::{BlobId, ObjectPath};
+use crate::redundancy::erasure;
+use crate::redundancy::erasure::{Code, Layout, Shard};
 
 /// A running `GET /locate/<key>`.
 #[derive(Debug, Clone)]

@@ -56,18 +56,18 @@ use super::super::pending::{Committed, LateCopy};
 use super::super::upkeep::HeldAnswer;
 use super::clearing::Clearing;
 use super::context::{patience_with_others, refusal_of, refusal_of_read};
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::id::{OperationId, RequestId};
 use crate::catalog::share::SHARES;
 use crate::catalog::{
-    BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Described, Description, Fate, Found, ObjectPath,
-    Properties, State, Stored, Version, Versioning, Written,
+    CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Fate, Found, State, Stored, Versioning, Written,
 };
-use crate::conditions::{Access, Conditions, Current, Evaluated};
-use crate::copies::{Durable, QuorumWrite};
-use crate::id::{OperationId, RequestId};
-use crate::inventory::CommittedBlob;
-use crate::refusal::Refusal;
-use crate::transfer::RemoveOutcome;
+use crate::cluster::inventory::CommittedBlob;
+use crate::http::conditions::{Access, Conditions, Current, Evaluated};
+use crate::http::refusal::Refusal;
+use crate::http::transfer::RemoveOutcome;
+use crate::object::{BlobId, Described, Description, ObjectPath, Properties, Version};
+use crate::redundancy::copies::{Durable, QuorumWrite};
 
 /// A running PUT or DELETE of an object.
 #[derive(Debug, Clone)]

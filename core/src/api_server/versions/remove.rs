@@ -18,9 +18,10 @@
 use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
 use super::context::{refusal_of, refusal_of_read};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, LockRequest, ObjectPath, Version};
-use crate::id::RequestId;
-use crate::refusal::Refusal;
+use crate::base::id::RequestId;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, LockRequest};
+use crate::http::refusal::Refusal;
+use crate::object::{ObjectPath, Version};
 
 /// A running DELETE of a version.
 #[derive(Debug, Clone)]

@@ -3,13 +3,13 @@
 use alloc::vec::Vec;
 
 use super::super::context::Context;
-use crate::address::ServerAddress;
-use crate::catalog::{BlobId, Description};
-use crate::copies::QuorumWrite;
-use crate::erasure::Layout;
-use crate::membership::{Member, Trust};
-use crate::placement::position::{self, Position};
-use crate::placement::{Candidate, Weight, rank};
+use crate::base::address::ServerAddress;
+use crate::cluster::membership::{Member, Trust};
+use crate::object::{BlobId, Description};
+use crate::redundancy::copies::QuorumWrite;
+use crate::redundancy::erasure::Layout;
+use crate::redundancy::placement::position::Position;
+use crate::redundancy::placement::{Candidate, Weight, position, rank};
 
 /// What the choice depends on, besides the members.
 pub(super) struct Targets<'a> {

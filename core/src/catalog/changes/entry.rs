@@ -7,15 +7,16 @@ use alloc::vec::Vec;
 use futures_util::future::{BoxFuture, try_join_all};
 
 use super::{Change, ChangePage, KEPT_FOR, Subject};
-use crate::access_key::AccessKey;
+use crate::auth::access_key::AccessKey;
+use crate::base::time::WallTime;
 use crate::catalog::query::{self, Query};
 use crate::catalog::settings_copy::Series;
 use crate::catalog::version_listing::WhichVersion;
 use crate::catalog::{
     BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Completion, Found, State, Upload, UploadRecord,
-    Version, VersionRecord, share,
+    VersionRecord, share,
 };
-use crate::time::WallTime;
+use crate::object::Version;
 
 /// How many subjects are read concurrently.
 const AT_A_TIME: usize = 8;

@@ -2,8 +2,9 @@
 
 use core::fmt;
 
-use crate::catalog::s3_properties::{ACL, TAGGING};
-use crate::catalog::{BucketSettings, Properties, SettingName};
+use crate::catalog::{BucketSettings, SettingName};
+use crate::object::Properties;
+use crate::object::s3_properties::{ACL, TAGGING};
 
 /// A part of a bucket that has its own revision in the log.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

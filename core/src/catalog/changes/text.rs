@@ -7,11 +7,11 @@ use core::str::FromStr;
 use serde_json::{Map, Value, json};
 
 use super::{Batch, Change, Entry, Fact, LoggedKey, ParseChangeError, Subject};
+use crate::base::time::WallTime;
 use crate::catalog::{
-    BucketRecord, BucketSettings, CompletedUpload, Completion, Metadata, State, Stored, UploadRecord, Version,
-    VersionRecord,
+    BucketRecord, BucketSettings, CompletedUpload, Completion, State, Stored, UploadRecord, VersionRecord,
 };
-use crate::time::WallTime;
+use crate::object::{Metadata, Version};
 
 const FIRST_LINE: &str = "lode-changes 1";
 

@@ -8,9 +8,9 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::{BucketLock, of_version, with_default};
-use crate::catalog::versioning::NOTES;
-use crate::catalog::{Bucket, BucketVersioning, HeldBlob, Key, Properties, State, VersionRecord};
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::catalog::{BucketVersioning, HeldBlob, State, VersionRecord};
+use crate::object::{Bucket, Key, NOTES, Properties};
 
 /// The latest note about a bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,9 +78,10 @@ mod tests {
 
     use super::super::{DefaultRetention, Lock, LockMode, LockPeriod, is_lost_with, note_path};
     use super::*;
+    use crate::base::checksum::Checksum;
+    use crate::catalog::Stored;
     use crate::catalog::versioning::note_path as note_path_of_bucket;
-    use crate::catalog::{Metadata, ObjectPath, Stored, Version};
-    use crate::checksum::Checksum;
+    use crate::object::{Metadata, ObjectPath, Version};
 
     const YEAR: DefaultRetention = DefaultRetention { mode: LockMode::Compliance, period: LockPeriod::Years(1) };
 

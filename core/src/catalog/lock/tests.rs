@@ -3,10 +3,11 @@ use alloc::vec::Vec;
 use proptest::prelude::*;
 
 use super::*;
+use crate::base::checksum::Checksum;
 use crate::catalog::model::Catalog;
-use crate::catalog::{Bucket, CatalogRequest, Commit, Metadata, Retention, Stored};
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
+use crate::catalog::{CatalogRequest, Commit, Stored};
+use crate::http::conditions::Conditions;
+use crate::object::{Bucket, Metadata, Retention};
 
 const NOW: WallTime = WallTime::from_millis(1_000_000);
 

@@ -25,11 +25,12 @@ use alloc::vec::Vec;
 use core::ops::Bound;
 use core::time::Duration;
 
-use crate::address::ServerAddress;
-use crate::catalog::{BlobId, CONDEMNED_FACTOR, CatalogAnswer, Fate, Garbage, NotedCopies, ObjectPath, Version};
-use crate::erasure::Holder;
-use crate::id::Incarnation;
-use crate::time::WallTime;
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
+use crate::catalog::{CONDEMNED_FACTOR, CatalogAnswer, Fate, Garbage, NotedCopies};
+use crate::object::{BlobId, ObjectPath, Version};
+use crate::redundancy::erasure::Holder;
 
 /// All blobs that are not forgotten, and what is remembered of the others.
 #[derive(Debug, Clone, Default)]

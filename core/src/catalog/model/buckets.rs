@@ -5,13 +5,13 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Catalog;
+use crate::base::time::WallTime;
 use crate::catalog::{
-    Bucket, BucketLock, BucketRecord, BucketSettings, BucketSize, BucketVersioning, CatalogAnswer,
-    KEYS_CLEARED_AT_A_TIME, ObjectPath, QUOTA, Retention, SettingName, SettingValue, State, Version, VersionRecord,
-    VersionRules, lock, tombstones,
+    BucketLock, BucketRecord, BucketSettings, BucketVersioning, CatalogAnswer, KEYS_CLEARED_AT_A_TIME, QUOTA,
+    SettingName, SettingValue, State, VersionRecord, VersionRules, lock, tombstones,
 };
-use crate::erasure::Settings;
-use crate::time::WallTime;
+use crate::object::{Bucket, BucketSize, ObjectPath, Retention, Version};
+use crate::redundancy::erasure::Settings;
 
 /// All buckets, and what the catalog remembers about deleted ones.
 #[derive(Debug, Clone)]

@@ -5,10 +5,10 @@ use alloc::string::{String, ToString as _};
 use core::ops::Bound;
 
 use super::Catalog;
+use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, ChangePage, ChangeRequest, OPEN, Subject, Watched};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{CatalogAnswer, CatalogRequest};
-use crate::time::WallTime;
 
 /// The subjects by their texts, and whether each is marked.
 #[derive(Debug, Clone, Default)]

@@ -6,12 +6,13 @@ use core::convert::Infallible;
 use core::time::Duration;
 
 use super::{Catalog, Versions};
+use crate::base::time::WallTime;
 use crate::catalog::clearing::{Budget, Queue, Standing, Step, Tables, clear_at_once};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::is_single;
 use crate::catalog::uploads::{NeededUpload, OfUpload, parts_prefix, upload_path};
-use crate::catalog::{BlobId, Bucket, CatalogAnswer, Key, ObjectPath, State, Upload, Version, VersionRecord};
-use crate::time::WallTime;
+use crate::catalog::{CatalogAnswer, State, Upload, VersionRecord};
+use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
 /// What may have to be removed, and what must stay.
 #[derive(Debug, Clone, Default)]

@@ -3,9 +3,9 @@
 use core::ops::Bound;
 
 use super::Catalog;
+use crate::base::time::WallTime;
 use crate::catalog::records::take_lifecycle_turn;
 use crate::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn, State};
-use crate::time::WallTime;
 
 impl Catalog {
     pub(super) fn lifecycle(&mut self, now: WallTime, request: &LifecycleRequest) -> CatalogAnswer {

@@ -3,10 +3,9 @@
 use alloc::vec::Vec;
 
 use super::Catalog;
-use crate::catalog::{
-    BlobId, CatalogAnswer, LockChange, LockRequest, ObjectPath, Retention, State, Version, VersionRecord, lock, uploads,
-};
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::catalog::{CatalogAnswer, LockChange, LockRequest, State, VersionRecord, lock, uploads};
+use crate::object::{BlobId, ObjectPath, Retention, Version};
 
 impl Catalog {
     pub(super) fn lock(&mut self, now: WallTime, request: &LockRequest) -> CatalogAnswer {

@@ -1,8 +1,8 @@
 //! The [records](crate::catalog::records) of the in-memory catalog.
 
 use super::Catalog;
+use crate::base::time::WallTime;
 use crate::catalog::records::{Procedure, Write};
-use crate::time::WallTime;
 
 impl Catalog {
     pub(super) fn run<T>(&mut self, now: WallTime, procedure: Procedure<'_, T>) -> T {

@@ -5,7 +5,8 @@ use alloc::collections::BTreeMap;
 use super::blobs::{Blob, BlobState};
 use super::{Catalog, Versions};
 use crate::catalog::stale::HeldVersion;
-use crate::catalog::{BlobId, CatalogAnswer, HeldBlob, ObjectPath, Version};
+use crate::catalog::{CatalogAnswer, HeldBlob};
+use crate::object::{BlobId, ObjectPath, Version};
 
 impl Catalog {
     pub(super) fn restore(&mut self, versions: &[HeldBlob]) -> CatalogAnswer {

@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 use super::blobs::{Blob, BlobState};
 use super::{Catalog, Versions};
 use crate::catalog::share::{self, Before, Shared};
-use crate::catalog::{CatalogAnswer, Commit, Version, Written};
+use crate::catalog::{CatalogAnswer, Commit, Written};
+use crate::object::Version;
 
 impl Catalog {
     pub(super) fn share_blob(&mut self, manifest: &Commit, version: Version) -> CatalogAnswer {

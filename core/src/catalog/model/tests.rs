@@ -3,12 +3,12 @@ mod clearing;
 mod share;
 
 use super::*;
+use crate::base::checksum::Checksum;
+use crate::base::id::OperationIds;
 use crate::catalog::{Fate, NotedCopies, Stored};
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
-use crate::etag::ETag;
-use crate::etag::s3::S3ETag;
-use crate::id::OperationIds;
+use crate::http::conditions::Conditions;
+use crate::object::etag::ETag;
+use crate::object::etag::s3::S3ETag;
 use alloc::string::ToString as _;
 use alloc::vec;
 use proptest::collection::vec as vec_of;
@@ -34,7 +34,7 @@ fn checksum(of: u8) -> Checksum {
 }
 
 fn object(content: u8) -> State {
-    let (content_type, metadata) = (None, super::super::Metadata::default());
+    let (content_type, metadata) = (None, crate::object::Metadata::default());
     State::Object(Stored { size_bytes: u64::from(content), checksum: checksum(content), content_type, metadata })
 }
 
@@ -130,7 +130,7 @@ fn conditions_hold_for_the_s3_tag_as_well_and_listings_tell_it() {
     let tag = S3ETag::Content([7; 16]);
     let tagged = |number| {
         let State::Object(mut stored) = object(1) else { panic!("an object") };
-        let properties = crate::catalog::Properties::default().with_s3_tag(&tag).unwrap();
+        let properties = crate::object::Properties::default().with_s3_tag(&tag).unwrap();
         stored.metadata = stored.metadata.with_properties(properties);
         commit("a", number, State::Object(stored), &[])
     };

@@ -4,8 +4,9 @@ use alloc::collections::BTreeMap;
 use core::time::Duration;
 
 use super::Catalog;
-use crate::catalog::{Bucket, CatalogAnswer, ObjectPath, State, Version, tombstones};
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::catalog::{CatalogAnswer, State, tombstones};
+use crate::object::{Bucket, ObjectPath, Version};
 
 impl Catalog {
     pub(super) fn expire_tombstones(&mut self, now: WallTime, paths: &[ObjectPath], age: Duration) -> CatalogAnswer {

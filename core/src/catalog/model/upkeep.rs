@@ -1,11 +1,11 @@
 //! The requests of the [upkeep](crate::catalog::upkeep) to the in-memory catalog.
 
 use super::Catalog;
+use crate::base::time::WallTime;
 use crate::catalog::changes::Subject;
 use crate::catalog::runs::{RunRequest, voided};
 use crate::catalog::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
 use crate::catalog::{CatalogAnswer, records};
-use crate::time::WallTime;
 
 impl Catalog {
     pub(super) fn upkeep(&mut self, now: WallTime, request: &UpkeepRequest) -> CatalogAnswer {

@@ -4,14 +4,14 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::Catalog;
+use crate::base::time::WallTime;
 use crate::catalog::changes::Subject;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::table::{Progress, range_of_parts};
 use crate::catalog::{
-    Bucket, CatalogAnswer, Commit, Completion, Key, ObjectPath, Upload, UploadParts, UploadQuery, UploadRecord,
-    UploadRequest, VersionRecord,
+    CatalogAnswer, Commit, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest, VersionRecord,
 };
-use crate::time::WallTime;
+use crate::object::{Bucket, Key, ObjectPath};
 
 impl Catalog {
     pub(super) fn upload(&mut self, now: WallTime, request: &UploadRequest) -> CatalogAnswer {

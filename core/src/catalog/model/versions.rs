@@ -5,14 +5,12 @@ use core::ops::Bound;
 
 use super::locks::is_locked;
 use super::{Catalog, Versions};
+use crate::base::time::WallTime;
 use crate::catalog::version_listing::{
     ListedVersion, VersionListing, VersionPage, VersionQuery, VersionRange, VersionRow, VersionScan, WhichVersion,
 };
-use crate::catalog::{
-    Bucket, CatalogAnswer, Key, ObjectPath, Properties, State, Version, VersionRecord, VersionRules, Versioning, lock,
-    tagging, versioning,
-};
-use crate::time::WallTime;
+use crate::catalog::{CatalogAnswer, State, VersionRecord, VersionRules, Versioning, lock, tagging, versioning};
+use crate::object::{Bucket, Key, ObjectPath, Properties, Version};
 
 impl Catalog {
     pub(super) fn list_versions(&self, query: &VersionQuery) -> Option<VersionPage> {

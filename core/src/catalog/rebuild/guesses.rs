@@ -14,9 +14,10 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::{FoundBlob, LATE, Numbered};
+use crate::base::time::WallTime;
+use crate::catalog::Versioning;
 use crate::catalog::changes::KEPT_FOR;
-use crate::catalog::{BlobId, Retention, Version, Versioning};
-use crate::time::WallTime;
+use crate::object::{BlobId, Retention, Version};
 
 /// What is known of the numbers of one key.
 #[derive(Debug, Clone)]

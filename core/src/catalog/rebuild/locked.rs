@@ -3,7 +3,8 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use super::{FoundBlob, Rebuild};
-use crate::catalog::{BlobId, Lock, lock};
+use crate::catalog::{Lock, lock};
+use crate::object::BlobId;
 
 impl Rebuild {
     /// The versions that were still locked when the last blob was written. Clients cannot have deleted their bucket.
@@ -38,9 +39,9 @@ mod tests {
 
     use super::super::FoundCopy;
     use super::*;
-    use crate::catalog::{Described, Description, Metadata, ObjectPath, Properties, Retention};
-    use crate::checksum::Checksum;
-    use crate::time::WallTime;
+    use crate::base::checksum::Checksum;
+    use crate::base::time::WallTime;
+    use crate::object::{Described, Description, Metadata, ObjectPath, Properties, Retention};
 
     fn copy(path: ObjectPath, second: u64, properties: Properties) -> FoundCopy {
         let metadata = Metadata::default().with_properties(properties);

@@ -7,8 +7,8 @@
 use core::time::Duration;
 
 use super::{FoundBlob, LATE};
-use crate::catalog::BlobId;
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::object::BlobId;
 
 /// The uploads of one run that began after a given one.
 #[derive(Default)]

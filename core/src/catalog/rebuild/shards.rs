@@ -1,8 +1,9 @@
 //! Turns the shards that data servers hold into holders of their blobs.
 
 use super::FoundCopy;
-use crate::address::ServerAddress;
-use crate::erasure::{self, Holder, ShardNote};
+use crate::base::address::ServerAddress;
+use crate::redundancy::erasure;
+use crate::redundancy::erasure::{Holder, ShardNote};
 
 impl FoundCopy {
     /// Describes a shard as the catalog does: by the id, length, checksum and properties of the whole blob, and with the

@@ -1,16 +1,16 @@
-use alloc::format;
 use alloc::string::{String, ToString as _};
-use alloc::vec;
+use alloc::{format, vec};
 
 use proptest::prelude::*;
 
 use super::*;
+use crate::base::id::{Incarnation, OperationIds};
 use crate::catalog::model::Catalog;
 use crate::catalog::version_listing::VersionQuery;
 use crate::catalog::versioning::{Versioning, found_in};
-use crate::catalog::{Bucket, CatalogAnswer, CatalogRequest, Commit, Metadata, Properties};
-use crate::conditions::Conditions;
-use crate::id::{Incarnation, OperationIds};
+use crate::catalog::{CatalogAnswer, CatalogRequest, Commit};
+use crate::http::conditions::Conditions;
+use crate::object::{Bucket, Metadata, Properties};
 
 const HOUR: Duration = Duration::from_secs(3600);
 

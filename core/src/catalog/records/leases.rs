@@ -6,10 +6,10 @@ use core::time::Duration;
 use serde_json::{Value, json};
 
 use super::{Procedure, text, time};
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
 use crate::catalog::CatalogAnswer;
 use crate::catalog::upkeep::{LeaseAnswer, LeaseRequest, MoveProgress, PassResult, UpkeepAnswer};
-use crate::id::Incarnation;
-use crate::time::WallTime;
 
 /// Carries out a request about a lease of the upkeep.
 #[must_use]

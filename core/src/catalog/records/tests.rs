@@ -5,7 +5,7 @@ use alloc::vec;
 use proptest::prelude::*;
 
 use super::*;
-use crate::access_key::Access;
+use crate::auth::access_key::Access;
 use crate::catalog::model::Catalog;
 use crate::catalog::{CatalogRequest, LifecycleRequest};
 

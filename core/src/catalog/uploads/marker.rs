@@ -10,9 +10,8 @@ use alloc::boxed::Box;
 
 use super::of_bucket::BucketOfUpload;
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, Key, ObjectPath, State, UploadRecord, UploadRequest, Version,
-};
+use crate::catalog::{CatalogAnswer, CatalogRequest, State, UploadRecord, UploadRequest};
+use crate::object::{Bucket, Key, ObjectPath, Version};
 
 /// The object that a marker with this content is for.
 #[must_use]

@@ -3,9 +3,10 @@
 //! The [marker](super::marker) of an upload has the property `s3-upload-bucket`: when the bucket was created, in
 //! milliseconds since 1970, a colon, and its name. The oldest markers do not have it.
 
-use crate::catalog::{Bucket, BucketRecord, Metadata, Properties, PropertiesError, State, VersionRecord};
-use crate::decimal;
-use crate::time::WallTime;
+use crate::base::decimal;
+use crate::base::time::WallTime;
+use crate::catalog::{BucketRecord, State, VersionRecord};
+use crate::object::{Bucket, Metadata, Properties, PropertiesError};
 
 /// A bucket that can be told from another one of the same name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,7 +80,7 @@ mod tests {
     use alloc::string::ToString as _;
 
     use super::*;
-    use crate::catalog::Retention;
+    use crate::object::Retention;
 
     #[test]
     fn an_upload_knows_its_bucket_from_the_next_one() {

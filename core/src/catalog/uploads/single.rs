@@ -11,9 +11,9 @@ use core::time::Duration;
 use super::parts_prefix;
 #[allow(deprecated, reason = "they stay at their place")]
 pub use super::waiting::{MayBeDead, UNFINISHED, first_recent_note, note_of};
+use crate::base::time::WallTime;
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{BlobId, Bucket, ObjectPath};
-use crate::time::WallTime;
+use crate::object::{BlobId, Bucket, ObjectPath};
 
 /// The IDs of these uploads begin with this text. The IDs of clients' uploads are random, and one in 2^48 does.
 pub const SINGLE: &str = "ffffffffffff";

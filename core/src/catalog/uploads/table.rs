@@ -9,16 +9,15 @@ use core::time::Duration;
 
 use super::single::is_single;
 use super::{OfUpload, parts_prefix};
-use crate::catalog::key::after_all_with;
+use crate::base::decimal;
+use crate::base::time::WallTime;
 use crate::catalog::pieces::is_upload_id;
-use crate::catalog::s3_properties;
 use crate::catalog::uploads::id::UploadId;
-use crate::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, Commit, ContentType, Described, Description, Key, MAX_KEY_BYTES, Metadata,
-    ObjectPath, Properties, State, Version, VersionRecord, VersionRules, Versioning,
+use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, State, VersionRecord, VersionRules, Versioning};
+use crate::object::{
+    Bucket, ContentType, Described, Description, Key, MAX_KEY_BYTES, Metadata, ObjectPath, Properties, Version,
+    after_all_with, s3_properties,
 };
-use crate::decimal;
-use crate::time::WallTime;
 
 /// How long the row of an upload stays after its end. So long a client can repeat its completion.
 const ENDED_FOR: Duration = Duration::from_secs(24 * 60 * 60);
@@ -140,7 +139,7 @@ pub struct Progress {
     pub upload: UploadId,
     /// The length of the part that is added.
     pub bytes: u64,
-    /// Set if the upload ends. The parts that the commit does not [keep](crate::conditions::Conditions::kept_parts) go.
+    /// Set if the upload ends. The parts that the commit does not [keep](crate::http::conditions::Conditions::kept_parts) go.
     pub completed: Option<CompletedUpload>,
 }
 

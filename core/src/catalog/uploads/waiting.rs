@@ -6,8 +6,8 @@ use alloc::string::String;
 use core::time::Duration;
 
 use super::single::first_recent_id;
+use crate::base::time::WallTime;
 use crate::catalog::uploads::id::UploadId;
-use crate::time::WallTime;
 
 /// Begins the note of an unfinished upload. This sorts behind the IDs of all uploads.
 #[deprecated(note = "a catalog has a table for each `clearing::Queue`")]

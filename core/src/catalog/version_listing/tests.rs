@@ -5,7 +5,8 @@ use proptest::collection::{btree_map, btree_set, vec};
 use proptest::prelude::*;
 
 use super::*;
-use crate::catalog::{BucketVersioning, Retention};
+use crate::catalog::BucketVersioning;
+use crate::object::Retention;
 
 /// Versions until this time were written before versioning was enabled.
 const SINCE: u64 = 3;

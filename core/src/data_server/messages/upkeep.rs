@@ -4,9 +4,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::catalog::BlobId;
-use crate::inventory::FullPage;
-use crate::time::Instant;
+use crate::base::time::Instant;
+use crate::cluster::inventory::FullPage;
+use crate::object::BlobId;
 
 /// Number of folders. The folder that is being read shows how far a scrub is.
 pub const SCRUB_FOLDERS: u16 = 513;

@@ -1,11 +1,10 @@
-use alloc::format;
-use alloc::vec;
+use alloc::{format, vec};
 
 use proptest::collection::vec as vec_of;
 use proptest::prelude::*;
 
 use super::*;
-use crate::id::Incarnation;
+use crate::base::id::Incarnation;
 
 const WEEK: Duration = Duration::from_secs(7 * 24 * 3600);
 const RATE: u64 = 1 << 20;

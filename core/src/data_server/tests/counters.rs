@@ -40,7 +40,8 @@ fn what_does_not_belong_to_a_data_server_is_counted_as_malformed() {
     let mut bench = Bench::up();
     for times in 1..=2 {
         assert_eq!(bench.feed(DataInput::Bus(BusEvent::Heartbeat(BusMessage::default().into()))), []);
-        let answer = BusEvent::Answer { route: crate::bus::ReplyRoute::Shared, message: BusMessage::default().into() };
+        let answer =
+            BusEvent::Answer { route: crate::cluster::bus::ReplyRoute::Shared, message: BusMessage::default().into() };
         assert_eq!(bench.feed(DataInput::Bus(answer)), []);
         assert_eq!(bench.server.counters().malformed_messages, 2 * times);
     }

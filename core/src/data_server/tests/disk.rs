@@ -1,7 +1,7 @@
 //! Full disks and broken disks.
 
 use super::*;
-use crate::wire::DiskTrouble;
+use crate::cluster::wire::DiskTrouble;
 
 fn put(declared_bytes: u64) -> DataOperation {
     put_of(name(), Some(declared_bytes))

@@ -1,11 +1,12 @@
 //! Requests about many blobs, and the list of damaged ones.
 
 use super::*;
-use crate::catalog::Version;
+use crate::base::time::WallTime;
+use crate::cluster::inventory::{
+    CommittedBlob, FullEntry, FullPage, InventoryEntry, InventoryPage, InventoryQuery, MAX_BLOBS_AT_A_TIME,
+};
 use crate::data_server::messages::{Checked, DescribedPage};
-use crate::inventory::{CommittedBlob, FullEntry, FullPage, InventoryEntry, InventoryPage, MAX_BLOBS_AT_A_TIME};
-use crate::resource::data::InventoryQuery;
-use crate::time::WallTime;
+use crate::object::Version;
 
 const EVERYTHING: InventoryQuery = InventoryQuery { after: None, limit: 10 };
 

@@ -1,9 +1,9 @@
 //! A data server with a cluster key.
 
 use super::*;
-use crate::cluster_key::KeyMode;
-use crate::cluster_key::tests::guard;
-use crate::wire::seal::Sealed;
+use crate::cluster::cluster_key::KeyMode;
+use crate::cluster::cluster_key::tests::guard;
+use crate::cluster::wire::seal::Sealed;
 
 fn question() -> BusMessage {
     let id = OperationIds::new(Incarnation::new(9)).fresh();

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use crate::erasure::{Holder, Settings, ShardNote};
+use crate::redundancy::erasure::{Holder, Settings, ShardNote};
 
 const CODED: &str = "1/2+1.0 2/2+1.1 3/2+1.2";
 

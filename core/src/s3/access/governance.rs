@@ -3,7 +3,8 @@
 //!
 //! Keys that can write to all buckets may do both, because they have that right already.
 
-use super::{Access, BucketPolicy};
+use super::BucketPolicy;
+use crate::auth::access_key::Access;
 use crate::catalog::{BucketLock, BucketSettings};
 use crate::s3::call::BucketSetting;
 use crate::s3::error::{ErrorCode, S3Error};
@@ -52,8 +53,9 @@ mod tests {
     use alloc::collections::BTreeMap;
 
     use super::*;
+    use crate::catalog::BucketRecord;
     use crate::catalog::lock::{DefaultRetention, LockMode, LockPeriod};
-    use crate::catalog::{Bucket, BucketRecord, Retention};
+    use crate::object::{Bucket, Retention};
 
     const OF_BUCKET: &str = "rights=read-write&bucket=photos";
 

@@ -3,8 +3,9 @@
 use alloc::borrow::Cow;
 
 use super::policy::{BucketPolicy, Decision, Need, RequestContext, Signer};
-use super::{Access, KeyId, Right};
-use crate::catalog::{Bucket, BucketSettings};
+use crate::auth::access_key::{Access, KeyId, Right};
+use crate::catalog::BucketSettings;
+use crate::object::Bucket;
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User, is_for_owner, is_on_object};
 use crate::s3::call::{BucketCall, BucketSetting, ListObjects, ListStart, ObjectCall, S3Call};
 use crate::s3::error::{ErrorCode, S3Error};

@@ -14,8 +14,8 @@ use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use core::time::Duration;
 
-use super::{AccessKey, KeyId};
-use crate::time::Instant;
+use crate::auth::access_key::{AccessKey, KeyId};
+use crate::base::time::Instant;
 
 /// How long a key is used without asking the catalog.
 const FRESH: Duration = Duration::from_secs(4);
@@ -107,8 +107,7 @@ mod tests {
     use alloc::string::{String, ToString as _};
 
     use super::*;
-    use crate::s3::access::Access;
-    use crate::s3::signature::SecretKey;
+    use crate::auth::access_key::{Access, SecretKey};
 
     fn at(seconds: u64) -> Instant {
         Instant::START + Duration::from_secs(seconds)

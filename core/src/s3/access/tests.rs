@@ -1,14 +1,13 @@
 use alloc::collections::BTreeSet;
-use alloc::string::String;
-use alloc::string::ToString as _;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use proptest::prelude::*;
 
 use super::*;
-use crate::catalog::Key;
+use crate::auth::access_key::{AccessKey, AccessKeyError, Rights, SecretKey};
+use crate::object::Key;
 use crate::s3::request::RequestHead;
-use crate::s3::signature::SecretKey;
 
 fn call(line: &str) -> S3Call {
     let mut words = line.split(' ');

@@ -4,18 +4,18 @@ use alloc::borrow::Cow;
 use alloc::string::String;
 
 use super::{chosen_checksum, owner};
-use crate::catalog::Bucket;
+use crate::base::name::escape::{escape_except, is_unreserved};
+use crate::base::time::WallTime;
 use crate::catalog::version_listing::ListedContent;
-use crate::name::escape::{escape_except, is_unreserved};
+use crate::object::Bucket;
+use crate::object::etag::s3::S3ETag;
 use crate::s3::call::{
     ListBuckets, ListObjects, ListStart, ListUploads, ListVersions, Owner, UploadId, VersionId, continuation_token,
 };
 use crate::s3::checksum::ChecksumAlgorithm;
-use crate::s3::etag::S3ETag;
 use crate::s3::kept::UploadChecksum;
 use crate::s3::time::XmlTime;
 use crate::s3::xml::{Element, NAMESPACE};
-use crate::time::WallTime;
 
 /// One page of a listing.
 #[derive(Debug, Clone, Copy)]

@@ -3,8 +3,8 @@ use alloc::string::ToString as _;
 use proptest::prelude::*;
 
 use super::*;
-use crate::catalog::Bucket;
 use crate::catalog::version_listing::ListedContent;
+use crate::object::Bucket;
 use crate::s3::call::{BucketCall, S3Call, UploadId};
 use crate::s3::error::ErrorCode;
 use crate::s3::request::RequestHead;

@@ -3,16 +3,16 @@
 use alloc::string::String;
 
 use super::chosen_checksum;
-use crate::catalog::ObjectPath;
+use crate::base::time::WallTime;
+use crate::object::ObjectPath;
+use crate::object::etag::s3::S3ETag;
 use crate::s3::call::{Owner, UploadId};
 use crate::s3::checksum::{ObjectChecksum, S3Checksum};
 use crate::s3::error::S3Error;
-use crate::s3::etag::S3ETag;
 use crate::s3::kept::UploadChecksum;
 use crate::s3::request::RequestHead;
 use crate::s3::time::XmlTime;
 use crate::s3::xml::{Element, NAMESPACE};
-use crate::time::WallTime;
 
 /// A part of a multipart upload, or of an object created from one.
 #[derive(Debug, Clone, Copy)]

@@ -2,7 +2,7 @@
 
 use alloc::string::{String, ToString as _};
 
-use crate::catalog::{Bucket, BucketError, Key, KeyError, ObjectPath};
+use crate::object::{Bucket, BucketError, Key, KeyError, ObjectPath};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::{Part, RequestHead, decode};
 
@@ -44,7 +44,7 @@ pub(in crate::s3) fn key_of(text: &str) -> Result<Key, S3Error> {
         match error {
             KeyError::TooLong { bytes } => S3Error::new(ErrorCode::KeyTooLongError)
                 .with("Size", bytes.to_string())
-                .with("MaxSizeAllowed", crate::catalog::MAX_KEY_BYTES.to_string()),
+                .with("MaxSizeAllowed", crate::object::MAX_KEY_BYTES.to_string()),
             KeyError::Empty | KeyError::NotText { .. } | KeyError::Nul { .. } => S3Error::argument("Key", "", message),
         }
     })

@@ -2,7 +2,7 @@
 //! is checked, because they are signed in other ways: a complaint about the key would mislead.
 
 use super::address::Address;
-use crate::catalog::ObjectPath;
+use crate::object::ObjectPath;
 use crate::s3::error::S3Error;
 use crate::s3::members::not_implemented;
 use crate::s3::request::RequestHead;

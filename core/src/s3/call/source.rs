@@ -2,8 +2,8 @@
 
 use super::VersionId;
 use super::address::{bucket, key_of};
-use crate::catalog::ObjectPath;
-use crate::range::{ByteRange, Resolved};
+use crate::http::range::{ByteRange, Resolved};
+use crate::object::ObjectPath;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::{Part, RequestHead, decode};
 

@@ -1,12 +1,11 @@
-use alloc::format;
 use alloc::string::ToString as _;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
 
 use proptest::prelude::*;
 
 use super::*;
-use crate::range::ByteRange;
+use crate::http::range::ByteRange;
 use crate::s3::acl::CannedAcl;
 use crate::s3::samples::Sample;
 

@@ -1,11 +1,11 @@
-use alloc::format;
-use alloc::vec;
+use alloc::{format, vec};
 
 use proptest::prelude::*;
 
 use super::*;
-use crate::s3::signature::{Claim, Payload, SecretKey, SigningKey};
-use crate::time::WallTime;
+use crate::auth::access_key::SecretKey;
+use crate::base::time::WallTime;
+use crate::s3::signature::{Claim, Payload, SigningKey};
 
 const CRC32: (&str, &[u8]) = ("x-amz-trailer", b"x-amz-checksum-crc32");
 

@@ -2,7 +2,8 @@
 
 #![allow(deprecated, reason = "these items use each other")]
 
-use crate::catalog::{Properties, Version, VersionRecord};
+use crate::catalog::VersionRecord;
+use crate::object::{Properties, Version};
 use crate::s3::kept;
 
 /// The most attempts of one request while other clients write to the same object.

@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::Encryption;
-use crate::catalog::{Metadata, Properties};
+use crate::object::{Metadata, Properties};
 use crate::s3::error::S3Error;
 use crate::s3::kept::with_more;
 

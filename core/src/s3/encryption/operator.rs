@@ -5,8 +5,8 @@ use core::fmt;
 use core::str::FromStr;
 
 use super::{Encryption, Keeper, Secret};
-use crate::cluster_key::ClusterGuard;
-use crate::hex;
+use crate::base::hex;
+use crate::cluster::cluster_key::ClusterGuard;
 
 /// The most keys in a file. To open an object, they are tried one after the other.
 const MAX_KEYS: usize = 100;

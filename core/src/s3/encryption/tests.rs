@@ -4,7 +4,7 @@ use md5::{Digest as _, Md5};
 use proptest::prelude::*;
 
 use super::*;
-use crate::catalog::{MAX_PROPERTIES_BYTES, Metadata, OWN_PROPERTIES_BYTES};
+use crate::object::{MAX_PROPERTIES_BYTES, Metadata, OWN_PROPERTIES_BYTES};
 use crate::s3::request::RequestHead;
 
 type Headers<'a> = &'a [(&'a str, &'a str)];
@@ -206,7 +206,7 @@ fn metadata_that_was_accepted_fits_into_the_finished_object() {
     properties.insert("s3-tagging", &"a".repeat(most)).unwrap();
     let metadata = Metadata::default().with_properties(properties);
     let (encryption, _) = NewKey::Client(&customer(1)).lock([5; 16]);
-    let tag = crate::s3::etag::S3ETag::Content([7; 16]);
+    let tag = crate::object::etag::s3::S3ETag::Content([7; 16]);
     for begun in
         [kept::with_encryption(metadata.clone(), &encryption), kept::with_encryption_of_upload(metadata, &encryption)]
     {

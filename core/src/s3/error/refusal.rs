@@ -4,7 +4,7 @@
 use alloc::string::ToString as _;
 
 use super::{ErrorCode, S3Error};
-use crate::refusal::Refusal;
+use crate::http::refusal::Refusal;
 
 /// The plain interface has no calls that show locks or get round them, so its message is another one.
 const LOCKED: &str = "S3 Object Lock forbids this, and nothing was changed: the version has a retention or a legal hold. \

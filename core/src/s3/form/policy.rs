@@ -7,10 +7,10 @@ use core::ops::RangeInclusive;
 use serde_json::Value;
 
 use super::Form;
-use crate::catalog::Bucket;
+use crate::base::time::WallTime;
+use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::time::read_stamp;
-use crate::time::WallTime;
 
 /// Which uploads are allowed until when.
 ///
@@ -146,7 +146,7 @@ impl Condition {
 
 /// Some clients write numbers as texts.
 fn number(value: &Value) -> Option<u64> {
-    value.as_u64().or_else(|| crate::decimal::read(value.as_str()?))
+    value.as_u64().or_else(|| crate::base::decimal::read(value.as_str()?))
 }
 
 /// Parses `2026-12-20T12:00:00Z`, with or without a fraction of a second.

@@ -3,8 +3,8 @@
 use alloc::string::{String, ToString as _};
 
 use super::Form;
-use crate::catalog::ObjectPath;
-use crate::name::escape::{escape_except, is_unreserved};
+use crate::base::name::escape::{escape_except, is_unreserved};
+use crate::object::ObjectPath;
 use crate::s3::xml::Element;
 
 /// The response that the form asks for, once the object is stored.

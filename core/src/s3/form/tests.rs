@@ -7,10 +7,11 @@ use base64::engine::general_purpose::STANDARD;
 use proptest::prelude::*;
 
 use super::*;
-use crate::catalog::ObjectPath;
+use crate::auth::access_key::SecretKey;
+use crate::base::time::WallTime;
+use crate::object::ObjectPath;
 use crate::s3::request::RequestHead;
-use crate::s3::signature::{FormClaim, SecretKey, SigningKey};
-use crate::time::WallTime;
+use crate::s3::signature::{FormClaim, SigningKey};
 
 const BOUNDARY: &str = "----x";
 

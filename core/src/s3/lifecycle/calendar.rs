@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use crate::time::WallTime;
+use crate::base::time::WallTime;
 
 /// The last midnight of the year 9999. The time formats of S3 and HTTP have no room for later years.
 const LAST_MILLIS: u64 = 253_402_214_400_000;

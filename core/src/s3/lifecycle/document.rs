@@ -8,12 +8,12 @@ use alloc::vec::Vec;
 
 use super::filter::Filter;
 use super::{Expiration, Lifecycle, MAX_ID_CHARACTERS, MAX_RULES, NoncurrentExpiration, Rule};
-use crate::conditions::date;
+use crate::base::time::WallTime;
+use crate::http::conditions::date;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::time::XmlTime;
 use crate::s3::xml::read::{Received, document};
 use crate::s3::xml::{Element, NAMESPACE};
-use crate::time::WallTime;
 
 const DAY_MILLIS: u64 = 24 * 3600 * 1000;
 

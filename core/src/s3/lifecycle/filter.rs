@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::Content;
-use crate::catalog::MAX_KEY_BYTES;
+use crate::object::MAX_KEY_BYTES;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::tags::{MAX_OBJECT_TAGS, Tags};
 use crate::s3::xml::Element;

@@ -1,7 +1,7 @@
 //! Manifests of objects whose parts are encrypted.
 
 use super::{Manifest, ManifestError};
-use crate::catalog::ObjectPath;
+use crate::object::ObjectPath;
 use crate::s3::encryption::segments::Segments;
 
 /// Where to read a range of an encrypted object.

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use super::*;
-use crate::catalog::Properties;
+use crate::object::Properties;
 use crate::s3::checksum::ChecksumAlgorithm;
 
 fn id(number: u64) -> UploadId {
@@ -252,15 +252,15 @@ fn the_longest_description_fits_into_the_reserved_space() {
     let sha256 = S3Checksum::new(ChecksumAlgorithm::Sha256, &[7; 32]);
     let checksum = crate::s3::checksum::ObjectChecksum { checksum: sha256, parts: Some(10_000) };
     let metadata = crate::s3::kept::of_upload(
-        crate::catalog::Metadata::default(),
+        crate::object::Metadata::default(),
         uploads[0].as_str(),
         &tag,
         Some(&checksum),
         Some(&pieces),
     );
     let properties: Properties = metadata.unwrap().properties().clone();
-    let all = properties.of_bucket(crate::time::WallTime::from_millis(1_800_000_000_000)).unwrap();
-    assert!(all.to_string().len() < crate::catalog::OWN_PROPERTIES_BYTES, "{}", all.to_string().len());
+    let all = properties.of_bucket(crate::base::time::WallTime::from_millis(1_800_000_000_000)).unwrap();
+    assert!(all.to_string().len() < crate::object::OWN_PROPERTIES_BYTES, "{}", all.to_string().len());
 }
 
 /// Parts of an upload: stored ones, and copies of ranges of other objects.

@@ -5,8 +5,8 @@ use core::fmt;
 use core::str::FromStr;
 
 use super::{Keepers, MAX_PIECES, Manifest, ManifestError, Part, Piece, ReferredUpload};
+use crate::base::decimal;
 use crate::catalog::pieces::MAX_PIECE_UPLOADS;
-use crate::decimal;
 use crate::s3::call::{PartNumber, UploadId};
 use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 

@@ -7,9 +7,9 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use crate::proxy::{members, split_host};
-use crate::resource::path_and_query;
+use crate::http::path_and_query;
 use crate::s3::error::S3Error;
+use crate::s3::proxy::{members, split_host};
 use crate::s3::request::RequestHead;
 
 /// The element of an error that names the part of a request that was certainly changed after it was signed.
@@ -135,9 +135,10 @@ mod tests {
 
     use super::super::payload::PayloadText;
     use super::super::version4::{Place, Version4};
-    use super::super::{Claim, Scope, SecretKey, Signature, SigningKey, canonical};
+    use super::super::{Claim, Scope, Signature, SigningKey, canonical};
     use super::*;
-    use crate::proxy::TrustedProxies;
+    use crate::auth::access_key::SecretKey;
+    use crate::s3::proxy::TrustedProxies;
 
     const SENT: &str =
         "HEAD /photos/a?versionId=1|accept-encoding:identity|expect:100-continue|host:s3.test:9000|range:bytes=1-";

@@ -7,11 +7,11 @@ use super::key::SERVICE;
 use super::payload::PayloadText;
 use super::version4::{ALGORITHM, Place, Version4};
 use super::{Claim, Scope, Signature, check_skew};
-use crate::conditions::date;
+use crate::base::time::WallTime;
+use crate::http::conditions::date;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 use crate::s3::time::{read_stamp, stamp};
-use crate::time::WallTime;
 
 /// Parses the header value after the algorithm name: `Credential`, `SignedHeaders` and `Signature`, separated by
 /// commas.
@@ -44,7 +44,7 @@ pub(super) fn read<'a>(head: &RequestHead<'a>, value: &'a str, now: WallTime) ->
     };
     let payload = PayloadText::read(payload)?;
     let signature =
-        crate::hex::read(signature).ok_or_else(|| malformed("the signature must be 64 hexadecimal digits"))?;
+        crate::base::hex::read(signature).ok_or_else(|| malformed("the signature must be 64 hexadecimal digits"))?;
     let signed_headers = Cow::Borrowed(signed_headers);
     let signature = Version4 { stamp, signed_headers, signature, payload, place: Place::Header };
     Ok(Claim { access_key: Cow::Borrowed(access_key), scope, payload, signature: Signature::V4(signature) })

@@ -11,7 +11,7 @@ use sha2::Sha256;
 use smol_str::SmolStr;
 
 use super::StringToSign;
-use crate::access_key::SecretKey;
+use crate::auth::access_key::SecretKey;
 
 /// The service name in the scope of every S3 signature.
 pub(super) const SERVICE: &str = "s3";
@@ -89,7 +89,7 @@ impl SigningKey {
     #[must_use]
     pub fn verify_text(&self, text: &[u8], signature: &str) -> bool {
         match &self.0 {
-            Code::V4(code) => crate::hex::read::<32>(signature)
+            Code::V4(code) => crate::base::hex::read::<32>(signature)
                 .is_some_and(|signature| code.clone().chain_update(text).verify_slice(&signature).is_ok()),
             Code::V2(code) => STANDARD
                 .decode(signature)

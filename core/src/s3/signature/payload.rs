@@ -91,7 +91,7 @@ impl PayloadText {
             "STREAMING-UNSIGNED-PAYLOAD-TRAILER" => Self::Chunked { signed: false, trailer: true },
             "STREAMING-AWS4-HMAC-SHA256-PAYLOAD" => Self::Chunked { signed: true, trailer: false },
             "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER" => Self::Chunked { signed: true, trailer: true },
-            _ => Self::Hashed(crate::hex::read(text).ok_or_else(|| {
+            _ => Self::Hashed(crate::base::hex::read(text).ok_or_else(|| {
                 let message = "x-amz-content-sha256 must be UNSIGNED-PAYLOAD, STREAMING-UNSIGNED-PAYLOAD-TRAILER, \
                                STREAMING-AWS4-HMAC-SHA256-PAYLOAD, STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER, or a valid \
                                sha256 value.";
@@ -102,7 +102,7 @@ impl PayloadText {
 
     pub(super) fn write(self, into: &mut impl FnMut(&[u8])) {
         into(match self {
-            Self::Hashed(hash) => return into(crate::hex::digits(&hash).as_flattened()),
+            Self::Hashed(hash) => return into(crate::base::hex::digits(&hash).as_flattened()),
             Self::Unsigned => b"UNSIGNED-PAYLOAD",
             Self::Chunked { signed: false, .. } => b"STREAMING-UNSIGNED-PAYLOAD-TRAILER",
             Self::Chunked { signed: true, trailer: false } => b"STREAMING-AWS4-HMAC-SHA256-PAYLOAD",

@@ -8,10 +8,10 @@ use super::authorization::{Credential, check_algorithm};
 use super::payload::PayloadText;
 use super::version4::{Place, Version4};
 use super::{Claim, MAX_EXPIRY, MAX_SKEW, Signature};
+use crate::base::time::WallTime;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::{Part, RequestHead, decode};
 use crate::s3::time::{XmlTime, read_stamp, stamp};
-use crate::time::WallTime;
 
 /// The query parameters of a presigned URL.
 #[derive(Debug, Default)]
@@ -68,8 +68,8 @@ impl<'a> Parameters<'a> {
         check_expiry(signed_at, &expires, now)?;
         let stamp = stamp(signed_at);
         let Credential { access_key, scope } = Credential::read(&credential, &stamp).map_err(malformed)?;
-        let signature =
-            crate::hex::read(&signature).ok_or_else(|| malformed("X-Amz-Signature must be 64 hexadecimal digits."))?;
+        let signature = crate::base::hex::read(&signature)
+            .ok_or_else(|| malformed("X-Amz-Signature must be 64 hexadecimal digits."))?;
         let (signed_payload, payload) = payload(head, self.payload.as_deref(), &signed_headers)?;
         let access_key = Cow::Owned(access_key.to_string());
         let signature = Version4 { stamp, signed_headers, signature, payload: signed_payload, place: Place::Query };

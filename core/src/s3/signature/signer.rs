@@ -7,13 +7,14 @@ use sha2::{Digest as _, Sha256};
 
 use super::payload::PayloadText;
 use super::version4::{ALGORITHM, Place, Version4};
-use super::{Scope, SecretKey, SigningKey, canonical};
-use crate::hex;
-use crate::name::escape::{escape_except, is_unreserved};
+use super::{Scope, SigningKey, canonical};
+use crate::auth::access_key::SecretKey;
+use crate::base::hex;
+use crate::base::name::escape::{escape_except, is_unreserved};
+use crate::base::time::WallTime;
 use crate::s3::error::S3Error;
 use crate::s3::request::{Part, RequestHead, canonical as canonical_spelling};
 use crate::s3::time::stamp;
-use crate::time::WallTime;
 
 /// The headers that are signed besides the host. The content of the body is not.
 const UNSIGNED: &[u8] = b"UNSIGNED-PAYLOAD";

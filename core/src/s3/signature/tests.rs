@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use proptest::prelude::*;
 
 use super::*;
+use crate::auth::access_key::SecretKey;
 use crate::s3::samples::{ACCESS_KEY, SECRET_KEY, SIGNED_AT, Sample};
 
 const DOMAINS: &[&str] = &["s3.localhost"];

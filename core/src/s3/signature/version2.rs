@@ -10,11 +10,11 @@ use super::authorization::signed_at;
 use super::payload::PayloadText;
 use super::version4::Place;
 use super::{Claim, Scope, Signature, SigningKey, altered, canonical, check_skew};
+use crate::base::time::WallTime;
 use crate::s3::call::bucket_of_host;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::{Part, RequestHead, decode};
 use crate::s3::time::XmlTime;
-use crate::time::WallTime;
 
 #[derive(Debug, Clone)]
 pub(super) struct Version2 {

@@ -8,8 +8,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::payload::PayloadText;
 use super::{Scope, SigningKey, altered, canonical};
-use crate::proxy::Forwarded;
 use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::proxy::Forwarded;
 use crate::s3::request::{Part, RequestHead, canonical as canonical_spelling};
 
 pub(super) const ALGORITHM: &str = "AWS4-HMAC-SHA256";
@@ -134,7 +134,7 @@ impl StringToSign<'_> {
         self.scope.write(into);
         for hash in self.hashes {
             into(b"\n");
-            into(crate::hex::digits(hash).as_flattened());
+            into(crate::base::hex::digits(hash).as_flattened());
         }
     }
 }

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use lode_core::catalog::query;
-use lode_core::s3::service::is_reserved;
-use lode_core::space::Capacity;
+use lode_core::redundancy::space::Capacity;
+use lode_core::s3_service::is_reserved;
 use serde::Serialize;
 
 use crate::api::node::Node;
-use crate::clock::within;
-use crate::engine::Engine;
+use crate::base::clock::within;
+use crate::node::engine::Engine;
 
 /// How long to wait for the catalog.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -67,7 +67,7 @@ pub(in crate::api) async fn usage(engine: &Engine<Node>) -> Option<Usage> {
 
 #[cfg(test)]
 mod tests {
-    use lode_core::space::Space;
+    use lode_core::redundancy::space::Space;
 
     use super::*;
 

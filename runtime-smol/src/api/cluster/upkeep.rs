@@ -1,10 +1,10 @@
 //! How many copies the stored blobs have, and how evenly they lie.
 
 use lode_core::api_server::upkeep::report::{Audited, Backlog, Rebalancing, SetAside as Reported, UpkeepReport};
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 use serde::Serialize;
 
-use crate::clock::{millis, since_ms};
+use crate::base::clock::{millis, since_ms};
 
 #[derive(Debug, Serialize)]
 pub(super) struct Upkeep {

@@ -1,10 +1,10 @@
 //! The page, scripts and styles of the console. They are part of the program, as they are in `runtime-smol/console`.
 
 use http_types::StatusCode;
-use lode_core::resource::console::PAGE_POLICY;
+use lode_core::routes::console::PAGE_POLICY;
 
 use crate::http::server::{Exchange, ResponseHead};
-use crate::reply::{ASK_EACH_TIME, Reply};
+use crate::node::reply::{ASK_EACH_TIME, Reply};
 
 macro_rules! embedded {
     ($($name:literal),* $(,)?) => { &[$(($name, include_str!(concat!("../../../console/", $name)))),*] };

@@ -10,9 +10,9 @@ use http_types::StatusCode;
 use serde::Serialize;
 use serde_json::json;
 
-use crate::clock::{millis, time_of_day};
+use crate::base::clock::{millis, time_of_day};
 use crate::http::server::Answered;
-use crate::reply::Reply;
+use crate::node::reply::Reply;
 
 const STEP: Duration = Duration::from_secs(10);
 const STEPS: usize = 360;

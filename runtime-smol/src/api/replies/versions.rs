@@ -13,19 +13,21 @@ use std::time::{Duration, SystemTime};
 use http_types::StatusCode;
 use humantime::Rfc3339Timestamp;
 use lode_core::api_server::messages::versions::{VersionHead, VersionResponse};
+use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{Listed, TaggedPage};
-use lode_core::catalog::{Bucket, BucketSize, CatalogAnswer, ContentType, Retention, State, Version, VersionRecord};
-use lode_core::refusal::Refusal;
-use lode_core::resource::versions::VersionsPage;
-use lode_core::s3::etag::S3ETag;
+use lode_core::catalog::{CatalogAnswer, State, VersionRecord};
+use lode_core::http::refusal::Refusal;
+use lode_core::http::select::{Content, ObjectHead};
+use lode_core::object::etag::s3::S3ETag;
+use lode_core::object::{Bucket, BucketSize, ContentType, Retention, Version};
+use lode_core::routes::versions::VersionsPage;
 use lode_core::s3::header_text;
-use lode_core::select::{Content, ObjectHead};
-use lode_core::time::WallTime;
 use serde::{Serialize, Serializer};
 
-use crate::clock::time_of_day;
+use crate::base::clock::time_of_day;
 use crate::http::server::ResponseHead;
-use crate::reply::{self, Reply};
+use crate::node::reply;
+use crate::node::reply::Reply;
 
 /// Converts a response about versions, except heads without a body.
 pub(super) fn reply_of(response: VersionResponse) -> Reply {
@@ -264,7 +266,7 @@ pub(crate) fn told(written: WallTime) -> SystemTime {
 
 #[cfg(test)]
 mod tests {
-    use lode_core::conditions::{Access, Conditions, Current, Evaluated};
+    use lode_core::http::conditions::{Access, Conditions, Current, Evaluated};
     use proptest::prelude::*;
 
     use super::*;

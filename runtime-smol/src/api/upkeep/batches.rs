@@ -9,19 +9,19 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use lode_core::address::ServerAddress;
-use lode_core::api_server::messages::upkeep::CopyOutcome::{self, SourceFailed, TargetFailed};
-use lode_core::catalog::BlobId;
-use lode_core::inventory::text::{committed_to_text, held_to_text};
-use lode_core::inventory::{CommittedBlob, bundle};
-use lode_core::transfer::{RemoveOutcome, TransferFailure};
+use lode_core::base::address::ServerAddress;
+use lode_core::cluster::inventory::text::{committed_to_text, held_to_text};
+use lode_core::cluster::inventory::{CommittedBlob, bundle};
+use lode_core::http::transfer::CopyOutcome::{SourceFailed, TargetFailed};
+use lode_core::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
+use lode_core::object::BlobId;
 
 use super::super::ask::remove_over_http;
 use super::copy::{SYNC_PATIENCE, copy_blob};
-use super::questions::{ANSWER_BYTES, ask};
-use crate::data_client::failure::{failure_of_status, is_out_of_reach, nonsense, transfer_failure};
-use crate::data_client::{finish, post, read_bundle};
 use crate::http::client::HttpClient;
+use crate::node::data_client::failure::{failure_of_status, is_out_of_reach, nonsense, transfer_failure};
+use crate::node::data_client::{finish, post, read_bundle};
+use crate::node::questions::{ANSWER_BYTES, ask};
 
 /// How a data server of the release before answers these requests.
 const UNKNOWN: TransferFailure = TransferFailure::Refused { status: 404 };

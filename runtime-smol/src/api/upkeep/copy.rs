@@ -6,19 +6,18 @@
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::api_server::messages::upkeep::CopyOutcome;
-use lode_core::inventory::{CommittedBlob, Notes};
-use lode_core::name::ObjectName;
-use lode_core::transfer::TransferFailure;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::name::ObjectName;
+use lode_core::cluster::inventory::{CommittedBlob, Notes};
+use lode_core::http::transfer::{CopyOutcome, TransferFailure};
 
 use super::super::ask::check_stored;
-use crate::data_client::failure::transfer_failure;
-use crate::data_client::source::{Source, SourceFault};
-use crate::data_client::target_of;
+use crate::base::pieces::PieceRoom;
 use crate::http::client::{HttpClient, Request, Response, Upload, UploadState};
 use crate::http::deadline::Deadline;
-use crate::pieces::PieceRoom;
+use crate::node::data_client::failure::transfer_failure;
+use crate::node::data_client::source::{Source, SourceFault};
+use crate::node::data_client::target_of;
 
 /// The minimum time limit for the target to sync what it has received, whatever its length.
 pub(super) const SYNC_PATIENCE: Duration = Duration::from_secs(60);

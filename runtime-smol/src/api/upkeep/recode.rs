@@ -12,14 +12,14 @@ use std::time::Duration;
 use futures::channel::oneshot;
 use futures::future::{join_all, try_join_all};
 use lode_core::api_server::messages::upkeep::RecodeOutcome;
-use lode_core::catalog::Description;
-use lode_core::checksum::Checksum;
-use lode_core::erasure::{CELL_BYTES, Code, Holder, Layout, Shard, ShardNote};
-use lode_core::inventory::CommittedBlob;
+use lode_core::base::checksum::Checksum;
+use lode_core::cluster::inventory::CommittedBlob;
+use lode_core::object::Description;
+use lode_core::redundancy::erasure::{CELL_BYTES, Code, Holder, Layout, Shard, ShardNote};
 
 use self::target::Target;
 use self::whole::Whole;
-use crate::codec::Encoder;
+use crate::base::codec::Encoder;
 use crate::data::LocalDisks;
 use crate::http::client::HttpClient;
 

@@ -7,18 +7,18 @@ use std::path::Path;
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::api_server::messages::upkeep::CopyOutcome;
-use lode_core::catalog::{BlobId, Version};
-use lode_core::checksum::Checksum;
-use lode_core::inventory::{CommittedBlob, Notes};
-use lode_core::time::WallTime;
-use lode_core::transfer::TransferFailure;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::time::WallTime;
+use lode_core::cluster::inventory::{CommittedBlob, Notes};
+use lode_core::http::transfer::{CopyOutcome, TransferFailure};
+use lode_core::object::{BlobId, Version};
 
 use super::copy::copy_blob;
-use super::{ask_held, list_blobs, verify_blob};
+use super::{list_blobs, verify_blob};
 use crate::api::ask::check_stored;
 use crate::data::tests::Server;
 use crate::http::client::{ClientLimits, HttpClient, Request, Response};
+use crate::node::questions::ask_held;
 
 const LONG: Duration = Duration::from_secs(20);
 const DESCRIPTION: &str = "object objects photos/1.jpg =image/jpeg owner=me";

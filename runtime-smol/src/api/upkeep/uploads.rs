@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use lode_core::catalog::{ObjectPath, Version};
-use lode_core::s3::service::Source;
+use lode_core::object::{ObjectPath, Version};
+use lode_core::s3_service::Source;
 
 use super::super::node::Node;
 use super::super::versions::StoredBody;
-use crate::engine::Engine;
+use crate::node::engine::Engine;
 
 /// `None` if the upload is gone or cannot be read.
 pub(super) async fn target_of(

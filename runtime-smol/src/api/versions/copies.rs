@@ -8,17 +8,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::versions::VersionInput;
 use lode_core::api_server::messages::{ApiInput, ApiResponse, UploadTerms};
-use lode_core::catalog::{BlobId, Description, Properties};
-use lode_core::digest::RequestedDigests;
-use lode_core::erasure::Shard;
-use lode_core::id::{OperationId, RequestId};
-use lode_core::name::ObjectName;
-use lode_core::s3::service::{ReceivedBody, Sealing, Stored, describe_body};
-use lode_core::transfer::pace::Pace;
-use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::base::name::ObjectName;
+use lode_core::http::digest::RequestedDigests;
+use lode_core::http::transfer::pace::Pace;
+use lode_core::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use lode_core::object::{BlobId, Description, Properties};
+use lode_core::redundancy::erasure::Shard;
+use lode_core::s3_service::{ReceivedBody, Sealing, Stored, describe_body};
 
 use self::held_shards::HeldShards;
 use super::super::client_body::ClientBody;
@@ -30,9 +30,9 @@ use super::incoming::Incoming;
 use super::stored_body::StoredBody;
 use super::streams::{End, StreamTerms, Streams};
 use super::striping::StripeRoom;
-use crate::engine::Engine;
+use crate::base::pieces::PieceRoom;
 use crate::http::server::Exchange;
-use crate::pieces::PieceRoom;
+use crate::node::engine::Engine;
 
 /// The first piece of a streamed copy. Pieces grow only if the client fills them, so a slow one takes little memory.
 const FIRST_STEP_BYTES: usize = 16 * 1024;

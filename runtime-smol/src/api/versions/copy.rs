@@ -5,21 +5,21 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::catalog::Description;
-use lode_core::checksum::Checksum;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::name::ObjectName;
+use lode_core::cluster::inventory::Notes;
 use lode_core::data_server::messages::{DataOperation, DataResponse};
-use lode_core::digest::RequestedDigests;
-use lode_core::inventory::Notes;
-use lode_core::name::ObjectName;
-use lode_core::transfer::{TransferFailure, UploadOutcome};
+use lode_core::http::digest::RequestedDigests;
+use lode_core::http::transfer::{TransferFailure, UploadOutcome};
+use lode_core::object::Description;
 
 use super::super::ask::{check_stored, finish, target_of};
 use super::super::failure::{etag_of, failure_of_status, transfer_failure};
 use super::super::node::Node;
 use crate::data::local::{Answer, Body};
-use crate::data_client::shard::is_shard;
 use crate::http::client::{ClientError, Request, Response};
+use crate::node::data_client::shard::is_shard;
 
 /// What is stored with each copy of a new blob.
 #[derive(Debug)]

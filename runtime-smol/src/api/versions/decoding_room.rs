@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use lode_core::fair_share::Client;
+use lode_core::auth::fair_share::Client;
 
 use super::super::held::{HeldMemory, Reserved};
 

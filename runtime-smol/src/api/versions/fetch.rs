@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::RelayFailure;
-use lode_core::checksum::Checksum;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::name::ObjectName;
 use lode_core::data_server::messages::DataOperation;
-use lode_core::etag::ETag;
-use lode_core::name::ObjectName;
-use lode_core::range::ByteRange;
-use lode_core::select::{Content, ObjectHead, Selection};
-use lode_core::transfer::{FetchOutcome, TransferFailure};
+use lode_core::http::range::ByteRange;
+use lode_core::http::select::{Content, ObjectHead, Selection};
+use lode_core::http::transfer::{FetchOutcome, TransferFailure};
+use lode_core::object::etag::ETag;
 
 use super::super::ask::target_of;
 use super::super::failure::transfer_failure;

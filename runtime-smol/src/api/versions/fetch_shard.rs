@@ -4,16 +4,16 @@ use std::ops::Range;
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::catalog::BlobId;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::name::ObjectName;
+use lode_core::cluster::inventory::Notes;
 use lode_core::data_server::messages::DataOperation;
-use lode_core::erasure::ShardNote;
-use lode_core::etag::ETag;
-use lode_core::inventory::Notes;
-use lode_core::name::ObjectName;
-use lode_core::range::ByteRange;
-use lode_core::select::{Content, Selection};
-use lode_core::transfer::{FetchOutcome, TransferFailure};
+use lode_core::http::range::ByteRange;
+use lode_core::http::select::{Content, Selection};
+use lode_core::http::transfer::{FetchOutcome, TransferFailure};
+use lode_core::object::BlobId;
+use lode_core::object::etag::ETag;
+use lode_core::redundancy::erasure::ShardNote;
 
 use super::super::ask::target_of;
 use super::super::failure::{broken_off, etag_of, transfer_failure};
@@ -21,8 +21,8 @@ use super::super::fetch::outcome_of;
 use super::super::node::Node;
 use super::fetch::Fetched;
 use crate::data::local::{Answer, Body, LocalDisk};
-use crate::data_client::shard::checked_note;
 use crate::http::client::{HttpClient, Request};
+use crate::node::data_client::shard::checked_note;
 
 /// A part of a shard, and the server to fetch it from.
 pub(super) struct WantedShard {
@@ -103,8 +103,8 @@ fn note_in(notes: &Notes, etag: Option<ETag>) -> Option<ShardNote> {
 
 #[cfg(test)]
 mod tests {
-    use lode_core::catalog::{Description, Properties};
-    use lode_core::checksum::Checksum;
+    use lode_core::base::checksum::Checksum;
+    use lode_core::object::{Description, Properties};
 
     use super::*;
 

@@ -8,9 +8,9 @@ use futures::StreamExt as _;
 use futures::future::{BoxFuture, FutureExt as _};
 use futures::stream::FuturesUnordered;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionHead};
-use lode_core::id::OperationId;
-use lode_core::name::ObjectName;
-use lode_core::transfer::FetchOutcome;
+use lode_core::base::id::OperationId;
+use lode_core::base::name::ObjectName;
+use lode_core::http::transfer::FetchOutcome;
 
 use super::super::node::Node;
 use super::fetch::{Fetched, Wanted, fetch};
@@ -18,7 +18,7 @@ use super::fetch_shard::WantedShard;
 use super::joining::{Joining, OpenShard};
 use super::paced::Paced;
 use super::relaying::{Origin, Relaying};
-use crate::engine::Engine;
+use crate::node::engine::Engine;
 
 /// The running requests, and their responses until these are passed on.
 #[derive(Default)]

@@ -3,13 +3,13 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use lode_core::transfer::BodyFault;
+use lode_core::http::transfer::BodyFault;
 
 use super::super::client_body::ClientBody;
 use super::super::held::HeldBody;
 use super::copy::Sent;
+use crate::base::pieces::Buffer;
 use crate::http::server::Exchange;
-use crate::pieces::Buffer;
 
 /// A body from its first byte on.
 pub(super) struct Incoming<'a> {

@@ -8,16 +8,16 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use lode_core::api_server::messages::RelayFailure;
-use lode_core::erasure::{CELL_BYTES, Cell, Layout, Shard};
-use lode_core::id::OperationId;
-use lode_core::transfer::TransferFailure;
+use lode_core::base::id::OperationId;
+use lode_core::http::transfer::TransferFailure;
+use lode_core::redundancy::erasure::{CELL_BYTES, Cell, Layout, Shard};
 
 use super::fetch::Body;
 use super::sink::Sink;
-use crate::codec::Decoder;
+use crate::base::codec::Decoder;
+use crate::base::pieces::Buffer;
+use crate::base::workers::{Lane, lane};
 use crate::http::deadline::within;
-use crate::pieces::Buffer;
-use crate::workers::{Lane, lane};
 
 /// A part of a shard that a data server sends.
 pub(super) struct OpenShard<B> {

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::RelayFailure;
-use lode_core::transfer::TransferFailure;
-use lode_core::transfer::lag::Lag;
+use lode_core::base::address::ServerAddress;
+use lode_core::http::transfer::TransferFailure;
+use lode_core::http::transfer::lag::Lag;
 
 use super::fetch::{Body, Fetched};
 use super::sink::Sink;
@@ -51,7 +51,7 @@ impl Body for Paced {
         if let Some(lag) = &mut self.lag {
             let now = self.opened.elapsed();
             let awaited = client_began.unwrap_or(now) - began;
-            lag.note(lode_core::time::Instant::since_start(now), awaited, self.traffic.bytes());
+            lag.note(lode_core::base::time::Instant::since_start(now), awaited, self.traffic.bytes());
         }
         Ok(count)
     }

@@ -4,19 +4,19 @@ use std::sync::Arc;
 
 use http_types::StatusCode;
 use lode_core::api_server::messages::versions::{ObjectInPieces, VersionHead};
-use lode_core::fair_share;
-use lode_core::refusal::Refusal;
-use lode_core::s3::service::{Entrance, Head, Service, Source};
+use lode_core::auth::fair_share;
+use lode_core::http::refusal::Refusal;
+use lode_core::s3_service::{Entrance, Head, Service, Source};
 
 use super::super::client::Client;
 use super::super::node::Node;
 use super::super::replies;
 use super::reading::Unreadable;
 use super::stored_body::StoredBody;
-use crate::engine::Engine;
 use crate::http::server::{BodyWriter, Exchange, HeadCopy};
-use crate::reply::Reply;
-use crate::request;
+use crate::node::engine::Engine;
+use crate::node::reply::Reply;
+use crate::node::request;
 
 /// Sends such an object to a client of the plain interface.
 pub(super) async fn send_plainly(

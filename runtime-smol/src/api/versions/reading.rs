@@ -8,16 +8,16 @@ use async_io::Timer;
 use futures::future::{Either, select};
 use lode_core::api_server::messages::versions::{VersionEffect, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiResponse, RelayFailure};
-use lode_core::refusal::Refusal;
+use lode_core::http::refusal::Refusal;
 
 use super::super::node::Node;
 use super::decoding_room::DecodingRoom;
 use super::fetches::Fetches;
 use super::relaying::Relaying;
 use super::sink::Sink;
-use crate::encryption::Damaged;
-use crate::engine::Engine;
-use crate::mailbox::Mailbox;
+use crate::base::encryption::Damaged;
+use crate::base::mailbox::Mailbox;
+use crate::node::engine::Engine;
 
 /// How often a version is requested while this server or the catalog is too busy.
 const ATTEMPTS: u32 = 4;

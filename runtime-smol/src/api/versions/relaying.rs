@@ -2,7 +2,7 @@
 
 use lode_core::api_server::messages::versions::{BrokenRelay, VersionInput};
 use lode_core::api_server::messages::{ApiInput, RelayFailure};
-use lode_core::id::OperationId;
+use lode_core::base::id::OperationId;
 
 use super::super::relay::broken_off;
 use super::decoding_room::DecodingRoom;

@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use lode_core::s3::service::NextSource;
+use lode_core::s3_service::NextSource;
 
 use super::super::node::Node;
 use super::decoding_room::DecodingRoom;
 use super::reading::{Reading, Unreadable};
 use super::sink::Sink;
-use crate::encryption::Opening;
-use crate::engine::Engine;
+use crate::base::encryption::Opening;
+use crate::node::engine::Engine;
 
 /// A source that is being read.
 pub(super) enum SourceReading {

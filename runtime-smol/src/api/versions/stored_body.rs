@@ -4,12 +4,12 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::future::join;
-use lode_core::fair_share::Client;
-use lode_core::refusal::Refusal;
+use lode_core::auth::fair_share::Client;
+use lode_core::http::refusal::Refusal;
+use lode_core::http::transfer::BodyFault;
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
-use lode_core::s3::service::{Source, SourceQueue};
-use lode_core::transfer::BodyFault;
+use lode_core::s3_service::{Source, SourceQueue};
 
 use super::super::host::Server;
 use super::super::node::Node;
@@ -17,9 +17,9 @@ use super::decoding_room::DecodingRoom;
 use super::reading::Unreadable;
 use super::sink::Sink;
 use super::source_reading::SourceReading;
-use crate::engine::Engine;
+use crate::base::pieces::PieceRoom;
 use crate::http::server::BodyWriter;
-use crate::pieces::PieceRoom;
+use crate::node::engine::Engine;
 
 /// When this much of a source is left, the next one is opened, so that the body does not pause between them.
 const OPEN_NEXT_BYTES: u64 = 1 << 20;

@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::ApiInput;
-use lode_core::catalog::Properties;
-use lode_core::erasure::Shard;
-use lode_core::id::OperationId;
-use lode_core::inventory::Notes;
-use lode_core::transfer::pace::{Pace, Progress, Start, Step};
-use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::OperationId;
+use lode_core::cluster::inventory::Notes;
+use lode_core::http::transfer::pace::{Pace, Progress, Start, Step};
+use lode_core::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use lode_core::object::Properties;
+use lode_core::redundancy::erasure::Shard;
 use smol::Task;
 use smol::channel::{Receiver, Sender};
 
@@ -24,11 +24,11 @@ use super::super::node::Node;
 use super::copies::CopiesWanted;
 use super::copy::{NewBlob, Sent, failed, local_outcome};
 use super::traffic::Traffic;
-use crate::clock::within;
+use crate::base::clock::within;
 use crate::data::local::{Body, Chunk, LocalDisk, Request};
-use crate::engine::Engine;
 use crate::http::client::{ClientError, ClientLimits, Upload, UploadState};
 use crate::http::deadline::Deadline;
+use crate::node::engine::Engine;
 
 /// What to send, and under which conditions.
 #[derive(Debug, Clone, Copy)]

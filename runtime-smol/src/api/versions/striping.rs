@@ -3,11 +3,11 @@
 use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
-use lode_core::erasure::{CELL_BYTES, Code, Layout};
-use lode_core::fair_share::Client;
+use lode_core::auth::fair_share::Client;
+use lode_core::redundancy::erasure::{CELL_BYTES, Code, Layout};
 
 use super::super::held::{HeldMemory, Reserved};
-use crate::codec::Encoder;
+use crate::base::codec::Encoder;
 
 #[allow(clippy::cast_possible_truncation, reason = "a cell fits into memory")]
 pub(super) const CELL: usize = CELL_BYTES as usize;

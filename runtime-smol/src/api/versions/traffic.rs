@@ -1,11 +1,11 @@
 //! Counts the bytes of large bodies that each data server takes from this process and sends to it. They tell a busy server
-//! from one that [lags](lode_core::transfer::lag).
+//! from one that [lags](lode_core::http::transfer::lag).
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 static SERVERS: Mutex<BTreeMap<ServerAddress, Traffic>> = Mutex::new(BTreeMap::new());
 

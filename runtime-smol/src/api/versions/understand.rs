@@ -1,14 +1,16 @@
 //! Parses requests about versions.
 
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
-use lode_core::catalog::{CatalogRequest, ContentType, Metadata, ObjectPath, Properties, Version};
-use lode_core::conditions::Conditions;
-use lode_core::locate::Collect;
-use lode_core::resource::versions::{VersionResource, VersionsPage};
+use lode_core::catalog::CatalogRequest;
+use lode_core::cluster::locate::Collect;
+use lode_core::http::conditions::Conditions;
+use lode_core::object::{ContentType, Metadata, ObjectPath, Properties, Version};
+use lode_core::routes::versions::{VersionResource, VersionsPage};
 
 use crate::http::server::Exchange;
-use crate::reply::Misunderstood;
-use crate::request::{self, ObjectMethod};
+use crate::node::reply::Misunderstood;
+use crate::node::request;
+use crate::node::request::ObjectMethod;
 
 /// Prefix of the headers that are stored as the object's metadata.
 const METADATA_PREFIX: &str = "x-lode-meta-";

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use lode_core::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
+use lode_core::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
 
 use super::inbox::Inbox;
 use crate::bus::Role;

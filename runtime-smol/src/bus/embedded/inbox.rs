@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use lode_core::bus::BusEvent;
+use lode_core::cluster::bus::BusEvent;
 use smol::channel::{Receiver, Sender};
 
 use crate::bus::link::{DropReason, Drops};
@@ -93,7 +93,7 @@ impl Inbox {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lode_core::bus::BusMessage;
+    use lode_core::cluster::bus::BusMessage;
 
     fn inbox() -> Inbox {
         Inbox::new(Arc::new(Drops::default()))

@@ -1,8 +1,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lode_core::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
-use lode_core::id::{Incarnation, OperationId, OperationIds};
+use lode_core::base::id::{Incarnation, OperationId, OperationIds};
+use lode_core::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
 use smol::channel::Receiver;
 
 use super::*;

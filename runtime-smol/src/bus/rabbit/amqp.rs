@@ -9,7 +9,7 @@ use lapin::message::Delivery;
 use lapin::options::{BasicConsumeOptions, BasicPublishOptions, QueueBindOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable, LongString, ShortString};
 use lapin::{BasicProperties, Channel, Consumer};
-use lode_core::bus::{BusEvent, BusMessage, Headers, ReplyTo};
+use lode_core::cluster::bus::{BusEvent, BusMessage, Headers, ReplyTo};
 
 use crate::bus::link::{DropReason, LinkEnd};
 use crate::bus::{HEARTBEAT_EXCHANGE, MAX_BODY_BYTES, QUERY_EXCHANGE, Role};

@@ -14,7 +14,7 @@ use lapin::{Connection, ConnectionProperties, ErrorKind};
 use super::amqp::SessionError;
 use super::tls::TlsOptions;
 use super::url::BusUrl;
-use crate::clock::within;
+use crate::base::clock::within;
 
 /// Time limit for one attempt, including the name lookup and the TCP, TLS and AMQP handshakes.
 const DIAL_LIMIT: Duration = Duration::from_secs(5);

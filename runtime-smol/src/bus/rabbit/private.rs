@@ -13,16 +13,16 @@ use futures::stream::FuturesUnordered;
 use lapin::options::QueueDeleteOptions;
 use lapin::types::{FieldTable, ShortString};
 use lapin::{Channel, Connection};
-use lode_core::bus::{BusEvent, BusMessage, ReplyRoute};
-use lode_core::id::OperationId;
+use lode_core::base::id::OperationId;
+use lode_core::cluster::bus::{BusEvent, BusMessage, ReplyRoute};
 use smol::channel::{Receiver, Sender};
 use smol::future::or;
 
 use super::amqp::{SessionError, consume, declare_queue, publish, receive};
+use crate::base::clock::within;
 use crate::bus::QUERY_EXCHANGE;
 use crate::bus::limits::{MAX_PRIVATE_ROUTES, PRIVATE_ROUTE_LIFE};
 use crate::bus::link::{DropReason, LinkEnd};
-use crate::clock::within;
 
 /// Capacity of the job queue. When it is full, the publisher waits.
 const MAX_WAITING_JOBS: usize = 256;

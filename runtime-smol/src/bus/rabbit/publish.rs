@@ -3,7 +3,7 @@
 use futures::future::join_all;
 use lapin::Channel;
 use lapin::types::ShortString;
-use lode_core::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
+use lode_core::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
 use smol::channel::Sender;
 
 use super::amqp::{SessionError, publish};

@@ -8,7 +8,7 @@ use futures::{FutureExt as _, StreamExt as _};
 use lapin::options::{ConfirmSelectOptions, ExchangeDeclareOptions};
 use lapin::types::{FieldTable, ShortString};
 use lapin::{Channel, Connection, Consumer, Event, ExchangeKind};
-use lode_core::bus::{BusEvent, BusMessage, ReplyRoute};
+use lode_core::cluster::bus::{BusEvent, BusMessage, ReplyRoute};
 use smol::future::or;
 
 use super::amqp::{SessionError, bind, consume, declare_queue, exchange_of, publish, receive};
@@ -16,9 +16,9 @@ use super::dial::{Socket, dial};
 use super::private::PrivateRoutes;
 use super::publish::Publisher;
 use super::url::BusUrl;
+use crate::base::clock::within;
 use crate::bus::link::LinkEnd;
 use crate::bus::{HEARTBEAT_EXCHANGE, QUERY_EXCHANGE, Role};
-use crate::clock::within;
 
 /// Time limit for declaring, binding and consuming after the connection was opened.
 const SET_UP_LIMIT: Duration = Duration::from_secs(5);

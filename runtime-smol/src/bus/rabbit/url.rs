@@ -7,8 +7,9 @@ use std::str::FromStr;
 use lapin::uri::{AMQPScheme, AMQPUri};
 
 use super::tls::TlsOptions;
+use crate::base::url_text;
+use crate::base::url_text::{HIDDEN, is_ambiguous};
 use crate::bus::limits::FRAME_BYTES;
-use crate::url_text::{self, HIDDEN, is_ambiguous};
 
 /// Interval of AMQP heartbeats in both directions, in seconds.
 const AMQP_HEARTBEAT_SECS: u16 = 10;

@@ -3,10 +3,11 @@
 use std::ops::Bound;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::catalog::State;
 use lode_core::catalog::listing::Scan;
-use lode_core::catalog::{BlobId, Metadata, Properties, Retention, State, Version};
-use lode_core::id::Incarnation;
+use lode_core::object::{BlobId, Metadata, Properties, Retention, Version};
 use lode_core::s3::kept::STORAGE_CLASS;
 
 /// Converts a number for a signed column. Sizes and versions stay below 2^63 (see `Stored` and `Version`).
@@ -75,7 +76,7 @@ impl<'a> From<&'a State> for StateColumns<'a> {
         Self {
             size_bytes: Some(number(stored.size_bytes)),
             checksum: Some(stored.checksum.as_bytes()),
-            content_type: stored.content_type.as_ref().map(lode_core::catalog::ContentType::as_str),
+            content_type: stored.content_type.as_ref().map(lode_core::object::ContentType::as_str),
             metadata_names: Some(names),
             metadata_values: Some(values),
             s3_tag: stored.metadata.properties().get(Properties::S3_TAG),
@@ -122,7 +123,7 @@ fn successor(text: &str) -> String {
 
 /// Sorts after all keys: no key can contain so many characters of four bytes.
 fn behind_all_keys() -> String {
-    "\u{10ffff}".repeat(lode_core::catalog::MAX_KEY_BYTES / 4 + 1)
+    "\u{10ffff}".repeat(lode_core::object::MAX_KEY_BYTES / 4 + 1)
 }
 
 #[cfg(test)]
@@ -149,7 +150,7 @@ mod tests {
     #[test]
     fn the_last_key_of_all_belongs_to_a_range_without_end() {
         let last = "\u{10ffff}".repeat(256);
-        assert!(last.parse::<lode_core::catalog::Key>().is_ok());
+        assert!(last.parse::<lode_core::object::Key>().is_ok());
         let (from, until) = range(&Scan { from: Bound::Unbounded, until: None, most: 1 });
         assert!(from <= last && last < until);
     }

@@ -1,7 +1,8 @@
 //! Buckets.
 
-use lode_core::catalog::{Bucket, BucketLock, BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME, Retention};
-use lode_core::time::WallTime;
+use lode_core::base::time::WallTime;
+use lode_core::catalog::{BucketLock, BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME};
+use lode_core::object::{Bucket, Retention};
 
 use super::garbage::make_garbage;
 use super::row::{Reading, each};

@@ -3,18 +3,19 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use lode_core::base::time::WallTime;
+use lode_core::catalog::CatalogAnswer;
 use lode_core::catalog::clearing::{self, Budget, Queue, Standing, Step, Tables};
 use lode_core::catalog::uploads::retention_of;
-use lode_core::catalog::{Bucket, CatalogAnswer, Key, ObjectPath, Retention};
+use lode_core::object::{Bucket, Key, ObjectPath, Retention};
 use lode_core::s3::call::UploadId;
-use lode_core::time::WallTime;
 
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
 use super::{bind, locks, upload_table, uploads};
-use crate::clock::time_of_day;
+use crate::base::clock::time_of_day;
 
 const LOOK_BEHIND_LOCKS: &str = "
     WITH today AS (UPDATE lode.catalog_state SET day_of_locks = $1 WHERE day_of_locks IS DISTINCT FROM $1 RETURNING id)

@@ -16,15 +16,15 @@
 
 use std::borrow::Cow;
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
 use lode_core::catalog::{
-    BucketLock, BucketVersioning, CatalogAnswer, Commit, Fate, Retention, State, Version, VersionRecord, VersionRules,
-    Written, lock,
+    BucketLock, BucketVersioning, CatalogAnswer, Commit, Fate, State, VersionRecord, VersionRules, Written, lock,
 };
-use lode_core::time::WallTime;
+use lode_core::object::{Retention, Version};
 
 use super::bind::{self, StateColumns};
 use super::bucket::LOCK_KEY;

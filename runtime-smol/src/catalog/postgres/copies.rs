@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, CatalogAnswer};
-use lode_core::id::Incarnation;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::catalog::CatalogAnswer;
+use lode_core::object::BlobId;
 
 use super::bind;
 use super::row::each;

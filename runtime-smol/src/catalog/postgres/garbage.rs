@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, CONDEMNED_FACTOR, CatalogAnswer};
+use lode_core::base::address::ServerAddress;
+use lode_core::catalog::{CONDEMNED_FACTOR, CatalogAnswer};
+use lode_core::object::BlobId;
 
 use super::bind;
 use super::row::each;

@@ -1,10 +1,11 @@
 //! The identity of this catalog, whose uploads belong to it, and whether it lacks something that was committed to it:
 //! see [`lode_core::catalog::stale`].
 
+use lode_core::base::id::Incarnation;
+use lode_core::catalog::CatalogAnswer;
 use lode_core::catalog::records::note_former_id;
 use lode_core::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
-use lode_core::catalog::{BlobId, CatalogAnswer};
-use lode_core::id::Incarnation;
+use lode_core::object::BlobId;
 use sqlx::postgres::PgRow;
 
 use super::row::{Reading, each};

@@ -2,9 +2,9 @@
 
 use lode_core::catalog::lock::LockEnd;
 use lode_core::catalog::{
-    Bucket, BucketLock, CatalogAnswer, HeldBlob, Lock, LockChange, LockRequest, ObjectPath, State, Version,
-    VersionRules, lock,
+    BucketLock, CatalogAnswer, HeldBlob, Lock, LockChange, LockRequest, State, VersionRules, lock,
 };
+use lode_core::object::{Bucket, ObjectPath, Version};
 
 use super::bucket::LOCK_KEY;
 use super::row::{Reading, each};

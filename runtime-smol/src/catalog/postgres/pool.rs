@@ -38,7 +38,7 @@ use super::session::{Session, Standing};
 use super::trouble::Trouble;
 use super::turns::{Turn, Turns};
 use super::url::PostgresUrl;
-use crate::clock::within;
+use crate::base::clock::within;
 
 #[derive(Debug)]
 pub(super) struct Pool {

@@ -16,7 +16,7 @@ use super::run::Timeline;
 use super::session::Session;
 use super::trouble::Trouble;
 use super::url::{Host, PostgresUrl};
-use crate::clock::within;
+use crate::base::clock::within;
 
 #[derive(Debug)]
 pub(super) struct Primary {

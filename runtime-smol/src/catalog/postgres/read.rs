@@ -1,8 +1,9 @@
 //! Reads versions, listings and blobs. Each request uses one snapshot, even if it takes several statements.
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 use lode_core::catalog::listing::{ListQuery, Listing};
-use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, Found, Key, ObjectPath, Version};
+use lode_core::catalog::{CatalogAnswer, Found};
+use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
 use super::bind;
 use super::limits::ANSWER_LIMIT;

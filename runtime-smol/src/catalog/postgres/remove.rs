@@ -1,6 +1,7 @@
 //! Permanently removes a version. Like a commit, this reads first and then writes if the revision is unchanged.
 
-use lode_core::catalog::{CatalogAnswer, ObjectPath, Version};
+use lode_core::catalog::CatalogAnswer;
+use lode_core::object::{ObjectPath, Version};
 
 use super::bind;
 use super::bucket::LOCK_KEY;

@@ -7,7 +7,8 @@
 use std::collections::BTreeSet;
 
 use lode_core::catalog::uploads::OfUpload;
-use lode_core::catalog::{CatalogAnswer, HeldBlob, ObjectPath, Version};
+use lode_core::catalog::{CatalogAnswer, HeldBlob};
+use lode_core::object::{ObjectPath, Version};
 
 use super::bind::{self, StateColumns};
 use super::bucket::LOCK_KEY;

@@ -4,17 +4,15 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{Listed, TaggedRow};
 use lode_core::catalog::version_listing::VersionRow;
-use lode_core::catalog::{
-    BlobId, BucketVersioning, Fate, Garbage, HeldBlob, Metadata, NotedCopies, ObjectPath, Properties, Retention, State,
-    Stored, Version, VersionRecord,
-};
-use lode_core::checksum::Checksum;
-use lode_core::erasure::Holder;
+use lode_core::catalog::{BucketVersioning, Fate, Garbage, HeldBlob, NotedCopies, State, Stored, VersionRecord};
+use lode_core::object::{BlobId, Metadata, ObjectPath, Properties, Retention, Version};
+use lode_core::redundancy::erasure::Holder;
 use lode_core::s3::upload::storage_class_named;
-use lode_core::time::WallTime;
 use sqlx::postgres::{PgRow, Postgres};
 use sqlx::{Decode, Row as _, Type};
 

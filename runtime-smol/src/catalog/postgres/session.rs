@@ -14,7 +14,7 @@ use super::schema::VERSION;
 use super::tls::{self, Relay};
 use super::trouble::{Trouble, sentence};
 use super::url::Host;
-use crate::clock::within;
+use crate::base::clock::within;
 
 /// A statement with its bound values.
 pub(super) type Statement<'q> = Query<'q, Postgres, PgArguments>;

@@ -1,9 +1,10 @@
 //! Settings of buckets.
 
 use lode_core::catalog::{
-    Bucket, BucketLock, BucketRecord, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue, VersionRules,
+    BucketLock, BucketRecord, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue, VersionRules,
 };
-use lode_core::erasure::Settings;
+use lode_core::object::Bucket;
+use lode_core::redundancy::erasure::Settings;
 
 use super::row::{Reading, each};
 use super::session::Session;

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, CatalogAnswer, Fate};
+use lode_core::base::address::ServerAddress;
+use lode_core::catalog::{CatalogAnswer, Fate};
+use lode_core::object::BlobId;
 
 use super::bind;
 use super::row::each;

@@ -5,7 +5,8 @@
 
 use lode_core::catalog::share::{self, Before, Shared};
 use lode_core::catalog::write::NotWritten;
-use lode_core::catalog::{CatalogAnswer, Commit, Version, Written};
+use lode_core::catalog::{CatalogAnswer, Commit, Written};
+use lode_core::object::Version;
 
 use super::bind::{self, StateColumns};
 use super::bucket::LOCK_KEY;

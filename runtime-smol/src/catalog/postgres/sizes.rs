@@ -6,7 +6,8 @@
 //! While a snapshot is open, as during `pg_dump`, PostgreSQL keeps every old version of a row, and goes through all that
 //! share an entry in the index. So the index contains the second of the last change, and a write looks for the latest one.
 
-use lode_core::catalog::{BucketSize, CatalogAnswer};
+use lode_core::catalog::CatalogAnswer;
+use lode_core::object::BucketSize;
 
 use super::row::{Reading, each};
 use super::session::Session;

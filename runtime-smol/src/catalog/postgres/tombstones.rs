@@ -7,7 +7,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lode_core::catalog::{CatalogAnswer, ObjectPath, VersionRules, tombstones};
+use lode_core::catalog::{CatalogAnswer, VersionRules, tombstones};
+use lode_core::object::ObjectPath;
 
 use super::bind;
 use super::garbage::make_garbage;

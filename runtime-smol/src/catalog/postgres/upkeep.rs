@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use lode_core::catalog::runs::RunRequest;
 use lode_core::catalog::upkeep::{LeaseRequest, RepairStep, UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{BlobId, CatalogAnswer, NotedCopies, records};
+use lode_core::catalog::{CatalogAnswer, NotedCopies, records};
+use lode_core::object::BlobId;
 
 use super::records::run;
 use super::row::each;

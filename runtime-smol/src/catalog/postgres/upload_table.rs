@@ -2,13 +2,14 @@
 //!
 //! Locks are taken in this order: the [upload](super::uploads), a bucket, the row of the upload, a key.
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::uploads::table::{Progress, range_of_parts};
 use lode_core::catalog::{
-    Bucket, CatalogAnswer, Commit, CompletedUpload, Completion, Key, Upload, UploadParts, UploadQuery, UploadRecord,
-    UploadRequest, VersionRecord,
+    CatalogAnswer, Commit, CompletedUpload, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest,
+    VersionRecord,
 };
+use lode_core::object::{Bucket, Key};
 use lode_core::s3::call::UploadId;
-use lode_core::time::WallTime;
 
 use super::garbage::make_garbage;
 use super::row::{Reading, each};

@@ -152,7 +152,7 @@ pub(super) async fn hold(session: &mut Session, upload: &UploadId) -> Result<Opt
 
 /// Removes up to `limit` versions of the parts of a dead upload. Returns how many.
 pub(super) async fn remove_parts(session: &mut Session, upload: &UploadId, limit: usize) -> Result<usize, Trouble> {
-    super::bucket::share(session, &lode_core::catalog::Bucket::uploads()).await?;
+    super::bucket::share(session, &lode_core::object::Bucket::uploads()).await?;
     let (first, end) = range_of_parts(upload, "");
     let remove = sqlx::query(REMOVE_PARTS).bind(&first).bind(&end).bind(bind::limit(limit));
     let removed = Reading(&session.row(remove).await?).count()?;

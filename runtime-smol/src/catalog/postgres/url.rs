@@ -13,7 +13,8 @@ use sqlx::postgres::PgConnectOptions;
 
 use self::parameters::{Environment, Parameters};
 use super::tls::Encryption;
-use crate::url_text::{self, HIDDEN, is_ambiguous, split_port};
+use crate::base::url_text;
+use crate::base::url_text::{HIDDEN, is_ambiguous, split_port};
 
 /// The URL of a PostgreSQL database: `postgres://user:password@host:port/database`.
 ///

@@ -1,11 +1,10 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::version_listing::VersionRow;
 use lode_core::catalog::versioning::makes_null;
-use lode_core::catalog::{
-    Bucket, CatalogAnswer, Garbage, ObjectPath, Properties, Version, VersionRules, lock, tagging,
-};
-use lode_core::time::WallTime;
+use lode_core::catalog::{CatalogAnswer, Garbage, VersionRules, lock, tagging};
+use lode_core::object::{Bucket, ObjectPath, Properties, Version};
 
 use super::bucket::LOCK_KEY;
 use super::garbage::make_garbage;

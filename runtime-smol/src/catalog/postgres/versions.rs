@@ -3,7 +3,8 @@
 use lode_core::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionScan, WhichVersion,
 };
-use lode_core::catalog::{CatalogAnswer, ObjectPath, VersionRules};
+use lode_core::catalog::{CatalogAnswer, VersionRules};
+use lode_core::object::ObjectPath;
 
 use super::bind;
 use super::row::{Reading, each};

@@ -1,9 +1,8 @@
 //! Buckets. Each function runs inside a transaction.
 
-use lode_core::catalog::{
-    Bucket, BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME, Key, ObjectPath, Retention, Version, VersionRules,
-};
-use lode_core::time::WallTime;
+use lode_core::base::time::WallTime;
+use lode_core::catalog::{BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME, VersionRules};
+use lode_core::object::{Bucket, Key, ObjectPath, Retention, Version};
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::read::{self, BucketRow};

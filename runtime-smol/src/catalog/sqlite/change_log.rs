@@ -1,9 +1,9 @@
 //! The subjects of the [change log](lode_core::catalog::changes). Writes run inside a transaction.
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::{Change, ChangePage, ChangeRequest, Subject, Watched};
 use lode_core::catalog::runs::{BlobRange, voided};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
-use lode_core::time::WallTime;
 use rusqlite::{Connection, params};
 
 use super::request::carry_out_unmarked;

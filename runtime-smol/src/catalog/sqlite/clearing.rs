@@ -3,18 +3,18 @@
 
 use std::time::Duration;
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::clearing::{Budget, Queue, Standing, Step, Tables, clear_at_once};
 use lode_core::catalog::uploads::single::is_single;
 use lode_core::catalog::uploads::table::range_of_parts;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload};
-use lode_core::catalog::{BlobId, Bucket, CatalogAnswer, Key, ObjectPath, State, Version, VersionRecord};
+use lode_core::catalog::{CatalogAnswer, State, VersionRecord};
+use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Version};
 use lode_core::s3::call::UploadId;
-use lode_core::time::WallTime;
 use rusqlite::{Connection, OptionalExtension as _, Params, params};
 
-use super::read;
 use super::row::{self, value};
-use super::{commit, identity};
+use super::{commit, identity, read};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 

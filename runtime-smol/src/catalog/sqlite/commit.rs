@@ -5,17 +5,15 @@
 
 use std::collections::BTreeSet;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
-use lode_core::catalog::{
-    BlobId, Bucket, CatalogAnswer, Commit, Fate, Garbage, ObjectPath, Properties, Retention, State, Version,
-    VersionRecord, Written, lock,
-};
+use lode_core::catalog::{CatalogAnswer, Commit, Fate, Garbage, State, VersionRecord, Written, lock};
+use lode_core::object::{BlobId, Bucket, ObjectPath, Properties, Retention, Version};
 use lode_core::s3::kept::STORAGE_CLASS;
-use lode_core::time::WallTime;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::held::{self, IdRange};

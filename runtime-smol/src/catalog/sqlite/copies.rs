@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, CatalogAnswer, NotedCopies};
-use lode_core::id::Incarnation;
-use lode_core::time::WallTime;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::WallTime;
+use lode_core::catalog::{CatalogAnswer, NotedCopies};
+use lode_core::object::BlobId;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::held::{self, IdRange};

@@ -9,7 +9,7 @@ use super::change_log::carry_out;
 use super::failure::{reason, unavailable};
 use super::vfs::{self, Seals};
 use super::{OpenError, open, place};
-use crate::clock::time_of_day;
+use crate::base::clock::time_of_day;
 
 /// A batch of rows ends when its text is this long.
 const BATCH_BYTES: usize = 256 << 10;

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::slice;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, CONDEMNED_FACTOR, CatalogAnswer, Fate, Garbage, Version};
-use lode_core::time::WallTime;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::time::WallTime;
+use lode_core::catalog::{CONDEMNED_FACTOR, CatalogAnswer, Fate, Garbage};
+use lode_core::object::{BlobId, Version};
 use rusqlite::{Connection, params};
 
 use super::row::{self, Holders};

@@ -6,9 +6,10 @@
 //!
 //! A row stays until the last copy in it is noted as gone, so a commit that makes garbage need not look at the index.
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, CatalogAnswer, HeldBlob, ObjectPath};
-use lode_core::erasure::Holder;
+use lode_core::base::address::ServerAddress;
+use lode_core::catalog::{CatalogAnswer, HeldBlob};
+use lode_core::object::{BlobId, ObjectPath};
+use lode_core::redundancy::erasure::Holder;
 use rusqlite::{Connection, Row, params};
 
 use super::row::{self, Holders, value};

@@ -1,11 +1,12 @@
 //! The identity of this catalog, whose uploads belong to it, and whether it lacks something that was committed to it:
 //! see [`lode_core::catalog::stale`].
 
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::records::note_former_id;
 use lode_core::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
-use lode_core::catalog::{BlobId, CatalogAnswer, Fate};
-use lode_core::id::Incarnation;
-use lode_core::time::WallTime;
+use lode_core::catalog::{CatalogAnswer, Fate};
+use lode_core::object::BlobId;
 use rusqlite::{Connection, params};
 
 use super::clearing::is_part_of_the_dead;

@@ -1,9 +1,10 @@
 //! Turns at carrying out lifecycle rules, and the removal of hidden versions.
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::records::take_lifecycle_turn;
-use lode_core::catalog::{Bucket, CatalogAnswer, LifecycleRequest, LifecycleTurn, ObjectPath, Version};
+use lode_core::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn};
+use lode_core::object::{Bucket, ObjectPath, Version};
 use lode_core::s3::call::BucketSetting;
-use lode_core::time::WallTime;
 use rusqlite::{Connection, params};
 
 use super::row::{self, value};

@@ -1,10 +1,8 @@
 //! Locks of versions: see [`lode_core::catalog::lock`]. Each function runs inside a transaction.
 
-use lode_core::catalog::{
-    BlobId, CatalogAnswer, LockChange, LockRequest, ObjectPath, Properties, State, Version, VersionRecord,
-    VersionRules, lock,
-};
-use lode_core::time::WallTime;
+use lode_core::base::time::WallTime;
+use lode_core::catalog::{CatalogAnswer, LockChange, LockRequest, State, VersionRecord, VersionRules, lock};
+use lode_core::object::{BlobId, ObjectPath, Properties, Version};
 use rusqlite::{Connection, params};
 
 use super::commit;

@@ -2,13 +2,11 @@
 
 use std::ops::Bound;
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{ListQuery, Listed, Listing, Page, Scan, TaggedPage, TaggedRow};
-use lode_core::catalog::{
-    BlobId, Bucket, BucketLock, BucketVersioning, CatalogAnswer, Fate, Found, Key, ObjectPath, Retention, Version,
-    VersionRecord, VersionRules,
-};
+use lode_core::catalog::{BucketLock, BucketVersioning, CatalogAnswer, Fate, Found, VersionRecord, VersionRules};
+use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
 use lode_core::s3::upload::storage_class_named;
-use lode_core::time::WallTime;
 use rusqlite::types::Value;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 

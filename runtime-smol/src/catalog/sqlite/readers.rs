@@ -14,7 +14,7 @@ use super::failure::unavailable;
 use super::open::{self, PATIENCE};
 use super::remembered::Remembered;
 use super::request::{Way, way_of};
-use crate::clock::time_of_day;
+use crate::base::clock::time_of_day;
 
 /// A small pool of connections to one file. Each serves one request at a time.
 pub(super) struct Readers {

@@ -1,7 +1,7 @@
 //! The table of [records](lode_core::catalog::records). Writes run inside a transaction, so no other request is faster.
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::records::Procedure;
-use lode_core::time::WallTime;
 use rusqlite::types::Type;
 use rusqlite::{Connection, Row, params};
 

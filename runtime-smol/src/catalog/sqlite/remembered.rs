@@ -5,7 +5,8 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use lode_core::catalog::{Bucket, BucketSettings, CatalogAnswer, CatalogRequest, Found, ObjectPath};
+use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, Found};
+use lode_core::object::{Bucket, ObjectPath};
 use lru::LruCache;
 
 use super::changes::{Changes, Moment};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::ChangeRequest;
 use lode_core::catalog::upkeep::UpkeepRequest;
 use lode_core::catalog::version_listing::WhichVersion;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, UploadRequest, records};
-use lode_core::time::WallTime;
 use rusqlite::Connection;
 
 use super::records::run;

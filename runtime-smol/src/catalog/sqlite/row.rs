@@ -4,16 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::str::FromStr;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::{
-    BlobId, Bucket, BucketLock, BucketVersioning, ContentType, Key, Metadata, Properties, Retention, SettingName,
-    SettingValue, State, Stored, Version, VersionRecord, Versioning,
+    BucketLock, BucketVersioning, SettingName, SettingValue, State, Stored, VersionRecord, Versioning,
 };
-use lode_core::checksum::Checksum;
-use lode_core::erasure::Holder;
-use lode_core::s3::etag::S3ETag;
-use lode_core::time::WallTime;
+use lode_core::object::etag::s3::S3ETag;
+use lode_core::object::{BlobId, Bucket, ContentType, Key, Metadata, Properties, Retention, Version};
+use lode_core::redundancy::erasure::Holder;
 use rusqlite::Row;
 use rusqlite::types::{FromSql, FromSqlError, FromSqlResult, ValueRef};
 

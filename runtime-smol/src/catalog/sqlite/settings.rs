@@ -1,7 +1,8 @@
 //! Settings of buckets.
 
-use lode_core::catalog::{Bucket, BucketLock, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue};
-use lode_core::erasure::Settings;
+use lode_core::catalog::{BucketLock, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue};
+use lode_core::object::Bucket;
+use lode_core::redundancy::erasure::Settings;
 use rusqlite::{Connection, params};
 
 use super::{bucket, row, sizes};

@@ -2,7 +2,8 @@
 
 use lode_core::catalog::share::{self, Before, Shared};
 use lode_core::catalog::write::NotWritten;
-use lode_core::catalog::{CatalogAnswer, Commit, State, Version, Written};
+use lode_core::catalog::{CatalogAnswer, Commit, State, Written};
+use lode_core::object::Version;
 use rusqlite::{Connection, params};
 
 use super::held::{self, IdRange};

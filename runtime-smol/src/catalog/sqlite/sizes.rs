@@ -1,6 +1,7 @@
 //! How much each bucket holds. Triggers add the parts of open uploads.
 
-use lode_core::catalog::{Bucket, BucketSize, CatalogAnswer};
+use lode_core::catalog::CatalogAnswer;
+use lode_core::object::{Bucket, BucketSize};
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
 use super::read::BucketRow;

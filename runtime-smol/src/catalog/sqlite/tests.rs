@@ -11,10 +11,11 @@ mod remembered;
 mod seals;
 
 use super::*;
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, Bucket, Commit, Metadata, ObjectPath, State, Stored, Version};
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::catalog::{Commit, State, Stored};
+use lode_core::http::conditions::Conditions;
+use lode_core::object::{BlobId, Bucket, Metadata, ObjectPath, Version};
 use std::time::Duration;
 
 fn open(path: &Path) -> SqliteCatalog {
@@ -73,7 +74,7 @@ fn nothing_is_left_of_a_blob_that_is_forgotten() {
     let file = folder.path().join("catalog");
     let catalog = open(&file);
     let (blob, lasting, garbage_age) = (blob(0), Duration::MAX, Duration::ZERO);
-    let by = lode_core::id::Incarnation::new(1);
+    let by = lode_core::base::id::Incarnation::new(1);
     let [one, two]: [ServerAddress; 2] = ["10.0.0.1:1", "10.0.0.2:1"].map(|server| server.parse().unwrap());
     for request in [
         commit("a", 0, 1),

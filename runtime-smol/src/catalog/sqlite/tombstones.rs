@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::catalog::{Bucket, CatalogAnswer, ObjectPath, Version, tombstones};
-use lode_core::time::WallTime;
+use lode_core::base::time::WallTime;
+use lode_core::catalog::{CatalogAnswer, tombstones};
+use lode_core::object::{Bucket, ObjectPath, Version};
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::read::{self, BucketRow};

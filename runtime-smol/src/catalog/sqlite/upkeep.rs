@@ -1,10 +1,10 @@
 //! The requests of the [upkeep](lode_core::catalog::upkeep). Those that write run inside a transaction.
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::runs::RunRequest;
 use lode_core::catalog::tombstones::raised_floor;
 use lode_core::catalog::upkeep::{LeaseRequest, RepairStep, UpkeepAnswer, UpkeepRequest};
 use lode_core::catalog::{CatalogAnswer, records};
-use lode_core::time::WallTime;
 use rusqlite::Connection;
 
 use super::records::run;

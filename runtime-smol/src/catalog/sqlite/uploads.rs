@@ -1,13 +1,14 @@
 //! The table of multipart uploads. Triggers add their bytes to the sizes of buckets, and note those that have ended.
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::uploads::table::{Progress, range_of_parts};
 use lode_core::catalog::{
-    Bucket, CatalogAnswer, Commit, CompletedUpload, Completion, Key, ObjectPath, Upload, UploadParts, UploadQuery,
-    UploadRecord, UploadRequest, Version, VersionRecord,
+    CatalogAnswer, Commit, CompletedUpload, Completion, Upload, UploadParts, UploadQuery, UploadRecord, UploadRequest,
+    VersionRecord,
 };
+use lode_core::object::{Bucket, Key, ObjectPath, Version};
 use lode_core::s3::call::UploadId;
-use lode_core::time::WallTime;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::row::{self, optional, value};

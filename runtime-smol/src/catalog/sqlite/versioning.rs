@@ -1,14 +1,12 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan, WhichVersion,
 };
 use lode_core::catalog::versioning::makes_null;
-use lode_core::catalog::{
-    Bucket, CatalogAnswer, Garbage, Key, ObjectPath, Properties, State, Version, VersionRecord, VersionRules, lock,
-    tagging,
-};
-use lode_core::time::WallTime;
+use lode_core::catalog::{CatalogAnswer, Garbage, State, VersionRecord, VersionRules, lock, tagging};
+use lode_core::object::{Bucket, Key, ObjectPath, Properties, Version};
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
 use super::read::{self, BucketRow};

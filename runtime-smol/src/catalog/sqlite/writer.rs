@@ -20,7 +20,7 @@ use super::open::check_schema;
 use super::place::FileId;
 use super::request::rows_of;
 use super::room::Reserve;
-use crate::clock::time_of_day;
+use crate::base::clock::time_of_day;
 
 /// Capacity of the writer's queue. When it is full, callers wait for a place in it.
 const MOST_WAITING: usize = 1024;

@@ -11,10 +11,10 @@ use super::tally::{Figures, Slot, Tally, float};
 use super::trouble::Trouble;
 use super::units::{grouped, latency, several, volume};
 use super::work::Operation;
-use crate::cli::args::BenchArgs;
-use crate::cli::failure::Failure;
-use crate::cli::output::{Output, colours};
 use crate::cli::table::{Cell, Table, Tone};
+use crate::startup::args::BenchArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, colours};
 
 /// If the clients were busy for at least this share of the time, they may have limited the result.
 const BUSY: f64 = 0.9;

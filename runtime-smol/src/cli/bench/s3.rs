@@ -3,17 +3,18 @@
 use std::io::Write as _;
 use std::time::SystemTime;
 
-use lode_core::address::ServerAddress;
-use lode_core::s3::signature::{SecretKey, Signer};
-use lode_core::time::WallTime;
-use lode_smol::s3::REGION;
+use lode_core::auth::access_key::SecretKey;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::time::WallTime;
+use lode_core::s3::signature::Signer;
+use lode_smol::api::s3::REGION;
 
 use super::objects::Objects;
 use super::page;
 use super::work::{Operation, Step};
-use crate::cli::args::{BenchArgs, ObjectsUrl};
-use crate::cli::failure::Failure;
 use crate::cli::profile;
+use crate::startup::args::{BenchArgs, ObjectsUrl};
+use crate::startup::failure::Failure;
 
 const KEY: &str = "AWS_ACCESS_KEY_ID";
 const SECRET: &str = "AWS_SECRET_ACCESS_KEY";

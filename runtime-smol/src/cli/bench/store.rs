@@ -4,17 +4,17 @@ use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 use lode_smol::tls::{Session, Trust, TrustError};
 
 use super::objects::Objects;
 use super::page;
 use super::s3::S3;
 use super::work::{Operation, Step};
-use crate::cli::args::BenchArgs;
 use crate::cli::client_key::ClientKey;
-use crate::cli::failure::Failure;
 use crate::cli::local_server;
+use crate::startup::args::BenchArgs;
+use crate::startup::failure::Failure;
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(3);
 

@@ -8,7 +8,7 @@ use clap::Parser as _;
 
 use super::trouble::Trouble;
 use super::*;
-use crate::cli::args::{Cli, Command, OutputArgs};
+use crate::startup::args::{Cli, Command, OutputArgs};
 
 const QUIET: OutputArgs = OutputArgs { json: false, quiet: true };
 

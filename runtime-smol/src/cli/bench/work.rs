@@ -4,10 +4,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use fastrand::Rng;
-use lode_smol::shutdown::Shutdown;
+use lode_smol::base::shutdown::Shutdown;
 
 use super::objects::{Objects, Presence};
-use crate::cli::args::Choose;
+use crate::startup::args::Choose;
 
 /// The operation of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

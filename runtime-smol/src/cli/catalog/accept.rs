@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use lode_core::catalog::{ObjectPath, Version};
+use lode_core::object::{ObjectPath, Version};
 use lode_core::recovery::Choices;
 use lode_smol::http::client::ClientLimits;
-use lode_smol::rebuild;
+use lode_smol::recovery;
 use lode_smol::recovery::new_id;
 use serde_json::json;
 
 use super::job::{self, Job, tell_successor};
 use super::open;
-use super::report::{Counted, Report, versions};
 use super::servers::Servers;
-use crate::cli::args::AcceptArgs;
-use crate::cli::failure::Failure;
-use crate::cli::output::{Output, remark};
+use crate::startup::args::AcceptArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, remark};
+use crate::startup::recovery_report::{Counted, Report, versions};
 
 /// How long `accept` waits for a person who reads what is lost.
 const TO_THINK: Duration = Duration::from_secs(10);
@@ -24,18 +24,18 @@ const TO_THINK: Duration = Duration::from_secs(10);
 pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure> {
     let catalog = &*open(&args.place.catalog)?;
     let client = &job::client(ClientLimits::default().head, &args.tls, &args.cluster_key)?;
-    let id = rebuild::standing(catalog, None, &[]).await?.id;
+    let id = recovery::standing(catalog, None, &[]).await?.id;
     let servers = &Servers::named(client, &args.data_servers, &[]).await?;
-    let memory = rebuild::memory(client, &servers.asked, id).await?;
-    let known = &rebuild::known_servers(catalog, &memory).await? - &servers.former;
-    let is_stale = rebuild::standing(catalog, Some(id), &memory.commits).await?.is_stale;
-    let lineage = rebuild::lineage(catalog, id, client, &servers.asked).await?;
+    let memory = recovery::memory(client, &servers.asked, id).await?;
+    let known = &recovery::known_servers(catalog, &memory).await? - &servers.former;
+    let is_stale = recovery::standing(catalog, Some(id), &memory.commits).await?.is_stale;
+    let lineage = recovery::lineage(catalog, id, client, &servers.asked).await?;
     let not_named = known.iter().filter(|known| !servers.asked.contains(known));
     let not_named: Vec<String> = not_named.map(|known| format!("{known} is not in --data")).collect();
     let all: Vec<_> = known.into_iter().chain(servers.asked.iter().cloned()).collect();
 
     let mut loss = Loss::of(Report::default());
-    if is_stale || lineage.has_successor || rebuild::is_any_unread(catalog, &all).await? {
+    if is_stale || lineage.has_successor || recovery::is_any_unread(catalog, &all).await? {
         let (commits, folder) =
             (&[memory.commits, lineage.commits.clone()].concat(), job::folder_for(&args.place.catalog));
         let job = Job {
@@ -64,7 +64,7 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
             done => _ = done?,
         }
     } else if !args.dry_run {
-        rebuild::accept(catalog, &memory.commits).await?;
+        recovery::accept(catalog, &memory.commits).await?;
     }
 
     if args.dry_run {

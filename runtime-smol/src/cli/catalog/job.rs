@@ -5,24 +5,24 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, Retention};
+use lode_core::base::address::ServerAddress;
+use lode_core::object::{BlobId, Retention};
 use lode_core::recovery::{Choices, Event, Options, Recovery, SettingsSource, Survey};
 use lode_smol::catalog::{Catalog, CatalogUrl};
 use lode_smol::http::client::{ClientLimits, HttpClient};
-use lode_smol::rebuild::{self, Lineage, ReconcileError};
-use lode_smol::recovery::{Recoverer, new_id};
+use lode_smol::recovery;
+use lode_smol::recovery::{Lineage, ReconcileError, Recoverer, new_id};
 
-use super::report::{Report, Reporter};
 use super::servers::Servers;
-use crate::cli::args::{CommandTlsArgs, EarlierBuckets, KeyFileArgs};
 use crate::cli::cluster::proving;
-use crate::cli::cluster_key;
-use crate::cli::failure::Failure;
-use crate::cli::output::{Output, remark};
-use crate::cli::progress::Counting;
-use crate::cli::settings_copy::{Copied, SettingsReader};
-use crate::cli::tls::with_tls;
+use crate::startup::args::{CommandTlsArgs, EarlierBuckets, KeyFileArgs};
+use crate::startup::cluster_key;
+use crate::startup::failure::Failure;
+use crate::startup::output::{Output, remark};
+use crate::startup::progress::Counting;
+use crate::startup::recovery_report::{Report, Reporter};
+use crate::startup::settings_copy::{Copied, SettingsReader};
+use crate::startup::tls::with_tls;
 
 /// Age up to which data that was set aside counts as a version. Such data is removed before it gets this old, unless API servers run
 /// with a `--set-aside-for` of more than a year.
@@ -209,14 +209,14 @@ pub(super) async fn stale_commits(
     set_aside: bool,
     dry_run: bool,
 ) -> Result<Option<(Vec<BlobId>, Lineage)>, Failure> {
-    let before = rebuild::standing(catalog, None, &[]).await?;
-    let memory = match rebuild::memory(client, &servers.asked, before.id).await {
+    let before = recovery::standing(catalog, None, &[]).await?;
+    let memory = match recovery::memory(client, &servers.asked, before.id).await {
         Err(ReconcileError::Missed(missed)) => return Err(Failure::ServersMissed(missed)),
         memory => memory?,
     };
-    servers.assert_named(&rebuild::known_servers(catalog, &memory).await?)?;
-    let lineage = rebuild::lineage(catalog, before.id, client, &servers.asked).await?;
-    let is_stale = rebuild::standing(catalog, Some(before.id), &memory.commits).await?.is_stale;
+    servers.assert_named(&recovery::known_servers(catalog, &memory).await?)?;
+    let lineage = recovery::lineage(catalog, before.id, client, &servers.asked).await?;
+    let is_stale = recovery::standing(catalog, Some(before.id), &memory.commits).await?.is_stale;
     let commits = [&memory.commits[..], &lineage.commits].concat();
     if !is_stale {
         // The recovery that leaves out no server ends what an earlier one has held back.
@@ -225,14 +225,14 @@ pub(super) async fn stale_commits(
         if !set_aside
             && !lineage.has_successor
             && !can_be_completed
-            && !rebuild::is_any_unread(catalog, &servers.asked).await?
+            && !recovery::is_any_unread(catalog, &servers.asked).await?
         {
             return Ok(None);
         }
         if dry_run {
             return Ok(Some((commits, lineage)));
         }
-        rebuild::declare_stale(catalog, before.id).await?;
+        recovery::declare_stale(catalog, before.id).await?;
     }
     if !before.is_stale {
         remark("the catalog is stale; waiting until all API servers know this");
@@ -248,7 +248,7 @@ pub(super) async fn tell_successor(
     client: &HttpClient,
     servers: &[ServerAddress],
 ) {
-    if !matches!(rebuild::tell_successor(catalog, lineage, client, servers).await, Ok(true)) {
+    if !matches!(recovery::tell_successor(catalog, lineage, client, servers).await, Ok(true)) {
         remark(
             "warning: no data server has recorded the new id of the catalog. Make a new backup now: an earlier one \
              cannot be reconciled with what is written from now on",

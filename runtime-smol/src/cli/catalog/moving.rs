@@ -3,11 +3,11 @@
 use lode_smol::catalog::{CatalogUrl, MoveProgress, PostgresCatalog, move_to_postgres};
 use serde_json::json;
 
-use super::report::versions;
-use crate::cli::args::MoveArgs;
-use crate::cli::failure::Failure;
-use crate::cli::output::Output;
-use crate::cli::progress::Counting;
+use crate::startup::args::MoveArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
+use crate::startup::progress::Counting;
+use crate::startup::recovery_report::versions;
 
 pub(super) async fn run(args: &MoveArgs, output: Output) -> Result<(), Failure> {
     let (CatalogUrl::Sqlite(from), CatalogUrl::Postgres(url)) = (&args.place.catalog, &args.to) else {

@@ -7,19 +7,19 @@ use lode_core::catalog::stale::Memory;
 use lode_core::recovery::Recovery;
 use lode_smol::catalog::{Catalog, CatalogUrl, MemoryCatalog};
 use lode_smol::http::client::HttpClient;
-use lode_smol::rebuild;
+use lode_smol::recovery;
 use lode_smol::recovery::Recoverer;
 use serde_json::{Value, json};
 
 use super::job::{self, Job, Mending, Outcome, SET_ASIDE_FOR, stale_commits, tell_successor};
 use super::open;
-use super::report::{Report, listed, versions};
 use super::servers::{self, Servers};
-use crate::cli::args::{EarlierBuckets, ReconcileArgs, RecoverArgs, RecoveryArgs};
-use crate::cli::failure::Failure;
-use crate::cli::open_catalog;
-use crate::cli::output::{Output, remark};
-use crate::cli::settings_copy::{Copied, SettingsReader};
+use crate::startup::args::{EarlierBuckets, ReconcileArgs, RecoverArgs, RecoveryArgs};
+use crate::startup::failure::Failure;
+use crate::startup::open_catalog;
+use crate::startup::output::{Output, remark};
+use crate::startup::recovery_report::{Report, listed, versions};
+use crate::startup::settings_copy::{Copied, SettingsReader};
 
 /// Carries out `lode catalog recover`.
 pub(super) async fn run(args: &RecoverArgs, output: Output) -> Result<(), Failure> {
@@ -30,7 +30,7 @@ pub(super) async fn run(args: &RecoverArgs, output: Output) -> Result<(), Failur
     let mut catalog = if is_missing { Arc::new(MemoryCatalog::default()) } else { open(url)? };
 
     let mut known: BTreeSet<_> = data_servers.iter().cloned().collect();
-    known.extend(rebuild::known_servers(&*catalog, &Memory::default()).await?);
+    known.extend(recovery::known_servers(&*catalog, &Memory::default()).await?);
     if let Some(bus) = bus.as_deref().filter(|_| data_servers.is_empty()) {
         known.extend(servers::on_bus(bus).await?);
     }

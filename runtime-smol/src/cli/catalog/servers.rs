@@ -4,18 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use async_io::Timer;
-use lode_core::address::ServerAddress;
-use lode_core::bus::BusEvent;
+use lode_core::base::address::ServerAddress;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::wire::{DiskOwner, Heartbeat, Whereabouts};
+use lode_core::cluster::bus::BusEvent;
+use lode_core::cluster::wire::{DiskOwner, Heartbeat, Whereabouts};
 use lode_smol::bus::{EventSink, Role};
 use lode_smol::http::client::HttpClient;
-use lode_smol::rebuild;
+use lode_smol::recovery;
 
 use crate::cli::data_server::{assert_admitted, with_disks};
-use crate::cli::failure::Failure;
-use crate::cli::output::remark;
-use crate::cli::serve::rabbit;
+use crate::startup::failure::Failure;
+use crate::startup::output::remark;
+use crate::startup::serve::rabbit;
 
 /// How long to listen on the bus. Data servers send a heartbeat every 5 seconds.
 const LISTENING: Duration = Duration::from_secs(7);
@@ -59,7 +59,7 @@ impl Servers {
         while let next @ [_, ..] = &*known.difference(&asked).cloned().collect::<Vec<_>>() {
             // Data servers keep one list for all catalogs. Those that do not answer are reported when they are read.
             let disks = with_disks(client, next).await;
-            known.extend(rebuild::memory_of_some(client, &disks, CatalogId::new(0)).await.0.servers);
+            known.extend(recovery::memory_of_some(client, &disks, CatalogId::new(0)).await.0.servers);
             asked.extend(next.iter().cloned());
         }
         Self::named(client, &known.into_iter().collect::<Vec<_>>(), without).await
@@ -102,7 +102,7 @@ impl Servers {
     /// Leaves out the servers that no longer belong to the cluster, because nothing is missing without them. One that is
     /// named and answers is read all the same.
     async fn without_former(mut self, client: &HttpClient) -> Self {
-        let (known, silent) = rebuild::recollection(client, &self.asked).await;
+        let (known, silent) = recovery::recollection(client, &self.asked).await;
         self.former = known.former();
         self.asked.retain(|server| !(silent.contains(server) && self.former.contains(server)));
         self.without.retain(|server| !self.former.contains(server));

@@ -1,18 +1,18 @@
 //! `lode catalog start-afresh` and `share-disks`: they let a catalog use data servers that hold objects of another one.
 
-use lode_smol::rebuild;
+use lode_smol::recovery;
 use serde_json::json;
 
-use super::super::args::StartAfreshArgs;
-use super::super::failure::Failure;
-use super::super::output::Output;
 use super::open;
+use crate::startup::args::StartAfreshArgs;
+use crate::startup::failure::Failure;
+use crate::startup::output::Output;
 
 /// For an empty catalog.
 pub(super) async fn run(args: &StartAfreshArgs, output: Output) -> Result<(), Failure> {
     let url = &args.place.catalog;
     let catalog = open(url)?;
-    let was_unused = rebuild::start_afresh(&*catalog).await?;
+    let was_unused = recovery::start_afresh(&*catalog).await?;
     catalog.close();
     let told = if was_unused {
         format!(
@@ -31,7 +31,7 @@ pub(super) async fn run(args: &StartAfreshArgs, output: Output) -> Result<(), Fa
 pub(super) async fn share_disks(args: &StartAfreshArgs, output: Output) -> Result<(), Failure> {
     let url = &args.place.catalog;
     let catalog = open(url)?;
-    rebuild::share_disks(&*catalog).await?;
+    recovery::share_disks(&*catalog).await?;
     catalog.close();
     output.done(
         &format!("the store of {url} uses all disks on its bus from now on\n"),

@@ -1,17 +1,16 @@
 //! Tests downloads against a server that plays a script: one answer per connection, then it stops.
 
-use std::fs;
 use std::io::Write as _;
 use std::net::TcpListener;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
-use std::thread;
+use std::{fs, thread};
 
 use super::*;
 use crate::cli::api_servers::script::next_head;
-use crate::cli::args::{ClusterArgs, CommandTlsArgs, OutputArgs};
-use crate::cli::exit::Exit;
-use crate::cli::output::Output;
+use crate::startup::args::{ClusterArgs, CommandTlsArgs, OutputArgs};
+use crate::startup::exit::Exit;
+use crate::startup::output::Output;
 
 /// Sends the answers in turn, each on its own connection, and reports the heads of the requests.
 struct Script {

@@ -1,17 +1,17 @@
 //! Listings of buckets, objects and versions, as S3 gives them.
 
 use http_types::Method;
-use lode_core::catalog::{Bucket, ObjectPath};
-use lode_core::resource::s3_passage::PREFIX;
+use lode_core::object::{Bucket, ObjectPath};
+use lode_core::routes::s3_passage::PREFIX;
 use lode_smol::http::client::Request;
 use serde_json::{Value, json};
 
 use super::{Listed, Page, Version, whole_body};
 use crate::cli::api_servers::ApiServers;
-use crate::cli::failure::Failure;
-use crate::cli::name::escape_for_query;
-use crate::cli::output::Output;
 use crate::cli::s3_answer::{self, Element};
+use crate::startup::failure::Failure;
+use crate::startup::name::escape_for_query;
+use crate::startup::output::Output;
 
 /// Prints the buckets that the key may see.
 pub(super) async fn buckets(servers: &ApiServers, output: Output) -> Result<(), Failure> {

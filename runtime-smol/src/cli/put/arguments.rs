@@ -4,9 +4,9 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use crate::cli::failure::Failure;
-use crate::cli::name::escape_for_query;
-use crate::cli::s3_url::{S3Url, is_s3_url};
+use crate::startup::failure::Failure;
+use crate::startup::name::escape_for_query;
+use crate::startup::s3_url::{S3Url, is_s3_url};
 
 /// Returns the name of the object and the file. They may come in the order of `aws s3 cp`. After a bucket or a folder, the
 /// object gets the name of the file. With `is_escaped`, names of objects are percent-encoded.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use lode_smol::http::client::ClientError;
 
 use super::PIECE_BYTES;
-use crate::cli::failure::Failure;
+use crate::startup::failure::Failure;
 
 /// A file, which can be read again, or a stream, which cannot.
 pub(super) struct Source {

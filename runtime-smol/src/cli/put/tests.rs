@@ -7,8 +7,8 @@ use clap::Parser as _;
 
 use super::*;
 use crate::cli::api_servers::script::next_head;
-use crate::cli::args::{Cli, Command, OutputArgs};
-use crate::cli::exit::Exit;
+use crate::startup::args::{Cli, Command, OutputArgs};
+use crate::startup::exit::Exit;
 
 const QUIET: OutputArgs = OutputArgs { json: false, quiet: true };
 

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use lode_smol::catalog::sqlite::UnfinishedCatalog;
 use lode_smol::catalog::{Catalog, CatalogUrl};
-use lode_smol::rebuild;
+use lode_smol::recovery;
 
-use crate::cli::failure::Failure;
-use crate::cli::open_catalog;
-use crate::cli::output::remark;
+use crate::startup::failure::Failure;
+use crate::startup::open_catalog;
+use crate::startup::output::remark;
 
 /// A new catalog. If the command fails, no file is left behind with which an API server could start.
 pub(super) struct NewCatalog {
@@ -38,7 +38,7 @@ impl NewCatalog {
         let Some(catalog) = open_catalog::open(unfinished.as_ref().unwrap_or(url))? else {
             return Err(Failure::Usage("--catalog none cannot be rebuilt: use sqlite:PATH or postgres://…".to_owned()));
         };
-        smol::block_on(rebuild::assert_new(&*catalog))?;
+        smol::block_on(recovery::assert_new(&*catalog))?;
         Ok(Self { catalog, file, left_behind })
     }
 

@@ -1,8 +1,8 @@
 //! The status of a store on one machine. Its owner knows disks and folders, and has not met its parts.
 
 use super::{DataServer, Gone, View, counted, duration};
-use crate::cli::name::for_people;
 use crate::cli::table::{Cell, Table, Tone};
+use crate::startup::name::for_people;
 
 impl View {
     /// Whether all data servers are folders of one `lode server`.

@@ -1,12 +1,12 @@
 //! The settings of redundancy, the shards of the stored data, and its conversion.
 
-use lode_core::erasure;
+use lode_core::redundancy::erasure;
 use lode_smol::api::redundancy_json::{self, Conversion, Stored};
 use serde::Deserialize;
 
 use super::counted;
-use crate::cli::progress::size;
 use crate::cli::table::Tone;
+use crate::startup::progress::size;
 
 /// `lode status` lists the settings of so many buckets.
 const BUCKETS_IN_STATUS: usize = 5;

@@ -3,8 +3,8 @@
 use serde::Deserialize;
 
 use super::counted;
-use crate::cli::progress::size;
 use crate::cli::table::Tone;
+use crate::startup::progress::size;
 
 /// Less than this part of the usable space is nearly nothing.
 const NEARLY_FULL: u64 = 20;

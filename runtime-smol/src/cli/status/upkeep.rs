@@ -3,8 +3,8 @@
 use serde::Deserialize;
 
 use super::duration;
-use crate::cli::progress::size;
 use crate::cli::table::Tone;
+use crate::startup::progress::size;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Upkeep {

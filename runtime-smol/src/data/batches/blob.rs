@@ -2,27 +2,26 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use lode_core::api_server::messages::upkeep::CopyOutcome;
-use lode_core::catalog::BlobId;
-use lode_core::checksum::Checksum;
+use lode_core::base::checksum::Checksum;
+use lode_core::cluster::inventory::bundle::{Bundled, MAX_BLOB_BYTES, TOO_LARGE};
+use lode_core::cluster::inventory::{CommittedBlob, Notes};
 use lode_core::data_server::messages::{DataOperation, DataResponse, ReceiveFailure, SendFailure};
 use lode_core::data_server::receiving::refusal_of;
-use lode_core::digest::RequestedDigests;
-use lode_core::inventory::bundle::{Bundled, MAX_BLOB_BYTES, TOO_LARGE};
-use lode_core::inventory::{CommittedBlob, Notes};
-use lode_core::refusal::Refusal;
-use lode_core::select::{ObjectHead, Selection};
-use lode_core::transfer::TransferFailure;
+use lode_core::http::digest::RequestedDigests;
+use lode_core::http::refusal::Refusal;
+use lode_core::http::select::{ObjectHead, Selection};
+use lode_core::http::transfer::{CopyOutcome, TransferFailure};
+use lode_core::object::BlobId;
 
+use crate::base::pieces::PieceRoom;
+use crate::base::workers::{Lane, lane, let_others_go_first};
 use crate::data::node::Node;
 use crate::data::receive::{client, disk};
 use crate::data::send::disk_failure;
 use crate::data::serve::{Caller, serve};
-use crate::data_client::source::Source;
 use crate::disk::{BlobReader, BlobWriter, Written};
-use crate::engine::Engine;
-use crate::pieces::PieceRoom;
-use crate::workers::{Lane, lane, let_others_go_first};
+use crate::node::data_client::source::Source;
+use crate::node::engine::Engine;
 
 /// Where the bytes of a new copy come from.
 pub(super) enum Content<'a> {

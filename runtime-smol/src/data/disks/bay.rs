@@ -7,25 +7,25 @@ use std::thread;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use lode_core::address::{DiskId, ServerAddress};
-use lode_core::config::DataConfig;
-use lode_core::wire::{DiskOwner, FolderName, Whereabouts};
+use lode_core::base::address::{DiskId, ServerAddress};
+use lode_core::cluster::config::DataConfig;
+use lode_core::cluster::wire::{DiskOwner, FolderName, Whereabouts};
 use smol::Executor;
 use smol::channel::{Receiver, Sender};
 
 use super::DisksBuilder;
 use super::front::Front;
+use crate::base::shutdown::{Shutdown, ShutdownTrigger};
+use crate::base::workers::Workers;
 use crate::data::batches::pulling_client;
 use crate::data::door::Door;
 use crate::data::local::LocalDisks;
 use crate::data::node::{Node, log_troubles};
 use crate::data::opening::Opening;
 use crate::data::serve::Service;
-use crate::engine::Engine;
-use crate::served::Served;
-use crate::shutdown::{Shutdown, ShutdownTrigger};
-use crate::start::StartError;
-use crate::workers::Workers;
+use crate::node::engine::Engine;
+use crate::node::served::Served;
+use crate::node::start::StartError;
 
 /// Replaces some of the [`Disks`](super::Disks) while the others run.
 #[doc(hidden)]

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use http_types::StatusCode;
-use lode_core::address::DiskId;
-use lode_core::resource::Resource;
+use lode_core::base::address::DiskId;
+use lode_core::routes::Resource;
 
 use crate::data::door::Door;
 use crate::data::serve::Service;
 use crate::http::server::{Answered, Exchange, Handler};
-use crate::reply::{Misunderstood, Reply};
-use crate::request;
-use crate::served::Served;
+use crate::node::reply::{Misunderstood, Reply};
+use crate::node::request;
+use crate::node::served::Served;
 
 /// The path at which the endpoint of [`Disks`](super::Disks) lists their ids, as an array in JSON. It needs the cluster key.
 pub const DISKS_TARGET: &str = "/disks";

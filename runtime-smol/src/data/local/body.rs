@@ -7,15 +7,15 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
+use lode_core::cluster::inventory::Notes;
 use lode_core::data_server::messages::{DiskFailure, SendFailure};
-use lode_core::inventory::Notes;
-use lode_core::transfer::TransferFailure;
+use lode_core::http::transfer::TransferFailure;
 use smol::channel::{Receiver, Sender, bounded};
 
+use crate::base::workers::{Lane, lane, let_others_go_first};
 use crate::data::send::disk_failure;
 use crate::disk::{BlobReader, BlobStream};
 use crate::http::deadline::within;
-use crate::workers::{Lane, lane, let_others_go_first};
 
 /// The verified bytes of a blob, as its disk reads them.
 pub(crate) struct LocalBody {

@@ -4,19 +4,19 @@ use std::num::NonZeroUsize;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use lode_core::address::DiskId;
-use lode_core::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
-use lode_core::config::DataConfig;
-use lode_core::wire::DiskTrouble;
+use lode_core::base::address::DiskId;
+use lode_core::cluster::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
+use lode_core::cluster::config::DataConfig;
+use lode_core::cluster::wire::DiskTrouble;
 
 use super::*;
 use crate::api::ApiServer;
+use crate::base::workers::Workers;
 use crate::bus::Bus;
-use crate::cluster_key::Credentials;
 use crate::data::{DISKS_TARGET, Disks, LocalDisks};
 use crate::http::client::{ClientError, Directory};
-use crate::start::StartError;
-use crate::workers::Workers;
+use crate::http::cluster_key::Credentials;
+use crate::node::start::StartError;
 
 pub(crate) const ONE: DiskId = DiskId::new(1);
 const TWO: DiskId = DiskId::new(2);

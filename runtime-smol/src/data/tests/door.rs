@@ -1,11 +1,11 @@
 //! Data servers with a cluster key, and clients with and without it.
 
-use lode_core::cluster_key::handshake::{HANDSHAKE_TARGET, PROOF_HEADER};
-use lode_core::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
+use lode_core::cluster::cluster_key::handshake::{HANDSHAKE_TARGET, PROOF_HEADER};
+use lode_core::cluster::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
 
 use super::*;
-use crate::cluster_key::Credentials;
 use crate::http::client::ClientError;
+use crate::http::cluster_key::Credentials;
 
 fn credentials(key: u8, mode: KeyMode) -> Credentials {
     Credentials::new(ClusterGuard::new(ClusterKeys::new(ClusterKey::new([key; 32]), None), mode)).unwrap()

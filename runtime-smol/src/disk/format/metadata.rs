@@ -1,7 +1,7 @@
 //! The entries between a blob's block table and its version slot.
 
-use lode_core::catalog::{Description, Properties};
-use lode_core::checksum::Checksum;
+use lode_core::base::checksum::Checksum;
+use lode_core::object::{Description, Properties};
 
 use super::{Tail, take, take_u32};
 

@@ -1,7 +1,7 @@
 //! The version slot. It is written in place, so it has its own checksum.
 
-use lode_core::catalog::{Version, VersionLabel};
-use lode_core::time::WallTime;
+use lode_core::base::time::WallTime;
+use lode_core::object::{Version, VersionLabel};
 
 use super::{take, take_u32};
 

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 
-use lode_core::catalog::{BlobId, Description};
-use lode_core::name::ObjectName;
+use lode_core::base::name::ObjectName;
+use lode_core::object::{BlobId, Description};
 
 /// The two trees of folders for blobs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

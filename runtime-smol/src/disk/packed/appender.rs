@@ -9,8 +9,8 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use futures::channel::oneshot;
-use lode_core::inventory::CommittedBlob;
-use lode_core::segments::{Change, Labeled, Limits, Log, SegmentId};
+use lode_core::cluster::inventory::CommittedBlob;
+use lode_core::data_server::segments::{Change, Labeled, Limits, Log, SegmentId};
 
 use super::folder::{Folder, IndexOf, store_error};
 use super::{Counted, migration};
@@ -212,7 +212,7 @@ impl Writer {
 
     /// Returns when to call this again.
     fn maintain(&mut self, now: Instant) -> Instant {
-        let start = lode_core::time::Instant::START;
+        let start = lode_core::base::time::Instant::START;
         match self.log.maintain(start + (now - self.began), self.shared.kept_free_bytes.load(Ordering::Relaxed)) {
             Ok(next) => self.began + (next - start),
             Err(error) => {

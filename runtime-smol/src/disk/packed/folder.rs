@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 use std::os::fd::{AsFd as _, OwnedFd};
 use std::sync::Arc;
 
-use lode_core::segments::{FileError, FileName, Files, Index, SegmentId, SharedIndex};
+use lode_core::data_server::segments::{FileError, FileName, Files, Index, SegmentId, SharedIndex};
 use rustix::fs::{Advice, AtFlags, Dir, FallocateFlags, OFlags};
 use rustix::io::{Errno, retry_on_intr};
 

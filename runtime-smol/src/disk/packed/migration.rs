@@ -9,8 +9,8 @@ use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use lode_core::catalog::BlobId;
-use lode_core::segments::{Change, MAX_PAYLOAD_BYTES};
+use lode_core::data_server::segments::{Change, MAX_PAYLOAD_BYTES};
+use lode_core::object::BlobId;
 use rustix::io::Errno;
 
 use super::appender::Orders;

@@ -1,7 +1,7 @@
 //! Blobs that are stored with a description.
 
-use lode_core::catalog::{BlobId, Description};
-use lode_core::inventory::Notes;
+use lode_core::cluster::inventory::Notes;
+use lode_core::object::{BlobId, Description};
 
 use super::*;
 

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::pieces::Buffer;
+use crate::base::pieces::Buffer;
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]

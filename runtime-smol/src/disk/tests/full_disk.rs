@@ -1,8 +1,8 @@
 //! A disk that is full or read-only. It is a real one: an 8 MiB tmpfs that only the process of the test can see.
 
 use super::*;
-use crate::small_disk::{run_again_on_a_small_disk, small_disk};
-use lode_core::inventory::Notes;
+use crate::base::small_disk::{run_again_on_a_small_disk, small_disk};
+use lode_core::cluster::inventory::Notes;
 use std::process::Command;
 
 #[test]

@@ -1,4 +1,4 @@
-//! Packed blobs on real files. The crashes are in the tests of `lode_core::segments`.
+//! Packed blobs on real files. The crashes are in the tests of `lode_core::data_server::segments`.
 
 use std::os::fd::BorrowedFd;
 use std::os::unix::fs::MetadataExt as _;
@@ -7,14 +7,14 @@ use std::sync::{Arc, Mutex};
 
 use futures::FutureExt as _;
 use futures::future::join_all;
-use lode_core::segments::{Change, Labeled, NewBlob};
+use lode_core::data_server::segments::{Change, Labeled, NewBlob};
 use rustix::io::Errno;
 use smol::block_on;
 
 use super::*;
+use crate::base::small_disk::{run_again_on_a_small_disk, small_disk};
 use crate::disk::sync::SyncCalls;
 use crate::disk::{Damage, bad_sectors};
-use crate::small_disk::{run_again_on_a_small_disk, small_disk};
 
 /// Counts the syncs of files. They wait while `error` is locked, and then fail with it.
 #[derive(Default)]

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use lode_core::checksum::Checksum;
+use lode_core::base::checksum::Checksum;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 

@@ -4,11 +4,11 @@
 use std::os::unix::fs::symlink;
 use std::time::Duration;
 
-use lode_core::catalog::BlobId;
+use lode_core::base::time::WallTime;
+use lode_core::cluster::inventory::CommittedBlob;
 use lode_core::data_server::messages::DiskFailure;
 use lode_core::data_server::scrub::ScrubPlace;
-use lode_core::inventory::CommittedBlob;
-use lode_core::time::WallTime;
+use lode_core::object::BlobId;
 use rustix::io::Errno;
 
 use super::*;

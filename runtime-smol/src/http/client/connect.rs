@@ -4,13 +4,13 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs as _};
 use std::time::{Duration, Instant};
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 use super::error::{ClientError, ConnectFailure, ResolveFailure};
+use crate::base::workers::Socket;
 use crate::http::deadline::{Elapsed, within};
 use crate::http::stream::Stream;
 use crate::tls::{self, TlsStream, Trust};
-use crate::workers::Socket;
 
 /// Connects to a server within `limit`. The limit covers resolving the name and trying the addresses one after the
 /// other. The remaining time is shared equally between the remaining addresses, so that an address that does not answer

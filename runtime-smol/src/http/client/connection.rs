@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 
 use futures::{AsyncRead as _, AsyncWrite as _};
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 use crate::http::deadline::Deadline;
 use crate::http::head::{HeadLimits, ReadBuffer};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use lode_core::address::{DiskId, ServerAddress};
+use lode_core::base::address::{DiskId, ServerAddress};
 
 use super::error::{ClientError, ConnectFailure};
 

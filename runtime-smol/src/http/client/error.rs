@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 use crate::http::head::HeadError;
 

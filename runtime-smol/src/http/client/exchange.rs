@@ -10,7 +10,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 use super::answer::AnswerHead;
 use super::connection::Connection;

@@ -1,12 +1,12 @@
 //! Opens connections on which the client has proven that it knows the cluster key, and the server too. See
-//! [`lode_core::cluster_key::handshake`].
+//! [`lode_core::cluster::cluster_key::handshake`].
 
 use std::io::{self, IoSlice};
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
-use lode_core::cluster_key::handshake::{
+use lode_core::base::address::ServerAddress;
+use lode_core::cluster::cluster_key::handshake::{
     ADDRESS_HEADER, Channel, HANDSHAKE_TARGET, NONCE_HEADER, PROOF_HEADER, ServerRefused, ServerReply, judge_server_on,
 };
 

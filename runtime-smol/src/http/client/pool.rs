@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 use super::connect::{connect, encrypt};
 use super::connection::{Connection, Slot};

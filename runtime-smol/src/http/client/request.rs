@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 use super::error::RequestError;
 use crate::http::characters::{is_token, is_value};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 use super::answer::AnswerHead;
 use super::connection::Connection;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 use super::error::{ClientError, ConnectFailure};
 use crate::tls::{Trust, is_new};

@@ -14,7 +14,7 @@ use std::thread;
 use std::time::Duration;
 
 use http_types::Method;
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 
 use super::{ClientError, ClientLimits, HttpClient, Request, Response};
 

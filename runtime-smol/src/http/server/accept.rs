@@ -19,11 +19,11 @@ use super::interrupt::Interrupt;
 use super::limits::Limits;
 use super::refusal::Refusal;
 use super::{Handler, session};
+use crate::base::liveness::contained;
+use crate::base::shutdown::{Shutdown, ShutdownWaiter};
+use crate::base::workers::{Socket, Workers, lane};
 use crate::http::stream::Stream;
-use crate::liveness::contained;
-use crate::shutdown::{Shutdown, ShutdownWaiter};
 use crate::tls::ServerTls;
-use crate::workers::{Socket, Workers, lane};
 
 /// How long accepting pauses when the process or the machine is out of file descriptors or memory. Connections that
 /// close in the meantime free some.

@@ -6,8 +6,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use http_types::{Method, StatusCode};
-use lode_core::proxy::Forwarded;
-use lode_core::s3::access::AccessKey;
+use lode_core::auth::access_key::AccessKey;
+use lode_core::s3::proxy::Forwarded;
 
 use super::interrupt::Cause;
 use super::target::Target;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use futures::{AsyncReadExt as _, AsyncWriteExt as _};
 use http_types::StatusCode;
-use lode_core::cluster_key::handshake::{Channel, Visitor};
+use lode_core::cluster::cluster_key::handshake::{Channel, Visitor};
 
 use super::answered::{Answered, Broken};
 use super::interrupt::{Cause, Interrupt};
@@ -21,12 +21,12 @@ use super::request_error::RequestError;
 use super::respond_error::RespondError;
 use super::response::{Afterwards, Announced, HeadRefused, ResponseHead};
 use super::turn::{Sent, Turn};
+use crate::base::shutdown::ShutdownWaiter;
+use crate::base::workers::{Lane, lane, let_others_go_first};
 use crate::http::body::BodyError;
 use crate::http::deadline::{Deadline, Elapsed};
 use crate::http::head::ReadBuffer;
 use crate::http::stream::Stream;
-use crate::shutdown::ShutdownWaiter;
-use crate::workers::{Lane, lane, let_others_go_first};
 
 /// After moving this many bytes without a pause, the task yields. Otherwise, a socket that is always ready would never
 /// release the thread.

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use lode_core::fair_share::{ConnectionShares, Ticket};
+use lode_core::auth::fair_share::{ConnectionShares, Ticket};
 
 use super::interrupt::Interrupt;
 

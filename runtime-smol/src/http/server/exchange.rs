@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use http_types::headers::{HeaderValues, Headers};
 use http_types::{Method, Request, StatusCode, Version};
-use lode_core::cluster_key::ClusterGuard;
-use lode_core::cluster_key::handshake::{Channel, PROOF_HEADER, Visitor};
+use lode_core::cluster::cluster_key::ClusterGuard;
+use lode_core::cluster::cluster_key::handshake::{Channel, PROOF_HEADER, Visitor};
 use smol::lock::MutexGuardArc;
 
 use super::answered::Noted;

@@ -9,12 +9,12 @@ use futures::AsyncReadExt as _;
 
 use super::limits::Limits;
 use super::refusal::Refusal;
+use crate::base::shutdown::ShutdownWaiter;
+use crate::base::workers::Socket;
 use crate::http::deadline::Deadline;
 use crate::http::head::TLS_HANDSHAKE;
 use crate::http::stream::Stream;
-use crate::shutdown::ShutdownWaiter;
 use crate::tls::{self, ServerTls, TlsStream};
-use crate::workers::Socket;
 
 /// How much is read to find out what the client speaks. The first message of TLS usually fits.
 const FIRST_BYTES: usize = 1024;

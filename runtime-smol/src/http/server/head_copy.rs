@@ -4,10 +4,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use http_types::Method;
-use lode_core::proxy::Forwarded;
-use lode_core::resource::console::SESSION_HEADER;
+use lode_core::routes::console::SESSION_HEADER;
+use lode_core::s3::proxy::Forwarded;
 use lode_core::s3::request::RequestHead;
-use lode_core::s3::service::{Entrance, Request};
+use lode_core::s3_service::{Entrance, Request};
 
 use super::exchange::Exchange;
 use super::request::{BeyondAscii, Expectation};

@@ -15,8 +15,8 @@ use super::refusal::Refusal;
 use super::request::RequestHead;
 use super::request_error::RequestError;
 use super::turn::{Sent, Turn};
+use crate::base::workers::{Lane, lane};
 use crate::http::head::HeadScanner;
-use crate::workers::{Lane, lane};
 
 /// Serves one connection until it closes.
 pub(super) async fn run<H: Handler>(connection: Connection, handler: Arc<H>) {

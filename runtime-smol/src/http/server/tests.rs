@@ -17,7 +17,7 @@ use http_types::StatusCode;
 use smol::{Async, Executor, Task};
 
 use super::*;
-use crate::shutdown::{Shutdown, ShutdownTrigger};
+use crate::base::shutdown::{Shutdown, ShutdownTrigger};
 
 const LONG: Duration = Duration::from_secs(20);
 const SHORT: Duration = Duration::from_millis(300);

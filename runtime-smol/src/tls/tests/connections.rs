@@ -3,13 +3,13 @@
 use std::net::TcpListener;
 
 use http_types::{Method, StatusCode};
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 use smol::{Async, Executor};
 
 use super::*;
+use crate::base::shutdown::{Shutdown, ShutdownTrigger};
 use crate::http::client::{ClientError, ClientLimits, HttpClient, Request};
 use crate::http::server::{Exchange, Limits, ResponseHead, serve_tls};
-use crate::shutdown::{Shutdown, ShutdownTrigger};
 
 /// Sends the body back, and says whether it came encrypted.
 async fn echo(mut exchange: Exchange) {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::facts::{Facts, SETTINGS_AGE, possible};
 use super::settings::changes_of_key;
 use super::{Judgement, ensure, uploads};
+use crate::history::s3_log::{Asked, Call, Facet, Signer, Told, Value};
 use crate::plan::S3Policy;
-use crate::s3_log::{Asked, Call, Facet, Signer, Told, Value};
 
 /// How long a revoked key works on a server that reaches the catalog.
 const NOTICED_AFTER: Duration = Duration::from_secs(7);

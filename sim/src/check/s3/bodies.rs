@@ -3,7 +3,7 @@
 
 use super::facts::Facts;
 use super::{Judgement, ensure};
-use crate::s3_log::{Asked, Bytes, Call, Moment, Object, Portion, Told};
+use crate::history::s3_log::{Asked, Bytes, Call, Moment, Object, Portion, Told};
 
 pub(super) fn was_written(facts: &Facts<'_>, call: &Call) -> Judgement {
     if let Asked::Put { is_damaged: true, .. } = call.asked {

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
+use crate::history::s3_log::{Asked, Call, DAY, Facet, Log, Moment, NULL, Told, Value, bucket_of, name_of};
 use crate::plan::LifecycleRule;
-use crate::s3_log::{Asked, Call, DAY, Facet, Log, Moment, NULL, Told, Value, bucket_of, name_of};
 
 /// How long a read may go by the old settings of a bucket.
 pub(super) const SETTINGS_AGE: Duration = Duration::from_secs(3);

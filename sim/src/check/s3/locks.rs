@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::Judgement;
 use super::facts::Facts;
 use super::writes::misses;
-use crate::s3_log::{Asked, Call, Facet, Told, Value};
+use crate::history::s3_log::{Asked, Call, Facet, Told, Value};
 
 /// Judges the locks that a call has set or read.
 pub(super) fn hold(facts: &Facts<'_>, call: &Call) -> Judgement {

@@ -3,8 +3,8 @@
 
 use super::facts::{Change, Facts, possible};
 use super::{Judgement, ensure};
+use crate::history::s3_log::{Asked, Call, Facet, Listing, NULL, Told, Value, bucket_of};
 use crate::plan::SECOND_BUCKET_FROM;
-use crate::s3_log::{Asked, Call, Facet, Listing, NULL, Told, Value, bucket_of};
 
 pub(super) fn read_back(facts: &Facts<'_>, call: &Call) -> Judgement {
     let of_version = |facet, id| possible(&changes_of_version(facts, call.key, facet, id), call.began, call.ended);

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::verdicts;
-use crate::node::Node;
+use crate::base::node::Node;
+use crate::history::s3_log::*;
 use crate::plan::{LifecycleRule, S3Policy};
-use crate::s3_log::*;
 
 /// Calls about one object, each of which takes no time: its second, who asks what, and the answer.
 type Calls = Vec<(u64, Signer, Asked, Told)>;

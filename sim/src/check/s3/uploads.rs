@@ -4,7 +4,7 @@
 use super::bodies::origins;
 use super::facts::Facts;
 use super::{Judgement, ensure};
-use crate::s3_log::{Asked, Call, Entry, Listing, Moment, NULL, Told};
+use crate::history::s3_log::{Asked, Call, Entry, Listing, Moment, NULL, Told};
 
 fn of_upload<'a>(facts: &Facts<'a>, key: u16, upload: &str) -> impl Iterator<Item = &'a Call> {
     facts.of_key(key).filter(move |call| call.upload() == Some(upload))

@@ -1,12 +1,12 @@
 //! Checker `s3_writes`: reads, listings and conditions see the current version. An object or version that was
 //! acknowledged or listed stays until a client removes it, or a lifecycle rule is due. What was removed stays away.
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::bodies::{contents, origins};
 use super::facts::Facts;
 use super::{Judgement, ensure};
-use crate::s3_log::{Asked, Call, Entry, Facet, Listing, Moment, NULL, OnlyIf, Told, Value};
+use crate::history::s3_log::{Asked, Call, Entry, Facet, Listing, Moment, NULL, OnlyIf, Told, Value};
 
 pub(super) fn is_current(facts: &Facts<'_>, call: &Call) -> Judgement {
     let Asked::Get { version, .. } = &call.asked else { return None };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::catalog::Retention;
+use lode_core::object::Retention;
 
 use crate::check::linearize::Model;
 use crate::history::{ContentId, Required};

@@ -1,8 +1,8 @@
 //! Everything that can be wrong with a plan, as messages.
 
-use lode_core::config::ConfigError;
+use lode_core::cluster::config::ConfigError;
 
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::kind::{Kind, Lane, Place, Subject};
 
 /// A plan that contradicts itself. Entries are counted from 0, as in its JSON.

@@ -1,12 +1,12 @@
 //! Failures of the seed that involve the message bus or cluster membership.
 
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
+use crate::base::trace::{MarkKind, MessageKind};
 use crate::history::Outcome;
-use crate::node::Node::{Api, Data};
 use crate::plan::FaultKind;
 use crate::scenario::sizes::{LARGE, SMALL};
 use crate::scenario::{Scenario, Seen, Story, ensure, expect_within, second};
-use crate::trace::{MarkKind, MessageKind};
 
 pub(in crate::scenario) const BROKER_RESTART: Scenario = Scenario {
     name: "failure-01-broker-restart",

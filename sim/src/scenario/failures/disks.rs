@@ -1,8 +1,8 @@
 //! Failures of the seed that involve the data on its disks.
 
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
 use crate::history::Outcome;
-use crate::node::Node::{Api, Data};
 use crate::plan::{BodyFlaw, FaultKind};
 use crate::scenario::sizes::{HELD, LARGE, SMALL};
 use crate::scenario::{Scenario, Seen, Story, ensure};

@@ -1,12 +1,12 @@
 //! Failures of the seed during transfers.
 
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node::{Api, Data};
+use crate::base::trace::MessageKind;
 use crate::history::Outcome;
-use crate::node::Node::{Api, Data};
 use crate::plan::{BodyFlaw, FaultKind};
 use crate::scenario::sizes::{HELD, LARGE, SMALL};
 use crate::scenario::{Scenario, Seen, Story, ensure, second};
-use crate::trace::MessageKind;
 
 pub(in crate::scenario) const HOLDER_KILLED_DURING_GET: Scenario = Scenario {
     name: "failure-03-holder-killed-during-get",

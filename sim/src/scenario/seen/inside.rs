@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::{Seen, ensure, second};
-use crate::coverage::{InnerPoint, Point};
+use crate::base::coverage::{InnerPoint, Point};
+use crate::base::node::Node;
+use crate::base::trace::{MarkKind, MessageKind, Record};
 use crate::history::{Belief, Holding, NameId};
-use crate::node::Node;
-use crate::trace::{MarkKind, MessageKind, Record};
 
 impl<'a> Seen<'a> {
     /// Everything that any disk has held under this name, in the order in which it became visible.

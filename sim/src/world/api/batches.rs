@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use lode_core::api_server::messages::ApiInput;
-use lode_core::api_server::messages::upkeep::{CopyOutcome, UpkeepInput};
-use lode_core::id::{Incarnation, OperationId, OperationIds};
-use lode_core::transfer::RemoveOutcome;
+use lode_core::api_server::messages::upkeep::UpkeepInput;
+use lode_core::base::id::{Incarnation, OperationId, OperationIds};
+use lode_core::http::transfer::{CopyOutcome, RemoveOutcome};
 
 /// The running batches of one API server.
 #[derive(Debug)]

@@ -1,8 +1,8 @@
 //! Translates the answers of data servers into inputs for the state machine, as `runtime-smol/src/api` does with HTTP
 //! responses.
 
-use lode_core::select::{Content, ObjectHead};
-use lode_core::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
+use lode_core::http::select::{Content, ObjectHead};
+use lode_core::http::transfer::{DirectAnswer, FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
 
 use crate::world::exchange::Answer;
 

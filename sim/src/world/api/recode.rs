@@ -6,16 +6,16 @@
 use std::time::Duration;
 
 use lode_core::api_server::messages::upkeep::{RecodeOutcome, UpkeepInput};
-use lode_core::checksum::Checksum;
-use lode_core::erasure::Holder;
-use lode_core::id::OperationId;
-use lode_core::inventory::CommittedBlob;
-use lode_core::select::Selection;
-use lode_core::transfer::TransferFailure;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::id::OperationId;
+use lode_core::cluster::inventory::CommittedBlob;
+use lode_core::http::select::Selection;
+use lode_core::http::transfer::TransferFailure;
+use lode_core::redundancy::erasure::Holder;
 
 use super::outcomes::{failure_of, status_of};
 use super::upkeep::{SYNC_PATIENCE, has_no_sound_one};
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::BodyFlaw;
 use crate::world::exchange::{Answer, Ask, ExchangeId, Owner, Party, PutBody};
 use crate::world::forms::stored_bytes;

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use lode_core::api_server::messages::{ApiInput, RelayBody, RelayFailure};
-use lode_core::id::{OperationId, RequestId};
-use lode_core::select::ObjectHead;
-use lode_core::transfer::TransferFailure;
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::http::select::ObjectHead;
+use lode_core::http::transfer::TransferFailure;
 
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::world::World;
 use crate::world::exchange::{Answer, AnswerBody, Exchange, ExchangeId, Fate, Party};
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use lode_core::api_server::messages::ApiInput;
 use lode_core::api_server::messages::versions::VersionInput;
-use lode_core::id::{OperationId, RequestId};
-use lode_core::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
 use super::{Upload, outcomes};
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::plan::BodyFlaw;
 use crate::world::World;
 use crate::world::exchange::{Answer, Ask, BodyEnd, ExchangeId, ExchangeStep, Fate, Owner, Party, PutBody};

@@ -6,23 +6,24 @@ mod shards;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::versions::{
     BrokenRelay, NewVersion, VersionEffect, VersionHead, VersionInput, VersionOperation, VersionResponse,
 };
 use lode_core::api_server::messages::{ApiInput, ApiOperation, RelayFailure, UploadTerms};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::catalog::CatalogRequest;
 use lode_core::catalog::listing::ListQuery;
-use lode_core::catalog::{BlobId, Bucket, CatalogRequest, Description, Key, Metadata, ObjectPath, Version};
-use lode_core::conditions::Conditions;
-use lode_core::erasure::Holder;
-use lode_core::etag::ETag;
-use lode_core::id::{OperationId, RequestId};
-use lode_core::select::Content;
+use lode_core::http::conditions::Conditions;
+use lode_core::http::select::Content;
+use lode_core::object::etag::ETag;
+use lode_core::object::{BlobId, Bucket, Description, Key, Metadata, ObjectPath, Version};
+use lode_core::redundancy::erasure::Holder;
 
 use super::{Task, Upload};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::{ContentId, NameId, Required};
-use crate::node::Node;
 use crate::plan::BodyFlaw;
 use crate::world::World;
 use crate::world::catalog::Waiter;

@@ -1,15 +1,16 @@
 //! Records in the history what the catalog did.
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
 use lode_core::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Garbage, Key, State, Written};
-use lode_core::id::Incarnation;
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Garbage, State, Written};
+use lode_core::object::{BlobId, Key};
 
 use super::Claim;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 use crate::history::{Committed, Gone, KnownStale, NameId, Retired};
-use crate::node::Node;
-use crate::trace::MarkKind;
 use crate::world::{World, content_of};
 
 impl World<'_> {

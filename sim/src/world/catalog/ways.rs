@@ -6,16 +6,15 @@ use lode_core::api_server::messages::versions::VersionInput;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
 use super::{CatalogStep, Doing, LATEST_US, PATIENCE, Request, Stage, Waiter};
-use crate::chance::Purpose;
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::chance::Purpose;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::MessageKind;
 use crate::plan::kind::Kind;
-use crate::trace::MessageKind;
-use crate::world::World;
 use crate::world::exchange::Party;
-use crate::world::label;
 use crate::world::process::slowness;
 use crate::world::queue::{Event, Lane};
+use crate::world::{World, label};
 
 impl World<'_> {
     /// An API server sends a request to the catalog.
@@ -60,7 +59,7 @@ impl World<'_> {
         }
     }
 
-    fn arrange_catalog(&mut self, at: lode_core::time::Instant, request: u64, step: CatalogStep) {
+    fn arrange_catalog(&mut self, at: lode_core::base::time::Instant, request: u64, step: CatalogStep) {
         self.queue.push(at, Event::Catalog { request, step });
     }
 

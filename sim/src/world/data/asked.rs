@@ -4,20 +4,21 @@
 use std::time::Duration;
 
 use lode_core::catalog::stale::{CatalogId, remember};
-use lode_core::catalog::{BlobId, VersionLabel};
+use lode_core::cluster::inventory::{
+    CommittedBlob, FullEntry, FullPage, InventoryEntry, InventoryPage, InventoryQuery,
+};
+use lode_core::cluster::wire::DiskTrouble;
 use lode_core::data_server::messages::{Checked, Counts, DataInput, DataResponse, DescribedPage, DiskFailure};
 use lode_core::data_server::scrub::{SCRUB_PAGE, ScrubPart, ScrubPlace, ScrubRecord};
-use lode_core::inventory::{CommittedBlob, FullEntry, FullPage, InventoryEntry, InventoryPage};
-use lode_core::refusal::Refusal;
-use lode_core::resource::data::InventoryQuery;
-use lode_core::wire::DiskTrouble;
+use lode_core::http::refusal::Refusal;
+use lode_core::object::{BlobId, VersionLabel};
 
 use super::World;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::MarkKind;
 use crate::history::NameId;
-use crate::node::Node;
 use crate::plan::kind::Kind;
-use crate::trace::MarkKind;
 use crate::world::catalog::wall_time;
 use crate::world::disk::{Blob, BulkStep, DiskStep};
 use crate::world::exchange::{Answer, ExchangeId};

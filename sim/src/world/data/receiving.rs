@@ -1,12 +1,12 @@
 //! Receiving a body on a data server into a temporary file.
 
+use lode_core::base::id::{OperationId, RequestId};
 use lode_core::data_server::messages::{DataInput, DiskFailure, ReceiveFailure, ReceivedBody};
-use lode_core::digest::ComputedDigests;
-use lode_core::id::{OperationId, RequestId};
-use lode_core::transfer::BodyFault;
+use lode_core::http::digest::ComputedDigests;
+use lode_core::http::transfer::BodyFault;
 
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::plan::kind::Kind;
 use crate::world::disk::File;
 use crate::world::exchange::{Ask, BodyEnd};

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lode_core::erasure::{Redundancy, Shard};
+use lode_core::redundancy::erasure::{Redundancy, Shard};
 
 use super::upkeep::Complaint;
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::plan::Action;
 use crate::world::World;
 

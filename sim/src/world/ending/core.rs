@@ -12,16 +12,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lode_core::catalog::Bucket;
-use lode_core::copies::Copies;
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
+use lode_core::object::Bucket;
+use lode_core::redundancy::copies::Copies;
 
 use super::upkeep::Complaint;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::history::survival::is_readable;
 use crate::history::{Asked, Call, Holding, NameId, Outcome};
-use crate::node::Node;
 use crate::plan::{Ability, Demands, Fault, FaultKind};
-use crate::survival::is_readable;
 use crate::world::World;
 use crate::world::forms::listed;
 
@@ -271,10 +271,10 @@ impl World<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::Node::{Api, Data};
+    use crate::base::node::Node::{Api, Data};
+    use crate::base::trace::Keep;
     use crate::plan::{CatalogSetup, FOREVER_US, FaultKind, Plan};
     use crate::scenario::Story;
-    use crate::trace::Keep;
     use crate::world::at;
 
     const NOTHING: Demands = Demands { prompt: false, stuck_is_gone: false, prompt_repair: false };

@@ -11,10 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::rebuild::FoundCopy;
-use lode_core::catalog::{BlobId, ObjectPath};
+use lode_core::object::{BlobId, ObjectPath};
 
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::world::World;
 
 /// The catalog and the disks in the middle of a run.

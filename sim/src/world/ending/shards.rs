@@ -10,12 +10,12 @@
 use std::collections::BTreeSet;
 
 use lode_core::catalog::HeldBlob;
-use lode_core::erasure::{Holder, Redundancy, Shard};
+use lode_core::redundancy::erasure::{Holder, Redundancy, Shard};
 
 use super::upkeep::{Complaint, Server};
+use crate::base::node::Node;
 use crate::history::NameId;
-use crate::node::Node;
-use crate::survival::is_readable;
+use crate::history::survival::is_readable;
 use crate::world::World;
 use crate::world::forms::{Place, listed};
 

@@ -19,17 +19,18 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, HeldBlob};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::time::Instant;
+use lode_core::catalog::HeldBlob;
+use lode_core::cluster::wire::DiskTrouble;
 use lode_core::data_server::DataServer;
 use lode_core::data_server::messages::{DataOperation, ScrubCommand};
-use lode_core::time::Instant;
-use lode_core::wire::DiskTrouble;
+use lode_core::object::BlobId;
 
 use super::balance::LONGEST_REBALANCING;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::NameId;
-use crate::node::Node;
 use crate::plan::kind::Kind;
 use crate::plan::{Action, Cluster, UpkeepSetup};
 use crate::world::World;

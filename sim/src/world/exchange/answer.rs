@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use lode_core::transfer::TransferFailure;
+use lode_core::http::transfer::TransferFailure;
 
 use super::{Accepted, Answer, AnswerBody, Ask, ExchangeId, ExchangeStep, Fate, Owner};
-use crate::coverage::Point;
-use crate::node::Node;
-use crate::trace::MessageKind;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::base::trace::MessageKind;
 use crate::world::World;
 use crate::world::queue::Event;
 

@@ -3,15 +3,16 @@
 use std::rc::Rc;
 
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
+use lode_core::catalog::CatalogAnswer;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::{BlobId, CatalogAnswer, Properties, VersionLabel};
+use lode_core::cluster::locate::Collect;
 use lode_core::data_server::messages::{DataOperation, DataResponse};
-use lode_core::locate::Collect;
-use lode_core::refusal::Refusal;
-use lode_core::select::{ObjectHead, Selection};
+use lode_core::http::refusal::Refusal;
+use lode_core::http::select::{ObjectHead, Selection};
+use lode_core::object::{BlobId, Properties, VersionLabel};
 
+use crate::base::node::Node;
 use crate::history::{ContentId, NameId, Required};
-use crate::node::Node;
 use crate::plan::BodyFlaw;
 use crate::world::s3::Sent;
 

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use lode_core::transfer::TransferFailure;
+use lode_core::http::transfer::TransferFailure;
 
 use super::{
     Accepted, Ask, BodyEnd, CONNECT_LIMIT, Exchange, ExchangeId, ExchangeStep, Fate, Owner, Party, STALL_LIMIT,
 };
-use crate::coverage::Point;
-use crate::node::Node;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::plan::BodyFlaw;
 use crate::plan::kind::Kind;
 use crate::world::World;

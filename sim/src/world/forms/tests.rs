@@ -1,10 +1,10 @@
 //! Breaks the rules for shards on purpose, on the disks of a cluster that has come to rest.
 
 use super::*;
-use crate::node::Node::{Api, Data};
+use crate::base::node::Node::{Api, Data};
+use crate::base::trace::Keep;
 use crate::plan::{Action, CatalogSetup, Scope};
 use crate::scenario::Story;
-use crate::trace::Keep;
 use crate::world::queue::Event;
 
 /// The checkers that fail after this change. It gets the places of an object that is stored as 2+1 on three of four servers.

@@ -1,10 +1,11 @@
 //! Short texts for the upkeep: copying blobs and removing garbage.
 
-use lode_core::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome, UpkeepEffect, UpkeepInput};
-use lode_core::catalog::BlobId;
+use lode_core::api_server::messages::upkeep::{RecodeOutcome, UpkeepEffect, UpkeepInput};
+use lode_core::cluster::inventory::CommittedBlob;
 use lode_core::data_server::messages::{DataOperation, DataResponse};
-use lode_core::erasure::Holder;
-use lode_core::inventory::CommittedBlob;
+use lode_core::http::transfer::CopyOutcome;
+use lode_core::object::BlobId;
+use lode_core::redundancy::erasure::Holder;
 
 pub(super) fn input(input: &UpkeepInput) -> String {
     match input {

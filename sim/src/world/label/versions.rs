@@ -1,12 +1,13 @@
 //! Short texts for requests about versions, and for messages between API servers and the catalog.
 
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::versions::{
     NewVersion, VersionEffect, VersionInput, VersionOperation, VersionResponse,
 };
+use lode_core::base::address::ServerAddress;
 use lode_core::catalog::{
-    BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, LifecycleRequest, LockRequest, State, VersionRecord,
+    CatalogAnswer, CatalogFailure, CatalogRequest, Fate, LifecycleRequest, LockRequest, State, VersionRecord,
 };
+use lode_core::object::BlobId;
 
 use super::head;
 use crate::world::content_of;

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::{ChangeRequest, Subject};
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::{
-    Bucket, BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, ObjectPath, Retention, State,
-    UploadQuery, UploadRecord, UploadRequest, VersionRecord,
+    BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, State, UploadQuery, UploadRecord,
+    UploadRequest, VersionRecord,
 };
+use lode_core::object::{Bucket, ObjectPath, Retention};
 use lode_core::s3::call::UploadId;
-use lode_core::time::WallTime;
 
 use super::doubts::Doubts;
 

@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::Subject;
 use lode_core::catalog::rebuild::FoundCopy;
-use lode_core::catalog::{BlobId, ObjectPath, VersionRecord, Versioning};
-use lode_core::time::WallTime;
+use lode_core::catalog::{VersionRecord, Versioning};
+use lode_core::object::{BlobId, ObjectPath};
 
 use super::content::Content;
-use crate::coverage::InnerPoint;
-use crate::survival::is_readable;
+use crate::base::coverage::InnerPoint;
+use crate::history::survival::is_readable;
 use crate::world::World;
 
 /// After so long without faults, the log tells that a blob is no version. Its write may stall for 30 s, the lease of a run ends

@@ -7,17 +7,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::auth::access_key::AccessKey;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::stale::CatalogId;
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, changes};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, changes};
+use lode_core::cluster::wire::DiskTrouble;
+use lode_core::object::BlobId;
 use lode_core::recovery::{BoxFuture, Choices, Driver, Event, Options, Recovery, RecoveryError, SettingsSource};
-use lode_core::s3::access::AccessKey;
-use lode_core::time::WallTime;
-use lode_core::wire::DiskTrouble;
 
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::world::World;
 use crate::world::catalog::wall_time;
 use crate::world::s3::{locked, unsealed};
@@ -90,7 +91,7 @@ impl World<'_> {
         datas.filter(is_broken).map(|node| self.address_of(node)).collect()
     }
 
-    /// All sound copies on the disks, as `runtime-smol/src/rebuild/find.rs` reads them.
+    /// All sound copies on the disks, as `runtime-smol/src/recovery/find.rs` reads them.
     pub(in crate::world) fn found_copies(&self) -> Vec<FoundCopy> {
         let mut copies = Vec::new();
         for node in (1..=self.plan.cluster.datas).map(Node::Data) {

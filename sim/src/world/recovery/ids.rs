@@ -3,12 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lode_core::catalog::{BlobId, Bucket, Commit, ObjectPath, Version};
+use lode_core::catalog::Commit;
+use lode_core::object::{BlobId, Bucket, ObjectPath, Version};
 
 use super::content::Content;
 use super::doubts::Doubts;
-use crate::coverage::InnerPoint;
-use crate::node::Node;
+use crate::base::coverage::InnerPoint;
+use crate::base::node::Node;
 use crate::world::World;
 use crate::world::exchange::STALL_LIMIT;
 

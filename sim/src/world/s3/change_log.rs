@@ -4,12 +4,12 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use lode_core::base::time::Instant;
 use lode_core::catalog::changes::{ChangeRequest, Subject};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
-use lode_core::s3::service::Host as _;
-use lode_core::time::Instant;
+use lode_core::s3_service::Host as _;
 
-use crate::node::Node;
+use crate::base::node::Node;
 use crate::world::World;
 use crate::world::queue::Event;
 

@@ -15,9 +15,9 @@ use super::encryption::Protection;
 use super::http::{Received, Sent};
 use super::tasks::{Desk, Order, Outcome};
 use super::{requests, responses};
-use crate::coverage::InnerPoint;
-use crate::node::Node;
-use crate::s3_log::{Asked, Bytes, Call, Entry, Listing, Log, Marks, Moment, Signer, Told, bucket_of};
+use crate::base::coverage::InnerPoint;
+use crate::base::node::Node;
+use crate::history::s3_log::{Asked, Bytes, Call, Entry, Listing, Log, Marks, Moment, Signer, Told, bucket_of};
 
 /// How often a client makes a call.
 const ATTEMPTS: usize = 4;

@@ -5,11 +5,11 @@
 
 use fastrand::Rng;
 use lode_core::s3::encryption::BlobKey;
-use lode_core::s3::service::{EncryptedSource, Sealing, Tags};
+use lode_core::s3_service::{EncryptedSource, Sealing, Tags};
 use sha2::{Digest as _, Sha256};
 
 use super::http::{HttpRequest, Sent};
-use crate::s3_log::Asked;
+use crate::history::s3_log::Asked;
 
 const SEGMENT_BYTES: usize = 64 << 10;
 const TAG_BYTES: usize = 16;
@@ -46,7 +46,7 @@ impl Protection {
             return Self::None;
         }
         let all = [Self::None, Self::Operator, Self::Operator, Self::Client(0), Self::Client(0), Self::Client(1)];
-        all[usize::from(crate::chance::stream(seed, &format!("s3/encryption/{key}")).u8(0..6))]
+        all[usize::from(crate::base::chance::stream(seed, &format!("s3/encryption/{key}")).u8(0..6))]
     }
 
     fn send_key(self, names: [&'static str; 3], request: &mut HttpRequest) {

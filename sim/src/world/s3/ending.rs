@@ -13,16 +13,16 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::client::Client;
 use super::keys;
 use super::state::{VisibleState, read_state};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::history::s3_log::{Asked, Call, Facet};
+use crate::history::survival::is_readable;
 use crate::history::{ContentId, HoldingEnd, NameId};
-use crate::node::Node;
-use crate::s3_log::{Asked, Call, Facet};
-use crate::survival::is_readable;
 use crate::world::World;
 
 /// The time for the last reads of S3 clients.
@@ -142,7 +142,10 @@ impl World<'_> {
 
 /// What clients have sent, and nothing needs any more. A copy may keep all the data of its source, and the data of a PUT
 /// that has failed may stay for a day.
-fn dead_bodies<'a>(calls: &'a [Call], state: &'a VisibleState) -> impl Iterator<Item = &'a crate::s3_log::Bytes> {
+fn dead_bodies<'a>(
+    calls: &'a [Call],
+    state: &'a VisibleState,
+) -> impl Iterator<Item = &'a crate::history::s3_log::Bytes> {
     let versions = state.buckets.values().flat_map(|bucket| &bucket.versions);
     let stamps: BTreeSet<u64> = versions.filter_map(|version| version.object.as_ref()?.stamp).collect();
     let is_visible = move |call: &Call| call.written().is_some_and(|marks| stamps.contains(&marks.stamp));

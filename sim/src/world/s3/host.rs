@@ -10,27 +10,28 @@ use std::time::Duration;
 use fastrand::Rng;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath, Version};
-use lode_core::checksum::Checksum;
-use lode_core::refusal::Refusal;
-use lode_core::s3::access::AccessKey;
+use lode_core::auth::access_key::AccessKey;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::time::{Instant, WallTime};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::http::refusal::Refusal;
+use lode_core::object::{ObjectPath, Version};
 use lode_core::s3::body_check::BodySums;
 use lode_core::s3::checksum::{ChecksumAlgorithm, ChecksumHasher, S3Checksum};
 use lode_core::s3::encryption::{OperatorKeys, Salt};
 use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::lifecycle::Calendar;
 use lode_core::s3::request::RequestHead;
-use lode_core::s3::service::{
+use lode_core::s3_service::{
     BoxFuture, Event, Exchange, Head, HeadOf, Host, NextSource, Note, ReceivedBody, Reply, Request, RequestBody,
     Response, Sealing, Service, Settings, Source, SourceQueue, State, Stored, describe_body,
 };
-use lode_core::time::{Instant, WallTime};
 
 use super::encryption;
 use super::http::{HttpRequest, HttpResponse, ROOT, access_key, parsed};
 use super::tasks::{Desk, Order, Outcome, locked};
+use crate::history::s3_log::{Bytes, DAY};
 use crate::plan::COPIED_BYTES;
-use crate::s3_log::{Bytes, DAY};
 use crate::world::checksum_of;
 use crate::world::exchange::S3Put;
 
@@ -43,7 +44,7 @@ pub(super) struct Server {
 
 /// The settings of all API servers of a run. The sizes are so small that runs reach them.
 pub(super) fn settings(seed: u64) -> Settings {
-    let mut chance = crate::chance::stream(seed, "s3/settings");
+    let mut chance = crate::base::chance::stream(seed, "s3/settings");
     let mut settings = Settings::default();
     settings.root = Some(Arc::new(access_key(ROOT)));
     settings.calendar = Calendar::new(DAY);

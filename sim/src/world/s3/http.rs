@@ -6,13 +6,12 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use hmac::{Hmac, Mac as _};
-use lode_core::s3::access::{Access, AccessKey};
-use lode_core::s3::signature::SecretKey;
-use lode_core::time::WallTime;
+use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
+use lode_core::base::time::WallTime;
 use sha2::{Digest as _, Sha256};
 
 use super::operator::Command;
-use crate::s3_log::{Bytes, Told};
+use crate::history::s3_log::{Bytes, Told};
 use crate::world::catalog::wall_time;
 
 /// The id of the root key.

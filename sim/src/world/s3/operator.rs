@@ -2,14 +2,15 @@
 
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, QUOTA};
-use lode_core::erasure::{Redundancy, Settings};
-use lode_core::refusal::Refusal;
-use lode_core::s3::service::Host;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, QUOTA};
+use lode_core::http::refusal::Refusal;
+use lode_core::object::Bucket;
+use lode_core::redundancy::erasure::{Redundancy, Settings};
+use lode_core::s3_service::Host;
 
 use super::http::{access_key, parsed, user_of};
+use crate::history::s3_log::{Told, Value, bucket_of};
 use crate::plan::Scope;
-use crate::s3_log::{Told, Value, bucket_of};
 
 /// Sets the access key with this number, or the quota of the bucket with this object. Without a value, it reads them.
 #[derive(Debug, Clone)]

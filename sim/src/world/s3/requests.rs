@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use super::http::{HttpRequest, ROOT, Sent, date_of, user_of};
 use super::operator::Command;
+use crate::history::s3_log::{Asked, Bytes, Facet, Listing, Marks, OnlyIf, Portion, Signer, Value, bucket_of, name_of};
 use crate::plan::{LifecycleRule, S3Policy};
-use crate::s3_log::{Asked, Bytes, Facet, Listing, Marks, OnlyIf, Portion, Signer, Value, bucket_of, name_of};
 use crate::world::catalog::wall_time;
 
 /// The parameters that ask for the next page of a listing.

@@ -4,8 +4,8 @@ use roxmltree::{Document, Node};
 
 use super::http::{HttpResponse, since_start};
 use super::requests::{NextPage, document, tags};
+use crate::history::s3_log::{Asked, Bytes, Entry, Facet, Listing, Object, Told, Value};
 use crate::plan::{LifecycleRule, S3Policy};
-use crate::s3_log::{Asked, Bytes, Entry, Facet, Listing, Object, Told, Value};
 
 /// A retention that ends later than this many seconds after the run began comes from the default of a bucket.
 const LATEST_OWN_RETENTION: u64 = 10_000;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::client::Client;
+use crate::history::s3_log::{Entry, Facet, Listing, Object, Portion, Value, bucket_of};
 use crate::plan::SECOND_BUCKET_FROM;
-use crate::s3_log::{Entry, Facet, Listing, Object, Portion, Value, bucket_of};
 
 /// `None` stands for what could not be read. Times are left out, because each server limits them by its own clock.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

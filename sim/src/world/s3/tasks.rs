@@ -10,14 +10,14 @@ use std::time::Duration;
 use crate::world::checksum_of;
 use lode_core::api_server::messages::versions::{VersionHead, VersionOperation};
 use lode_core::api_server::messages::{ApiInput, ApiResponse};
+use lode_core::base::checksum::Checksum;
+use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
-use lode_core::checksum::Checksum;
-use lode_core::time::{Instant, WallTime};
 
 use super::http::{Received, Sent};
+use crate::base::node::Node;
 use crate::history::ContentId;
-use crate::node::Node;
-use crate::s3_log::Bytes;
+use crate::history::s3_log::Bytes;
 use crate::world::exchange::{ExchangeId, S3Put};
 
 /// The numbers of contents that are stored through S3 begin here. Those of other contents are far smaller.

@@ -8,16 +8,16 @@
 
 use std::collections::BTreeSet;
 
-use lode_core::erasure::Shard;
-use lode_core::id::Incarnation;
-use lode_core::time::Instant;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::Instant;
+use lode_core::redundancy::erasure::Shard;
 
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::NameId;
-use crate::node::Node;
+use crate::history::survival::{fatal_losses, is_readable};
 use crate::plan::Fault;
 use crate::plan::kind::Kind;
-use crate::survival::{fatal_losses, is_readable};
 use crate::world::forms::{Place, listed};
 use crate::world::{World, at};
 

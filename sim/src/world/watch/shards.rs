@@ -12,16 +12,16 @@
 
 use std::collections::BTreeSet;
 
+use lode_core::base::time::Instant;
 use lode_core::catalog::{CatalogRequest, HeldBlob};
-use lode_core::copies::Copies;
-use lode_core::erasure::{Code, Holder, Redundancy, Shard};
-use lode_core::time::Instant;
+use lode_core::redundancy::copies::Copies;
+use lode_core::redundancy::erasure::{Code, Holder, Redundancy, Shard};
 
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
+use crate::history::survival::{fatal_losses, fatal_to_best_form};
 use crate::history::{Holding, HoldingEnd, NameId};
-use crate::node::Node;
 use crate::plan::Action;
-use crate::survival::{fatal_losses, fatal_to_best_form};
 use crate::world::disk::Blob;
 use crate::world::forms::{Place, listed};
 use crate::world::{World, at};

@@ -10,15 +10,15 @@
 //! | `placement` | a copy goes to a member that takes objects |
 //! | `drained_takes_nothing` | a data server that is being drained receives nothing |
 
-use lode_core::address::ServerAddress;
 use lode_core::api_server::messages::upkeep::UpkeepEffect;
-use lode_core::catalog::BlobId;
-use lode_core::id::Incarnation;
-use lode_core::time::Instant;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::Instant;
+use lode_core::object::BlobId;
 
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::{HoldingEnd, NameId};
-use crate::node::Node;
 use crate::world::World;
 use crate::world::disk::Blob;
 use crate::world::forms::Retirement;

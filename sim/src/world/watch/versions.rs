@@ -10,13 +10,13 @@ use std::collections::BTreeSet;
 
 use lode_core::api_server::messages::RelayFailure;
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput};
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::base::time::Instant;
 use lode_core::catalog::{CatalogRequest, Commit, changes};
-use lode_core::id::{OperationId, RequestId};
-use lode_core::time::Instant;
 
 use super::{ApiWatch, Noticed, OpenRequest};
+use crate::base::node::Node;
 use crate::history::NameId;
-use crate::node::Node;
 use crate::world::World;
 use crate::world::forms::Place;
 

@@ -3,10 +3,11 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::content;
 use lode_tests::cluster::Cluster;
 use lode_tests::http::{self, Request};
-use lode_tests::{content, lode};
+use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
 
 #[test]
 fn failure_15_concurrent_gets_share_one_connection_to_the_broker() {

@@ -4,8 +4,8 @@
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lode_tests::claim::Claim;
-use lode_tests::scratch::Scratch;
+use lode_tests::base::claim::Claim;
+use lode_tests::base::scratch::Scratch;
 use lode_tests::{http, lode};
 
 use crate::dev::Dev;

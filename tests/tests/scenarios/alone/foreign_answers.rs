@@ -4,10 +4,10 @@
 use std::net::SocketAddr;
 use std::thread;
 
-use lode_tests::broker::Broker;
 use lode_tests::cluster::{self, Cluster};
 use lode_tests::http;
-use lode_tests::python::SeedNode;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::python::SeedNode;
 
 use crate::foreign_nodes::quoted;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lode_tests::load::{Outcome, Record, Records};
+use lode_tests::workload::load::{Outcome, Record, Records};
 
 use crate::gray_failures::{Met, disk_hangs, put_long_bodies, three_stand_still};
 

@@ -7,16 +7,17 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use lode_core::catalog::{Bucket, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored};
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
+use lode_core::base::checksum::Checksum;
+use lode_core::catalog::{CatalogRequest, Commit, State, Stored};
+use lode_core::http::conditions::Conditions;
+use lode_core::object::{Bucket, Metadata, ObjectPath};
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::sqlite::SqliteCatalog;
-use lode_tests::broker::Broker;
+use lode_tests::base::extent::rounds;
 use lode_tests::cluster::Cluster;
-use lode_tests::extent::rounds;
 use lode_tests::http::{Connection, DEFAULT_LIMIT, Reply, Request};
 use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
 
 /// A debug build writes this many in about half a minute. All checks also hold for a million.
 const NAMES: u64 = 250_000;

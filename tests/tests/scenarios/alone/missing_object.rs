@@ -3,9 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
 use lode_tests::cluster::Cluster;
 use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
 
 #[test]
 fn a_missing_object_is_a_404_in_under_20_ms_at_the_median() {

@@ -8,11 +8,12 @@ mod strangers;
 
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::{Cluster, is_ready};
+use lode_tests::http;
 use lode_tests::http::{Connection, DEFAULT_LIMIT, Request};
 use lode_tests::lode::{Server, is_release};
-use lode_tests::{content, http, wait};
+use lode_tests::peers::broker::Broker;
 
 use self::crowd::Crowd;
 

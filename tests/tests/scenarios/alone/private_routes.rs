@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use lode_core::bus::{BusCommand, ReplyRoute};
+use lode_core::cluster::bus::{BusCommand, ReplyRoute};
 use lode_smol::bus::{DroppedMessages, MAX_PRIVATE_ROUTES, Role};
-use lode_tests::broker::Broker;
-use lode_tests::wait;
+use lode_tests::base::wait;
+use lode_tests::peers::broker::Broker;
 
 use crate::bus::server::{SOON, Server, operation};
 

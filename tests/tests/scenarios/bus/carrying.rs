@@ -6,10 +6,10 @@ use std::time::Duration;
 use lapin::options::BasicPublishOptions;
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Connection, ConnectionProperties};
-use lode_core::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
+use lode_core::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
 use lode_smol::bus::{DroppedMessages, MAX_BODY_BYTES, MAX_HEADERS_BYTES, Role};
-use lode_tests::broker::Broker;
-use lode_tests::wait;
+use lode_tests::base::wait;
+use lode_tests::peers::broker::Broker;
 
 use super::raw;
 use super::server::{SOON, Server, answered, assert_they_talk, operation, saying};

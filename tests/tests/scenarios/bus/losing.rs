@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use lapin::options::{ExchangeDeclareOptions, ExchangeDeleteOptions};
 use lapin::types::FieldTable;
-use lode_core::bus::{BusCommand, BusEvent, ReplyRoute};
+use lode_core::cluster::bus::{BusCommand, BusEvent, ReplyRoute};
 use lode_smol::bus::Role;
-use lode_tests::broker::Broker;
-use lode_tests::extent::some_or_all;
-use lode_tests::wait;
+use lode_tests::base::extent::some_or_all;
+use lode_tests::base::wait;
+use lode_tests::peers::broker::Broker;
 
 use super::server::{SOON, Server, assert_they_talk, operation, saying};
 

@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use lode_core::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
-use lode_core::id::{Incarnation, OperationId, OperationIds};
+use lode_core::base::id::{Incarnation, OperationId, OperationIds};
+use lode_core::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute, ReplyTo};
 use lode_smol::bus::{Bus as _, BusLink, EventSink, RabbitBus, Role};
 use smol::channel::Receiver;
 
 /// Time limit for everything that has no limit of its own.
-pub(crate) const SOON: Duration = lode_tests::wait::BEFORE_TIMEOUTS;
+pub(crate) const SOON: Duration = lode_tests::base::wait::BEFORE_TIMEOUTS;
 
 /// A link, with all events that it has delivered, in order.
 pub(crate) struct Server {

@@ -1,7 +1,8 @@
 //! Buckets that are deleted while clients write to them, or while they contain many deleted objects.
 
 use futures::future::join_all;
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, ObjectPath, State};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, State};
+use lode_core::object::{Bucket, ObjectPath};
 
 use super::races::{Handles, race};
 use super::{ask, blob, commit, object};
@@ -64,8 +65,10 @@ pub(crate) fn a_large_one_goes_in_steps(handles: Handles<'_>) {
 
 /// The bucket, its versioning and its first delete marker are from a clock that was years ahead.
 pub(crate) fn new_objects_get_the_present_time(catalog: &dyn lode_smol::catalog::Catalog) {
-    use lode_core::catalog::{BucketVersioning, Metadata, Properties, State, Versioning};
-    let (bucket, ahead): (Bucket, _) = ("ahead".parse().unwrap(), lode_core::time::WallTime::from_millis(1 << 42));
+    use lode_core::catalog::{BucketVersioning, State, Versioning};
+    use lode_core::object::{Metadata, Properties};
+    let (bucket, ahead): (Bucket, _) =
+        ("ahead".parse().unwrap(), lode_core::base::time::WallTime::from_millis(1 << 42));
     ask(catalog, CatalogRequest::RestoreBucket { bucket: bucket.clone(), created: Some(ahead) });
     ask(
         catalog,

@@ -5,11 +5,12 @@ use std::io::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest, ObjectPath, Retention, Version};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::object::{BlobId, ObjectPath, Retention, Version};
 use lode_smol::catalog::Catalog;
-use lode_tests::process::Process;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 
 use super::{ask, blob, commit, object, path};
 

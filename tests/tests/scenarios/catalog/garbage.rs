@@ -3,8 +3,9 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogRequest, Fate, Garbage, Version};
+use lode_core::base::address::ServerAddress;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, Fate, Garbage};
+use lode_core::object::{BlobId, Version};
 
 use super::races::{Handles, race};
 use super::{ask, blob, commit, object, path};

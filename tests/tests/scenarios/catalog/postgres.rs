@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, LockChange, LockRequest, Version};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, LockChange, LockRequest};
+use lode_core::object::Version;
 use lode_smol::catalog::{Catalog, PostgresCatalog};
-use lode_tests::extent::some_or_all;
-use lode_tests::postgres::Postgres;
-use lode_tests::wait;
+use lode_tests::base::extent::some_or_all;
+use lode_tests::base::wait;
+use lode_tests::peers::postgres::Postgres;
 
 use super::{
     ask, blob, buckets, commit, crashes, garbage, object, path, races, sequences, setback, tombstones, uploads,

@@ -4,15 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use lode_core::address::ServerAddress;
+use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
 use lode_core::catalog::{
-    CatalogAnswer, CatalogRequest, Fate, Found, KeyAnswer, KeyRequest, LifecycleRequest, ObjectPath, State, Version,
-    Written,
+    CatalogAnswer, CatalogRequest, Fate, Found, KeyAnswer, KeyRequest, LifecycleRequest, State, Written,
 };
-use lode_core::etag::ETag;
-use lode_core::id::Incarnation;
-use lode_core::s3::access::{Access, AccessKey};
-use lode_core::s3::signature::SecretKey;
+use lode_core::object::etag::ETag;
+use lode_core::object::{ObjectPath, Version};
 use lode_smol::catalog::Catalog;
 
 use super::{ask, blob, commit, object, path};

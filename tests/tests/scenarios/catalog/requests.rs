@@ -2,25 +2,24 @@
 
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::auth::access_key::{AccessKey, KeyId, SecretKey};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::lock::LockRetention;
 use lode_core::catalog::runs::{BlobRange, Lease, RunRequest};
 use lode_core::catalog::upkeep::{LeaseRequest, MoveProgress, RepairStep, UpkeepRequest};
 use lode_core::catalog::version_listing::{VersionMarker, VersionQuery, WhichVersion};
 use lode_core::catalog::{
-    BlobId, Bucket, BucketVersioning, CatalogRequest, Commit, HeldBlob, Key, KeyRequest, LifecycleRequest, LockChange,
-    LockRequest, Metadata, ObjectPath, Retention, SettingName, SettingValue, State, Stored, Version, VersionRecord,
-    Versioning,
+    BucketVersioning, CatalogRequest, Commit, HeldBlob, KeyRequest, LifecycleRequest, LockChange, LockRequest,
+    SettingName, SettingValue, State, Stored, VersionRecord, Versioning,
 };
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
-use lode_core::erasure::Holder;
-use lode_core::etag::ETag;
-use lode_core::id::Incarnation;
-use lode_core::s3::access::{AccessKey, KeyId};
-use lode_core::s3::signature::SecretKey;
-use lode_core::time::WallTime;
+use lode_core::http::conditions::Conditions;
+use lode_core::object::etag::ETag;
+use lode_core::object::{BlobId, Bucket, Key, Metadata, ObjectPath, Retention, Version};
+use lode_core::redundancy::erasure::Holder;
 use proptest::collection::{btree_set, vec};
 use proptest::option;
 use proptest::prelude::*;

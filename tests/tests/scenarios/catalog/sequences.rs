@@ -3,14 +3,13 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::{ChangeRequest, Subject};
 use lode_core::catalog::model::Catalog as Model;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::uploads::query_of_uploads;
-use lode_core::catalog::{
-    Bucket, BucketRecord, CatalogAnswer, CatalogRequest, KeyAnswer, ObjectPath, Upload, UploadRequest, Version,
-};
-use lode_core::time::WallTime;
+use lode_core::catalog::{BucketRecord, CatalogAnswer, CatalogRequest, KeyAnswer, Upload, UploadRequest};
+use lode_core::object::{Bucket, ObjectPath, Version};
 use lode_smol::catalog::Catalog;
 use proptest::strategy::Strategy as _;
 use proptest::test_runner::{Config, TestCaseError, TestRunner};

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
 use lode_core::catalog::changes::{Change, ChangeRequest, Subject};
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::runs::{BlobRange, RunRequest};
 use lode_core::catalog::stale::{CatalogId, HeldVersion};
 use lode_core::catalog::upkeep::UpkeepAnswer;
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, Fate, Retention, Version};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, Fate};
+use lode_core::object::{Bucket, Retention, Version};
 use lode_smol::catalog::{Catalog, MemoryCatalog};
 
 use super::{ask, blob, commit, object, path};

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest};
-use lode_core::erasure::Holder;
-use lode_core::id::Incarnation;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::object::Bucket;
+use lode_core::redundancy::erasure::Holder;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::catalog::{PostgresCatalog, move_to_postgres};
-use lode_tests::postgres::Postgres;
-use lode_tests::scratch::Scratch;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::peers::postgres::Postgres;
 
 use super::requests::{OF_REDUNDANCY, all_that_is_there, setting};
 use super::{ask, blob, commit, object, path};

@@ -2,18 +2,16 @@
 
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::pieces::Pieces;
 use lode_core::catalog::share::{exchanging, part_of};
 use lode_core::catalog::uploads::single::single_upload;
-use lode_core::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, Commit, LockChange, LockRequest, Metadata, ObjectPath, Properties,
-    Retention, State, Stored, Version,
-};
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
-use lode_core::id::Incarnation;
-use lode_core::time::WallTime;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, Commit, LockChange, LockRequest, State, Stored};
+use lode_core::http::conditions::Conditions;
+use lode_core::object::{Bucket, Metadata, ObjectPath, Properties, Retention, Version};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use lode_smol::catalog::Catalog;
 use lode_smol::catalog::sqlite::SqliteCatalog;
-use lode_tests::extent::some_or_all;
-use lode_tests::scratch::Scratch;
+use lode_tests::base::extent::some_or_all;
+use lode_tests::base::scratch::Scratch;
 
 use super::{buckets, crashes, garbage, races, sequences, setback, tombstones, uploads};
 

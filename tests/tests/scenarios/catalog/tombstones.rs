@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lode_core::catalog::stale::HeldVersion;
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, ObjectPath, Retention, State, Version, Versioning};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, State, Versioning};
+use lode_core::object::{Bucket, ObjectPath, Retention, Version};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;

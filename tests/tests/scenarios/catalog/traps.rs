@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
 use lode_core::catalog::{
-    BlobId, Bucket, BucketLock, CatalogRequest, LifecycleRequest, LockChange, LockRequest, Retention, Version,
-    Versioning, lock, tagging,
+    BucketLock, CatalogRequest, LifecycleRequest, LockChange, LockRequest, Versioning, lock, tagging,
 };
-use lode_core::id::Incarnation;
+use lode_core::object::{BlobId, Bucket, Retention, Version};
 
 use super::{blob, commit, object, path};
 

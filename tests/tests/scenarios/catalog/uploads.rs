@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
+use lode_core::base::checksum::Checksum;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::pieces::{Pieces, parts_prefix, upload_path};
 use lode_core::catalog::stale::HeldVersion;
 use lode_core::catalog::uploads::single::single_upload;
 use lode_core::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, Commit, CompletedUpload, Completion, HeldBlob, Metadata, ObjectPath,
-    Properties, Retention, State, Stored, UploadQuery, UploadRecord, UploadRequest, Version, VersionRecord,
+    CatalogAnswer, CatalogRequest, Commit, CompletedUpload, Completion, HeldBlob, State, Stored, UploadQuery,
+    UploadRecord, UploadRequest, VersionRecord,
 };
-use lode_core::checksum::Checksum;
-use lode_core::conditions::Conditions;
+use lode_core::http::conditions::Conditions;
+use lode_core::object::{Bucket, Metadata, ObjectPath, Properties, Retention, Version};
 use lode_core::s3::call::UploadId;
-use lode_core::time::WallTime;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;

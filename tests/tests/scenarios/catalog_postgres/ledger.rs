@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use lode_core::catalog::{BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, ObjectPath, Retention, Version};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use lode_core::object::{BlobId, ObjectPath, Retention, Version};
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
 
 use super::{blob, commit, connect, path};
@@ -60,7 +61,7 @@ impl Load {
     /// Waits until `more` further commits are answered.
     pub(crate) fn wait_for(&self, more: u64) {
         let goal = self.written.load(Ordering::Relaxed) + more;
-        lode_tests::wait::until_true(lode_tests::wait::LIMIT, "commits are answered", || {
+        lode_tests::base::wait::until_true(lode_tests::base::wait::LIMIT, "commits are answered", || {
             self.written.load(Ordering::Relaxed) >= goal
         });
     }

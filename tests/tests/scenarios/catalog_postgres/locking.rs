@@ -3,10 +3,11 @@
 use std::thread;
 use std::time::Duration;
 
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, Commit, ObjectPath, Retention, State, Versioning};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, Commit, State, Versioning};
+use lode_core::object::{Bucket, ObjectPath, Retention};
 use lode_smol::catalog::Catalog as _;
-use lode_tests::postgres::Postgres;
-use lode_tests::wait;
+use lode_tests::base::wait;
+use lode_tests::peers::postgres::Postgres;
 
 use super::{blob, commit, connect, path};
 

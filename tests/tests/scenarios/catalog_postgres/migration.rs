@@ -2,23 +2,24 @@
 
 use std::time::Duration;
 
-use lode_core::address::ServerAddress;
+use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{ListQuery, Listed, Page};
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{
-    CatalogAnswer, CatalogRequest, Fate, Found, Garbage, HeldBlob, KeyRequest, State, Version, VersionRecord,
+    CatalogAnswer, CatalogRequest, Fate, Found, Garbage, HeldBlob, KeyRequest, State, VersionRecord,
 };
-use lode_core::id::Incarnation;
-use lode_core::s3::access::{Access, AccessKey};
-use lode_core::s3::signature::SecretKey;
-use lode_core::time::WallTime;
+use lode_core::object::Version;
 use lode_smol::catalog::Catalog as _;
-use lode_tests::claim::Claim;
-use lode_tests::postgres::Postgres;
-use lode_tests::process::Process;
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
-use lode_tests::{lode, wait};
+use lode_tests::base::claim::Claim;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::lode;
+use lode_tests::peers::postgres::Postgres;
+use lode_tests::peers::python::python;
 
 use super::{blob, commit, connect, path};
 

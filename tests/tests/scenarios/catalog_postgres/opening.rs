@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use lode_core::catalog::{Bucket, CatalogAnswer, CatalogRequest, Retention};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest};
+use lode_core::object::{Bucket, Retention};
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::postgres::{PostgresCatalog, PostgresError};
-use lode_tests::postgres::Postgres;
+use lode_tests::peers::postgres::Postgres;
 
 use super::connect;
 

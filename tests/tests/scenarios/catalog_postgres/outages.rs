@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_smol::catalog::Catalog as _;
-use lode_tests::postgres::Postgres;
-use lode_tests::wait;
+use lode_tests::base::wait;
+use lode_tests::peers::postgres::Postgres;
 
 use super::ledger::{Entry, Load, balance};
 use super::{blob, commit, connect, path};

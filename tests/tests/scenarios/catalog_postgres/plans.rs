@@ -4,18 +4,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lode_core::base::id::Incarnation;
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::stale::{CatalogId, HeldVersion};
 use lode_core::catalog::upkeep::{RepairStep, UpkeepRequest};
 use lode_core::catalog::version_listing::{VersionQuery, WhichVersion};
 use lode_core::catalog::{
-    Bucket, CatalogRequest, Commit, KeyRequest, LifecycleRequest, LockChange, LockRequest, ObjectPath, State,
-    UploadQuery, UploadRequest, Version,
+    CatalogRequest, Commit, KeyRequest, LifecycleRequest, LockChange, LockRequest, State, UploadQuery, UploadRequest,
 };
-use lode_core::id::Incarnation;
+use lode_core::object::{Bucket, ObjectPath, Version};
 use lode_core::s3::call::UploadId;
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
-use lode_tests::postgres::Postgres;
+use lode_tests::peers::postgres::Postgres;
 use serde_json::Value;
 
 use super::{blob, commit, connect, path};

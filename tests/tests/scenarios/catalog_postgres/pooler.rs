@@ -9,10 +9,11 @@ use futures::future::join_all;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_smol::catalog::Catalog as _;
 use lode_smol::catalog::postgres::{PostgresCatalog, PostgresError};
-use lode_tests::postgres::Postgres;
-use lode_tests::process::{Process, Signal};
-use lode_tests::scratch::Scratch;
-use lode_tests::{lode, wait};
+use lode_tests::base::process::{Process, Signal};
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::lode;
+use lode_tests::peers::postgres::Postgres;
 
 use super::{blob, commit, connect, path};
 
@@ -158,7 +159,7 @@ fn an_api_server_behind_such_a_pooler_ends_at_once_and_says_why() {
 
 #[test]
 fn a_database_that_is_down_behind_a_pooler_is_awaited_and_a_wrong_name_is_not() {
-    let claim = lode_tests::claim::Claim::new();
+    let claim = lode_tests::base::claim::Claim::new();
     let pooler =
         Pooler::start(&format!("postgres://127.0.0.1:{}/down", claim.postgres_port()), "client_login_timeout = 1");
     for _ in 0..2 {

@@ -5,11 +5,11 @@ use std::process::Command;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_smol::catalog::postgres::PostgresError;
 use lode_smol::catalog::{Asked, Catalog as _, PostgresCatalog};
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::cluster::is_ready;
 use lode_tests::lode::Server;
-use lode_tests::postgres::Postgres;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::postgres::Postgres;
 
 use super::migration::UNDO_10;
 use super::starting::cluster_on;

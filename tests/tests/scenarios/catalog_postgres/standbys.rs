@@ -6,9 +6,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_smol::catalog::{Asked, Catalog as _, PostgresCatalog};
+use lode_tests::base::wait;
 use lode_tests::cluster::is_ready;
-use lode_tests::postgres::{Postgres, Replication};
-use lode_tests::wait;
+use lode_tests::peers::postgres::{Postgres, Replication};
 
 use super::starting::cluster_on;
 use super::{blob, commit, connect, path};

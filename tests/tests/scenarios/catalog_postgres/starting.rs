@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::wait;
 use lode_tests::cluster::{Cluster, is_ready, wait_until_known};
 use lode_tests::http::{Reply, get};
 use lode_tests::lode;
-use lode_tests::postgres::Postgres;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::postgres::Postgres;
 
 use super::connect;
 

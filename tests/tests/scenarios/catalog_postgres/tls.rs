@@ -4,10 +4,10 @@ use std::process::Command;
 
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::lode;
-use lode_tests::postgres::Postgres;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::postgres::Postgres;
 
 use super::{blob, commit, connect, path};
 

@@ -8,10 +8,10 @@
 use std::thread;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::wait;
 use lode_tests::cluster::{Cluster, known};
-use lode_tests::python::{Message, Probe};
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::python::{Message, Probe};
 
 use super::KNOWN;
 use crate::cluster_key::{new_key, write_keys};

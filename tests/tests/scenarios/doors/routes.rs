@@ -31,7 +31,7 @@ fn words_after<'t>(text: &'t str, start: &'t str) -> impl Iterator<Item = &'t st
 pub(super) fn in_source() -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for folder in ["core/src", "runtime-smol/src"] {
-        for (path, _) in lode_tests::folder::files(&source(folder)) {
+        for (path, _) in lode_tests::disks::folder::files(&source(folder)) {
             let name = path.display().to_string();
             // The program `lode` is a client.
             if name.ends_with(".rs")

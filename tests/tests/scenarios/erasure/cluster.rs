@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, extent, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::folder::SmallDisk;
+use lode_tests::disks::folder::SmallDisk;
 use lode_tests::http::{self, Connection};
-use lode_tests::{content, extent, lode, wait};
+use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
 
 use super::{LIMIT, await_form, large_blobs, not_in_form};
 

@@ -4,9 +4,11 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
-use lode_core::erasure::Shard;
+use lode_core::redundancy::erasure::Shard;
+use lode_tests::base::wait;
+use lode_tests::disks::folder;
+use lode_tests::lode;
 use lode_tests::server::OneMachine;
-use lode_tests::{folder, lode, wait};
 
 use super::{LIMIT, await_form, large_blobs, not_in_form};
 

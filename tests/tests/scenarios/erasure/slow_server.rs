@@ -2,10 +2,11 @@
 
 use std::fs;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::{self, Cluster};
-use lode_tests::proxy::{Proxy, Spoil};
-use lode_tests::{content, http, lode, wait};
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::proxy::{Proxy, Spoil};
+use lode_tests::{http, lode};
 
 use super::{LIMIT, await_form, large_blobs};
 

@@ -1,14 +1,13 @@
 //! A network of its own for one scenario: a switch, and a network namespace for each machine.
 
-use std::fs;
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::process::Command;
 use std::time::Duration;
-use std::{env, io, thread};
+use std::{env, fs, io, thread};
 
-use lode_tests::process::Process;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 
 /// Set for the test program that runs inside the network.
 const INSIDE: &str = "LODE_TEST_OWN_NETWORK";

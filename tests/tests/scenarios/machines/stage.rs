@@ -7,12 +7,13 @@ use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
-use lode_tests::curl::Curl;
-use lode_tests::postgres::Postgres;
-use lode_tests::process::Process;
-use lode_tests::scratch::Scratch;
-use lode_tests::{lode, wait};
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
+use lode_tests::peers::postgres::Postgres;
 use serde_json::Value;
 
 use super::network::{Plug, host, offer};

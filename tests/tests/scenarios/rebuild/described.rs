@@ -3,9 +3,9 @@
 use std::fs;
 use std::net::SocketAddr;
 
-use lode_tests::content;
-use lode_tests::curl::Curl;
-use lode_tests::scratch::Scratch;
+use lode_tests::base::content;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::peers::curl::Curl;
 
 use super::stage::Stage;
 

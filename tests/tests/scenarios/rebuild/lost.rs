@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use lode_tests::base::{content, wait};
 use lode_tests::http::{self, Request};
-use lode_tests::{content, lode, wait};
+use lode_tests::lode;
 
 use super::stage::Stage;
 use super::view::View;

@@ -7,13 +7,13 @@ use std::path::Path;
 use std::process::Output;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
 use lode_tests::http::{self, Reply, Request};
 use lode_tests::lode::{self, Server};
-use lode_tests::postgres::Postgres;
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::postgres::Postgres;
 
 /// How long the upkeep may take to finish its work on a busy machine.
 const LIMIT: Duration = Duration::from_secs(90);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lode_tests::content::sha256_hex;
+use lode_tests::base::content::sha256_hex;
 use lode_tests::http::Reply;
 use serde_json::Value;
 

@@ -1,11 +1,12 @@
 //! PostgreSQL and a data server are lost together, and that server never returns.
 
-use lode_tests::broker::Broker;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::cluster::{Cluster, is_ready};
-use lode_tests::postgres::Postgres;
-use lode_tests::scratch::Scratch;
+use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::postgres::Postgres;
 use lode_tests::upkeep::{LIMIT, held};
-use lode_tests::{lode, wait};
 
 use super::stage::Stage;
 

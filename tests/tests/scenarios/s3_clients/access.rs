@@ -1,8 +1,8 @@
 //! Access keys, presigned links, HTML forms and TLS.
 
-use lode_tests::curl::Curl;
 use lode_tests::lode;
-use lode_tests::python::python;
+use lode_tests::peers::curl::Curl;
+use lode_tests::peers::python::python;
 
 use super::{Store, installed};
 

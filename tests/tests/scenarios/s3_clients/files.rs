@@ -1,14 +1,12 @@
 //! Programs that copy files to S3 and back.
 
-use std::env;
-use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
+use std::{env, fs};
 
-use lode_tests::content;
-use lode_tests::process::Process;
-use lode_tests::wait;
+use lode_tests::base::process::Process;
+use lode_tests::base::{content, wait};
 
 use super::{Store, assert_same_files, installed, of_conda};
 

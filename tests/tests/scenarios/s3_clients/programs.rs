@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use lode_tests::python::python;
-use lode_tests::scratch::target_folder;
+use lode_tests::base::scratch::target_folder;
+use lode_tests::peers::python::python;
 
 use super::{Store, installed, of_conda};
 

@@ -4,11 +4,12 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::process::Command;
 
-use lode_tests::folder::{self, SmallDisk};
-use lode_tests::process::Signal;
+use lode_tests::base::process::Signal;
+use lode_tests::base::wait;
+use lode_tests::disks::folder;
+use lode_tests::disks::folder::SmallDisk;
 use lode_tests::server::{LIMIT, OneMachine};
 use lode_tests::verdict::{Judged as _, commands};
-use lode_tests::wait;
 
 use super::{assert_holds, assert_says, await_copies, fill, filled, printed};
 

@@ -3,9 +3,10 @@
 use std::fs;
 use std::process::Command;
 
-use lode_tests::disk::Disk;
+use lode_tests::base::wait;
+use lode_tests::disks::disk::Disk;
+use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
-use lode_tests::{folder, wait};
 
 use super::{assert_holds, assert_says, await_copies, fill, filled, filled_with, printed};
 

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::net::UnixDatagram;
 use std::process::Command;
 
-use lode_tests::curl::Curl;
+use lode_tests::peers::curl::Curl;
 use lode_tests::server::{LIMIT, OneMachine};
 
 use super::{assert_holds, assert_says, fill, filled, printed};
@@ -87,7 +87,7 @@ fn requests_succeed_as_soon_as_it_says_that_it_lives() {
     let mut store = OneMachine::with_folders(3).and(&["--buckets", "photos", "--quiet", "--anonymous"]);
     store.spawn();
     let live = format!("http://{}/minio/health/live", store.s3);
-    lode_tests::wait::until_true(LIMIT, "it lives", || Curl::run(&[&live]).status == 200);
+    lode_tests::base::wait::until_true(LIMIT, "it lives", || Curl::run(&[&live]).status == 200);
     let _ = store.send("GET", "/no-such-bucket?location=", "").expect(404);
     fill(&store, 0..1);
 }

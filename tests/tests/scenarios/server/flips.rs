@@ -5,9 +5,10 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use lode_core::catalog::BlobId;
+use lode_core::object::BlobId;
+use lode_tests::base::{extent, wait};
+use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
-use lode_tests::{extent, folder, wait};
 
 use super::disks::id_of;
 use super::printed;

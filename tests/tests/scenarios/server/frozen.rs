@@ -5,10 +5,11 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 use std::{fs, thread};
 
-use lode_tests::ext4::Ext4;
+use lode_tests::base::{content, extent};
+use lode_tests::disks::ext4::Ext4;
+use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
 use lode_tests::verdict::Judged as _;
-use lode_tests::{content, extent, folder};
 
 use super::bad_days::follow;
 use super::{assert_holds, assert_says, fill};
@@ -72,7 +73,7 @@ fn each_disk_is_frozen_in_turn_and_named() {
     let named = "d1, which does not respond";
     store.await_verdict(named, |all| all.first()?["summary"].as_str()?.contains(named).then_some(()));
     let _ = store.page("/readyz").expect(503);
-    lode_tests::wait::until_true(LIMIT, "the server gives up", || store.log().contains("d1 is lost"));
+    lode_tests::base::wait::until_true(LIMIT, "the server gives up", || store.log().contains("d1 is lost"));
     assert!(!store.log().contains("too_few_disks"), "a frozen disk calls for neither deletions nor a narrower code");
     disks[0].thaw();
     store.process().wait(LIMIT);
@@ -143,7 +144,7 @@ fn rot_that_another_program_has_read_into_the_cache_is_not_served() {
     // Its label changes the file ten seconds later.
     let (blob, _) = folder::files(&store.folders[0].join("lode.sys/data/blobs")).pop().unwrap();
     let is_settled = || blob.metadata().unwrap().modified().unwrap().elapsed().is_ok_and(|age| age.as_secs() > 12);
-    lode_tests::wait::until_true(LIMIT, "the file no longer changes", is_settled);
+    lode_tests::base::wait::until_true(LIMIT, "the file no longer changes", is_settled);
     assert!(store.send("GET", "/photos/large", "").body == body);
 
     let (image, mut block) = (fs::File::options().read(true).write(true).open(disks[0].image()).unwrap(), [0; 64]);

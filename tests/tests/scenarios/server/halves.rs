@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use lode_tests::base::wait;
 use lode_tests::server::{LIMIT, OneMachine};
-use lode_tests::wait;
 
 use super::disks::id_of;
 use super::{assert_holds, assert_says, await_copies, fill, filled, filled_with, printed};

@@ -4,9 +4,10 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::process::Command;
 
-use lode_tests::curl::Curl;
+use lode_tests::base::content;
+use lode_tests::disks::folder;
+use lode_tests::peers::curl::Curl;
 use lode_tests::server::OneMachine;
-use lode_tests::{content, folder};
 
 use super::{await_copies, filled, printed};
 

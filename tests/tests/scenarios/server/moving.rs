@@ -3,9 +3,9 @@
 use std::process::Output;
 
 use lode_smol::catalog::PostgresCatalog;
-use lode_tests::broker::Broker;
 use lode_tests::lode;
-use lode_tests::postgres::Postgres;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::postgres::Postgres;
 use lode_tests::server::OneMachine;
 
 use super::{assert_holds, assert_says, fill, filled, printed};
@@ -57,9 +57,11 @@ fn a_pilot_becomes_a_cluster_with_its_disks_as_they_are() {
 
     let mut second = joined(OneMachine::with_folders(1));
     second.start();
-    lode_tests::wait::until_true(lode_tests::server::LIMIT, "the second machine finds the disks of the first", || {
-        second.send("GET", "/photos/0", "").status == 200
-    });
+    lode_tests::base::wait::until_true(
+        lode_tests::server::LIMIT,
+        "the second machine finds the disks of the first",
+        || second.send("GET", "/photos/0", "").status == 200,
+    );
     assert_holds(&second, 0..12);
 
     pilot.stop();

@@ -1,7 +1,9 @@
 //! Small objects are packed: their space, its return, and the way back to files.
 
+use lode_tests::base::wait;
+use lode_tests::disks::folder;
+use lode_tests::lode;
 use lode_tests::server::LIMIT;
-use lode_tests::{folder, lode, wait};
 
 use super::{assert_holds, assert_says, await_copies, filled, printed};
 

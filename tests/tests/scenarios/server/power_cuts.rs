@@ -6,13 +6,14 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use lode_tests::acknowledged::{Change, Key};
-use lode_tests::ext4::Ext4;
-use lode_tests::extent::rounds;
-use lode_tests::process::Process;
-use lode_tests::scratch::Scratch;
+use lode_tests::base::extent::rounds;
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::disks::ext4::Ext4;
+use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
-use lode_tests::{folder, wait};
+use lode_tests::workload::acknowledged::{Change, Key};
 use serde_json::json;
 
 use super::assert_says;

@@ -2,9 +2,9 @@
 
 use std::time::Instant;
 
-use lode_tests::folder::SmallDisk;
+use lode_tests::base::wait;
+use lode_tests::disks::folder::SmallDisk;
 use lode_tests::server::{LIMIT, OneMachine};
-use lode_tests::wait;
 
 use super::{assert_says, printed};
 
@@ -18,7 +18,7 @@ fn put(store: &OneMachine, number: usize) -> u16 {
     std::fs::write(&file, body(number)).expect("it can be written");
     let (user, url) =
         (format!("{}:{}", store.key.0, store.key.1), format!("http://{}/objects/{number}", store.console));
-    lode_tests::curl::Curl::run(&["--user", &user, "-T", &file.to_string_lossy(), &url]).status
+    lode_tests::peers::curl::Curl::run(&["--user", &user, "-T", &file.to_string_lossy(), &url]).status
 }
 
 #[test]

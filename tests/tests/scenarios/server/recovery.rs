@@ -4,12 +4,12 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 
-use lode_tests::curl::Curl;
-use lode_tests::ext4::Ext4;
-use lode_tests::extent::{rounds, some_or_all};
-use lode_tests::process::Process;
+use lode_tests::base::extent::{rounds, some_or_all};
+use lode_tests::base::process::Process;
+use lode_tests::base::wait;
+use lode_tests::disks::ext4::Ext4;
+use lode_tests::peers::curl::Curl;
 use lode_tests::server::{LIMIT, OneMachine};
-use lode_tests::wait;
 
 use super::{assert_holds, assert_says, await_copies, fill, filled, printed};
 
@@ -118,7 +118,7 @@ fn keys_and_settings_come_back_also_after_the_root_password_was_changed() {
 
 #[test]
 fn a_key_that_is_revoked_on_a_full_disk_stays_revoked() {
-    let disk = lode_tests::folder::SmallDisk::mount(32 << 20);
+    let disk = lode_tests::disks::folder::SmallDisk::mount(32 << 20);
     let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos", "--reserve", "8MiB"]);
     store.folders.push(disk.path().join("lode"));
     store.start();
@@ -228,7 +228,7 @@ fn a_lost_catalog_is_not_rebuilt_unasked_while_absent_disks_could_hide_objects()
 fn a_file_system_that_fails_under_the_catalog_ends_the_server_and_is_left_out() {
     for fail in [Ext4::abort, Ext4::shut_down] {
         let mut store = OneMachine::with_folders(0).and(&["--buckets", "photos"]);
-        let others = lode_tests::folder::SmallDisk::mount(256 << 20);
+        let others = lode_tests::disks::folder::SmallDisk::mount(256 << 20);
         store.folders = vec![store.scratch.join("ext4"), others.path().join("a"), others.path().join("b")];
         let disk = Ext4::mount(&store.folders[0]);
         store.start();

@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::fs;
 
+use lode_tests::base::{content, wait};
+use lode_tests::disks::folder;
 use lode_tests::server::{LIMIT, OneMachine};
-use lode_tests::{content, folder, wait};
 use serde_json::{Value, json};
 
 use super::{assert_holds, assert_says, await_copies, filled, filled_with, printed};

@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use lode_tests::folder::SmallDisk;
+use lode_tests::disks::folder::SmallDisk;
 use lode_tests::server::OneMachine;
 
 use super::{assert_holds, assert_says, filled, printed};

@@ -5,8 +5,8 @@ use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
+use lode_tests::base::wait;
 use lode_tests::server::{LIMIT, OneMachine};
-use lode_tests::wait;
 
 use super::disks::id_of;
 use super::recovery::set_aside;

@@ -1,7 +1,8 @@
 //! A catalog that is empty or was set back, and is not checked yet or found stale.
 
-use lode_tests::scratch::Scratch;
-use lode_tests::{lode, wait};
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::lode;
 
 use super::{ADMIN, NOBODY, ROOT, Store};
 

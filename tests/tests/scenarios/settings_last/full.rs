@@ -3,9 +3,10 @@
 use std::fs::File;
 use std::process::Command;
 
-use lode_tests::folder::{self, SmallDisk};
-use lode_tests::scratch::Scratch;
-use lode_tests::wait;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::disks::folder;
+use lode_tests::disks::folder::SmallDisk;
 
 use super::{NOBODY, ROOT, Store};
 

@@ -2,8 +2,8 @@
 //! what is in them. Each scenario brings one up, expects the answers that this commit gave, completes the unfinished
 //! uploads, and goes on writing.
 
-use lode_tests::claim::Claim;
-use lode_tests::postgres::Postgres;
+use lode_tests::base::claim::Claim;
+use lode_tests::peers::postgres::Postgres;
 
 use super::features::{check_answers, wait_for_turn};
 

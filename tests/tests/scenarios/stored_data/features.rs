@@ -6,11 +6,12 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::process::Command;
 use std::time::Duration;
 
-use lode_tests::postgres::Postgres;
-use lode_tests::process::Process;
-use lode_tests::python::python;
-use lode_tests::scratch::Scratch;
-use lode_tests::{lode, wait};
+use lode_tests::base::process::Process;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
+use lode_tests::lode;
+use lode_tests::peers::postgres::Postgres;
+use lode_tests::peers::python::python;
 
 const LIMIT: Duration = Duration::from_secs(600);
 const LOCK_HOST: Ipv4Addr = Ipv4Addr::new(127, 255, 255, 1);

@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use lode_tests::load::{Kind, Load, Plan};
+use lode_tests::base::wait;
 use lode_tests::upkeep::{LIMIT, REPAIR_AFTER};
-use lode_tests::wait;
+use lode_tests::workload::load::{Kind, Load, Plan};
 
 use super::stage::Stage;
 

@@ -5,8 +5,10 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use lode_tests::base::wait;
+use lode_tests::disks::folder;
+use lode_tests::lode;
 use lode_tests::upkeep::LIMIT;
-use lode_tests::{folder, lode, wait};
 
 use super::stage::Stage;
 

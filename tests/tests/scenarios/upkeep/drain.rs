@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use lode_tests::load::{Kind, Load, Plan};
 use lode_tests::lode;
+use lode_tests::workload::load::{Kind, Load, Plan};
 
 use super::stage::Stage;
 

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use lode_tests::base::wait;
+use lode_tests::disks::folder;
 use lode_tests::http::Connection;
 use lode_tests::upkeep::LIMIT;
-use lode_tests::{folder, wait};
 
 use super::stage::Stage;
 

@@ -2,12 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::content;
 use lode_tests::http::{self, Request};
+use lode_tests::peers::broker::Broker;
 use lode_tests::upkeep::{LIMIT, held, hurried};
-use lode_tests::wait;
 
 /// Two API servers that share a catalog, and six data servers. Objects have three copies.
 pub(crate) struct Stage {

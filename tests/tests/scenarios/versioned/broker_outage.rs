@@ -6,13 +6,13 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::extent::rounds;
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
-use lode_tests::extent::rounds;
-use lode_tests::history::History;
 use lode_tests::http::{self, Request};
-use lode_tests::mixed::{Mixed, Plan, check_all};
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::workload::history::History;
+use lode_tests::workload::mixed::{Mixed, Plan, check_all};
 
 /// Longer than the expiry of 10 s. The API servers must not forget any data server during the outage.
 const SECONDS: u64 = 13;

@@ -11,16 +11,15 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{extent, wait};
 use lode_tests::cluster::{Cluster, is_ready};
-use lode_tests::extent;
-use lode_tests::folder;
-use lode_tests::history::History;
+use lode_tests::disks::folder;
 use lode_tests::lode::Server;
-use lode_tests::mixed::{Done, Failed, Mixed, Plan, Why, check_all};
-use lode_tests::postgres::Postgres;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::postgres::Postgres;
 use lode_tests::upkeep::{REPAIR_AFTER, hurried};
-use lode_tests::wait;
+use lode_tests::workload::history::History;
+use lode_tests::workload::mixed::{Done, Failed, Mixed, Plan, Why, check_all};
 
 use self::order::wait_until_in_order;
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
-use lode_tests::history::History;
-use lode_tests::mixed::{Mixed, Plan, Why, check_all};
-use lode_tests::postgres::Postgres;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::postgres::Postgres;
+use lode_tests::workload::history::History;
+use lode_tests::workload::mixed::{Mixed, Plan, Why, check_all};
 
 /// How long PostgreSQL stays away each time: not at all, short enough for requests to outlast it, and too long for
 /// that.

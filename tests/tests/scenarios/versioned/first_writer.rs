@@ -6,10 +6,10 @@ use std::sync::Barrier;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
-use lode_tests::extent;
+use lode_tests::base::extent;
 use lode_tests::http::{self, Connection, DEFAULT_LIMIT, Request};
-use lode_tests::postgres::Postgres;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::postgres::Postgres;
 
 const WRITERS: usize = 32;
 const SOME: Duration = Duration::from_secs(5);

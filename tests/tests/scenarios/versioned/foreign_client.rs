@@ -1,7 +1,7 @@
 //! An HTTP client written by others: Python's own, in tests/foreign/versions_client.py. `versions` tests curl.
 
-use lode_tests::broker::Broker;
-use lode_tests::python::python;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::python::python;
 
 #[test]
 fn pythons_own_client_finds_all_as_documented() {

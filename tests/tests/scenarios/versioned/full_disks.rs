@@ -4,12 +4,12 @@
 
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::{content, wait};
 use lode_tests::cluster::Cluster;
-use lode_tests::content;
-use lode_tests::folder::{self, SmallDisk};
+use lode_tests::disks::folder;
+use lode_tests::disks::folder::SmallDisk;
 use lode_tests::http::Reply;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
 
 const DISK_BYTES: u64 = 16 << 20;
 const OBJECT_BYTES: usize = 700_000;

@@ -3,13 +3,14 @@
 use std::thread;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::scratch::Scratch;
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
-use lode_tests::curl::Curl;
 use lode_tests::http::{self, Request};
-use lode_tests::postgres::{Postgres, Replication};
-use lode_tests::scratch::Scratch;
-use lode_tests::{lode, wait};
+use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
+use lode_tests::peers::postgres::{Postgres, Replication};
 
 const LIMIT: Duration = Duration::from_secs(60);
 

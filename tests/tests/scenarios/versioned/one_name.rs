@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
-use lode_tests::history::History;
-use lode_tests::mixed::{Mixed, Plan, Step, Why, check_all};
-use lode_tests::wait;
+use lode_tests::base::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::workload::history::History;
+use lode_tests::workload::mixed::{Mixed, Plan, Step, Why, check_all};
 
 #[test]
 fn no_reader_sees_an_older_version_after_a_newer_one() {

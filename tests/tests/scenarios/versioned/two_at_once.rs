@@ -5,10 +5,10 @@
 use std::thread;
 use std::time::Duration;
 
-use lode_tests::broker::Broker;
+use lode_tests::base::process::Signal;
 use lode_tests::http;
-use lode_tests::load::{Kind, Load, Outcome, Plan, Record, body_of};
-use lode_tests::process::Signal;
+use lode_tests::peers::broker::Broker;
+use lode_tests::workload::load::{Kind, Load, Outcome, Plan, Record, body_of};
 
 const VICTIMS: [usize; 2] = [1, 4];
 

@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::tests::bench::address;
-use crate::catalog::BlobId;
+use crate::object::BlobId;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

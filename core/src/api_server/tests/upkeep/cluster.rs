@@ -6,32 +6,30 @@ use alloc::string::ToString as _;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::address::ServerAddress;
 use crate::api_server::ApiServer;
-use crate::api_server::messages::upkeep::{CopyOutcome, RecodeOutcome, UpkeepEffect, UpkeepInput};
+use crate::api_server::messages::upkeep::{RecodeOutcome, UpkeepEffect, UpkeepInput};
 use crate::api_server::messages::versions::{VersionEffect, VersionInput};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation};
 use crate::api_server::tests::bench::{address, of_ours};
-use crate::bus::BusEvent;
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
+use crate::base::machine::{Effects, Machine as _};
+use crate::base::time::{Instant, WallTime};
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, remember};
-use crate::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Described, Description, HeldBlob, Metadata,
-    ObjectPath, Properties, State, Stored, VersionLabel,
-};
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
-use crate::config::{ApiConfig, UpkeepConfig};
-use crate::copies::Copies;
-use crate::erasure::{Code, Holder, Settings, Shard};
-use crate::id::{Incarnation, OperationId, OperationIds, RequestId};
-use crate::inventory::{FullEntry, FullPage, InventoryEntry, InventoryPage};
-use crate::machine::{Effects, Machine as _};
-use crate::placement::hardware::Hardware;
-use crate::space::Space;
-use crate::time::{Instant, WallTime};
-use crate::transfer::{DirectAnswer, RemoveOutcome, TransferFailure, UploadOutcome};
-use crate::wire::Warnings;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Commit, HeldBlob, State, Stored};
+use crate::cluster::bus::BusEvent;
+use crate::cluster::config::{ApiConfig, UpkeepConfig};
+use crate::cluster::inventory::{FullEntry, FullPage, InventoryEntry, InventoryPage};
+use crate::cluster::wire::Warnings;
+use crate::http::conditions::Conditions;
+use crate::http::transfer::{CopyOutcome, DirectAnswer, RemoveOutcome, TransferFailure, UploadOutcome};
+use crate::object::{BlobId, Bucket, Described, Description, Metadata, ObjectPath, Properties, VersionLabel};
+use crate::redundancy::copies::Copies;
+use crate::redundancy::erasure::{Code, Holder, Settings, Shard};
+use crate::redundancy::placement::hardware::Hardware;
+use crate::redundancy::space::Space;
 
 const SIZE: u64 = 1000;
 pub(super) const FOOTPRINT: u64 = SIZE + 400;
@@ -381,7 +379,7 @@ impl Cluster {
                 let mut message = heartbeat.to_message();
                 let rotten_blobs = self.told_damaged.iter().filter(|(on, _)| *on == server).count() as u64;
                 Warnings { rotten_blobs, ..Warnings::default() }.tell(&mut message);
-                crate::wire::Heartbeat::tell_kept_free(&mut message, self.kept_free_bytes);
+                crate::cluster::wire::Heartbeat::tell_kept_free(&mut message, self.kept_free_bytes);
                 self.hardware.get(&server).inspect(|hardware| hardware.tell(&mut message));
                 self.feed(api, ApiInput::Bus(BusEvent::Heartbeat(message.into())));
             }
@@ -481,7 +479,7 @@ impl Cluster {
         };
         let input = match effect {
             UpkeepEffect::AskHeld { ask, server, blobs, .. } => {
-                assert!(blobs.len() <= crate::inventory::MAX_BLOBS_AT_A_TIME);
+                assert!(blobs.len() <= crate::cluster::inventory::MAX_BLOBS_AT_A_TIME);
                 self.questions += 1;
                 if let Some(blob) = self.removed_when_asked.take() {
                     let (path, VersionLabel { version, .. }) = self.labels[&blob].clone();

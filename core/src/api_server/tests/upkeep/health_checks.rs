@@ -5,8 +5,8 @@ use core::time::Duration;
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::Unhealthy;
 use crate::api_server::tests::bench::address;
-use crate::placement::hardware::Hardware;
-use crate::refusal::Refusal;
+use crate::http::refusal::Refusal;
+use crate::redundancy::placement::hardware::Hardware;
 use crate::s3::health::HealthCheck;
 
 /// Longer than the time after which a silent server is gone, and shorter than that after which it is replaced.

@@ -8,15 +8,15 @@ use core::time::Duration;
 
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::upkeep::report::{LifecyclePass, UpkeepCounters};
+use crate::base::checksum::Checksum;
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::catalog::version_listing::VersionQuery;
 use crate::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored, UploadQuery, UploadRecord,
-    UploadRequest, Version, Versioning,
+    CatalogAnswer, CatalogRequest, Commit, State, Stored, UploadQuery, UploadRecord, UploadRequest, Versioning,
 };
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
-use crate::config::UpkeepConfig;
+use crate::cluster::config::UpkeepConfig;
+use crate::http::conditions::Conditions;
+use crate::object::{Bucket, Metadata, ObjectPath, Version};
 use crate::s3::call::UploadId;
 use crate::s3::kept;
 

@@ -12,9 +12,9 @@ use crate::api_server::messages::ApiInput;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::RebalancingState::{self, Even, Limited, Moving, Paused};
 use crate::catalog::upkeep::LeaseRequest;
-use crate::config::UpkeepConfig;
-use crate::erasure::{Code, Holder};
-use crate::placement::hardware::Hardware;
+use crate::cluster::config::UpkeepConfig;
+use crate::redundancy::erasure::{Code, Holder};
+use crate::redundancy::placement::hardware::Hardware;
 
 /// Disks with room for so many blobs. The first four have 150 each. Ten blobs move in a second.
 fn disks(sizes: &[u64]) -> Cluster {

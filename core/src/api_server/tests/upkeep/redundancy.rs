@@ -10,8 +10,8 @@ use crate::api_server::messages::ApiInput;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::Tally;
 use crate::catalog::CatalogRequest;
-use crate::config::UpkeepConfig;
-use crate::placement::hardware::Hardware;
+use crate::cluster::config::UpkeepConfig;
+use crate::redundancy::placement::hardware::Hardware;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -8,10 +8,10 @@ use super::stories::MINUTE;
 use crate::api_server::ApiServer;
 use crate::api_server::messages::ApiInput;
 use crate::api_server::tests::bench::address;
-use crate::bus::BusEvent;
-use crate::config::{ApiConfig, UpkeepConfig};
-use crate::copies::Copies;
-use crate::id::Incarnation;
+use crate::base::id::Incarnation;
+use crate::cluster::bus::BusEvent;
+use crate::cluster::config::{ApiConfig, UpkeepConfig};
+use crate::redundancy::copies::Copies;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -6,9 +6,9 @@ use core::time::Duration;
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::SetAside;
-use crate::catalog::BlobId;
-use crate::config::UpkeepConfig;
-use crate::membership::Trust;
+use crate::cluster::config::UpkeepConfig;
+use crate::cluster::membership::Trust;
+use crate::object::BlobId;
 
 const MINUTE: Duration = Duration::from_secs(60);
 const SECOND: Duration = Duration::from_secs(1);

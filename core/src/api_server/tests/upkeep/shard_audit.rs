@@ -6,14 +6,15 @@ use core::time::Duration;
 
 use super::cluster::{Cluster, upkeep};
 use super::stories::MINUTE;
+use crate::api_server::polling::Polling;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::{CodingTally, Tally};
-use crate::catalog::{BlobId, CatalogAnswer, CatalogRequest};
-use crate::config::UpkeepConfig;
-use crate::erasure::Holder;
-use crate::heartbeat::polling::Polling;
-use crate::placement::hardware::Hardware;
-use crate::refusal::Refusal;
+use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::cluster::config::UpkeepConfig;
+use crate::http::refusal::Refusal;
+use crate::object::BlobId;
+use crate::redundancy::erasure::Holder;
+use crate::redundancy::placement::hardware::Hardware;
 
 const SECOND: Duration = Duration::from_secs(1);
 const SIX: [u8; 6] = [1, 2, 3, 4, 5, 6];

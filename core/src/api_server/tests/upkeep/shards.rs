@@ -12,10 +12,10 @@ use super::cluster::{Cluster, FOOTPRINT, upkeep};
 use super::random::trouble;
 use super::stories::{MINUTE, calm};
 use crate::api_server::tests::bench::address;
-use crate::catalog::{BlobId, MAX_PROPERTIES_BYTES};
-use crate::config::UpkeepConfig;
-use crate::erasure::{Holder, Redundancy, Settings, Shard};
-use crate::placement::hardware::Hardware;
+use crate::cluster::config::UpkeepConfig;
+use crate::object::{BlobId, MAX_PROPERTIES_BYTES};
+use crate::redundancy::erasure::{Holder, Redundancy, Settings, Shard};
+use crate::redundancy::placement::hardware::Hardware;
 
 const SIX: [u8; 6] = [1, 2, 3, 4, 5, 6];
 const SECOND: Duration = Duration::from_secs(1);

@@ -12,12 +12,13 @@ use super::stories::{MINUTE, calm};
 use crate::api_server::messages::versions::VersionOperation;
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse};
 use crate::api_server::tests::bench::address;
+use crate::base::id::RequestId;
+use crate::base::machine::{Effects, Machine as _};
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, CatalogStanding};
-use crate::catalog::{Bucket, CatalogRequest, LockChange, LockRequest, ObjectPath, Version};
-use crate::id::RequestId;
-use crate::machine::{Effects, Machine as _};
-use crate::refusal::Refusal;
+use crate::catalog::{CatalogRequest, LockChange, LockRequest};
+use crate::http::refusal::Refusal;
+use crate::object::{Bucket, ObjectPath, Version};
 
 #[test]
 fn while_the_catalog_is_stale_nothing_is_collected_or_written() {

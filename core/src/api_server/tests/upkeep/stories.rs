@@ -8,12 +8,13 @@ use super::cluster::{Cluster, Trouble, upkeep};
 use crate::api_server::ApiServer;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::ForeignCopies;
+use crate::base::id::{Incarnation, OperationIds};
 use crate::catalog::model::Catalog;
-use crate::catalog::{BlobId, CONDEMNED_FACTOR, CatalogAnswer, CatalogRequest};
-use crate::config::{ApiConfig, UpkeepConfig};
-use crate::copies::Copies;
-use crate::id::{Incarnation, OperationIds};
-use crate::refusal::Refusal;
+use crate::catalog::{CONDEMNED_FACTOR, CatalogAnswer, CatalogRequest};
+use crate::cluster::config::{ApiConfig, UpkeepConfig};
+use crate::http::refusal::Refusal;
+use crate::object::BlobId;
+use crate::redundancy::copies::Copies;
 
 pub(super) const MINUTE: Duration = Duration::from_secs(60);
 
@@ -274,7 +275,7 @@ fn what_no_version_has_is_removed_after_the_garbage_age_and_forgotten() {
 #[test]
 fn a_sweep_that_takes_longer_than_garbage_is_kept_comes_to_all_servers() {
     let page_pause = Duration::from_secs(5);
-    let slow = crate::config::UpkeepConfig { page: 1, page_pause, ..upkeep() };
+    let slow = crate::cluster::config::UpkeepConfig { page: 1, page_pause, ..upkeep() };
     let mut cluster = Cluster::of(1, 3, 3, &slow);
     cluster.listing_takes = Duration::from_millis(400);
     for number in 0..10 {
@@ -317,7 +318,7 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_is_noticed_but_a_rebuilt_one_is_n
         cluster.pass(MINUTE);
         assert_eq!(
             cluster.apis[0].obstacle(cluster.now),
-            (!was_rebuilt).then_some(crate::refusal::Refusal::LostCatalog)
+            (!was_rebuilt).then_some(crate::http::refusal::Refusal::LostCatalog)
         );
         if !was_rebuilt {
             // The operator starts afresh.

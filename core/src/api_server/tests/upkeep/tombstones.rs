@@ -4,13 +4,12 @@ use core::time::Duration;
 
 use super::cluster::{Cluster, upkeep};
 use crate::api_server::tests::bench::address;
+use crate::base::checksum::Checksum;
 use crate::catalog::stale::HeldVersion;
-use crate::catalog::{
-    BlobId, CatalogAnswer, CatalogRequest, Commit, Metadata, ObjectPath, State, Stored, Version, Versioning,
-};
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
-use crate::config::UpkeepConfig;
+use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, State, Stored, Versioning};
+use crate::cluster::config::UpkeepConfig;
+use crate::http::conditions::Conditions;
+use crate::object::{BlobId, Metadata, ObjectPath, Version};
 
 const HOUR: Duration = Duration::from_secs(3600);
 

@@ -4,8 +4,8 @@ use core::time::Duration;
 
 use super::cluster::{Cluster, upkeep};
 use crate::catalog::model::Catalog;
-use crate::config::UpkeepConfig;
-use crate::refusal::Refusal;
+use crate::cluster::config::UpkeepConfig;
+use crate::http::refusal::Refusal;
 
 const MINUTE: Duration = Duration::from_secs(60);
 

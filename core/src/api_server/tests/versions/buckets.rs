@@ -2,12 +2,11 @@
 
 use super::cluster::{Cluster, SIZE, Trouble};
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
-use crate::catalog::{
-    Bucket, CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, Metadata, ObjectPath, Retention, Version,
-};
-use crate::conditions::Conditions;
-use crate::refusal::Refusal;
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME};
+use crate::http::conditions::Conditions;
+use crate::http::refusal::Refusal;
+use crate::object::{Bucket, Metadata, ObjectPath, Retention, Version};
 
 fn set(cluster: &mut Cluster, bucket: &str, retention: Retention) {
     cluster.request(VersionOperation::SetBucket { bucket: bucket.parse().unwrap(), retention });

@@ -7,32 +7,30 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::bench::{Bench, address, of_ours, unreachable_server};
-use crate::address::ServerAddress;
 use crate::api_server::ApiServer;
 use crate::api_server::messages::upkeep::{UpkeepEffect, UpkeepInput};
 use crate::api_server::messages::versions::{
     BrokenRelay, NewVersion, VersionEffect, VersionInput, VersionOperation, VersionResponse,
 };
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse, RelayFailure};
-use crate::bus::{BusCommand, BusEvent};
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::Incarnation;
+use crate::base::machine::Machine as _;
+use crate::base::name::ObjectName;
+use crate::base::time::WallTime;
 use crate::catalog::model::Catalog;
 use crate::catalog::stale::{CatalogId, remember};
-use crate::catalog::{
-    BlobId, Bucket, CatalogAnswer, CatalogFailure, CatalogRequest, Description, Found, Metadata, ObjectPath,
-    Properties, State, Version,
-};
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
-use crate::config::{ApiConfig, UpkeepConfig};
-use crate::id::Incarnation;
-use crate::inventory::{InventoryEntry, InventoryPage};
-use crate::machine::Machine as _;
-use crate::name::ObjectName;
-use crate::refusal::Refusal;
-use crate::select::Selection;
-use crate::time::WallTime;
-use crate::transfer::{FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
-use crate::wire::{HeartbeatDetails, Held};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Found, State};
+use crate::cluster::bus::{BusCommand, BusEvent};
+use crate::cluster::config::{ApiConfig, UpkeepConfig};
+use crate::cluster::inventory::{InventoryEntry, InventoryPage};
+use crate::cluster::wire::{HeartbeatDetails, Held};
+use crate::http::conditions::Conditions;
+use crate::http::refusal::Refusal;
+use crate::http::select::Selection;
+use crate::http::transfer::{FetchOutcome, RemoveOutcome, TransferFailure, UploadOutcome};
+use crate::object::{BlobId, Bucket, Description, Metadata, ObjectPath, Properties, Version};
 
 /// The length of every body, unless a cluster sets another one.
 pub(super) const SIZE: u64 = 100;
@@ -373,7 +371,12 @@ impl Cluster {
         }
     }
 
-    fn upload(&mut self, upload: crate::id::OperationId, server: ServerAddress, name: ObjectName) -> Option<ApiInput> {
+    fn upload(
+        &mut self,
+        upload: crate::base::id::OperationId,
+        server: ServerAddress,
+        name: ObjectName,
+    ) -> Option<ApiInput> {
         let trouble = self.uploads.pop_front().unwrap_or(Trouble::None);
         let failed = |resendable| UploadOutcome::Failed { failure: TransferFailure::TimedOut, resendable };
         let checksum = if trouble == Trouble::Mangles { Checksum::new([0xee; 32]) } else { self.checksum() };

@@ -11,14 +11,13 @@ use proptest::sample::Index;
 use super::cluster::{Cluster, path};
 use crate::api_server::messages::versions::{NewVersion, VersionEffect, VersionInput, VersionOperation};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse};
-use crate::catalog::{
-    BlobId, Bucket, CatalogRequest, MAX_PROPERTIES_BYTES, Metadata, OWN_PROPERTIES_BYTES, Properties,
-};
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
-use crate::erasure::{CODED_FROM_BYTES, Code, Holder, Settings};
-use crate::id::OperationId;
-use crate::transfer::{BodyFault, RemoveOutcome, TransferFailure, UploadOutcome};
+use crate::base::checksum::Checksum;
+use crate::base::id::OperationId;
+use crate::catalog::CatalogRequest;
+use crate::http::conditions::Conditions;
+use crate::http::transfer::{BodyFault, RemoveOutcome, TransferFailure, UploadOutcome};
+use crate::object::{BlobId, Bucket, MAX_PROPERTIES_BYTES, Metadata, OWN_PROPERTIES_BYTES, Properties};
+use crate::redundancy::erasure::{CODED_FROM_BYTES, Code, Holder, Settings};
 
 const LARGE: u64 = 16 << 20;
 const STORED: UploadOutcome = UploadOutcome::Stored { size_bytes: LARGE, checksum: Some(Checksum::new([1; 32])) };

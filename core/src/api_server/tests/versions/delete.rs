@@ -2,10 +2,11 @@
 
 use super::cluster::{Cluster, Trouble, path};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
-use crate::catalog::{Bucket, CatalogRequest, Retention, State, Version};
-use crate::conditions::Conditions;
-use crate::refusal::Refusal;
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::catalog::{CatalogRequest, State};
+use crate::http::conditions::Conditions;
+use crate::http::refusal::Refusal;
+use crate::object::{Bucket, Retention, Version};
 
 fn delete(cluster: &mut Cluster, conditions: &[(&str, &str)]) {
     let conditions = Conditions::from_headers(conditions.iter().copied()).unwrap();

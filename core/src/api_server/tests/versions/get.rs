@@ -2,10 +2,10 @@
 
 use super::cluster::{Cluster, SIZE, Trouble, path};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
-use crate::conditions::Conditions;
-use crate::refusal::Refusal;
-use crate::select::{Content, Selection};
-use crate::time::WallTime;
+use crate::base::time::WallTime;
+use crate::http::conditions::Conditions;
+use crate::http::refusal::Refusal;
+use crate::http::select::{Content, Selection};
 
 fn stored() -> Cluster {
     let mut cluster = Cluster::of(5);
@@ -55,7 +55,7 @@ fn a_version_is_sent_although_its_holders_have_changed_since_it_was_looked_up() 
 #[test]
 fn nobody_is_asked_for_nothing() {
     let mut cluster = stored();
-    let range = crate::range::ByteRange::parse("bytes=0-0");
+    let range = crate::http::range::ByteRange::parse("bytes=0-0");
     cluster.request(VersionOperation::Get {
         path: path("a"),
         version: None,
@@ -123,7 +123,7 @@ fn a_version_without_a_copy_is_503_and_not_404() {
 fn what_a_head_says_the_catalog_knows() {
     let mut cluster = stored();
     cluster.stored.clear();
-    let etag = crate::etag::ETag::new(cluster.put("a", &[]));
+    let etag = crate::object::etag::ETag::new(cluster.put("a", &[]));
     let same = Conditions::from_headers([("if-none-match", alloc::format!("{etag}").as_str())]).unwrap();
     for selection in
         [Selection { head_only: true, ..Selection::default() }, Selection { conditions: same, ..Selection::default() }]

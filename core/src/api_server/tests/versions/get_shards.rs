@@ -15,9 +15,9 @@ use super::super::bench::address;
 use super::cluster::path;
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionOperation;
-use crate::erasure::{CELL_BYTES, Holder};
-use crate::locate::Collect;
-use crate::refusal::Refusal;
+use crate::cluster::locate::Collect;
+use crate::http::refusal::Refusal;
+use crate::redundancy::erasure::{CELL_BYTES, Holder};
 
 const SECOND: Duration = Duration::from_secs(1);
 const HANGS: Fault = Fault::Sleeps(10_000);

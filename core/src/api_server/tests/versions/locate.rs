@@ -6,14 +6,14 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::cluster::{Cluster, Trouble, path};
-use crate::address::ServerAddress;
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionOperation;
 use crate::api_server::tests::bench::address;
-use crate::checksum::Checksum;
-use crate::conditions::Conditions;
-use crate::locate::Collect;
-use crate::refusal::Refusal;
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::cluster::locate::Collect;
+use crate::http::conditions::Conditions;
+use crate::http::refusal::Refusal;
 
 fn locate(cluster: &mut Cluster, collect: Collect) -> ApiResponse {
     cluster.request(VersionOperation::Locate { path: path("a"), collect });

@@ -6,13 +6,13 @@ use core::time::Duration;
 use super::super::bench::{address, of_ours};
 use super::cluster::{Cluster, Trouble};
 use crate::api_server::messages::{ApiEffect, ApiInput};
-use crate::bus::{BusCommand, BusEvent};
+use crate::base::id::Incarnation;
 use crate::catalog::CatalogRequest;
 use crate::catalog::stale::CatalogId;
 use crate::catalog::upkeep::{LeaseRequest, Owners};
-use crate::id::Incarnation;
-use crate::refusal::Refusal;
-use crate::wire::{DiskOwner, OwnerId};
+use crate::cluster::bus::{BusCommand, BusEvent};
+use crate::cluster::wire::{DiskOwner, OwnerId};
+use crate::http::refusal::Refusal;
 
 const OTHER: DiskOwner = DiskOwner::Store(OwnerId(Incarnation::new(77)));
 

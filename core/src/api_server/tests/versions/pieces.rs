@@ -3,16 +3,17 @@
 use super::cluster::{Cluster, SIZE, path};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, ObjectInPieces, VersionOperation, VersionResponse};
+use crate::catalog::CatalogRequest;
 use crate::catalog::pieces::{Pieces, upload_path};
-use crate::catalog::{Bucket, CatalogRequest, Metadata, ObjectPath, Version};
-use crate::conditions::Conditions;
-use crate::locate::Collect;
-use crate::range::ByteRange;
-use crate::refusal::Refusal;
+use crate::cluster::locate::Collect;
+use crate::http::conditions::Conditions;
+use crate::http::range::ByteRange;
+use crate::http::refusal::Refusal;
+use crate::http::select::{Content, Selection};
+use crate::object::etag::s3::S3ETag;
+use crate::object::{Bucket, Metadata, ObjectPath, Version};
 use crate::s3::call::UploadId;
-use crate::s3::etag::S3ETag;
 use crate::s3::kept;
-use crate::select::{Content, Selection};
 
 const TOTAL_BYTES: u64 = 10 * SIZE;
 const TAG: S3ETag = S3ETag::Parts { md5: [7; 16], count: 2 };

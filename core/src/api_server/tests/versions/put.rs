@@ -10,17 +10,18 @@ use crate::api_server::ApiServer;
 use crate::api_server::messages::upkeep::{UpkeepEffect, UpkeepInput};
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
 use crate::api_server::messages::{ApiEffect, ApiInput};
-use crate::bus::BusEvent;
-use crate::catalog::{CatalogAnswer, CatalogRequest, MAX_PROPERTIES_BYTES, Metadata, Properties, State, Version};
-use crate::conditions::Conditions;
-use crate::config::{ApiConfig, UpkeepConfig};
-use crate::copies::Copies;
-use crate::etag::ETag;
-use crate::id::Incarnation;
-use crate::refusal::Refusal;
-use crate::s3::etag::S3ETag;
-use crate::time::WallTime;
-use crate::transfer::{TransferFailure, UploadOutcome};
+use crate::base::id::Incarnation;
+use crate::base::time::WallTime;
+use crate::catalog::{CatalogAnswer, CatalogRequest, State};
+use crate::cluster::bus::BusEvent;
+use crate::cluster::config::{ApiConfig, UpkeepConfig};
+use crate::http::conditions::Conditions;
+use crate::http::refusal::Refusal;
+use crate::http::transfer::{TransferFailure, UploadOutcome};
+use crate::object::etag::ETag;
+use crate::object::etag::s3::S3ETag;
+use crate::object::{MAX_PROPERTIES_BYTES, Metadata, Properties, Version};
+use crate::redundancy::copies::Copies;
 
 fn written(cluster: &Cluster) -> u64 {
     match cluster.last_version_response() {

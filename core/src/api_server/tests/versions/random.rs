@@ -8,8 +8,8 @@ use proptest::prelude::*;
 use super::cluster::{Cluster, SIZE, Trouble};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionResponse;
+use crate::base::checksum::Checksum;
 use crate::catalog::{CatalogRequest, State};
-use crate::checksum::Checksum;
 
 fn trouble_with_uploads() -> impl Strategy<Value = Trouble> {
     prop_oneof![

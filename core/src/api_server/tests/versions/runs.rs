@@ -8,16 +8,17 @@ use crate::api_server::messages::upkeep::UpkeepInput;
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
 use crate::api_server::messages::{ApiInput, ApiResponse};
 use crate::api_server::tests::bench::of_ours;
+use crate::base::id::Incarnation;
 use crate::catalog::changes::{ChangeRequest, Subject};
 use crate::catalog::model::Catalog;
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
 use crate::catalog::stale::CatalogId;
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{BlobId, CatalogAnswer, CatalogRequest, Metadata, Properties, Versioning};
-use crate::conditions::Conditions;
-use crate::id::Incarnation;
-use crate::refusal::Refusal;
-use crate::transfer::TransferFailure;
+use crate::catalog::{CatalogAnswer, CatalogRequest, Versioning};
+use crate::http::conditions::Conditions;
+use crate::http::refusal::Refusal;
+use crate::http::transfer::TransferFailure;
+use crate::object::{BlobId, Metadata, Properties};
 
 /// Lets time pass while three data servers send heartbeats.
 fn pass(cluster: &mut Cluster, seconds: u64) {

@@ -8,12 +8,13 @@ use super::super::bench::of_ours;
 use super::cluster::Cluster;
 use crate::api_server::messages::ApiInput;
 use crate::api_server::messages::versions::VersionOperation;
-use crate::bus::BusEvent;
+use crate::base::id::Incarnation;
+use crate::catalog::redundancy_change::{Change, ChangeRefusal};
 use crate::catalog::upkeep::{LeaseAnswer, UpkeepAnswer, UpkeepRequest};
 use crate::catalog::{CatalogAnswer, CatalogRequest};
-use crate::erasure::{Change, ChangeRefusal, Settings};
-use crate::id::Incarnation;
-use crate::placement::hardware::Hardware;
+use crate::cluster::bus::BusEvent;
+use crate::redundancy::erasure::Settings;
+use crate::redundancy::placement::hardware::Hardware;
 
 /// Without a bucket it is for the cluster.
 fn change(bucket: &str, to: &str) -> Change {

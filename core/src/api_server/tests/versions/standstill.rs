@@ -5,11 +5,11 @@ use core::time::Duration;
 use super::cluster::{Cluster, SIZE, Trouble};
 use crate::api_server::messages::ApiInput;
 use crate::api_server::messages::versions::VersionResponse;
-use crate::copies::Copies;
-use crate::id::RequestId;
-use crate::membership::Trust;
-use crate::refusal::Refusal;
-use crate::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use crate::base::id::RequestId;
+use crate::cluster::membership::Trust;
+use crate::http::refusal::Refusal;
+use crate::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use crate::redundancy::copies::Copies;
 
 const HALF_A_SECOND: Duration = Duration::from_millis(500);
 

@@ -7,9 +7,9 @@ use core::time::Duration;
 
 use super::super::bench::address;
 use super::cluster::{Cluster, LAST_COPY_WAIT, Trouble};
-use crate::address::ServerAddress;
-use crate::catalog::BlobId;
+use crate::base::address::ServerAddress;
 use crate::catalog::stale::COMMITS_PER_RUN;
+use crate::object::BlobId;
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -7,10 +7,10 @@ use super::super::bench::{address, of_ours};
 use super::cluster::{Cluster, LAST_COPY_WAIT, Trouble};
 use crate::api_server::messages::ApiInput;
 use crate::api_server::verdict::{Cause, Observed};
-use crate::bus::BusEvent;
-use crate::id::Incarnation;
+use crate::base::id::Incarnation;
+use crate::cluster::bus::BusEvent;
+use crate::cluster::wire::DiskTrouble;
 use crate::s3::health::HealthCheck;
-use crate::wire::DiskTrouble;
 
 fn causes(cluster: &Cluster, observed: &Observed) -> Vec<Cause> {
     cluster.bench.server.verdict(cluster.bench.now, observed).iter().map(|finding| finding.cause).collect()

@@ -17,11 +17,12 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use crate::address::ServerAddress;
 use crate::api_server::upkeep::repairs::Repairs;
-use crate::catalog::{BlobId, HeldBlob};
-use crate::config::UpkeepConfig;
-use crate::time::{Instant, earliest};
+use crate::base::address::ServerAddress;
+use crate::base::time::{Instant, earliest};
+use crate::catalog::HeldBlob;
+use crate::cluster::config::UpkeepConfig;
+use crate::object::BlobId;
 
 /// The last blob that was checked; `None` is the beginning.
 type Position = Option<BlobId>;

@@ -12,16 +12,16 @@ use core::str::FromStr;
 use serde_json::{Value, from_value, json};
 
 use super::verdict::Verdict;
-use crate::address::ServerAddress;
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::report::{Amount, CodingTally, Tally};
-use crate::catalog::BlobId;
-use crate::erasure::Code;
-use crate::id::Incarnation;
-use crate::membership::{Membership, Trust};
-use crate::placement::domains::Domains;
-use crate::placement::position::{OwnedPosition, Position};
-use crate::time::Instant;
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::base::time::Instant;
+use crate::cluster::membership::{Membership, Trust};
+use crate::object::BlobId;
+use crate::redundancy::erasure::Code;
+use crate::redundancy::placement::domains::Domains;
+use crate::redundancy::placement::position::{OwnedPosition, Position};
 
 /// How many blobs with too few copies are remembered. If there are more, repairs make copies, and a new count follows.
 const MOST_REMEMBERED: usize = 10_000;

@@ -6,8 +6,8 @@
 use alloc::collections::BTreeMap;
 
 use crate::api_server::upkeep::report::{Amount, Conversion};
-use crate::catalog::BlobId;
-use crate::time::Instant;
+use crate::base::time::Instant;
+use crate::object::BlobId;
 
 /// What is known under the present settings.
 #[derive(Debug, Clone, Default)]

@@ -5,16 +5,17 @@ use alloc::vec::Vec;
 
 use super::census::Census;
 use super::verdict::{Answers, Verdict, Verdicts};
-use crate::address::ServerAddress;
 use crate::api_server::upkeep::Task;
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::repair::wanted_for;
 use crate::api_server::upkeep::repairs::{committed, size_of};
-use crate::catalog::{BlobId, CatalogRequest, HeldBlob, ObjectPath, tombstones};
-use crate::erasure::{Code, Holder, Shard, is_readable};
-use crate::id::OperationId;
-use crate::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
-use crate::transfer::TransferFailure;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::catalog::{CatalogRequest, HeldBlob, tombstones};
+use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
+use crate::http::transfer::TransferFailure;
+use crate::object::{BlobId, ObjectPath};
+use crate::redundancy::erasure::{Code, Holder, Shard, is_readable};
 
 /// How many questions are asked in parallel.
 const MOST_ASKED: usize = 50;

@@ -3,16 +3,17 @@
 use alloc::vec::Vec;
 
 use super::census::Sighting;
-use crate::address::ServerAddress;
 use crate::api_server::redundancy::usual_copies;
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::need::CopyCounts;
 use crate::api_server::upkeep::repair::{is_planned, judge, wanted_for};
 use crate::api_server::upkeep::repairs::{RepairJob, size_of};
-use crate::catalog::{BlobId, HeldBlob};
-use crate::erasure::{Holder, Wanted};
-use crate::placement::domains::Domains;
-use crate::placement::position::Position;
+use crate::base::address::ServerAddress;
+use crate::catalog::HeldBlob;
+use crate::object::BlobId;
+use crate::redundancy::erasure::{Holder, Wanted};
+use crate::redundancy::placement::domains::Domains;
+use crate::redundancy::placement::position::Position;
 
 /// A blob with fewer copies than its setting wants may be left from a failed write. With this many, it can wait all the same.
 const SAFE_COPIES: usize = 3;

@@ -13,13 +13,13 @@ use alloc::vec::Vec;
 
 use super::super::Task;
 use super::super::context::UpkeepContext;
-use crate::address::ServerAddress;
 use crate::api_server::messages::{ApiEffect, ApiResponse};
-use crate::catalog::BlobId;
-use crate::erasure::Holder;
-use crate::id::{OperationId, RequestId};
-use crate::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
-use crate::time::Instant;
+use crate::base::address::ServerAddress;
+use crate::base::id::{OperationId, RequestId};
+use crate::base::time::Instant;
+use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
+use crate::object::BlobId;
+use crate::redundancy::erasure::Holder;
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::api_server::upkeep) struct HeldAnswers {

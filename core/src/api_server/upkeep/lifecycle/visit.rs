@@ -3,12 +3,13 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::base::time::WallTime;
 use crate::catalog::listing::{ListQuery, TaggedPage};
 use crate::catalog::version_listing::{ListedContent, VersionMarker, VersionPage, VersionQuery};
-use crate::catalog::{Bucket, BucketRecord, CatalogRequest, Key, ObjectPath, Version};
+use crate::catalog::{BucketRecord, CatalogRequest};
+use crate::object::{Bucket, Key, ObjectPath, Version};
 use crate::s3::lifecycle::{Calendar, Content, Lifecycle};
 use crate::s3::tags::Tags;
-use crate::time::WallTime;
 
 /// A bucket that is being gone through.
 #[derive(Debug, Clone)]
@@ -165,10 +166,10 @@ mod tests {
     use alloc::format;
 
     use super::*;
-    use crate::catalog::Retention;
+    use crate::base::checksum::Checksum;
     use crate::catalog::version_listing::ListedVersion;
-    use crate::checksum::Checksum;
-    use crate::s3::etag::S3ETag;
+    use crate::object::Retention;
+    use crate::object::etag::s3::S3ETag;
 
     fn visit(page_ends: &[usize], versions: &[(&str, u64, bool)]) -> Vec<(u64, Standing)> {
         let rule = "<Rule><ID>a</ID><Filter/><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>";

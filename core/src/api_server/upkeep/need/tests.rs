@@ -1,5 +1,5 @@
 use super::*;
-use crate::placement::spread::Zone;
+use crate::redundancy::placement::spread::Zone;
 use alloc::format;
 use proptest::prelude::*;
 

@@ -13,7 +13,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::{Form, Plan, Rest};
-use crate::erasure::{Holder, Shard};
+use crate::redundancy::erasure::{Holder, Shard};
 
 /// Each try reads the whole blob. This is enough for all sets of 6+2, and for one wrong shard of any code.
 const MOST_MISMATCHES: usize = 32;

@@ -4,10 +4,10 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::{count_distinct, matching};
-use crate::copies::Copies;
-use crate::erasure::{Code, Holder, Layout, Shard};
-use crate::placement::domains::Domains;
-use crate::placement::position::Position;
+use crate::redundancy::copies::Copies;
+use crate::redundancy::erasure::{Code, Holder, Layout, Shard};
+use crate::redundancy::placement::domains::Domains;
+use crate::redundancy::placement::position::Position;
 
 /// A code, or whole copies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

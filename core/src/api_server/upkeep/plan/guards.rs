@@ -2,9 +2,9 @@
 
 use super::places::better_place;
 use super::{Evidence, Form, Situation, count_distinct};
-use crate::erasure::Holder;
-use crate::placement::domains::Domains;
-use crate::placement::position::Position;
+use crate::redundancy::erasure::Holder;
+use crate::redundancy::placement::domains::Domains;
+use crate::redundancy::placement::position::Position;
 
 /// All pieces are there, and have given the checksum of the blob. Each parity shard was decoded for that.
 pub(super) fn is_complete_and_verified(new: &[Holder], total: usize, evidence: &Evidence) -> bool {

@@ -3,8 +3,8 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use crate::address::ServerAddress;
-use crate::erasure::{Holder, Shard};
+use crate::base::address::ServerAddress;
+use crate::redundancy::erasure::{Holder, Shard};
 
 /// As many pieces of one form as possible, with no server twice and no shard twice. Earlier ones are preferred.
 pub(super) fn one_a_server<'a>(holders: impl IntoIterator<Item = &'a Holder>) -> Vec<Holder> {

@@ -7,9 +7,10 @@ use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 
 use super::{Form, Situation, guards, matching};
-use crate::address::ServerAddress;
-use crate::erasure::Holder;
-use crate::placement::position::{self, Position};
+use crate::base::address::ServerAddress;
+use crate::redundancy::erasure::Holder;
+use crate::redundancy::placement::position;
+use crate::redundancy::placement::position::Position;
 
 /// A member of the cluster.
 #[derive(Debug, Clone, Copy)]

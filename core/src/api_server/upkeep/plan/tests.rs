@@ -4,10 +4,10 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::*;
-use crate::copies::Copies;
-use crate::erasure::{Code, Redundancy};
-use crate::placement::position::OwnedPosition;
-use crate::placement::position::tests::servers;
+use crate::redundancy::copies::Copies;
+use crate::redundancy::erasure::{Code, Redundancy};
+use crate::redundancy::placement::position::OwnedPosition;
+use crate::redundancy::placement::position::tests::servers;
 
 const FORMS: [&str; 7] = ["1", "2", "3", "2+1", "2+2", "3+2", "4+2"];
 

@@ -3,15 +3,16 @@
 use alloc::vec::Vec;
 
 use super::places::sites;
-use crate::address::ServerAddress;
 use crate::api_server::redundancy::usual_copies;
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::plan::{Evidence, Form, Plan, Rest, Situation};
 use crate::api_server::upkeep::repairs::{RepairJob, size_of};
-use crate::catalog::{HeldBlob, Properties, State};
-use crate::erasure::{Code, Holder, Wanted};
-use crate::placement::domains::Domains;
-use crate::placement::position::Position;
+use crate::base::address::ServerAddress;
+use crate::catalog::{HeldBlob, State};
+use crate::object::Properties;
+use crate::redundancy::erasure::{Code, Holder, Wanted};
+use crate::redundancy::placement::domains::Domains;
+use crate::redundancy::placement::position::Position;
 
 #[derive(Debug, Clone)]
 pub(in crate::api_server::upkeep) struct Judgement {

@@ -11,10 +11,10 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use crate::address::ServerAddress;
 use crate::api_server::upkeep::plan::Form;
+use crate::base::address::ServerAddress;
 use crate::catalog::NotedCopies;
-use crate::erasure::Holder;
+use crate::redundancy::erasure::Holder;
 
 /// The servers by what is known about their copies.
 #[derive(Debug, Clone, Default)]

@@ -4,13 +4,13 @@ use alloc::vec::Vec;
 
 use super::judge::{is_planned, wanted_for};
 use super::places::is_spare;
-use crate::address::ServerAddress;
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::plan::{Form, compare_move};
 use crate::api_server::upkeep::repairs::{RepairJob, size_of};
+use crate::base::address::ServerAddress;
 use crate::catalog::HeldBlob;
-use crate::erasure::Holder;
-use crate::placement::balance::Move;
+use crate::redundancy::erasure::Holder;
+use crate::redundancy::placement::balance::Move;
 
 /// A blob that is complete in one form.
 #[derive(Debug, Clone)]

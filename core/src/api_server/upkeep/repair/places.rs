@@ -4,15 +4,15 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use super::known::Known;
-use crate::address::ServerAddress;
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::need::Place;
 use crate::api_server::upkeep::plan::Site;
-use crate::catalog::BlobId;
-use crate::copies::Copies;
-use crate::membership::{Member, Trust};
-use crate::placement::spread::Spot;
-use crate::placement::{Candidate, Weight, position, rank};
+use crate::base::address::ServerAddress;
+use crate::cluster::membership::{Member, Trust};
+use crate::object::BlobId;
+use crate::redundancy::copies::Copies;
+use crate::redundancy::placement::spread::Spot;
+use crate::redundancy::placement::{Candidate, Weight, position, rank};
 
 /// Returns the servers that hold the blob, best place first, followed by as many other servers as the blob lacks
 /// copies.

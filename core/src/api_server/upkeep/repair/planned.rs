@@ -4,11 +4,11 @@ use alloc::vec::Vec;
 
 use super::places::sites;
 use super::{AGAIN, DONE, Progress, Repair, Step, Transfer};
-use crate::address::ServerAddress;
 use crate::api_server::messages::upkeep::RecodeOutcome;
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::plan::{Form, Plan, Rest, Situation};
-use crate::erasure::{Holder, Wanted};
+use crate::base::address::ServerAddress;
+use crate::redundancy::erasure::{Holder, Wanted};
 
 /// Only servers or a codec that keep making wrong shards need more.
 const MOST_TRANSFERS: usize = 100;

@@ -5,11 +5,12 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::address::ServerAddress;
+use crate::base::address::ServerAddress;
+use crate::base::id::Incarnation;
+use crate::base::time::Instant;
+use crate::catalog::CatalogRequest;
 use crate::catalog::stale::{COMMITS_PER_RUN, CatalogId, Reading};
-use crate::catalog::{BlobId, CatalogRequest};
-use crate::id::Incarnation;
-use crate::time::Instant;
+use crate::object::BlobId;
 
 /// The allowed difference between clocks. A blob stored less than this after the catalog was rebuilt or reconciled
 /// counts as stored before.

@@ -19,14 +19,13 @@ use core::time::Duration;
 
 use super::super::Task;
 use super::super::context::UpkeepContext;
+use crate::base::id::OperationId;
 use crate::catalog::changes::KEPT_FOR;
 use crate::catalog::runs::{BlobRange, RunRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{
-    BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, ObjectPath, State, VersionRecord, share,
-};
-use crate::id::OperationId;
-use crate::inventory::FullPage;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate, State, VersionRecord, share};
+use crate::cluster::inventory::FullPage;
+use crate::object::{BlobId, ObjectPath};
 
 /// How many of the latest versions of a key are read, for a blob that has no label or got another number in a recovery.
 const LATEST_VERSIONS: usize = 16;

@@ -6,16 +6,17 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{GetVersion, Sending, Step};
-use crate::address::ServerAddress;
 use crate::api_server::context::Context;
 use crate::api_server::locate_queries::Wanted;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob, Properties};
-use crate::copies::NextRead;
-use crate::erasure::{Code, Holder};
-use crate::id::OperationId;
-use crate::locate::{Collect, LocateOutcome};
-use crate::membership::Trust;
-use crate::refusal::Refusal;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob};
+use crate::cluster::locate::{Collect, LocateOutcome};
+use crate::cluster::membership::Trust;
+use crate::http::refusal::Refusal;
+use crate::object::Properties;
+use crate::redundancy::copies::NextRead;
+use crate::redundancy::erasure::{Code, Holder};
 
 /// How often a waiting read asks the catalog for the holders.
 const POLL_EVERY: Duration = Duration::from_secs(2);

@@ -1,17 +1,17 @@
-//! The steps of a read that concern shards. [`ShardRead`](crate::erasure::ShardRead) chooses them.
+//! The steps of a read that concern shards. [`ShardRead`](crate::redundancy::erasure::ShardRead) chooses them.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{GetVersion, Sending, Step, patience_with_others};
-use crate::address::ServerAddress;
 use crate::api_server::context::Context;
 use crate::api_server::messages::RelayFailure;
 use crate::api_server::messages::versions::{BrokenRelay, VersionEffect};
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
 use crate::catalog::CatalogRequest;
-use crate::erasure::{Layout, ShardNote};
-use crate::id::OperationId;
-use crate::transfer::{FetchOutcome, TransferFailure};
+use crate::http::transfer::{FetchOutcome, TransferFailure};
+use crate::redundancy::erasure::{Layout, ShardNote};
 
 impl GetVersion {
     /// Asks for what the best way to read from shards still lacks.

@@ -19,13 +19,13 @@ use alloc::string::ToString as _;
 use alloc::vec::Vec;
 
 use super::PutVersion;
-use crate::address::ServerAddress;
 use crate::api_server::context::Context;
 use crate::api_server::versions::context::patience_with_others;
-use crate::catalog::{MAX_PROPERTIES_BYTES, OWN_PROPERTIES_BYTES};
-use crate::copies::QuorumWrite;
-use crate::erasure::{Code, Wanted};
-use crate::id::OperationId;
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
+use crate::object::{MAX_PROPERTIES_BYTES, OWN_PROPERTIES_BYTES};
+use crate::redundancy::copies::QuorumWrite;
+use crate::redundancy::erasure::{Code, Wanted};
 
 /// Enough for the properties that follow a body, and for the note and the checksum of a shard.
 const LATER_PROPERTIES_BYTES: usize = OWN_PROPERTIES_BYTES + 112;

@@ -7,19 +7,19 @@
 use alloc::vec::Vec;
 
 use super::{Progress, PutVersion};
-use crate::address::ServerAddress;
 use crate::api_server::context::Context;
 use crate::api_server::messages::versions::VersionEffect;
 use crate::api_server::messages::{ApiEffect, UploadTerms};
 use crate::api_server::readiness::copies_now;
 use crate::api_server::versions::context::patience_with_others;
 use crate::api_server::versions::targets::{Targets, has_room};
+use crate::base::address::ServerAddress;
+use crate::base::id::OperationId;
 use crate::catalog::CatalogRequest;
-use crate::copies::{NextWrite, QuorumWrite};
-use crate::erasure::Wanted;
-use crate::id::OperationId;
-use crate::refusal::Refusal;
-use crate::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use crate::http::refusal::Refusal;
+use crate::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
+use crate::redundancy::copies::{NextWrite, QuorumWrite};
+use crate::redundancy::erasure::Wanted;
 
 impl PutVersion {
     /// Starts sending the body to as many servers as there should be copies or shards.

@@ -12,7 +12,7 @@ fn upload(number: u8) -> UploadId {
 
 /// The object with this key and these properties, in the bucket of the uploads or in `objects`.
 fn store(catalog: &mut Catalog, path: ObjectPath, number: usize, properties: &str) -> CatalogAnswer {
-    let metadata = super::super::super::Metadata::default().with_properties(properties.parse().unwrap());
+    let metadata = crate::object::Metadata::default().with_properties(properties.parse().unwrap());
     let state = State::Object(Stored::of_blob(5, checksum(1), None, metadata));
     let CatalogRequest::Commit(commit) = commit("a", number, state, &[]) else { panic!("a commit") };
     catalog.answer(NOW, &CatalogRequest::Commit(Commit { path, ..commit }))
@@ -31,7 +31,7 @@ fn begin(catalog: &mut Catalog, of: u8, number: usize) {
 /// The properties of an object with parts of this upload, completed from it or copied.
 fn pieces_of(of: u8, is_copy: bool) -> String {
     let pieces = Pieces::new(100, 5, vec![upload(of)]).unwrap();
-    let properties = crate::catalog::Properties::default().with_pieces(&pieces).unwrap();
+    let properties = crate::object::Properties::default().with_pieces(&pieces).unwrap();
     if is_copy { properties.to_string() } else { alloc::format!("{properties} s3-upload={}", upload(of).as_str()) }
 }
 
@@ -121,7 +121,7 @@ fn the_part_of_a_single_upload_waits_a_day_for_its_object() {
         ObjectPath { bucket: Bucket::uploads(), key }
     };
     let object = |upload: &UploadId| {
-        let properties = crate::catalog::Properties::default();
+        let properties = crate::object::Properties::default();
         let properties = properties.with_pieces(&Pieces::new(100, 5, vec![upload.clone()]).unwrap()).unwrap();
         alloc::format!("{properties} s3-upload={}", upload.as_str())
     };

@@ -4,7 +4,8 @@ use super::*;
 use crate::catalog::pieces::Pieces;
 use crate::catalog::share::part_of;
 use crate::catalog::uploads::single::single_upload;
-use crate::catalog::{LockChange, LockRequest, Metadata, Properties};
+use crate::catalog::{LockChange, LockRequest};
+use crate::object::{Metadata, Properties};
 
 fn state(properties: Properties) -> State {
     let (content_type, metadata) = ("a/b".parse().ok(), Metadata::default().with_properties(properties));

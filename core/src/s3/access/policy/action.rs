@@ -2,8 +2,8 @@
 
 use alloc::string::{String, ToString as _};
 
-use crate::catalog::{Bucket, Key, ObjectPath};
-use crate::s3::access::{Access, Right};
+use crate::auth::access_key::{Access, Right};
+use crate::object::{Bucket, Key, ObjectPath};
 use crate::s3::call::{
     BucketCall, BucketSetting, CopySource, ObjectCall, ObjectSetting, S3Call, SettingAction, UploadId, VersionId,
 };

@@ -12,12 +12,12 @@ use super::document::{malformed, not_implemented, quoted};
 use super::key::{ConditionKey, Kind};
 use super::principal::{self, ANONYMOUS};
 use super::variables::{self, has_variable, resolve};
-use crate::conditions::date;
-use crate::network::Network;
-use crate::s3::access::KeyId;
+use crate::auth::access_key::KeyId;
+use crate::base::network::Network;
+use crate::base::time::WallTime;
+use crate::http::conditions::date;
 use crate::s3::error::S3Error;
 use crate::s3::pattern::{is_open, matches};
-use crate::time::WallTime;
 
 /// A condition of a statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -333,7 +333,7 @@ impl Number {
 
 /// Parses `2026-12-20T12:00:00Z`, `2026-12-20`, or the seconds since 1970.
 fn time(text: &str) -> Option<WallTime> {
-    if let Some(seconds) = crate::decimal::read(text) {
+    if let Some(seconds) = crate::base::decimal::read(text) {
         return seconds.checked_mul(1000).map(WallTime::from_millis);
     }
     match text.len() {

@@ -9,17 +9,17 @@ use super::action::Need;
 use super::condition::Answer;
 use super::key::ConditionKey;
 use super::principal::{self, ACCOUNT, ANONYMOUS};
+use crate::auth::access_key::KeyId;
+use crate::base::time::WallTime;
 use crate::catalog::Lock;
-use crate::proxy::UNKNOWN_TLS_VERSION;
-use crate::s3::access::KeyId;
 use crate::s3::acl::{Acl, CannedAcl};
 use crate::s3::call::{BucketCall, ObjectCall, S3Call, has_parameter};
 use crate::s3::error::S3Error;
+use crate::s3::proxy::UNKNOWN_TLS_VERSION;
 use crate::s3::request::RequestHead;
 use crate::s3::tags::Tags;
 use crate::s3::time::{XmlTime, read_stamp};
 use crate::s3::upload::replaces;
-use crate::time::WallTime;
 
 /// The longest value that conditions look at, in bytes. It limits the time that a decision takes.
 const MAX_VALUE_BYTES: usize = 2048;
@@ -33,7 +33,7 @@ pub struct RequestContext<'a> {
     pub head: &'a RequestHead<'a>,
     /// `None` for a request without a key.
     pub signer: Option<Signer<'a>>,
-    /// The address of the client. That of a proxy in front of this server, unless it is [trusted](crate::proxy). An
+    /// The address of the client. That of a proxy in front of this server, unless it is [trusted](crate::s3::proxy). An
     /// unspecified address means that such a proxy has not told it.
     pub address: IpAddr,
     /// The version of TLS, such as `1.3`, or [`UNKNOWN_TLS_VERSION`]. `None` for plain HTTP.

@@ -11,8 +11,8 @@ use super::action::{self, Scope};
 use super::condition::Condition;
 use super::fault::{Fault, line_of};
 use super::{BucketPolicy, Clients, Effect, Listed, MAX_POLICY_BYTES, RESOURCE, Statement, principal, variables};
-use crate::catalog::Bucket;
-use crate::s3::access::KeyId;
+use crate::auth::access_key::KeyId;
+use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::pattern::{is_open, matches, slow_bytes};
 

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 
 use super::Signer;
 use super::document::{malformed, quoted};
-use crate::s3::access::KeyId;
+use crate::auth::access_key::KeyId;
 use crate::s3::error::S3Error;
 
 /// The id and the account of a client without a key.

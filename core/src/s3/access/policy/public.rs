@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 use serde_json::Value;
 
 use super::{BucketPolicy, Clients, Condition, Effect, Statement, document};
-use crate::catalog::{Bucket, BucketSettings};
+use crate::catalog::BucketSettings;
+use crate::object::Bucket;
 use crate::s3::access::BucketGuard;
 use crate::s3::call::BucketSetting;
 use crate::s3::error::{ErrorCode, S3Error};

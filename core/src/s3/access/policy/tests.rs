@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::conditions::date;
+use crate::http::conditions::date;
 use crate::s3::acl::Acl;
 use crate::s3::error::ErrorCode;
 use crate::s3::tags::Tags;

@@ -8,7 +8,7 @@ use alloc::string::String;
 
 use super::document::{not_implemented, quoted};
 use super::principal::ANONYMOUS;
-use crate::s3::access::KeyId;
+use crate::auth::access_key::KeyId;
 use crate::s3::error::S3Error;
 
 /// Each variable, and its value for a client without a key.

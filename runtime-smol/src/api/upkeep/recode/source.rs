@@ -2,16 +2,16 @@
 
 use bytes::Bytes;
 use lode_core::api_server::messages::upkeep::RecodeOutcome;
-use lode_core::catalog::Description;
-use lode_core::erasure::Holder;
-use lode_core::inventory::CommittedBlob;
+use lode_core::cluster::inventory::CommittedBlob;
+use lode_core::object::Description;
+use lode_core::redundancy::erasure::Holder;
 
 use super::Recode;
+use crate::base::pieces::Buffer;
 use crate::data::local::LocalBody;
-use crate::data_client::failure::broken_off;
-use crate::data_client::shard::checked_note;
-use crate::data_client::source::{Source as RemoteBody, SourceFault};
-use crate::pieces::Buffer;
+use crate::node::data_client::failure::broken_off;
+use crate::node::data_client::shard::checked_note;
+use crate::node::data_client::source::{Source as RemoteBody, SourceFault};
 
 pub(super) struct Source<'a> {
     recode: &'a Recode,

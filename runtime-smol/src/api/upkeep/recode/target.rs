@@ -2,22 +2,22 @@
 
 use bytes::Bytes;
 use lode_core::api_server::messages::upkeep::RecodeOutcome;
-use lode_core::catalog::{Description, Properties};
-use lode_core::checksum::Checksum;
+use lode_core::base::checksum::Checksum;
+use lode_core::cluster::inventory::Notes;
 use lode_core::data_server::messages::{DataOperation, DataResponse};
-use lode_core::digest::RequestedDigests;
-use lode_core::erasure::{Holder, ShardNote};
-use lode_core::inventory::Notes;
-use lode_core::transfer::TransferFailure;
+use lode_core::http::digest::RequestedDigests;
+use lode_core::http::transfer::TransferFailure;
+use lode_core::object::{Description, Properties};
+use lode_core::redundancy::erasure::{Holder, ShardNote};
 use smol::channel::Sender;
 
 use super::super::copy::{SYNC_PATIENCE, begin_upload};
 use super::Recode;
 use crate::api::ask::check_stored;
 use crate::data::local::{Answer, Body, Chunk, Request};
-use crate::data_client::failure::{broken_off, transfer_failure};
 use crate::http::client::{Upload, UploadState};
 use crate::http::deadline::{Deadline, within};
+use crate::node::data_client::failure::{broken_off, transfer_failure};
 
 /// How many cells may wait for a disk of this process.
 const WAITING_CELLS: usize = 2;

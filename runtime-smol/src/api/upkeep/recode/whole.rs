@@ -5,14 +5,14 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use lode_core::api_server::messages::upkeep::RecodeOutcome;
-use lode_core::catalog::Description;
-use lode_core::checksum::Checksum;
-use lode_core::erasure::Code;
+use lode_core::base::checksum::Checksum;
+use lode_core::object::Description;
+use lode_core::redundancy::erasure::Code;
 
 use super::source::Source;
 use super::{Recode, code_of};
-use crate::codec::Decoder;
-use crate::pieces::Buffer;
+use crate::base::codec::Decoder;
+use crate::base::pieces::Buffer;
 
 pub(super) struct Whole<'a> {
     recode: &'a Recode,

@@ -4,23 +4,23 @@ use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 
 use http_types::{Method, StatusCode};
-use lode_core::address::ServerAddress;
-use lode_core::api_server::messages::upkeep::CopyOutcome::{Copied, SourceMissing, TargetFailed};
-use lode_core::checksum::Checksum;
-use lode_core::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
-use lode_core::inventory::Notes;
-use lode_core::inventory::bundle::{self, Bundled};
-use lode_core::transfer::RemoveOutcome::{NotHeld, Removed};
-use lode_core::transfer::TransferFailure;
+use lode_core::base::address::ServerAddress;
+use lode_core::base::checksum::Checksum;
+use lode_core::cluster::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
+use lode_core::cluster::inventory::bundle::Bundled;
+use lode_core::cluster::inventory::{Notes, bundle};
+use lode_core::http::transfer::CopyOutcome::{Copied, SourceMissing, TargetFailed};
+use lode_core::http::transfer::RemoveOutcome::{NotHeld, Removed};
+use lode_core::http::transfer::TransferFailure;
 use smol::{Async, Executor};
 
 use super::super::{Transfer, remove_many};
 use super::{DESCRIPTION, LONG, PROPERTIES, bytes, client, committed, get, header, put};
-use crate::cluster_key::Credentials;
+use crate::base::shutdown::Shutdown;
 use crate::data::tests::Server;
 use crate::http::client::{HttpClient, Request};
+use crate::http::cluster_key::Credentials;
 use crate::http::server::{Exchange, Limits, ResponseHead, serve_tls};
-use crate::shutdown::Shutdown;
 use crate::tls::TlsMode;
 use crate::tls::tests::{server_with, trust};
 

@@ -1,15 +1,15 @@
 //! Recodes on one real disk, which holds all shards. Each test runs in this process, and again over HTTP.
 
 use lode_core::api_server::messages::upkeep::RecodeOutcome::{self, Done, Mismatch, SourceMissing, TargetFailed};
-use lode_core::catalog::Properties;
-use lode_core::checksum::Checksum;
-use lode_core::erasure::{Holder, ShardNote};
+use lode_core::base::checksum::Checksum;
+use lode_core::object::Properties;
+use lode_core::redundancy::erasure::{Holder, ShardNote};
 
 use super::super::Recode;
 use super::*;
 use crate::data::LocalDisks;
 use crate::data::tests::disks::{ONE, serve_one};
-use crate::data_client::shard::{CHECKED_HEADER, is_usable};
+use crate::node::data_client::shard::{CHECKED_HEADER, is_usable};
 
 const COPY: &str = "copy";
 const ALL: &str = "2+2.0 2+2.1 2+2.2 2+2.3";

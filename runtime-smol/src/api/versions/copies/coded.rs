@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use lode_core::api_server::messages::versions::VersionInput;
-use lode_core::catalog::Properties;
-use lode_core::erasure::{Code, Layout, Shard, ShardNote};
-use lode_core::id::OperationId;
-use lode_core::transfer::pace::Pace;
-use lode_core::transfer::{BodyFault, TransferFailure};
+use lode_core::base::id::OperationId;
+use lode_core::http::transfer::pace::Pace;
+use lode_core::http::transfer::{BodyFault, TransferFailure};
+use lode_core::object::Properties;
+use lode_core::redundancy::erasure::{Code, Layout, Shard, ShardNote};
 
 use super::super::copy::{Sent, failed};
 use super::super::incoming::Incoming;
@@ -16,8 +16,8 @@ use super::super::striping::{CELL, StripeRoom, cells_of_pieces};
 use super::{CopiesBody, CopiesWanted};
 use crate::api::node::Node;
 use crate::api::places::client_of;
-use crate::engine::Engine;
 use crate::http::server::Exchange;
+use crate::node::engine::Engine;
 
 impl CopiesBody {
     /// Reads more than `bytes` of the body, if it is that long, and tells the state machine whether it has ended.

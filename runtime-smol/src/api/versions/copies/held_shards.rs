@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use lode_core::api_server::messages::ApiInput;
-use lode_core::erasure::{Code, Layout};
-use lode_core::fair_share::Client;
-use lode_core::transfer::UploadOutcome;
+use lode_core::auth::fair_share::Client;
+use lode_core::http::transfer::UploadOutcome;
+use lode_core::redundancy::erasure::{Code, Layout};
 
 use super::super::copy::{NewBlob, Sent};
 use super::super::striping::shards_of;
@@ -15,7 +15,7 @@ use super::coded::noted;
 use super::{CopiesBody, CopiesWanted, extended};
 use crate::api::held::Reserved;
 use crate::api::node::Node;
-use crate::engine::Engine;
+use crate::node::engine::Engine;
 
 /// The shards of a held body. Each upload keeps them, because it may outlive its request.
 pub(super) struct HeldShards {

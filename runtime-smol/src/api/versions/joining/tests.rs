@@ -1,11 +1,11 @@
 use futures::FutureExt as _;
-use lode_core::erasure::Code;
-use lode_core::id::{Incarnation, OperationIds};
+use lode_core::base::id::{Incarnation, OperationIds};
+use lode_core::redundancy::erasure::Code;
 use proptest::prelude::*;
 
 use super::super::fetch::too_short;
 use super::*;
-use crate::codec::Encoder;
+use crate::base::codec::Encoder;
 
 /// Sends pieces of random lengths, and often has to be waited for.
 struct Fitful {

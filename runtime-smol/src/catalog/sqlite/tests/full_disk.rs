@@ -1,7 +1,7 @@
 //! Tests with a disk that is full or read-only: an 8 MiB tmpfs that only the test's own process sees.
 
 use super::*;
-use crate::small_disk::{run_again_on_a_small_disk, small_disk};
+use crate::base::small_disk::{run_again_on_a_small_disk, small_disk};
 use lode_core::catalog::Fate;
 use std::fs;
 use std::process::Command;

@@ -1,8 +1,8 @@
 //! Tests writes that share a transaction, and blobs that share a row of the index by server.
 
-use lode_core::catalog::Retention;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::model::Catalog as Model;
-use lode_core::time::WallTime;
+use lode_core::object::Retention;
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 

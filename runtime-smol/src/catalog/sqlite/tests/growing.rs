@@ -59,7 +59,10 @@ fn after_a_failed_sync_the_journal_is_kept_until_the_next_start() {
 
 #[test]
 fn after_a_failed_sync_nothing_is_answered_and_the_close_keeps_the_journal() {
-    use crate::catalog::sqlite::{checkpoint, open::for_writing, place::FileId, writer::Writer};
+    use crate::catalog::sqlite::checkpoint;
+    use crate::catalog::sqlite::open::for_writing;
+    use crate::catalog::sqlite::place::FileId;
+    use crate::catalog::sqlite::writer::Writer;
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog.db");
     let mut catalog = open(&file);
@@ -67,7 +70,7 @@ fn after_a_failed_sync_nothing_is_answered_and_the_close_keeps_the_journal() {
     let failure = rusqlite::Error::SqliteFailure(rusqlite::ffi::Error::new(rusqlite::ffi::SQLITE_IOERR_FSYNC), None);
     checkpoint::note_failure(&connection, &failure).unwrap();
     catalog.writer = Writer::new(connection, &file, &file, FileId::at(&file)).spawn().unwrap();
-    let write = || CatalogRequest::Register { uploader: lode_core::id::Incarnation::new(1) };
+    let write = || CatalogRequest::Register { uploader: lode_core::base::id::Incarnation::new(1) };
     smol::block_on(catalog.ask(write())).unwrap();
     for request in [write(), CatalogRequest::Buckets] {
         assert!(smol::block_on(catalog.ask(request)).is_err());

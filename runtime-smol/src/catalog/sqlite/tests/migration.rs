@@ -1,15 +1,14 @@
 //! Tests that a catalog with an earlier schema is migrated to the latest without losing anything.
 
 use super::*;
+use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{ListQuery, Listed};
 use lode_core::catalog::stale::{CatalogId, CatalogStanding};
-use lode_core::catalog::{BucketSize, KeyAnswer, KeyRequest, LifecycleRequest};
-use lode_core::catalog::{Fate, Found, Garbage, HeldBlob, VersionRecord};
-use lode_core::erasure::Holder;
-use lode_core::id::Incarnation;
-use lode_core::s3::access::{Access, AccessKey};
-use lode_core::s3::signature::SecretKey;
-use lode_core::time::WallTime;
+use lode_core::catalog::{Fate, Found, Garbage, HeldBlob, KeyAnswer, KeyRequest, LifecycleRequest, VersionRecord};
+use lode_core::object::BucketSize;
+use lode_core::redundancy::erasure::Holder;
 use rusqlite::params;
 use std::time::Duration;
 

@@ -1,15 +1,16 @@
 //! Tests that each flipped bit is found, and that copies of the file keep the checksums of their pages.
 
 use super::*;
+use crate::base::small_disk::{run_again_on_a_small_disk, small_disk};
 use crate::catalog::sqlite::change_log::carry_out;
 use crate::catalog::sqlite::damage::are_seals_whole;
 use crate::catalog::sqlite::place::with_suffix;
 use crate::catalog::sqlite::seal::PAGE_BYTES;
-use crate::small_disk::{run_again_on_a_small_disk, small_disk};
+use lode_core::base::time::WallTime;
+use lode_core::catalog::KeyRequest;
 use lode_core::catalog::changes::ChangeRequest;
 use lode_core::catalog::listing::ListQuery;
-use lode_core::catalog::{KeyRequest, Version};
-use lode_core::time::WallTime;
+use lode_core::object::Version;
 use rusqlite::Connection;
 use rusqlite::types::Value;
 use std::fs;

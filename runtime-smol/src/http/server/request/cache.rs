@@ -3,7 +3,7 @@
 
 use http_types::headers::HeaderValues;
 use http_types::{Method, Request, Version};
-use lode_core::inventory::Notes;
+use lode_core::cluster::inventory::Notes;
 
 use super::{BeyondAscii, Expectation, Meaning, RequestLine};
 

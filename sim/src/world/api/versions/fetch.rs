@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use lode_core::api_server::messages::RelayFailure;
 use lode_core::api_server::messages::versions::{BrokenRelay, VersionHead, VersionInput};
-use lode_core::checksum::Checksum;
-use lode_core::id::{OperationId, RequestId};
-use lode_core::range::ByteRange;
-use lode_core::select::Selection;
-use lode_core::transfer::{FetchOutcome, TransferFailure};
+use lode_core::base::checksum::Checksum;
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::http::range::ByteRange;
+use lode_core::http::select::Selection;
+use lode_core::http::transfer::{FetchOutcome, TransferFailure};
 
 use super::conditions_of;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::{NameId, Required};
-use crate::node::Node;
 use crate::world::World;
 use crate::world::exchange::{Answer, AnswerBody, Ask, Exchange, ExchangeId, Owner, Party, VersionedAsk};
 

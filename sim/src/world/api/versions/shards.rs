@@ -9,16 +9,16 @@ use std::time::Duration;
 
 use lode_core::api_server::messages::versions::{BrokenRelay, VersionHead, VersionInput};
 use lode_core::api_server::messages::{ApiInput, RelayFailure};
-use lode_core::erasure::{Layout, Shard, ShardNote};
-use lode_core::id::{OperationId, RequestId};
-use lode_core::range::ByteRange;
-use lode_core::select::Selection;
-use lode_core::transfer::{FetchOutcome, TransferFailure};
+use lode_core::base::id::{OperationId, RequestId};
+use lode_core::http::range::ByteRange;
+use lode_core::http::select::Selection;
+use lode_core::http::transfer::{FetchOutcome, TransferFailure};
+use lode_core::redundancy::erasure::{Layout, Shard, ShardNote};
 
 use super::VersionedTask;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::base::node::Node;
 use crate::history::NameId;
-use crate::node::Node;
 use crate::plan::kind::Kind;
 use crate::world::World;
 use crate::world::api::outcomes;

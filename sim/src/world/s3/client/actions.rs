@@ -1,12 +1,12 @@
 //! The calls that a client makes for each action of a plan.
 
-use lode_core::time::Instant;
+use lode_core::base::time::Instant;
 
 use super::Client;
 use super::uploads::Shape;
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::history::s3_log::{Asked, Entry, Facet, Listing, Marks, Object, OnlyIf, Portion, Signer, Told, Value};
 use crate::plan::{BucketChange, COPIED_BYTES, Condition, S3Action, S3Lock, S3Retention};
-use crate::s3_log::{Asked, Entry, Facet, Listing, Marks, Object, OnlyIf, Portion, Signer, Told, Value};
 
 /// The longest pause before a client tries what was just forbidden. Servers may take 7 s to notice.
 const LONGEST_WAIT_US: u64 = 20_000_000;

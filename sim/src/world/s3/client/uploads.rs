@@ -1,9 +1,9 @@
 //! An upload in parts, with all its calls.
 
 use super::{Client, LONGEST_PAUSE_US};
-use crate::coverage::Point;
+use crate::base::coverage::Point;
+use crate::history::s3_log::{Asked, Bytes, Marks, Portion, Told};
 use crate::plan::UploadEnd;
-use crate::s3_log::{Asked, Bytes, Marks, Portion, Told};
 use crate::world::s3::tasks::both;
 
 /// What an upload looks like.

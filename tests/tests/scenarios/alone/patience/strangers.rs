@@ -5,12 +5,12 @@ use std::fs;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use lode_tests::broker::Broker;
+use lode_tests::base::process::Process;
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
-use lode_tests::curl::Curl;
 use lode_tests::http::{self, Connection, Request};
-use lode_tests::process::Process;
-use lode_tests::wait;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::curl::Curl;
 
 use super::crowd::Crowd;
 use super::{MIB, bound};

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, State};
-use lode_core::etag::ETag;
+use lode_core::object::etag::ETag;
 use lode_smol::catalog::{Catalog as _, PostgresCatalog};
+use lode_tests::base::wait;
 use lode_tests::cluster::Cluster;
 use lode_tests::upkeep::{LIMIT, held_with_log};
-use lode_tests::wait;
 
 const COPIES: usize = 3;
 /// More than the catalog ever contains.

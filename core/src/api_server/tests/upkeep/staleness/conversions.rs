@@ -1,10 +1,10 @@
 //! A catalog that lacks only conversions is not stale, so the upkeep goes on removing.
 
 use super::*;
+use crate::base::id::Incarnation;
 use crate::catalog::CatalogAnswer;
 use crate::catalog::model::Catalog;
-use crate::erasure::Holder;
-use crate::id::Incarnation;
+use crate::redundancy::erasure::Holder;
 
 /// Each survives two lost disks.
 const FORMS: [&str; 3] = ["3", "4+2", "2+2"];

@@ -7,22 +7,20 @@ use core::time::Duration;
 
 use super::super::super::bench::{Bench, address, of_ours, unreachable_server};
 use super::super::cluster::path;
-use crate::address::ServerAddress;
 use crate::api_server::messages::versions::{BrokenRelay, VersionEffect, VersionInput, VersionOperation};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse, RelayFailure};
-use crate::bus::BusCommand;
-use crate::catalog::{
-    BlobId, CatalogAnswer, CatalogFailure, CatalogRequest, Found, HeldBlob, Metadata, State, Stored, Version,
-    VersionRecord,
-};
-use crate::checksum::Checksum;
-use crate::erasure::{Code, Holder, Layout};
-use crate::id::OperationId;
-use crate::range::ByteRange;
-use crate::select::Selection;
-use crate::time::{Instant, WallTime};
-use crate::transfer::{FetchOutcome, TransferFailure};
-use crate::wire::Held;
+use crate::base::address::ServerAddress;
+use crate::base::checksum::Checksum;
+use crate::base::id::OperationId;
+use crate::base::time::{Instant, WallTime};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Found, HeldBlob, State, Stored, VersionRecord};
+use crate::cluster::bus::BusCommand;
+use crate::cluster::wire::Held;
+use crate::http::range::ByteRange;
+use crate::http::select::Selection;
+use crate::http::transfer::{FetchOutcome, TransferFailure};
+use crate::object::{BlobId, Metadata, Version};
+use crate::redundancy::erasure::{Code, Holder, Layout};
 
 pub(super) const SIZE: u64 = 5_000_001;
 const SERVERS: u8 = 8;

@@ -1,7 +1,8 @@
 //! Condition keys about clients, signatures and conditional writes, and what a read shows.
 
 use super::*;
-use crate::s3::access::{Access, BucketGuard};
+use crate::auth::access_key::Access;
+use crate::s3::access::BucketGuard;
 
 /// A condition, requests that meet it, and requests that do not. A client alone reads an object.
 const CASES: &[(&str, &[&str], &[&str])] = &[

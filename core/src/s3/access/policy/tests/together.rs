@@ -1,7 +1,8 @@
 //! Policies together with the rights of keys and with ACLs.
 
 use super::*;
-use crate::s3::access::{Access, BucketGuard};
+use crate::auth::access_key::Access;
+use crate::s3::access::BucketGuard;
 use crate::s3::acl::{CannedAcl, Ownership, User};
 
 #[test]

@@ -1,0 +1,133 @@
+//! Access keys, as the catalog stores them. Both interfaces use them; [`crate::s3::access`] decides with them.
+
+mod access;
+
+use alloc::string::String;
+use core::fmt;
+use core::str::FromStr;
+
+use smol_str::SmolStr;
+
+pub use self::access::{Access, AccessError, Right, Rights};
+use crate::base::time::WallTime;
+
+/// The longest name of a key, in characters.
+pub const MAX_KEY_NAME_CHARACTERS: usize = 100;
+
+/// The ID of an access key, which is not secret: 3 to 128 letters, digits and the characters `.-_@+`, so it can be a
+/// mail address. It has nothing that separates the parts of a signature or an ACL, or that is a wildcard in a policy.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct KeyId(SmolStr);
+
+/// An access key. Later releases may add fields. `Debug` does not print the secret.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AccessKey {
+    pub id: KeyId,
+    /// It is stored as it is, because signatures can only be checked with it.
+    pub secret: SecretKey,
+    /// For people, to remember what the key is for. It may be empty, and several keys may have the same.
+    pub name: String,
+    pub access: Access,
+    /// Signatures of a disabled key are refused.
+    pub is_enabled: bool,
+    /// When the key was added, by the clock of the catalog.
+    pub created: WallTime,
+}
+
+impl AccessKey {
+    /// Creates an enabled key. The catalog sets the time when the key is added.
+    ///
+    /// # Errors
+    /// If the secret or the name is invalid.
+    pub fn new(id: KeyId, secret: SecretKey, name: String, access: Access) -> Result<Self, AccessKeyError> {
+        if !secret.is_sound() {
+            return Err(AccessKeyError::Secret);
+        }
+        if name.chars().count() > MAX_KEY_NAME_CHARACTERS || name.chars().any(char::is_control) {
+            return Err(AccessKeyError::Name);
+        }
+        Ok(Self { id, secret, name, access, is_enabled: true, created: WallTime::EPOCH })
+    }
+
+    /// Whether the other key is this one, whatever has happened to it since it was added. A client that has not
+    /// received an answer adds a key again.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        let Self { id, secret, name, access, is_enabled: _, created: _ } = self;
+        *id == other.id && *secret == other.secret && *name == other.name && *access == other.access
+    }
+}
+
+/// The secret that a client and the server share. `Debug` does not print it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct SecretKey(String);
+
+impl SecretKey {
+    #[must_use]
+    pub const fn new(secret: String) -> Self {
+        Self(secret)
+    }
+
+    /// Whether clients can use this secret, and nobody can guess it easily: 8 to 1024 bytes without control characters.
+    /// It has no space at its start or end, which people add by mistake and clients drop.
+    #[must_use]
+    pub fn is_sound(&self) -> bool {
+        (8..=1024).contains(&self.0.len()) && !self.0.contains(char::is_control) && self.0.trim() == self.0
+    }
+
+    /// The secret as text, to store it or show it to its owner.
+    #[must_use]
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Debug for SecretKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SecretKey(…)")
+    }
+}
+
+/// Why something is not an access key.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum AccessKeyError {
+    #[error("the id of a key has 3 to 128 letters, digits and the characters . - _ @ +")]
+    Id,
+    #[error("the secret of a key has 8 to 1024 bytes, no control characters, and no space at its start or end")]
+    Secret,
+    #[error("the name of a key has at most {MAX_KEY_NAME_CHARACTERS} characters, and no line breaks")]
+    Name,
+}
+
+impl KeyId {
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl FromStr for KeyId {
+    type Err = AccessKeyError;
+
+    fn from_str(text: &str) -> Result<Self, AccessKeyError> {
+        let is_taken = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_' | b'@' | b'+');
+        if (3..=128).contains(&text.len()) && text.bytes().all(is_taken) {
+            Ok(Self(SmolStr::new(text)))
+        } else {
+            Err(AccessKeyError::Id)
+        }
+    }
+}
+
+impl fmt::Display for KeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl fmt::Debug for KeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "KeyId({self})")
+    }
+}

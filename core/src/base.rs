@@ -1,0 +1,14 @@
+//! The values that all floors share, and the interface of a state [`machine`].
+//!
+//! This floor decides only whether a text is a valid name, address or id. It uses no other floor.
+
+pub mod address;
+pub mod checksum;
+pub(crate) mod code;
+pub(crate) mod decimal;
+pub(crate) mod hex;
+pub mod id;
+pub mod machine;
+pub mod name;
+pub mod network;
+pub mod time;

@@ -1,0 +1,38 @@
+//! What a heartbeat tells for the operator's sake. Earlier releases neither send nor read it.
+
+use alloc::string::ToString as _;
+
+use super::header;
+use crate::cluster::bus::BusMessage;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Warnings {
+    /// The blobs that were found damaged since the start, or since the last scrub that found none.
+    pub(crate) rotten_blobs: u64,
+    pub(crate) lacks_inodes: bool,
+    /// The sender has no connection to the bus, so this heartbeat was fetched over HTTP.
+    pub(crate) lacks_bus: bool,
+}
+
+impl Warnings {
+    /// A malformed header counts as missing: the server is alive all the same.
+    pub(crate) fn told_by(heartbeat: &BusMessage) -> Self {
+        let says = |name| header::yes_or_no(heartbeat, name) == Ok(Some(true));
+        Self {
+            rotten_blobs: header::number(heartbeat, header::ROTTEN_BLOBS).ok().flatten().unwrap_or(0),
+            lacks_inodes: says(header::LACKS_INODES),
+            lacks_bus: says(header::LACKS_BUS),
+        }
+    }
+
+    pub(crate) fn tell(self, heartbeat: &mut BusMessage) {
+        if self.rotten_blobs > 0 {
+            header::set(heartbeat, header::ROTTEN_BLOBS, self.rotten_blobs.to_string());
+        }
+        for (name, holds) in [(header::LACKS_INODES, self.lacks_inodes), (header::LACKS_BUS, self.lacks_bus)] {
+            if holds {
+                header::set_yes_or_no(heartbeat, name, true);
+            }
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! Tells readers where the packed blobs are.
+
+use alloc::collections::BTreeMap;
+use core::cell::RefCell;
+
+use super::files::{SegmentId, size};
+use super::record::{Record, Stored, scan};
+use super::table::{Entry, Table, id_of};
+use crate::base::time::WallTime;
+use crate::object::BlobId;
+
+/// The places of all packed blobs. It is in memory, and takes 5 to 10 bytes for each.
+#[derive(Debug, Default)]
+pub struct Index {
+    pub(super) table: Table,
+    /// The salt of each segment, by its number.
+    pub(super) salts: BTreeMap<u32, u64>,
+}
+
+/// An index behind the driver's lock. The log never calls a file while it holds that lock.
+pub trait SharedIndex {
+    /// Runs `work` under the lock.
+    fn with<T>(&self, work: impl FnOnce(&mut Index) -> T) -> T;
+}
+
+impl SharedIndex for &RefCell<Index> {
+    fn with<T>(&self, work: impl FnOnce(&mut Index) -> T) -> T {
+        work(&mut self.borrow_mut())
+    }
+}
+
+/// Where the record of a blob is. Compaction may move it at any time. So if it cannot be read, ask the index again: the
+/// blob is damaged only if its place is still the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Place {
+    pub blob: BlobId,
+    pub segment: SegmentId,
+    /// In bytes from the start of the segment.
+    pub offset: u64,
+    /// The length of the record in bytes.
+    pub length: usize,
+    /// When the blob was stored.
+    pub written: WallTime,
+    /// Whether the record is known to have a durable version label.
+    pub is_labeled: bool,
+}
+
+impl Place {
+    /// Verifies the bytes that were read from this place. Returns `None` if they are not the blob's whole record.
+    #[must_use]
+    pub fn verify<'a>(&self, bytes: &'a [u8]) -> Option<Stored<'a>> {
+        let record = Record::decode(self.segment, self.offset, bytes)?;
+        record.stored.filter(|_| record.blob == self.blob && record.length() == bytes.len() as u64)
+    }
+}
+
+impl Index {
+    /// The index of these segments, given their bytes. For tools that inspect a disk.
+    #[must_use]
+    pub fn of_segments(segments: &BTreeMap<SegmentId, impl AsRef<[u8]>>) -> Self {
+        let mut index = Self::default();
+        for (id, bytes) in segments {
+            index.salts.insert(id.number, id.salt);
+            for (offset, record) in scan(*id, 0, bytes.as_ref()) {
+                index.apply(id.number, offset, &record);
+            }
+        }
+        index
+    }
+
+    /// The place of a blob, if it is packed.
+    #[must_use]
+    pub fn find(&self, blob: BlobId) -> Option<Place> {
+        self.table.get(id_of(blob)).map(|entry| self.place(entry))
+    }
+
+    /// The blobs behind this one, or all of them, in the order of their ids.
+    pub fn after(&self, blob: Option<BlobId>) -> impl Iterator<Item = Place> {
+        self.table.after(blob.map(id_of)).map(|entry| self.place(entry))
+    }
+
+    /// How many blobs are packed.
+    #[must_use]
+    pub const fn blobs(&self) -> u64 {
+        self.table.entries()
+    }
+
+    /// Takes note of a durable record. Returns the entry that it makes dead.
+    pub(super) fn apply(&mut self, segment: u32, offset: u64, record: &Record<'_>) -> Option<Entry> {
+        let id = id_of(record.blob);
+        let Some(stored) = record.stored else {
+            // Compaction moves tombstones behind later records of their blobs.
+            let dies = |entry: &Entry| Some(entry.segment()) <= record.tombstone;
+            return self.table.update(id, |old| old.filter(|old| !dies(old))).filter(dies);
+        };
+        self.table.insert(Entry {
+            id,
+            position: u64::from(segment) << 32 | offset,
+            length_and_label: record.length() << 1 | u64::from(stored.label.is_some()),
+            written_ms: stored.written.as_millis(),
+        })
+    }
+
+    /// Does nothing if the blob has got another record since it was found.
+    pub(super) fn note_label(&mut self, place: &Place) {
+        let labeled = |entry: Entry| {
+            let is_there = (entry.segment(), entry.offset()) == (place.segment.number, place.offset);
+            Entry { length_and_label: entry.length_and_label | u64::from(is_there), ..entry }
+        };
+        self.table.update(id_of(place.blob), |old| old.map(labeled));
+    }
+
+    fn place(&self, entry: Entry) -> Place {
+        Place {
+            blob: entry.blob(),
+            segment: SegmentId { number: entry.segment(), salt: self.salts[&entry.segment()] },
+            offset: entry.offset(),
+            length: size(entry.length()),
+            written: WallTime::from_millis(entry.written_ms),
+            is_labeled: entry.is_labeled(),
+        }
+    }
+}

@@ -1,0 +1,441 @@
+//! The rules of S3: a [`Service`] takes a request from its signature to its response.
+//!
+//! This floor uses those up to `routes`.
+//!
+//! The rules are `async` functions, because most of them are a row of questions to the state machine. They still do no
+//! I/O, and need no particular executor: they wait only for the futures of a [`Host`] and an [`Exchange`], which the driver
+//! implements. With the same answers from these, they do the same.
+//!
+//! The plain interface has a service, too. It uses it to [authenticate](Service::authenticate) and
+//! [authorize](Service::authorize) its clients, to [prepare a PUT](Service::prepare_plain_put), and to [send
+//! pieces](Service::send_pieces).
+
+mod acls;
+mod admission;
+mod answer;
+mod auth;
+mod borrowing;
+mod buckets;
+mod change_log;
+mod complete;
+mod copy;
+mod cors;
+mod delete;
+mod encryption;
+mod expiration;
+mod holders;
+mod host;
+mod list;
+mod locks;
+mod markers;
+mod messages;
+pub mod unused_bucket;
+
+mod object_parts;
+mod objects;
+mod objects_bucket;
+mod parts;
+mod plain_login;
+mod policy;
+mod post;
+mod received_body;
+mod settings;
+mod sharing;
+mod single_part;
+mod source_queue;
+mod sources;
+mod tagging;
+mod uploads;
+mod versions;
+
+use alloc::borrow::ToOwned as _;
+use alloc::boxed::Box;
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use self::auth::{Client, Keys};
+use self::complete::{Completion, list_of_parts};
+use self::copy::CopyTerms;
+use self::holders::Wanted;
+use self::objects_bucket::ObjectsBucket;
+use self::parts::PartCopyTerms;
+use self::policy::{Details, check_anonymous};
+use self::settings::{KnownSettings, RememberedSettings};
+use self::sources::Manifests;
+use crate::auth::access_key::AccessKey;
+use crate::object::ObjectPath;
+use crate::s3::access::Need;
+use crate::s3::acl::CannedAcl;
+use crate::s3::body::MAX_XML_BYTES;
+use crate::s3::call::{BucketCall, BucketSetting, ObjectCall, Owner, S3Call, SettingAction, refuse_other_apis};
+use crate::s3::cors::CorsOrigins;
+use crate::s3::encryption::OperatorKeys;
+use crate::s3::encryption::segments::MAX_SINGLE_BYTES;
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::lifecycle::Calendar;
+use crate::s3::manifest::MAX_OTHER_UPLOADS;
+use crate::s3::request::RequestHead;
+use crate::s3::signature::{Claim, Payload};
+
+#[doc(hidden)]
+pub use self::admission::{Admission, Arrival, Rejection};
+pub use self::auth::{Login, Proof};
+#[doc(hidden)]
+pub use self::change_log::UnknownOutcome;
+pub use self::encryption::{Sealing, Tags, describe_body};
+pub use self::host::{BoxFuture, Event, Exchange, HeadOf, Host, Note, RequestBody, Stored};
+pub use self::messages::{Entrance, Head, Reply, Request, Response};
+pub use self::policy::{Action, Denial, Permit};
+pub use self::received_body::ReceivedBody;
+pub use self::source_queue::{NextSource, SourceQueue};
+pub use self::sources::{EncryptedSource, Source};
+pub use self::uploads::is_reserved;
+
+/// The settings of a [`Service`].
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The key that may do everything, and owns all buckets. Further keys are in the catalog. By default there is none.
+    pub root: Option<Arc<AccessKey>>,
+    /// Whether the server has a catalog, as by default. S3 needs one; the plain interface does not.
+    pub has_catalog: bool,
+    /// Whether the plain interface requires a key whatever the catalog says. By default it does not.
+    pub is_key_required: bool,
+    /// The region that is reported to clients, by default `us-east-1`. They may sign requests for any region.
+    pub region: String,
+    /// The domains whose subdomains name buckets, in lower case.
+    pub domains: Vec<String>,
+    /// Whose pages can use the buckets without CORS rules.
+    pub cors_origins: CorsOrigins,
+    /// Whether ListBuckets leaves out the bucket `objects` while it is [unused](self::unused_bucket).
+    pub hides_unused_bucket: bool,
+    /// How lifecycle rules count days.
+    pub calendar: Calendar,
+    /// The operator's keys for objects.
+    pub operator_keys: Option<Arc<OperatorKeys>>,
+    /// The least size of every part of an upload except the last one. The default is 5 MiB, as on S3.
+    pub min_part_bytes: u64,
+    /// Up to this size, a copied part or the only part of an upload is stored again; more is referred to. The default is 1 MiB.
+    pub max_copied_bytes: u64,
+    /// From this size on, copies refer to the data of an object. That costs one more blob at the first copy. The default is
+    /// 16 MiB: to copy less takes a fraction of a second.
+    pub large_object_bytes: u64,
+    /// Up to this many uploads that copied parts refer to, an object lists them all. With more, the copied parts stay to keep
+    /// them. The default is 14, and more counts as that.
+    pub max_listed_uploads: usize,
+    /// Up to this size, an encrypted object is one blob. The default is [`MAX_SINGLE_BYTES`], and more counts as that.
+    pub max_encrypted_blob_bytes: u64,
+    /// How long the settings of a bucket are remembered, and so how long a change through another API server may go
+    /// unnoticed by reads. Writes always ask the catalog. The default is 3 s.
+    pub settings_max_age: Duration,
+    /// A checkpoint of the change log is due if that has so many more batches than its size needs. The default is 256.
+    pub spare_batches: u64,
+    /// How long the batches stay that a checkpoint replaces: it is acknowledged before it has its last copy. The default is 30 s.
+    pub replaced_batches_stay: Duration,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            root: None,
+            has_catalog: true,
+            is_key_required: false,
+            region: "us-east-1".to_owned(),
+            domains: Vec::new(),
+            cors_origins: CorsOrigins::NONE,
+            hides_unused_bucket: false,
+            calendar: Calendar::default(),
+            operator_keys: None,
+            min_part_bytes: 5 << 20,
+            max_copied_bytes: 1 << 20,
+            large_object_bytes: 16 << 20,
+            max_listed_uploads: MAX_OTHER_UPLOADS,
+            max_encrypted_blob_bytes: MAX_SINGLE_BYTES,
+            settings_max_age: Duration::from_secs(3),
+            spare_batches: 256,
+            replaced_batches_stay: Duration::from_secs(30),
+        }
+    }
+}
+
+/// What an API server remembers between requests: keys, settings of buckets, and manifests. Its [`Host`] keeps it.
+#[derive(Default)]
+pub struct State {
+    keys: Keys,
+    settings: RememberedSettings,
+    objects: ObjectsBucket,
+    manifests: Manifests,
+    writers: change_log::Writers,
+}
+
+/// Serves the clients of one interface of an API server.
+#[derive(Clone)]
+pub struct Service {
+    host: Arc<dyn Host>,
+    config: Arc<Settings>,
+    owner: Arc<Owner>,
+    nobody: Arc<AccessKey>,
+    /// In the service [for one write](Self::for_write): the settings of its bucket.
+    written: Option<Arc<KnownSettings>>,
+    /// Whether this is the service for [the steps of one change](Self::in_steps), which go into the log together.
+    logs_later: bool,
+}
+
+/// A request that is allowed and has its place.
+struct Context<'a> {
+    request: &'a Request<'a>,
+    exchange: &'a mut dyn Exchange,
+    /// How the body must be checked.
+    payload: Payload,
+    client: Client<'a>,
+    permit: Permit,
+}
+
+impl<'a> Context<'a> {
+    /// # Errors
+    /// If there is no place for the request.
+    fn new(
+        request: &'a Request<'a>,
+        exchange: &'a mut dyn Exchange,
+        payload: Payload,
+        client: Client<'a>,
+        permit: Permit,
+    ) -> Result<Self, S3Error> {
+        exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
+        Ok(Self { request, exchange, payload, client, permit })
+    }
+
+    /// The body, as the content of an object or a part.
+    fn content(&self) -> Result<ReceivedBody, S3Error> {
+        ReceivedBody::new(&self.request.head, self.payload.clone(), self.request.body_bytes, true)
+    }
+
+    /// Reads the document in the body.
+    async fn document(&mut self) -> Result<Vec<u8>, S3Error> {
+        let body = ReceivedBody::new(&self.request.head, self.payload.clone(), self.request.body_bytes, false)?;
+        body.whole(self.exchange, MAX_XML_BYTES).await
+    }
+}
+
+/// What the head of a request asks for, and who has sent it.
+struct Admitted {
+    call: S3Call,
+    login: Option<Login>,
+    /// `None` for a form, whose signature is in its body.
+    allowed: Option<(Payload, Permit)>,
+    /// The service that has allowed a write, and carries it out.
+    writer: Option<Service>,
+}
+
+impl Service {
+    /// Creates a service. Those of the same server share their host.
+    #[must_use]
+    pub fn new(host: Arc<dyn Host>, settings: Settings) -> Self {
+        let id = settings.root.as_ref().map(|root| root.id.to_string()).unwrap_or_default();
+        let owner = Owner { id, display_name: "root".to_owned() };
+        Self {
+            host,
+            config: Arc::new(settings),
+            owner: Arc::new(owner),
+            nobody: Arc::new(auth::nobody()),
+            written: None,
+            logs_later: false,
+        }
+    }
+
+    /// Handles a request of S3. Nothing of its body is read before it is allowed, except the fields of a form.
+    pub async fn handle(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Response {
+        let outcome = if request.is_at_s3_address() && request.head.method == "OPTIONS" {
+            exchange.note(Note::Operation("preflight".into()));
+            Box::pin(self.preflight(request)).await.map(Response::Reply)
+        } else {
+            if request.is_at_s3_address() && cors::has_origin(request) {
+                Box::pin(self.allow_origin(request, exchange)).await;
+            }
+            self.serve(request, exchange).await
+        };
+        match outcome {
+            Ok(Response::Reply(Reply { head, body })) => Response::Reply(Reply { head: self.identified(head), body }),
+            Ok(Response::Head { head, length_bytes }) => Response::Head { head: self.identified(head), length_bytes },
+            Ok(response @ (Response::Located(_) | Response::Sent)) => response,
+            Err(error) => Response::Reply(self.refusal(request, error)),
+        }
+    }
+
+    /// The domains whose subdomains name buckets in this request. The host of the plain interface names none.
+    #[must_use]
+    pub fn domains_of(&self, request: &Request<'_>) -> Vec<&str> {
+        if request.is_at_s3_address() { self.domains() } else { Vec::new() }
+    }
+
+    fn most_listed(&self) -> usize {
+        self.config.max_listed_uploads.min(MAX_OTHER_UPLOADS)
+    }
+
+    fn domains(&self) -> Vec<&str> {
+        self.config.domains.iter().map(String::as_str).collect()
+    }
+
+    async fn serve(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Response, S3Error> {
+        let Admitted { call, login, allowed, writer } = match self.admit(request, exchange).await {
+            Ok(admitted) => admitted,
+            Err(error) => {
+                self.add_region(request, exchange);
+                return Err(self.refuse(request, error).await);
+            }
+        };
+        let Some((payload, permit)) = allowed else {
+            let bucket = call.bucket().ok_or_else(answer::unexpected)?.clone();
+            return Box::pin(self.post(request, exchange, bucket)).await.map(Response::Reply);
+        };
+        let cx = &mut Context::new(request, exchange, payload, Client(login.as_ref()), permit)?;
+        let service = writer.as_ref().unwrap_or(self);
+        // Boxed, so that the futures around this one have little to copy.
+        match call {
+            S3Call::Object { path, version, call: ObjectCall::Get { head_only, part, overrides } } => {
+                match Wanted::by(request) {
+                    Some(wanted) => Box::pin(self.locate(path, wanted)).await,
+                    None => Box::pin(self.get(cx, (path, version), head_only, part, overrides)).await,
+                }
+            }
+            S3Call::Object { path, call: ObjectCall::Put, .. } => {
+                Box::pin(service.put(cx, path)).await.map(Response::Reply)
+            }
+            S3Call::Object { path, version, call: ObjectCall::Delete } => {
+                Box::pin(service.delete_object(cx, path, version)).await.map(Response::Reply)
+            }
+            S3Call::Object { path, call: ObjectCall::PutPart { upload, part }, .. } => {
+                Box::pin(service.put_part(cx, path, upload, part)).await.map(Response::Reply)
+            }
+            S3Call::Object {
+                path,
+                call: call @ (ObjectCall::Copy(_) | ObjectCall::CopyPart { .. } | ObjectCall::CompleteUpload { .. }),
+                ..
+            } => Box::pin(service.long_call(cx, path, call)).await,
+            call @ (S3Call::ListBuckets(_) | S3Call::Bucket { .. } | S3Call::Object { .. }) => {
+                Box::pin(service.bucket_call(cx, call)).await.map(Response::Reply)
+            }
+        }
+    }
+
+    /// Parses the request, checks its signature, and decides whether its client may make it.
+    async fn admit(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Admitted, S3Error> {
+        let (head, domains) = (&request.head, self.domains_of(request));
+        let (login, is_signed) = if let Entrance::Console { key } = request.entrance {
+            (Some(self.login_of(key)), false)
+        } else {
+            refuse_other_apis(head, &domains)?;
+            match Claim::read(head, &domains, self.host.time_of_day())? {
+                Some(claim) => (Some(self.authenticate(request, Proof::Signature(&claim)).await?), true),
+                None => (None, false),
+            }
+        };
+        login.iter().for_each(|login| exchange.note(login.note()));
+        self.check_owner(head)?;
+        let call = read_call(head, &domains)?;
+        exchange.note(Note::Operation(call.operation()));
+        let payload = match &login {
+            None if matches!(call, S3Call::Bucket { call: BucketCall::PostObject, .. }) => {
+                return Ok(Admitted { call, login, allowed: None, writer: None });
+            }
+            None => check_anonymous(&call).and_then(|()| Payload::anonymous(head))?,
+            Some(login) if is_signed => login.payload.clone(),
+            Some(_) => Payload::anonymous(head)?,
+        };
+        let writer = match call.writes().then(|| Need::of(&call)).flatten() {
+            Some(need) => Some(Box::pin(self.for_write(need.bucket())).await?),
+            None => None,
+        };
+        let service = writer.as_ref().unwrap_or(self);
+        let permit = service.authorize(request, login.as_ref(), Action::of(&call, Details::Head)).await?;
+        Ok(Admitted { call, login, allowed: Some((payload, permit)), writer })
+    }
+
+    /// Returns the error for a request that is not admitted. After many failed logins, this waits first.
+    async fn refuse(&self, request: &Request<'_>, error: S3Error) -> S3Error {
+        if matches!(error.code(), ErrorCode::SignatureDoesNotMatch | ErrorCode::InvalidAccessKeyId) {
+            self.slow_down(request).await;
+        }
+        error
+    }
+
+    /// Refuses a request for a bucket that must belong to somebody else. Numbers of accounts have no meaning here, as in
+    /// policies.
+    fn check_owner(&self, head: &RequestHead<'_>) -> Result<(), S3Error> {
+        for name in ["x-amz-expected-bucket-owner", "x-amz-source-expected-bucket-owner"] {
+            let expected = head.field(name)?;
+            let is_account = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_digit());
+            if expected.is_some_and(|id| id != self.owner.id && !is_account(&id)) {
+                return Err(ErrorCode::AccessDenied.into());
+            }
+        }
+        Ok(())
+    }
+
+    /// Handles the calls that can take minutes.
+    async fn long_call(&self, cx: &mut Context<'_>, path: ObjectPath, call: ObjectCall) -> Result<Response, S3Error> {
+        let head = &cx.request.head;
+        let work: BoxFuture<'_, _> = if let ObjectCall::Copy(source) = call {
+            let terms = CopyTerms::read(head)?;
+            let acl = self.acl_of_new(cx.client, &path, CannedAcl::read(head)?).await?;
+            Box::pin(self.copy(path, source, terms.of(cx.permit, acl)))
+        } else if let ObjectCall::CopyPart { upload, part, source } = call {
+            Box::pin(self.copy_part(path, upload, part, source, PartCopyTerms::read(head)?.of(cx.permit)))
+        } else if let ObjectCall::CompleteUpload { upload } = call {
+            // The body is read even if a header is wrong, so that the connection can be used again.
+            let parts = list_of_parts(cx).await;
+            let completion = Completion::read(head, self.url_of(cx.request, &path))?;
+            Box::pin(self.complete_upload(path, upload, parts?, completion))
+        } else {
+            return Err(answer::unexpected());
+        };
+        self.respond_in_time(cx, work).await
+    }
+
+    /// Handles requests that need the client's connection at most for reading a document.
+    async fn bucket_call(&self, cx: &mut Context<'_>, call: S3Call) -> Result<Reply, S3Error> {
+        let (bucket, call) = match call {
+            S3Call::ListBuckets(list) => {
+                let access = cx.client.access().ok_or(ErrorCode::AccessDenied)?;
+                return self.list_buckets(&list, access).await;
+            }
+            S3Call::Bucket { bucket, call } => (bucket, call),
+            S3Call::Object { path, version, call } => {
+                return self.object_call(cx, path, version, call).await;
+            }
+        };
+        match call {
+            BucketCall::Create { acl, has_locks } => self.create_bucket(cx, bucket, acl, has_locks).await,
+            BucketCall::Head => self.head_bucket(&bucket).await,
+            BucketCall::Delete => self.delete_bucket(bucket).await,
+            BucketCall::Location => self.location(&bucket).await,
+            BucketCall::List(list) => self.list_objects(&bucket, &list).await,
+            BucketCall::DeleteObjects => self.delete_objects(cx, &bucket).await,
+            BucketCall::Setting { setting: BucketSetting::Acl, action } => self.bucket_acl(cx, &bucket, action).await,
+            BucketCall::Setting { setting: BucketSetting::Policy, action } => {
+                self.bucket_policy(cx, &bucket, action).await
+            }
+            BucketCall::Setting { setting: BucketSetting::PolicyStatus, action: SettingAction::Get } => {
+                self.policy_status(&bucket).await
+            }
+            BucketCall::Setting { setting, action } => self.bucket_setting(cx, &bucket, (setting, action)).await,
+            BucketCall::ListVersions(list) => self.list_versions(&bucket, &list).await,
+            BucketCall::ListUploads(list) => self.list_uploads(&bucket, &list).await,
+            // These come without a signature in their head, and are handled apart.
+            BucketCall::PostObject => Err(ErrorCode::AccessDenied.into()),
+        }
+    }
+}
+
+/// Parses a request, and refuses calls about buckets in which Lode keeps something for itself.
+fn read_call(head: &RequestHead<'_>, domains: &[&str]) -> Result<S3Call, S3Error> {
+    let call = S3Call::read(head, domains)?;
+    let source = call.source().map(|source| &source.path.bucket);
+    if call.bucket().into_iter().chain(source).any(is_reserved) {
+        Err(ErrorCode::AccessDenied.into())
+    } else {
+        Ok(call)
+    }
+}

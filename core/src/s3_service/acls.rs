@@ -1,0 +1,117 @@
+//! Access control lists of buckets and objects: reads and changes them, and gives new objects theirs.
+
+use alloc::string::ToString as _;
+
+use super::auth::Client;
+use super::policy::replaced;
+use super::{Context, Reply, Service, answer};
+use crate::auth::access_key::Right;
+use crate::catalog::query::{self, Changed};
+use crate::object::{Bucket, ObjectPath};
+use crate::s3::access::BucketGuard;
+use crate::s3::acl::{Acl, CannedAcl, Ownership, User, unknown_user};
+use crate::s3::call::{BucketSetting, SettingAction, VersionId};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::kept;
+
+impl Service {
+    /// The access control list for a new object. `sent` is the one that the client has named.
+    pub(super) async fn acl_of_new(
+        &self,
+        client: Client<'_>,
+        path: &ObjectPath,
+        sent: Option<CannedAcl>,
+    ) -> Result<Option<Acl>, S3Error> {
+        let settings = self.settings(&path.bucket).await?;
+        let is_within = client.access().is_some_and(|access| access.may(Right::Write, &path.bucket, path.key.as_str()));
+        settings.guard().acl_of_new(sent, client.signer().as_ref(), is_within)
+    }
+
+    /// Reads or changes the list of a bucket.
+    pub(super) async fn bucket_acl(
+        &self,
+        cx: &mut Context<'_>,
+        bucket: &Bucket,
+        action: SettingAction,
+    ) -> Result<Reply, S3Error> {
+        let guard = BucketGuard::of(&self.current_settings(bucket).await?);
+        let private = Acl::private(User::BucketOwner);
+        if action == SettingAction::Get {
+            return Ok(answer::xml(guard.acl().unwrap_or(&private).to_xml(&self.owner)));
+        }
+        if let Some(new) = self.new_acl(cx, &guard, User::BucketOwner, action).await? {
+            let kept = (new != private).then(|| new.to_string());
+            self.set_setting(bucket, BucketSetting::Acl, kept.as_deref()).await?;
+        }
+        Ok(answer::empty(200))
+    }
+
+    /// Reads or changes the list of an object.
+    pub(super) async fn object_acl(
+        &self,
+        cx: &mut Context<'_>,
+        (path, version): (&ObjectPath, Option<&VersionId>),
+        action: SettingAction,
+    ) -> Result<Reply, S3Error> {
+        let guard = BucketGuard::of(&self.current_settings(&path.bucket).await?);
+        let (head, id) = self.look_at_version(path, version).await?;
+        // The new version may belong to somebody else.
+        cx.permit.check(head.version)?;
+        let private = Acl::private(User::BucketOwner);
+        // While a bucket uses no ACLs, its owner owns all objects.
+        let current = guard.acl().map_or_else(|| private.clone(), |_| kept::acl(head.metadata.properties()));
+        if action == SettingAction::Get {
+            return Ok(answer::with_version(answer::xml(current.to_xml(&self.owner)), id.as_ref()));
+        }
+        let Some(new) = self.new_acl(cx, &guard, current.owner, action).await? else {
+            return Ok(answer::with_version(answer::empty(200), id.as_ref()));
+        };
+        let value = (new != private).then(|| new.to_string());
+        match self.query(query::change_property(path.clone(), head.version, kept::ACL, value)).await? {
+            Changed::Done => Ok(answer::with_version(answer::empty(200), id.as_ref())),
+            Changed::TooLong => {
+                let message = "The ACL and the other metadata of the object are larger than what is kept.";
+                Err(S3Error::new(ErrorCode::MalformedACLError).with_message(message))
+            }
+            Changed::Gone => Err(replaced(ErrorCode::NoSuchVersion.into())),
+        }
+    }
+
+    /// The list that a client sends in a header or a body. `None` if the bucket uses no ACLs, and the client sends what holds
+    /// anyway.
+    async fn new_acl(
+        &self,
+        cx: &mut Context<'_>,
+        guard: &BucketGuard,
+        owner: User,
+        action: SettingAction,
+    ) -> Result<Option<Acl>, S3Error> {
+        let new = match action {
+            SettingAction::PutAcl(name) => Acl::canned(name, owner.clone()),
+            SettingAction::Get | SettingAction::Put | SettingAction::Delete => {
+                Acl::read(&cx.document().await?, owner.clone(), &self.owner)?
+            }
+        };
+        if guard.acl().is_none() {
+            let name = match action {
+                SettingAction::PutAcl(name) => name,
+                SettingAction::Get | SettingAction::Put | SettingAction::Delete
+                    if new == Acl::private(owner.clone()) =>
+                {
+                    // After each copy, s3cmd sends the list of the source.
+                    CannedAcl::Private
+                }
+                SettingAction::Get | SettingAction::Put | SettingAction::Delete => CannedAcl::PublicRead,
+            };
+            return Ownership::check_without_acls(Some(name)).map(|()| None);
+        }
+        guard.check_acl(&new)?;
+        for key in new.keys() {
+            self.find_key(key.as_str()).await.map_err(|error| {
+                let is_unknown = error.code() == ErrorCode::InvalidAccessKeyId;
+                if is_unknown { unknown_user(key.as_str()) } else { error }
+            })?;
+        }
+        Ok(Some(new))
+    }
+}

@@ -1,0 +1,159 @@
+//! Decides whether a request to the plain interface may go on, before anything of its body is read. The [rule](KeyRule) says
+//! whether its client needs a key. The client is then authenticated and authorized as for S3.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::sync::Arc;
+
+use super::{Action, Denial, Login, Request, Service};
+use crate::auth::access_key::AccessKey;
+use crate::http::refusal::Refusal;
+use crate::routes::access::rule::{Allowed, Purpose};
+use crate::routes::access::{KeyRule, Need, refuses_other_pages};
+use crate::routes::console::SESSION_HEADER;
+use crate::routes::registry::{Right, Routed};
+use crate::s3::signature::Payload;
+
+/// How a request has come to the plain interface.
+#[derive(Clone, Copy)]
+pub struct Arrival<'a> {
+    pub routed: Routed,
+    /// Whether this is the address of the console, which always requires a key.
+    pub is_console: bool,
+    /// See [`is_of_another_page`](crate::routes::access::is_of_another_page).
+    pub is_of_another_page: bool,
+    /// Is called when the client has proven to have a key, also if that may not do this.
+    pub note_login: &'a (dyn Fn(&Login) + Sync),
+}
+
+/// A request to the plain interface that may go on.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Admission {
+    /// How the body must be checked, if the client was admitted by its key.
+    pub payload: Option<Payload>,
+    /// Whether the answer may have the content of an object, which must not use the key of the person who opens it.
+    pub is_sandboxed: bool,
+    /// For a write of an object: the service with the settings that its bucket has now.
+    pub writer: Option<Service>,
+}
+
+/// Why a request to the plain interface may not go on. Only our own drivers see this, and match it in full.
+#[derive(Debug, Clone)]
+pub enum Rejection {
+    /// The client has sent no key or session (`is_missing`), or a wrong one. HTTP: 401.
+    Unauthorized { is_missing: bool, is_session: bool, message: String },
+    /// This key lacks the rights. HTTP: 403.
+    Rights(Arc<AccessKey>),
+    /// The policy of the bucket `objects` denies it. HTTP: 403.
+    Policy,
+    /// A web page of another origin has sent it. HTTP: 403.
+    OtherOrigin,
+    /// The catalog cannot tell now whether it may go on.
+    Undecided(Refusal),
+}
+
+impl Service {
+    /// Whether [`admit_plain`](Self::admit_plain) lets this request in, whatever its headers are. This takes one look at the
+    /// shared state, so a driver can skip that call for most reads.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn admits_at_once(&self, method: &str, routed: Routed, is_console: bool) -> bool {
+        if is_console || self.config.is_key_required || routed.right() == Right::OperatorAlways {
+            return false;
+        }
+        !self.config.has_catalog
+            || (matches!(method, "GET" | "HEAD") && self.host.state(|state| state.objects.is_free()))
+    }
+
+    /// Decides about a request to the plain interface.
+    ///
+    /// # Errors
+    /// If it may not go on.
+    #[doc(hidden)]
+    pub async fn admit_plain(&self, request: &Request<'_>, arrival: Arrival<'_>) -> Result<Admission, Rejection> {
+        let Arrival { routed, is_console, is_of_another_page, .. } = arrival;
+        let (method, target, right) = (request.head.method, request.head.target, routed.right());
+        let has_session = is_console && (right == Right::Session || request.header(SESSION_HEADER).is_some());
+        if (has_session || right == Right::OwnPage) && is_of_another_page {
+            return Err(Rejection::OtherOrigin);
+        }
+        let need = routed.need(method, target);
+        if need == Need::Nothing || self.admits_at_once(method, routed, is_console) {
+            return Ok(Admission::default());
+        }
+        let purpose = Purpose::of(routed, method, target);
+        let mut rule = if is_console { KeyRule::Closed } else { self.key_rule() };
+        let mut doubt = None;
+        if matches!(rule, KeyRule::Unknown | KeyRule::Doubtful) && purpose != Purpose::Operating {
+            match self.is_key_required().await {
+                Ok(is_required) => rule = if is_required { KeyRule::Closed } else { KeyRule::Open },
+                Err(refusal) => (rule, doubt) = (self.key_rule(), Some(refusal)),
+            }
+        }
+        let allowed = purpose.allowed(rule);
+        if is_of_another_page && need == Need::Operator && refuses_other_pages(method, allowed != Allowed::Anybody) {
+            return Err(Rejection::OtherOrigin);
+        }
+        let has_proof = request.header("authorization").is_some();
+        // Without a key, the client must hear what is wrong with the catalog: the store may well be open.
+        if let Some(doubt) = doubt.filter(|_| allowed == Allowed::Nobody || (allowed == Allowed::Key && !has_proof)) {
+            return Err(Rejection::Undecided(doubt));
+        }
+        // Where a key is required, a client without one causes no work for the catalog.
+        let mut writer = if allowed == Allowed::Anybody { self.writer(request).await? } else { None };
+        let needs_key = allowed != Allowed::Anybody || writer.as_ref().is_some_and(Self::write_needs_key);
+        let login = if needs_key {
+            let login =
+                if has_session { self.resume(request, arrival).await? } else { self.log_in(request, arrival).await? };
+            if writer.is_none() {
+                writer = self.writer(request).await?;
+            }
+            writer.as_ref().unwrap_or(self).decide(request, Some(&login), Some(&need)).await?;
+            Some(login)
+        } else {
+            writer.as_ref().unwrap_or(self).decide_for_anybody(request, arrival).await?
+        };
+        if purpose == Purpose::Granting
+            && !login.as_ref().is_some_and(|login| login.is_root)
+            && let Err(doubt) = self.confirm_catalog().await
+            // An open interface has not looked at the key yet.
+            && (login.is_some() || !self.log_in(request, arrival).await.is_ok_and(|login| login.is_root))
+        {
+            return Err(Rejection::Undecided(doubt));
+        }
+        let is_sandboxed = needs_key && matches!(need, Need::Objects { .. });
+        Ok(Admission { payload: login.map(|login| login.payload), is_sandboxed, writer })
+    }
+
+    /// The service for this request, if it writes an object.
+    async fn writer(&self, request: &Request<'_>) -> Result<Option<Self>, Rejection> {
+        self.for_plain_write(request).await.map_err(Rejection::Undecided)
+    }
+
+    /// Decides about a request that needs no key. Returns the login if it needs one all the same.
+    async fn decide_for_anybody(
+        &self,
+        request: &Request<'_>,
+        arrival: Arrival<'_>,
+    ) -> Result<Option<Login>, Rejection> {
+        let Err(denied) = self.decide(request, None, None).await else { return Ok(None) };
+        // The policy may deny this to everybody but one key.
+        let login = self.log_in(request, arrival).await.map_err(|_| denied)?;
+        self.decide(request, Some(&login), None).await.map(|()| Some(login))
+    }
+
+    /// Checks the rights of the client, and the policy. `need` is `None` if no key is required.
+    async fn decide(&self, request: &Request<'_>, login: Option<&Login>, need: Option<&Need>) -> Result<(), Rejection> {
+        let mut decided = self.authorize(request, login, Action::of_route(need)).await;
+        if matches!(decided, Err(Denial::Undecided(_))) && self.objects_policy_can_deny().is_none() {
+            let _stays_undecided = Box::pin(self.is_key_required()).await;
+            decided = self.authorize(request, login, Action::of_route(need)).await;
+        }
+        decided.map(drop).map_err(|denial| match (denial, login) {
+            (Denial::Undecided(refusal), _) => Rejection::Undecided(refusal),
+            (Denial::Rights, Some(login)) => Rejection::Rights(Arc::clone(&login.key)),
+            (Denial::Rights | Denial::Policy | Denial::S3(_), _) => Rejection::Policy,
+        })
+    }
+}

@@ -1,0 +1,187 @@
+//! Responses in the format of S3.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::encryption::{EncryptionHeaders, with_encryption_headers};
+use super::expiration::EXPIRATION;
+use super::{BoxFuture, Context, Event, Head, Note, Reply, Request, Response, Service};
+use crate::api_server::messages::ApiResponse;
+use crate::api_server::messages::versions::VersionResponse;
+use crate::base::time::WallTime;
+use crate::routes::console::QUIET_HEADER;
+use crate::s3::call::VersionId;
+use crate::s3::error::{ErrorCode, ErrorSubject, S3Error};
+use crate::s3::time::HttpDate;
+
+/// The header that identifies a request in logs.
+const REQUEST_ID: &str = "x-amz-request-id";
+
+/// The longest time without data for a client whose request takes long. boto3 gives up after a minute.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+
+/// Elements of an error that are also headers: they say that a missing object is a delete marker.
+const MARKER_HEADERS: [(&str, &str); 3] =
+    [("DeleteMarker", "x-amz-delete-marker"), ("VersionId", "x-amz-version-id"), ("LastModified", "last-modified")];
+
+/// The start of every document.
+const DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
+
+/// A document, and the version that it is about.
+pub(super) struct Document {
+    xml: String,
+    version: Option<VersionId>,
+    /// The version that was copied.
+    source: Option<VersionId>,
+    /// The header that says when a lifecycle rule deletes the object.
+    expiration: Option<String>,
+    encryption: EncryptionHeaders,
+}
+
+impl Document {
+    pub(super) const fn new(xml: String, version: Option<VersionId>) -> Self {
+        Self { xml, version, source: None, expiration: None, encryption: Vec::new() }
+    }
+
+    /// Adds the header [`EXPIRATION`], if it has a value.
+    pub(super) fn expiring(self, expiration: Option<String>) -> Self {
+        Self { expiration, ..self }
+    }
+
+    /// Adds the headers that say how the object is encrypted.
+    pub(super) fn encrypted(self, encryption: EncryptionHeaders) -> Self {
+        Self { encryption, ..self }
+    }
+
+    /// Adds the id of the version that was copied, if it has one.
+    pub(super) fn copied_from(self, source: Option<VersionId>) -> Self {
+        Self { source, ..self }
+    }
+
+    fn into_reply(self) -> Reply {
+        let reply = with_encryption_headers(with_version(xml(self.xml), self.version.as_ref()), &self.encryption);
+        let source = self.source.as_ref().map(|source| ("x-amz-copy-source-version-id", source.as_str()));
+        let expiration = self.expiration.as_deref().map(|expiration| (EXPIRATION, expiration));
+        source.into_iter().chain(expiration).fold(reply, |reply, (name, value)| reply.header(name, value))
+    }
+}
+
+impl From<String> for Document {
+    fn from(xml: String) -> Self {
+        Self::new(xml, None)
+    }
+}
+
+/// Adds the id of the version that the response is about, if there is one.
+pub(super) fn with_version(reply: Reply, version: Option<&VersionId>) -> Reply {
+    match version {
+        Some(version) => reply.header("x-amz-version-id", version.as_str()),
+        None => reply,
+    }
+}
+
+/// A response without a body.
+pub(super) fn empty(status: u16) -> Reply {
+    Reply { head: Head::new(status), body: Vec::new() }
+}
+
+/// A response with an XML document.
+pub(super) fn xml(document: String) -> Reply {
+    Reply { head: Head::new(200).header("content-type", "application/xml"), body: document.into_bytes() }
+}
+
+/// Returns the response of the state machine, unless it is a refusal.
+///
+/// # Errors
+/// The refusal as an S3 error.
+pub(super) fn granted(response: ApiResponse) -> Result<VersionResponse, S3Error> {
+    match response {
+        ApiResponse::Version(response) => Ok(response),
+        ApiResponse::Refused(refusal) => Err(S3Error::from(&refusal)),
+        ApiResponse::Stored { .. }
+        | ApiResponse::Removed
+        | ApiResponse::Located(_)
+        | ApiResponse::AllLocated { .. } => Err(unexpected()),
+    }
+}
+
+/// The error for a response of the wrong kind.
+pub(super) fn unexpected() -> S3Error {
+    ErrorCode::InternalError.into()
+}
+
+impl Service {
+    /// The value of a `Last-Modified` header, which is never in the future.
+    pub(super) fn last_modified(&self, written: WallTime) -> HttpDate {
+        HttpDate(written.min(self.host.time_of_day()))
+    }
+
+    /// Gives a response its id.
+    pub(super) fn identified(&self, head: Head) -> Head {
+        head.header_of(REQUEST_ID, format_args!("{:016X}", self.host.random()))
+    }
+
+    /// Responds with the document that `work` produces. If that takes long, the response starts early, and white space
+    /// keeps the client from giving up. A failure is then reported in the body after a status of 200, as S3 does, and the
+    /// headers about the object are left out. If the client disconnects, the work is dropped.
+    pub(super) async fn respond_in_time(
+        &self,
+        cx: &mut Context<'_>,
+        mut work: BoxFuture<'_, Result<Document, S3Error>>,
+    ) -> Result<Response, S3Error> {
+        if let Some(outcome) = self.host.within(SILENCE_MAX, &mut work).await {
+            return outcome.map(|document| Response::Reply(document.into_reply()));
+        }
+        cx.exchange.begin(self.identified(Head::new(200).header("content-type", "application/xml")));
+        let mut filler = DECLARATION;
+        let outcome = loop {
+            if !cx.exchange.write(filler.as_bytes()).await {
+                return Ok(Response::Sent);
+            }
+            match self.host.within(SILENCE_MAX, &mut work).await {
+                Some(outcome) => break outcome,
+                None => filler = " ",
+            }
+        };
+        let document = match outcome {
+            Ok(document) => document.xml,
+            Err(error) => {
+                cx.exchange.note(Note::LateError(&error));
+                let Reply { body, .. } = self.refusal(cx.request, error);
+                String::from_utf8(body).unwrap_or_default()
+            }
+        };
+        // The declaration was sent first, since no white space may precede it.
+        cx.exchange.write(document.strip_prefix(DECLARATION).unwrap_or(&document).as_bytes()).await;
+        Ok(Response::Sent)
+    }
+
+    /// The response with the document for an error.
+    pub(super) fn refusal(&self, request: &Request<'_>, error: S3Error) -> Reply {
+        let subject = ErrorSubject::of(&request.head, &self.domains_of(request));
+        let error = subject.complete(error);
+        let mut head = self.identified(Head::new(error.status())).header("content-type", "application/xml");
+        head.is_quiet = error.status() < 500 && !request.is_at_s3_address() && request.header(QUIET_HEADER).is_some();
+        if error.status() == 503 {
+            head = head.header("retry-after", "1");
+        }
+        if let Some(size) = error.detail("ActualObjectSize") {
+            head = head.header("content-range", &format!("bytes */{size}"));
+        }
+        let is_marker = error.detail("DeleteMarker") == Some("true");
+        for (detail, name) in MARKER_HEADERS {
+            // The version that is missing is the client's own text, and no header.
+            if let Some(value) = error.detail(detail).filter(|_| detail != "VersionId" || is_marker) {
+                head = head.header(name, value);
+            }
+        }
+        let resource = &*String::from_utf8_lossy(request.head.path());
+        let request_id = head.value_of(REQUEST_ID).unwrap_or_default();
+        self.host.report(Event::Refused { error: &error, resource, request_id });
+        let body = subject.to_xml(&error, resource, request_id).into_bytes();
+        head.error = Some(error);
+        Reply { head, body }
+    }
+}

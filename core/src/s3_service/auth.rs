@@ -1,0 +1,286 @@
+//! Finds out whose key a client has, on both interfaces: by its signature, its secret, or its session of the console.
+
+use alloc::borrow::ToOwned as _;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::{Entrance, Note, Request, Service};
+use crate::auth::access_key::{Access, AccessKey, KeyId, SecretKey};
+use crate::auth::failed_logins::FailedLogins;
+use crate::catalog::query;
+use crate::routes::access::BasicLogin;
+use crate::routes::console::Session;
+use crate::s3::access::{KnownKeys, SignaturePlace, Signer};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::request::RequestHead;
+use crate::s3::signature::{CHANGED_PART, Claim, FormClaim, Payload, Scope, SigningKey};
+
+/// How many signing keys are cached. A client needs one per day and region.
+const MAX_SIGNING_KEYS: usize = 4096;
+
+/// What a server remembers about access keys.
+#[derive(Default)]
+pub(super) struct Keys {
+    known: KnownKeys,
+    failed: FailedLogins,
+    /// Deriving a signing key takes longer than checking a signature. Each is stored with the secret that it belongs to.
+    signing: BTreeMap<(KeyId, Scope), (SecretKey, SigningKey)>,
+}
+
+/// What a client shows to prove that it has a key.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub enum Proof<'a> {
+    /// The signature of the request.
+    Signature(&'a Claim<'a>),
+    /// The signature in an HTML form.
+    Form(&'a FormClaim<'a>),
+    /// The secret itself.
+    Password(&'a BasicLogin),
+    /// A session of the console, and the cookies of the request.
+    Session(&'a Session, &'a [u8]),
+}
+
+impl<'a> Proof<'a> {
+    fn key_id(self) -> &'a str {
+        match self {
+            Self::Signature(claim) => claim.access_key(),
+            Self::Form(claim) => claim.access_key(),
+            Self::Password(login) => &login.id,
+            Self::Session(session, _) => session.key().as_str(),
+        }
+    }
+}
+
+/// A client that has proven to have a key, or has a link or a form from somebody who has it.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Login {
+    pub key: Arc<AccessKey>,
+    pub is_root: bool,
+    /// How the body of the request must be checked.
+    pub payload: Payload,
+    place: SignaturePlace,
+    is_version_2: bool,
+    /// The policy that a form has signed. Empty for other proofs.
+    pub(super) form_policy: Vec<u8>,
+}
+
+impl Login {
+    pub(super) const fn note(&self) -> Note<'_> {
+        Note::Login { key: &self.key, is_root: self.is_root }
+    }
+}
+
+/// Who has sent a request. `None` is anonymous.
+#[derive(Clone, Copy)]
+pub(super) struct Client<'a>(pub(super) Option<&'a Login>);
+
+impl<'a> Client<'a> {
+    /// What the key of the client may do, besides what policies allow.
+    pub(super) fn access(self) -> Option<&'a Access> {
+        self.0.map(|login| &login.key.access)
+    }
+
+    pub(super) fn signer(self) -> Option<Signer<'a>> {
+        self.0.map(|&Login { ref key, is_root, place, is_version_2, .. }| Signer {
+            key: &key.id,
+            is_root,
+            place,
+            is_version_2,
+        })
+    }
+}
+
+impl Service {
+    /// Checks that the client of a request has the key that it names. After a failure, call [`slow_down`](Self::slow_down).
+    ///
+    /// # Errors
+    /// `ServiceUnavailable` if the catalog does not answer, and the key is not known from before. Any other error is a failed
+    /// login. S3 says whether the id is unknown, as its clients expect; the plain interface does not.
+    pub async fn authenticate(&self, request: &Request<'_>, proof: Proof<'_>) -> Result<Login, S3Error> {
+        if request.is_plain() {
+            return Box::pin(self.authenticate_discreetly(request, proof)).await;
+        }
+        let key = self.find_key(proof.key_id()).await?;
+        self.prove(request, proof, &key)
+    }
+
+    /// A wrong secret takes as long as an unknown id: both ask the catalog once and compare two secrets.
+    async fn authenticate_discreetly(&self, request: &Request<'_>, proof: Proof<'_>) -> Result<Login, S3Error> {
+        // Version 2 does not cover the parameters of the plain interface.
+        if matches!(proof, Proof::Signature(claim) if *claim.scope() == Scope::VERSION_2) {
+            return Err(S3Error::new(ErrorCode::InvalidRequest).with_message("sign the request with AWS4-HMAC-SHA256"));
+        }
+        let id = proof.key_id();
+        let known = self.known_key(id);
+        if let (Ok(login), Some(_)) = (self.prove(request, proof, known.as_ref().unwrap_or(&self.nobody)), known) {
+            return Ok(login);
+        }
+        // The key may have another secret by now.
+        let learned = match self.read_key(id).await {
+            // The catalog may have a key with the id of the root key, which does not count. Where it cannot know better, a
+            // wrong secret must count as a failed login.
+            _ if self.is_root(id) || !self.config.has_catalog => None,
+            Err(error) if error.code() == ErrorCode::ServiceUnavailable => return Err(error),
+            read => read.ok(),
+        };
+        match self.prove(request, proof, learned.as_ref().unwrap_or(&self.nobody)) {
+            proven if learned.is_some() => proven,
+            Err(error) if error.detail(CHANGED_PART).is_none() => Err(error),
+            // Everybody knows the secret that unknown ids are compared with. The answer must not show that it fits.
+            Ok(_) | Err(_) => Err(ErrorCode::SignatureDoesNotMatch.into()),
+        }
+    }
+
+    /// Counts a failed login of this client. Waits if many have come from its address.
+    pub async fn slow_down(&self, request: &Request<'_>) {
+        let now = self.host.now();
+        let wait = self.host.state(|state| state.keys.failed.note(now, request.address));
+        if !wait.is_zero() {
+            self.host.sleep(wait).await;
+        }
+    }
+
+    /// Checks that the key is enabled, and that the client knows its secret.
+    fn prove(&self, request: &Request<'_>, proof: Proof<'_>, key: &Arc<AccessKey>) -> Result<Login, S3Error> {
+        let login = self.login_of(key);
+        let is_right = match proof {
+            Proof::Signature(claim) => {
+                let target = match request.entrance {
+                    Entrance::Passage { sent_target } => sent_target,
+                    Entrance::S3 | Entrance::Console { .. } | Entrance::Plain => request.head.target,
+                };
+                let verify = |key: &SigningKey| {
+                    claim.verify_forwarded(&RequestHead { target, ..request.head }, key, request.forwarded)
+                };
+                let payload = self.with_signing_key(key, claim.scope(), verify)?;
+                let is_in_query = claim.is_presigned() && !request.is_plain();
+                let place = if is_in_query { SignaturePlace::Query } else { SignaturePlace::Header };
+                return Ok(Login { payload, place, is_version_2: *claim.scope() == Scope::VERSION_2, ..login });
+            }
+            Proof::Form(claim) => {
+                let form_policy = self.with_signing_key(key, claim.scope(), |key| claim.verify(key))?;
+                let is_version_2 = *claim.scope() == Scope::VERSION_2;
+                return Ok(Login { form_policy, place: SignaturePlace::Form, is_version_2, ..login });
+            }
+            Proof::Password(password) => password.proves(&key.secret) && key.is_enabled,
+            Proof::Session(session, cookies) => session.is_proven(key, cookies),
+        };
+        if is_right { Ok(login) } else { Err(ErrorCode::SignatureDoesNotMatch.into()) }
+    }
+
+    /// The login of a client that has this key and has signed nothing.
+    pub(super) fn login_of(&self, key: &Arc<AccessKey>) -> Login {
+        Login {
+            key: Arc::clone(key),
+            is_root: self.is_root(key.id.as_str()),
+            payload: Payload::Unsigned,
+            place: SignaturePlace::Header,
+            is_version_2: false,
+            form_policy: Vec::new(),
+        }
+    }
+
+    /// Calls `check` with the signing key for this scope, if the key is enabled.
+    fn with_signing_key<T>(
+        &self,
+        key: &AccessKey,
+        scope: &Scope,
+        check: impl FnOnce(&SigningKey) -> Result<T, S3Error>,
+    ) -> Result<T, S3Error> {
+        if !key.is_enabled {
+            return Err(S3Error::new(ErrorCode::InvalidAccessKeyId).with_message("The access key is disabled."));
+        }
+        let place = (key.id.clone(), scope.clone());
+        let cached = self.host.state(|state| {
+            state
+                .keys
+                .signing
+                .get(&place)
+                .filter(|(secret, _)| *secret == key.secret)
+                .map(|(_, signing)| signing.clone())
+        });
+        if let Some(signing) = cached {
+            return check(&signing);
+        }
+        let signing = SigningKey::derive(&key.secret, scope);
+        let checked = check(&signing)?;
+        // Add the key only after the check, so that a client without the secret cannot fill the cache.
+        self.host.state(|state| {
+            if state.keys.signing.len() >= MAX_SIGNING_KEYS {
+                state.keys.signing.clear();
+            }
+            state.keys.signing.insert(place, (key.secret.clone(), signing));
+        });
+        Ok(checked)
+    }
+
+    /// Whether this is the id of the root key, which is not in the catalog.
+    pub(super) fn is_root(&self, id: &str) -> bool {
+        self.config.root.as_ref().is_some_and(|root| root.id.as_str() == id)
+    }
+
+    /// The key with this id. Asks the catalog only if necessary.
+    ///
+    /// # Errors
+    /// The same as for [`read_key`](Self::read_key).
+    pub(super) async fn find_key(&self, id: &str) -> Result<Arc<AccessKey>, S3Error> {
+        match self.known_key(id) {
+            Some(key) => Ok(key),
+            None => Box::pin(self.read_key(id)).await,
+        }
+    }
+
+    /// The key with this id, if it can be used without asking the catalog.
+    fn known_key(&self, id: &str) -> Option<Arc<AccessKey>> {
+        if self.is_root(id) {
+            return self.config.root.clone();
+        }
+        let (id, now) = (id.parse().ok()?, self.host.now());
+        self.host.state(|state| state.keys.known.look(now, &id))
+    }
+
+    /// Asks the catalog for a key.
+    ///
+    /// # Errors
+    /// If there is no such key; or if the catalog does not answer, and the key is not known from before.
+    async fn read_key(&self, id: &str) -> Result<Arc<AccessKey>, S3Error> {
+        let unknown = || {
+            S3Error::new(ErrorCode::InvalidAccessKeyId).with("AWSAccessKeyId", id.chars().take(128).collect::<String>())
+        };
+        let (id, asked) = (id.parse::<KeyId>().map_err(|_| unknown())?, self.host.now());
+        let read = self.query(query::access_keys(Some(id.clone())));
+        if let Some(Ok(keys)) = self.host.within(KnownKeys::PATIENCE, read).await {
+            return self
+                .host
+                .state(|state| state.keys.known.learned(asked, &id, keys.into_iter().next()))
+                .ok_or_else(unknown);
+        }
+        self.host.state(|state| state.keys.known.unanswered(asked, &id)).ok_or_else(|| {
+            let message = "The catalog, which has the access keys, does not answer. Try again in a moment.";
+            S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
+        })
+    }
+}
+
+/// The key that the plain interface compares unknown ids with. It is never accepted.
+pub(super) fn nobody() -> AccessKey {
+    let key = "nobody".parse::<KeyId>().and_then(|id| {
+        AccessKey::new(id, SecretKey::new("the-secret-of-nobody".to_owned()), String::new(), Access::FULL)
+    });
+    key.unwrap_or_else(|error| unreachable!("this is a key: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nobody_is_a_key() {
+        assert!(nobody().is_enabled);
+    }
+}

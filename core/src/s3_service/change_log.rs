@@ -1,0 +1,298 @@
+//! Writes the [change log](crate::catalog::changes) to the data servers, and its checkpoints.
+//!
+//! One request at a time writes for all that wait, so a busy server stores few batches.
+
+use alloc::boxed::Box;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::task::{Poll, Waker};
+use core::time::Duration;
+
+use super::{BoxFuture, Service, Source};
+use crate::api_server::messages::versions::NewVersion;
+use crate::auth::access_key::AccessKey;
+use crate::base::time::Instant;
+use crate::catalog::changes::{self, Batch, Change, ChangePage, ChangeRequest, Entry, Subject, entries_of};
+use crate::catalog::query::{self, Query};
+use crate::catalog::settings_copy::{self, Series};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, State, VersionRecord};
+use crate::http::conditions::Conditions;
+use crate::object::{Metadata, Version};
+use crate::s3::error::{ErrorCode, S3Error};
+
+/// How many subjects or batches are listed at a time.
+const PAGE: usize = 500;
+
+/// A batch ends when it has this many bytes. The settings of a bucket can be long.
+const MAX_BATCH_BYTES: usize = 1 << 20;
+
+/// How long a client waits for the log. Most clients give up after 60 s. The first access key of a process takes
+/// seconds to seal on a slow processor.
+const CLIENTS_WAIT: Duration = Duration::from_secs(50);
+
+/// How long a server waits for the log if no client does, and for how long a [`BACKLOG`] is not read again.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// If so many entries cannot be stored, not each deletion reads them again. That would slow the deletions that free full disks.
+const BACKLOG: usize = 64;
+
+/// The log needs one batch for so many bytes. A checkpoint is due if it has [many more](super::Settings::spare_batches).
+const FULL_BATCH_BYTES: u64 = 4 << 10;
+
+/// It is also due if a batch has this age, so that expired entries go.
+const MAX_BATCH_AGE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// A request has changed something, but cannot be acknowledged. HTTP: 503.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum UnknownOutcome {
+    /// The change log cannot be written.
+    #[error(
+        "it is unknown whether this request lasts: what it has changed is in effect, but is not on the data servers yet, and \
+         would be lost with the catalog. Lode keeps trying; `lode status` shows whether servers are down or full, or the \
+         catalog is stale"
+    )]
+    NotLogged,
+    /// The catalog has failed between two steps.
+    #[error("it is unknown how much of this request was carried out: the catalog has failed or is full. Send it again")]
+    InPart,
+}
+
+impl From<UnknownOutcome> for S3Error {
+    fn from(unknown: UnknownOutcome) -> Self {
+        Self::new(ErrorCode::ServiceUnavailable).with_message(unknown.to_string())
+    }
+}
+
+/// Who writes the log on one server. Its *rounds* are counted from 1.
+#[derive(Default)]
+pub(super) struct Writers {
+    begun: u64,
+    /// The last round that has stored all marks.
+    stored: u64,
+    is_writing: bool,
+    /// When the last round has failed with a [`BACKLOG`].
+    stuck: Option<Instant>,
+    waiting: Vec<Waker>,
+}
+
+/// The right to write this round. It ends when this is dropped.
+struct Turn<'a> {
+    service: &'a Service,
+    round: u64,
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        let waiting = self.service.host.state(|state| {
+            state.writers.is_writing = false;
+            core::mem::take(&mut state.writers.waiting)
+        });
+        waiting.into_iter().for_each(Waker::wake);
+    }
+}
+
+impl Service {
+    /// Stores on the data servers all changes that the catalog has made so far. A driver calls this every few seconds, for
+    /// the changes that no client waits for, and those that another server has left.
+    ///
+    /// # Errors
+    /// If the catalog fails, or if no object can be stored. The changes then stay marked.
+    pub fn log_changes(&self) -> BoxFuture<'_, Result<(), S3Error>> {
+        Box::pin(self.log_marked())
+    }
+
+    async fn log_marked(&self) -> Result<(), S3Error> {
+        let Some(turn) = self.turn().await else { return Ok(()) };
+        let mut after = None;
+        loop {
+            let page = self.query_directly(query::changes(true, after, PAGE)).await?;
+            let stored = self.store_entries(self.entries(&page).await?).await;
+            let is_stuck = stored.is_err() && page.changes.len() >= BACKLOG;
+            let now = self.host.now();
+            self.host.state(|state| state.writers.stuck = is_stuck.then_some(now));
+            stored?;
+            after = page.changes.get(PAGE - 1).map(|last| last.subject.clone());
+            self.change_marks(ChangeRequest::Logged, page.changes).await?;
+            if after.is_none() {
+                self.host.state(|state| state.writers.stored = turn.round);
+                return Ok(());
+            }
+        }
+    }
+
+    /// Like [`log_changes`](Self::log_changes), but it gives up after a few seconds, and does not tell of a failure.
+    pub async fn try_to_log_changes(&self) {
+        let _stay_marked = self.log_within(PATIENCE).await;
+    }
+
+    /// Call this between a change and its acknowledgement. The change itself never waits for the log: deleting must work on full
+    /// disks, and revoking a key while data servers are down.
+    ///
+    /// # Errors
+    /// If the log cannot be written now. Its own error would say that nothing was changed.
+    #[doc(hidden)]
+    pub async fn log_for_client(&self) -> Result<(), UnknownOutcome> {
+        if self.logs_later || self.log_within(CLIENTS_WAIT).await { Ok(()) } else { Err(UnknownOutcome::NotLogged) }
+    }
+
+    /// Returns whether all changes are in the log.
+    async fn log_within(&self, limit: Duration) -> bool {
+        let stuck = self.host.state(|state| state.writers.stuck);
+        stuck.is_none_or(|since| since + PATIENCE <= self.host.now())
+            && self.host.within(limit, self.log_changes()).await == Some(Ok(()))
+    }
+
+    /// The service for a change of several steps, which writes no log. End with [`after_steps`](Self::after_steps).
+    pub(super) fn in_steps(&self) -> Self {
+        Self { logs_later: true, ..self.clone() }
+    }
+
+    /// Logs a change whose first step is made. `rest` is the outcome of the others.
+    pub(super) async fn after_steps(&self, rest: Result<(), S3Error>) -> Result<(), S3Error> {
+        rest.map_err(|error| if error.status() >= 500 { UnknownOutcome::InPart.into() } else { error })?;
+        Ok(self.log_for_client().await?)
+    }
+
+    /// Replaces the batches of the log by a checkpoint, if one is due. A driver calls this about once a minute. Several servers
+    /// may do so at the same time, and it can be dropped at any time.
+    ///
+    /// # Errors
+    /// If the catalog fails, or if no object can be stored.
+    pub async fn compact_changes(&self) -> Result<(), S3Error> {
+        let (mut count, mut bytes, mut last, mut before) = (0, 0, None, None);
+        let mut has_old = false;
+        while let batches @ [.., oldest] = &*self.batches_before(before).await? {
+            for record in batches {
+                let State::Object(stored) = &record.state else { continue };
+                (count, bytes, last) = (count + 1, bytes + stored.size_bytes, last.max(Some(record.version)));
+            }
+            has_old = oldest.written + MAX_BATCH_AGE <= self.host.time_of_day();
+            before = Some(oldest.version);
+        }
+        let first = self.query_directly(query::changes(false, None, 1)).await?;
+        let is_wanted = first.changes.iter().any(|change| change.subject == Subject::All);
+        let is_due = is_wanted || has_old || count > self.config.spare_batches + bytes / FULL_BATCH_BYTES;
+        if is_due { self.checkpoint(last).await } else { Ok(()) }
+    }
+
+    /// Stores all entries again, and removes the batches up to this one.
+    async fn checkpoint(&self, last: Option<Version>) -> Result<(), S3Error> {
+        let (mut after, mut wish) = (None, Vec::new());
+        loop {
+            let mut page = self.query_directly(query::changes(false, after, PAGE)).await?;
+            // Only a catalog that has everything can tell what the log no longer needs.
+            if page.is_partial {
+                return Ok(());
+            }
+            after = page.changes.get(PAGE - 1).map(|last| last.subject.clone());
+            wish.extend(page.changes.extract_if(.., |change| change.subject == Subject::All));
+            let now = self.host.time_of_day();
+            let (expired, needed): (Vec<_>, _) =
+                self.entries(&page).await?.into_iter().partition(|entry| entry.has_expired(now));
+            self.store_entries(needed).await?;
+            self.change_marks(ChangeRequest::Forget, expired.into_iter().map(|entry| entry.change).collect()).await?;
+            if after.is_none() {
+                break;
+            }
+        }
+        self.change_marks(ChangeRequest::Forget, wish).await?;
+        self.host.sleep(self.config.replaced_batches_stay).await;
+        while let batches @ [_, ..] = &*self.batches_before(Some(Version::after(last))).await? {
+            for record in batches {
+                self.remove_for_good(changes::path(), record.version).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until this task may write. `None` if a round that began in the meantime has stored all marks.
+    async fn turn(&self) -> Option<Turn<'_>> {
+        let needed = self.host.state(|state| state.writers.begun + 1);
+        let round = core::future::poll_fn(|context| {
+            self.host.state(|state| {
+                let writers = &mut state.writers;
+                if writers.stored >= needed {
+                    return Poll::Ready(None);
+                }
+                if writers.is_writing {
+                    writers.waiting.push(context.waker().clone());
+                    return Poll::Pending;
+                }
+                (writers.is_writing, writers.begun) = (true, writers.begun + 1);
+                Poll::Ready(Some(writers.begun))
+            })
+        });
+        round.await.map(|round| Turn { service: self, round })
+    }
+
+    async fn entries(&self, page: &ChangePage) -> Result<Vec<Entry>, S3Error> {
+        entries_of(page, self).await.map_err(unavailable)
+    }
+
+    async fn change_marks(&self, how: fn(Vec<Change>) -> ChangeRequest, changes: Vec<Change>) -> Result<(), S3Error> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        // The machine sends this only to the catalog that has taken the batch, and not to a standby that lacks it.
+        self.ask_machine(CatalogRequest::Changes(how(changes))).await.map(drop)
+    }
+
+    /// Some batches, latest first.
+    async fn batches_before(&self, before: Option<Version>) -> Result<Vec<VersionRecord>, S3Error> {
+        self.query_directly(query::versions(changes::path(), before, PAGE)).await
+    }
+
+    async fn store_entries(&self, entries: Vec<Entry>) -> Result<(), S3Error> {
+        let series =
+            if entries.iter().any(|entry| entry.change.subject.is_setting()) { self.series().await? } else { None };
+        let lines: Vec<String> = entries.iter().map(|entry| entry.to_string() + "\n").collect();
+        let mut lines = lines.into_iter().peekable();
+        while lines.peek().is_some() {
+            let mut text = Batch { series, entries: Vec::new() }.to_string();
+            while let Some(line) = lines.next_if(|_| text.len() < MAX_BATCH_BYTES) {
+                text += &line;
+            }
+            self.store_batch(text).await?;
+        }
+        Ok(())
+    }
+
+    async fn series(&self) -> Result<Option<Series>, S3Error> {
+        let copy = self.query_directly(query::version(settings_copy::path(), None)).await?;
+        Ok(copy.and_then(|copy| Series::of_version(&copy.record)))
+    }
+
+    async fn store_batch(&self, text: String) -> Result<(), S3Error> {
+        let (path, declared_bytes) = (changes::path(), Some(text.len() as u64));
+        let (conditions, content_type, metadata) = (Conditions::default(), None, Metadata::default());
+        let new = NewVersion { path, declared_bytes, conditions, content_type, metadata };
+        let content = alloc::vec![Source::Bytes(text.into_bytes())];
+        match self.store(new.clone(), content.clone(), Vec::new()).await {
+            Err(error) if error.code() == ErrorCode::NoSuchBucket => {
+                self.ask_machine(CatalogRequest::CreateBucket { bucket: new.path.bucket.clone() }).await?;
+                self.store(new, content, Vec::new()).await.map(drop)
+            }
+            stored => stored.map(drop),
+        }
+    }
+
+    pub(super) async fn query_directly<T>(&self, query: Query<T>) -> Result<T, S3Error> {
+        changes::fetch(self, query).await.map_err(unavailable)
+    }
+}
+
+impl changes::Source for Service {
+    fn ask(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>> {
+        self.host.ask_catalog(request)
+    }
+
+    fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>> {
+        self.host.seal(key)
+    }
+}
+
+fn unavailable(failure: CatalogFailure) -> S3Error {
+    let message = alloc::format!("The change is not on the data servers yet: {}.", failure.into_reason());
+    S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
+}

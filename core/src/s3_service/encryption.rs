@@ -1,0 +1,294 @@
+//! Encrypts new objects and parts, and finds the keys of existing ones.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::parts::StoredPart;
+use super::sources::gone_or;
+use super::{Context, Event, ReceivedBody, Reply, Request, Service, Source, answer};
+use crate::api_server::messages::versions::{NewVersion, VersionHead};
+use crate::catalog::QUOTA;
+use crate::object::{Bucket, ObjectPath, Properties};
+use crate::s3::body_check::BodySums;
+use crate::s3::call::BucketSetting;
+use crate::s3::encryption::segments::{MAX_SINGLE_BYTES, content_bytes, stored_bytes};
+use crate::s3::encryption::{
+    BlobKey, CustomerKey, Encryption, Keeper, NewKey, ObjectKey, Requested, check_unencrypted,
+    check_unencrypted_upload, kept, permit_client_keys,
+};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::kept::of_body;
+
+/// The headers of a response that say how an object is encrypted.
+pub(super) type EncryptionHeaders = Vec<(&'static str, String)>;
+
+/// How a driver encrypts the content of one blob.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Sealing {
+    pub key: BlobKey,
+    pub tags: Tags,
+    /// The key of the object, if its entity tag must not tell the MD5 of the content.
+    tag_key: Option<ObjectKey>,
+}
+
+/// Where the tags of the segments of an encrypted blob are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Tags {
+    /// Behind each segment.
+    Between,
+    /// In a [property](describe_body) of the object.
+    Apart,
+}
+
+impl Sealing {
+    /// For a blob whose entity tag is the MD5 of its content.
+    #[must_use]
+    pub const fn new(key: BlobKey, tags: Tags) -> Self {
+        Self { key, tags, tag_key: None }
+    }
+
+    /// The length of the blob for content of this length.
+    #[must_use]
+    pub const fn stored_bytes(&self, content_bytes: u64) -> u64 {
+        match self.tags {
+            Tags::Between => stored_bytes(content_bytes),
+            Tags::Apart => content_bytes,
+        }
+    }
+
+    /// The checksums to store and to report for content that has these.
+    #[must_use]
+    pub fn sums_for_client(&self, sums: &BodySums) -> BodySums {
+        let md5 = sums.md5.map(|md5| self.tag_key.as_ref().map_or(md5, |key| key.tag(md5)));
+        BodySums { md5, checksum: sums.checksum }
+    }
+}
+
+/// The properties that an object gets when its whole body has passed. `tags` are those that are [apart](Tags::Apart), or
+/// empty.
+#[must_use]
+pub fn describe_body(sums: &BodySums, tags: &[u8]) -> Properties {
+    let properties = of_body(sums.etag().as_ref(), sums.object_checksum().as_ref());
+    let mut properties = properties.unwrap_or_else(|error| unreachable!("the description of a body is short: {error}"));
+    if let Err(error) = properties.extend(&kept::of_tags(tags)) {
+        unreachable!("the tags of a body are short: {error}");
+    }
+    properties
+}
+
+/// How a new object or part is encrypted.
+pub(super) struct Encrypting {
+    pub(super) encryption: Encryption,
+    key: ObjectKey,
+    pub(super) headers: EncryptionHeaders,
+}
+
+impl Encrypting {
+    fn new(encryption: Encryption, key: ObjectKey, client: Option<&CustomerKey>) -> Self {
+        Self { encryption, key, headers: encryption.headers(client).collect() }
+    }
+
+    /// For the content of a small object, which is one blob.
+    pub(super) fn of_content(&self) -> Sealing {
+        Sealing { key: self.key.of_content(), tags: Tags::Apart, tag_key: self.tag_key() }
+    }
+
+    /// For the stored part at this path.
+    pub(super) fn of_part(&self, part: &ObjectPath) -> Sealing {
+        Sealing { key: self.key.of_part(part), tags: Tags::Between, tag_key: self.tag_key() }
+    }
+
+    fn tag_key(&self) -> Option<ObjectKey> {
+        match self.encryption.keeper {
+            Keeper::Client => Some(self.key.clone()),
+            Keeper::Operator => None,
+        }
+    }
+}
+
+/// Adds the headers about encryption to a response.
+pub(super) fn with_encryption_headers(reply: Reply, headers: &EncryptionHeaders) -> Reply {
+    headers.iter().fold(reply, |reply, (name, value)| reply.header(name, value))
+}
+
+impl StoredPart {
+    /// The same part with the length of its content, which was encrypted.
+    pub(super) fn decrypted(self) -> Self {
+        Self { length_bytes: content_bytes(self.length_bytes).unwrap_or(self.length_bytes), ..self }
+    }
+}
+
+impl Service {
+    /// The key for a new object in this bucket; `None` if it is not to be encrypted.
+    ///
+    /// # Errors
+    /// If this server does not have the key, if the bucket blocks keys of clients, or if the catalog fails.
+    async fn new_key<'a>(&'a self, bucket: &Bucket, requested: &'a Requested) -> Result<Option<NewKey<'a>>, S3Error> {
+        if *requested == Requested::Operator {
+            return self.require_operator_key().map(Some);
+        }
+        let settings = self.settings(bucket).await?;
+        let of_bucket = settings.get(BucketSetting::Encryption.name());
+        match requested.client() {
+            Some(key) => of_bucket.map_or(Ok(()), permit_client_keys).map(|()| Some(NewKey::Client(key))),
+            None => of_bucket.map(|_| self.require_operator_key()).transpose(),
+        }
+    }
+
+    /// The key for a copy of an object that is encrypted like this; `None` if it is not to be encrypted. If neither the request
+    /// nor the bucket says how, a copy of an encrypted object gets the key of the operator, as on S3.
+    ///
+    /// # Errors
+    /// The same as for [`new_key`](Self::new_key).
+    pub(super) async fn new_key_of_copy<'a>(
+        &'a self,
+        bucket: &Bucket,
+        requested: &'a Requested,
+        source: Option<&Encryption>,
+    ) -> Result<Option<NewKey<'a>>, S3Error> {
+        let key = self.new_key(bucket, requested).await?;
+        // A server without such a key can still copy an object with a key of its client.
+        Ok(key.or_else(|| source.and(self.config.operator_keys.as_deref()).map(NewKey::Operator)))
+    }
+
+    /// # Errors
+    /// `NotImplemented` if this server has no key of the operator.
+    pub(super) fn require_operator_key(&self) -> Result<NewKey<'_>, S3Error> {
+        self.config.operator_keys.as_deref().map(NewKey::Operator).ok_or_else(|| {
+            let message = "This server has no key to encrypt objects with. `lode encryption-key` makes one: start all API \
+                           servers with --encryption-key FILE.";
+            S3Error::new(ErrorCode::NotImplemented).with_message(message)
+        })
+    }
+
+    /// How to encrypt a new object in this bucket; `None` if it is not to be encrypted.
+    ///
+    /// # Errors
+    /// The same as for [`new_key`](Self::new_key).
+    pub(super) async fn encrypting(
+        &self,
+        bucket: &Bucket,
+        requested: &Requested,
+    ) -> Result<Option<Encrypting>, S3Error> {
+        self.new_key(bucket, requested).await?.map(|key| self.lock(key, requested.client())).transpose()
+    }
+
+    /// How to encrypt a part of this upload; `None` if it is not to be encrypted.
+    ///
+    /// # Errors
+    /// If the right key is missing.
+    pub(super) fn encrypting_part(
+        &self,
+        upload: &crate::catalog::UploadRecord,
+        client: Option<&CustomerKey>,
+    ) -> Result<Option<Encrypting>, S3Error> {
+        let Some(encryption) = kept::encryption_of_upload(upload.metadata.properties())? else {
+            return check_unencrypted_upload(client).map(|()| None);
+        };
+        let key = encryption.open_upload(client, self.config.operator_keys.as_deref())?;
+        Ok(Some(Encrypting::new(encryption, key, client)))
+    }
+
+    /// The key of an object with these properties; `None` if it is not encrypted.
+    ///
+    /// # Errors
+    /// If the right key is missing.
+    pub(super) fn open(
+        &self,
+        properties: &Properties,
+        client: Option<&CustomerKey>,
+    ) -> Result<Option<ObjectKey>, S3Error> {
+        match Encryption::of(properties)? {
+            Some(encryption) => {
+                let key = encryption.open(client, self.config.operator_keys.as_deref());
+                if let Err(error) = &key
+                    && error.code() == ErrorCode::ServiceUnavailable
+                {
+                    self.host.report(Event::MissingKey(error));
+                }
+                key.map(Some)
+            }
+            None => check_unencrypted(client).map(|()| None),
+        }
+    }
+
+    /// Where to read a range of an encrypted object.
+    ///
+    /// # Errors
+    /// `NoSuchUpload` if the object was replaced in the meantime.
+    pub(super) async fn encrypted_sources(
+        &self,
+        path: &ObjectPath,
+        head: &VersionHead,
+        range: (u64, u64),
+        key: &ObjectKey,
+    ) -> Result<Vec<Source>, S3Error> {
+        self.sources_of(path, head, range, Some(key)).await.map_err(|refusal| gone_or(&refusal))
+    }
+
+    /// Like [`open`](Self::open), for the client of this request. Those of the plain interface have no keys.
+    pub(super) fn open_to_send(
+        &self,
+        request: &Request<'_>,
+        properties: &Properties,
+        client: Option<&CustomerKey>,
+    ) -> Result<Option<ObjectKey>, S3Error> {
+        if request.is_plain() && Encryption::of(properties)?.is_some_and(|found| found.keeper == Keeper::Client) {
+            let message = "the object is encrypted with a key that its client keeps: read it through the S3 interface, with \
+                           that key";
+            return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
+        }
+        self.open(properties, client)
+    }
+
+    /// Stores the request's body as a new object, and encrypts it if the request or the bucket says so.
+    pub(super) async fn receive_object(
+        &self,
+        cx: &mut Context<'_>,
+        new: NewVersion,
+        body: ReceivedBody,
+        requested: &Requested,
+    ) -> Result<Reply, S3Error> {
+        let Some(encrypting) = self.encrypting(&new.path.bucket, requested).await? else {
+            // The object of a part is written at the end, when its length can be compared with the quota.
+            if body.declared_bytes().is_none() && Box::pin(self.has_quota(&new.path.bucket)).await {
+                return Box::pin(self.receive_in_part(cx, new, body, None)).await;
+            }
+            return self.receive(cx, new, body, None).await;
+        };
+        let new = NewVersion { metadata: kept::with_encryption(new.metadata, &encrypting.encryption)?, ..new };
+        let reply = if self.needs_part(body.declared_bytes()) {
+            Box::pin(self.receive_in_part(cx, new, body, Some(&encrypting))).await?
+        } else {
+            Box::pin(self.receive(cx, new, body, Some(encrypting.of_content()))).await?
+        };
+        Ok(with_encryption_headers(reply, &encrypting.headers))
+    }
+
+    /// Whether an object of this length is too long to be one encrypted blob. An unknown length may be.
+    pub(super) fn needs_part(&self, length_bytes: Option<u64>) -> bool {
+        length_bytes
+            .is_none_or(|length_bytes| length_bytes > self.config.max_encrypted_blob_bytes.min(MAX_SINGLE_BYTES))
+    }
+
+    /// How to encrypt a new object with this key.
+    ///
+    /// # Errors
+    /// If the system provides no random bytes.
+    pub(super) fn lock(&self, key: NewKey<'_>, client: Option<&CustomerKey>) -> Result<Encrypting, S3Error> {
+        let (encryption, key) = key.lock(self.host.salt().ok_or_else(answer::unexpected)?);
+        Ok(Encrypting::new(encryption, key, client))
+    }
+
+    async fn has_quota(&self, bucket: &Bucket) -> bool {
+        self.settings(bucket).await.is_ok_and(|settings| settings.get(QUOTA).is_some())
+    }
+}
+
+/// How to encrypt a copy that shares the data of this object; `None` if it cannot.
+pub(super) fn shared(key: NewKey<'_>, client: Option<&CustomerKey>, other: &Encryption) -> Option<Encrypting> {
+    key.shared_with(other).map(|key| Encrypting::new(*other, key, client))
+}

@@ -1,0 +1,204 @@
+//! What the [`Service`](super::Service) needs from its driver: a [`Host`] for the server, and an [`Exchange`] for each
+//! request.
+//!
+//! A driver may drop any of these futures. It must then tell the state machine that the request is gone.
+
+use alloc::borrow::Cow;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::pin::pin;
+use core::time::Duration;
+
+pub use futures_util::future::BoxFuture;
+use futures_util::future::{Either, select};
+
+use super::{Head, ReceivedBody, Sealing, Source, State};
+use crate::api_server::messages::ApiResponse;
+use crate::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation};
+use crate::auth::access_key::AccessKey;
+use crate::base::checksum::Checksum;
+use crate::base::time::{Instant, WallTime};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::http::refusal::Refusal;
+use crate::object::Key;
+use crate::s3::answer::Deletion;
+use crate::s3::body::ObjectToDelete;
+use crate::s3::body_check::BodySums;
+use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
+use crate::s3::encryption::Salt;
+use crate::s3::error::S3Error;
+
+/// One API server: its [state machine](crate::api_server::ApiServer), its clocks, and the bytes of stored objects.
+pub trait Host: Send + Sync {
+    /// Passes an operation to the state machine, and carries out its effects. The operation is no `Put`, and no `Get` that
+    /// would send content.
+    fn ask(&self, operation: VersionOperation) -> BoxFuture<'_, ApiResponse>;
+
+    /// Asks the catalog without the state machine, so that the answer does not wait while the machine checks the catalog.
+    fn ask_catalog(&self, request: CatalogRequest) -> BoxFuture<'_, Result<CatalogAnswer, CatalogFailure>>;
+
+    /// Whether the machine [relies on the catalog](crate::api_server::ApiServer::relies_on_catalog) at this moment. This only
+    /// saves requests: after `false`, the service asks the machine.
+    fn relies_on_catalog(&self) -> bool {
+        false
+    }
+
+    /// Stores the content of these sources, one after the other, as a new version. An MD5 in the first place of
+    /// `algorithms` becomes [`BodySums::md5`]. The next algorithm, which may be MD5 as well, gives [`BodySums::checksum`].
+    /// The driver [describes](super::describe_body) the body to the state machine before a copy is complete.
+    fn store(
+        &self,
+        new: NewVersion,
+        sources: Vec<Source>,
+        algorithms: Vec<ChecksumAlgorithm>,
+        sealing: Option<Sealing>,
+    ) -> BoxFuture<'_, Stored>;
+
+    /// Reads a source into memory. If it has changed or breaks off, the refusal is [`Refusal::NoCopy`].
+    fn read(&self, source: Source) -> BoxFuture<'_, Result<Vec<u8>, Refusal>>;
+
+    /// Reads these sources, and keeps only the checksum of their content. Fails as [`read`](Self::read) does.
+    fn checksum(
+        &self,
+        sources: Vec<Source>,
+        algorithm: ChecksumAlgorithm,
+    ) -> BoxFuture<'_, Result<S3Checksum, Refusal>>;
+
+    /// Encrypts an access key for the [change log](crate::catalog::changes), as one line of text. `None` if the server has
+    /// nothing to encrypt with.
+    fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>>;
+
+    /// The checksum that a blob with this content gets.
+    fn blob_checksum(&self, content: &[u8]) -> Checksum;
+
+    /// The monotonic time.
+    fn now(&self) -> Instant;
+
+    /// The time of this machine's clock.
+    fn time_of_day(&self) -> WallTime;
+
+    /// A random number for ids. It need not be secret.
+    fn random(&self) -> u64;
+
+    /// Random bytes that are fit for cryptography. `None` if the system provides none.
+    fn salt(&self) -> Option<Salt>;
+
+    /// Waits for this long.
+    fn sleep(&self, duration: Duration) -> BoxFuture<'_, ()>;
+
+    /// Lets other tasks run once.
+    fn yield_now(&self) -> BoxFuture<'_, ()>;
+
+    /// Calls `work` exactly once with the state that all requests of this server share. The work is short, and does not
+    /// call the host, so a mutex will do.
+    fn with_state(&self, work: &mut dyn FnMut(&mut State));
+
+    /// Reports something for the log or the metrics.
+    fn report(&self, event: Event<'_>);
+}
+
+/// The body of a request as HTTP delivers it.
+pub trait RequestBody: Send {
+    /// Reads the next bytes. Returns 0 only at the end, or if `into` is empty. The error is the one for the client.
+    fn read<'a>(&'a mut self, into: &'a mut [u8]) -> BoxFuture<'a, Result<usize, S3Error>>;
+}
+
+/// Makes the head of the response that sends a version.
+pub type HeadOf<'a> = &'a (dyn Fn(&VersionHead) -> Head + Sync);
+
+/// The connection to the client of one request.
+pub trait Exchange: RequestBody {
+    /// Gives the request one of the places for clients, until its response is sent.
+    ///
+    /// # Errors
+    /// [`Refusal::Busy`] if there is none.
+    fn take_place(&mut self) -> Result<(), Refusal>;
+
+    /// Stores what [`ReceivedBody::take`] yields as a new version. The driver [describes](super::describe_body) the body
+    /// to the state machine before a copy is complete.
+    fn receive(&mut self, new: NewVersion, body: ReceivedBody, sealing: Option<Sealing>) -> BoxFuture<'_, Stored>;
+
+    /// Passes a `Get` to the state machine. If the machine relays content, this sends it and returns `None`: the response
+    /// is over, complete or not. Otherwise nothing is sent, and this returns the response of the machine.
+    fn get<'a>(&'a mut self, get: VersionOperation, head_of: HeadOf<'a>) -> BoxFuture<'a, Option<ApiResponse>>;
+
+    /// Sends the content of these sources as the response. It begins only when the first bytes have arrived, and after
+    /// that the result is `Ok`, complete or not. Before that it fails as [`Host::read`] does, and nothing is sent.
+    fn send(&mut self, head: Head, sources: Vec<Source>) -> BoxFuture<'_, Result<(), Refusal>>;
+
+    /// Begins a response of unknown length. It ends with [`Response::Sent`](super::Response::Sent).
+    fn begin(&mut self, head: Head);
+
+    /// Sends the next bytes of the response that was [begun](Self::begin). Returns `false` if the client is gone.
+    fn write<'a>(&'a mut self, bytes: &'a [u8]) -> BoxFuture<'a, bool>;
+
+    /// Adds a header to the response, whatever that will be.
+    fn add_header(&mut self, name: &str, value: &str);
+
+    /// Notes something about the request for the audit log, the metrics and the fair shares.
+    fn note(&mut self, note: Note<'_>);
+}
+
+/// The outcome of storing a body.
+#[derive(Debug, Clone)]
+pub struct Stored {
+    /// What the state machine has answered.
+    pub response: ApiResponse,
+    /// The checksums of the content, if all of it has passed. If it was encrypted, they are [those for the
+    /// client](Sealing::sums_for_client).
+    pub sums: Option<BodySums>,
+    /// Why the body of the client was [refused](ReceivedBody::refused), if it was.
+    pub refused: Option<S3Error>,
+}
+
+/// What the service has found out about a request.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum Note<'a> {
+    /// The name of its operation, such as `GetObject`. There are few different ones.
+    Operation(Cow<'static, str>),
+    /// Its client has proven to have this key.
+    Login { key: &'a Arc<AccessKey>, is_root: bool },
+    /// Its form names this object.
+    FormKey(&'a Key),
+    /// Its body names these objects, and this is what became of each.
+    Deletions(&'a [ObjectToDelete], &'a [Deletion]),
+    /// It has failed after the status 200 was sent.
+    LateError(&'a S3Error),
+}
+
+/// Something that an operator may want to know.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub enum Event<'a> {
+    /// A request is answered with an error.
+    Refused { error: &'a S3Error, resource: &'a str, request_id: &'a str },
+    /// An object is encrypted with a key of the operator that this server does not have.
+    MissingKey(&'a S3Error),
+    /// A listing leaves out this upload of an earlier release, because no data server sends its marker.
+    UploadUnreadable(&'a Key),
+    /// The data of a refused PUT stays until the catalog removes it.
+    DataLeft(&'a S3Error),
+}
+
+impl dyn Host {
+    /// Works on the shared state.
+    pub(super) fn state<T>(&self, work: impl FnOnce(&mut State) -> T) -> T {
+        let (mut work, mut result) = (Some(work), None);
+        self.with_state(&mut |state| result = work.take().map(|work| work(state)));
+        result.unwrap_or_else(|| unreachable!("a host calls the work exactly once"))
+    }
+
+    /// The output of `future`, or `None` if it takes longer than `timeout`.
+    pub(super) async fn within<T>(&self, timeout: Duration, future: impl Future<Output = T>) -> Option<T> {
+        match select(pin!(future), self.sleep(timeout)).await {
+            Either::Left((output, _)) => Some(output),
+            Either::Right(((), _)) => None,
+        }
+    }
+
+    pub(super) fn random_u128(&self) -> u128 {
+        u128::from(self.random()) << 64 | u128::from(self.random())
+    }
+}

@@ -1,0 +1,304 @@
+//! The parts of a multipart upload: uploads, copies and lists them.
+
+use alloc::string::ToString as _;
+use alloc::vec::Vec;
+use alloc::{format, vec};
+use core::cmp::Reverse;
+
+use super::answer::Document;
+use super::encryption::{Encrypting, with_encryption_headers};
+use super::uploads::Layout;
+use super::{Context, Permit, Reply, Service, Source, answer};
+use crate::api_server::messages::versions::{NewVersion, VersionResponse};
+use crate::base::time::WallTime;
+use crate::catalog::pieces::parts_prefix;
+use crate::catalog::{State, Stored, Upload, UploadRecord, VersionRecord, query};
+use crate::http::conditions::Conditions;
+use crate::http::select::{Content, Selection};
+use crate::object::etag::s3::S3ETag;
+use crate::object::{Bucket, Key, Metadata, ObjectPath, Properties, Version};
+use crate::s3::answer::{self as documents, ListedPart, ObjectPartsPage};
+use crate::s3::body_check::BodySums;
+use crate::s3::call::{CopySource, PartNumber, UploadId};
+use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
+use crate::s3::conditions::{source_conditions, source_refusal};
+use crate::s3::encryption::CustomerKey;
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::kept;
+use crate::s3::manifest::{Manifest, PartName};
+use crate::s3::request::RequestHead;
+
+/// How often a copy is tried whose source is being replaced.
+pub(super) const COPY_ATTEMPTS: usize = 3;
+
+/// A listing reads at least so many parts at a time, because they may all have the same number.
+const MIN_READ: usize = 32;
+
+/// A stored part of an upload.
+#[derive(Debug, Clone)]
+pub(super) struct StoredPart {
+    pub(super) number: PartNumber,
+    /// `None` in the [shared layout](Layout::Shared).
+    pub(super) name: Option<PartName>,
+    pub(super) path: ObjectPath,
+    pub(super) version: Version,
+    pub(super) length_bytes: u64,
+    pub(super) written: WallTime,
+    pub(super) etag: S3ETag,
+    pub(super) checksum: Option<S3Checksum>,
+    pub(super) stored: Stored,
+}
+
+impl StoredPart {
+    /// The parts in an answer of the catalog, ordered by number. Of several with the same number, the latest comes first.
+    pub(super) fn all(read: Vec<(Key, VersionRecord)>, layout: Layout) -> Vec<Self> {
+        let mut parts: Vec<_> = read.into_iter().filter_map(|(key, record)| Self::of(key, record)).collect();
+        parts.sort_by_key(|part| (part.number, Reverse(part.written)));
+        if layout == Layout::Encrypted { parts.into_iter().map(Self::decrypted).collect() } else { parts }
+    }
+
+    fn of(key: Key, VersionRecord { version, state, written, .. }: VersionRecord) -> Option<Self> {
+        let State::Object(stored) = state else { return None };
+        let (number, name) = (number_of(&key)?, name_in(&key).parse().ok());
+        let checksum = kept::checksum(stored.metadata.properties()).map(|sum| sum.checksum);
+        let (path, length_bytes, etag) =
+            (ObjectPath { bucket: Bucket::uploads(), key }, stored.size_bytes, stored.s3_tag());
+        Some(Self { number, name, path, version, length_bytes, written, etag, checksum, stored })
+    }
+}
+
+/// What follows the ID of the upload in the key of a part.
+fn name_in(key: &Key) -> &str {
+    key.as_str().split_once('/').map_or("", |(_, name)| name)
+}
+
+fn number_of(key: &Key) -> Option<PartNumber> {
+    PartNumber::new(name_in(key).split('/').next()?.parse().ok()?)
+}
+
+/// The headers of a request that copies an object to a part.
+pub(super) struct PartCopyTerms {
+    conditions: Conditions,
+    permit: Permit,
+    key: Option<CustomerKey>,
+    source_key: Option<CustomerKey>,
+}
+
+impl PartCopyTerms {
+    pub(super) fn read(head: &RequestHead<'_>) -> Result<Self, S3Error> {
+        let (key, source_key) = (CustomerKey::of_upload(head)?, CustomerKey::of_source(head)?);
+        Ok(Self { conditions: source_conditions(head)?, permit: Permit::default(), key, source_key })
+    }
+
+    /// The terms for a copy of the version that a policy has allowed to read.
+    pub(super) fn of(self, permit: Permit) -> Self {
+        Self { permit, ..self }
+    }
+}
+
+impl Service {
+    /// Finds an open upload, and creates the bucket for parts if this is the first one.
+    async fn upload_for_part(&self, upload: &UploadId, path: &ObjectPath) -> Result<UploadRecord, S3Error> {
+        let begun = self.find_upload(upload, path).await?;
+        match self.settings(&Bucket::uploads()).await {
+            Err(error) if error.code() == ErrorCode::NoSuchBucket => {
+                self.query(query::create_bucket(Bucket::uploads())).await?;
+            }
+            found => _ = found?,
+        }
+        Ok(begun)
+    }
+
+    /// Stores the request's body as a part. Parts with the same number stay until the upload ends, so that it can be
+    /// completed at the same time.
+    pub(super) async fn put_part(
+        &self,
+        cx: &mut Context<'_>,
+        path: ObjectPath,
+        upload: UploadId,
+        part: PartNumber,
+    ) -> Result<Reply, S3Error> {
+        let (mut body, client) = (cx.content()?, CustomerKey::of_upload(&cx.request.head)?);
+        let begun = self.upload_for_part(&upload, &path).await?;
+        if let Some(chosen) = kept::upload_checksum(begun.metadata.properties()) {
+            body.keep(chosen.algorithm);
+        }
+        self.check_quota(&path.bucket, body.declared_bytes()).await?;
+        let encrypting = self.encrypting_part(&begun, client.as_ref())?;
+        let new = new_part(self.new_place(&upload, &path, part)?, &path.bucket, 0);
+        let sealing = encrypting.as_ref().map(|encrypting| encrypting.of_part(&new.path));
+        let stored = |bytes| sealing.as_ref().map_or(bytes, |sealing| sealing.stored_bytes(bytes));
+        let new = NewVersion { declared_bytes: body.declared_bytes().map(stored), ..new };
+        let reply = self.receive(cx, new, body, sealing).await?;
+        Ok(with_encryption_headers(reply, &encrypting.map(|encrypting| encrypting.headers).unwrap_or_default()))
+    }
+
+    /// Copies an object, or a range of it, to a part. If the object consists of pieces, the part refers to them, unless one of
+    /// the two is encrypted.
+    pub(super) async fn copy_part(
+        &self,
+        path: ObjectPath,
+        upload: UploadId,
+        part: PartNumber,
+        source: CopySource,
+        terms: PartCopyTerms,
+    ) -> Result<Document, S3Error> {
+        for _ in 0..COPY_ATTEMPTS {
+            let begun = self.upload_for_part(&upload, &path).await?;
+            let encrypting = self.encrypting_part(&begun, terms.key.as_ref())?;
+            let to = self.new_place(&upload, &path, part)?;
+            let chosen = kept::upload_checksum(begun.metadata.properties()).map(|chosen| chosen.algorithm);
+            match self.try_to_copy_part(&path.bucket, (to, part), &source, &terms, chosen, encrypting.as_ref()).await {
+                // Either this upload has ended, which the next look shows, or the pieces of the source are gone.
+                Err(error) if error.code() == ErrorCode::NoSuchUpload => {}
+                copied => {
+                    let headers = encrypting.map(|encrypting| encrypting.headers).unwrap_or_default();
+                    return copied.map(|copied| copied.encrypted(headers));
+                }
+            }
+        }
+        self.find_upload(&upload, &path).await?;
+        Err(source_replaced())
+    }
+
+    async fn try_to_copy_part(
+        &self,
+        bucket: &Bucket,
+        (to, part): (ObjectPath, PartNumber),
+        source: &CopySource,
+        terms: &PartCopyTerms,
+        chosen: Option<ChecksumAlgorithm>,
+        encrypting: Option<&Encrypting>,
+    ) -> Result<Document, S3Error> {
+        let selection = Selection { conditions: terms.conditions.clone(), range: None, head_only: true };
+        let from = self.look_at_source(source, terms.permit, selection).await?;
+        let opened = self.open(from.metadata.properties(), terms.source_key.as_ref())?;
+        let Content::Whole { size_bytes: Some(size_bytes) } = from.object.content else {
+            return Err(source_refusal(&terms.conditions, &from.object.content));
+        };
+        let (first, length_bytes) = source.extent(size_bytes)?;
+        self.check_quota(bucket, Some(length_bytes)).await?;
+        let id = self.id_of_source(source, &from).await;
+        let copied =
+            |etag, sum| Document::from(documents::copied(true, &etag, self.host.time_of_day(), sum)).copied_from(id);
+        let can_refer = length_bytes > self.config.max_copied_bytes && opened.is_none() && encrypting.is_none();
+        let can_refer = can_refer && self.borrow_data(&from, &source.path.bucket, bucket).await?;
+        let from = if can_refer { self.share(&source.path, from).await? } else { from };
+        let manifest = self.manifest(&source.path, &from).await?;
+        if let Some(manifest) = manifest.as_ref().filter(|_| can_refer) {
+            let manifest = manifest.of_copy_listing(part, (first, length_bytes), self.most_listed());
+            let manifest = manifest.map_err(|_| answer::unexpected())?;
+            let etag = self.refer_from_part(to, bucket, &manifest).await?;
+            return Ok(copied(etag, None));
+        }
+        let algorithm = kept::checksum(from.metadata.properties()).map(|sum| sum.checksum.algorithm());
+        let algorithms = [ChecksumAlgorithm::Md5].into_iter().chain(chosen.or(algorithm)).collect();
+        let sources = match (opened, manifest) {
+            (Some(key), _) => self.encrypted_sources(&source.path, &from, (first, length_bytes), &key).await?,
+            (None, Some(manifest)) => manifest.ranges(first, length_bytes).map(Source::from).collect(),
+            (None, None) => {
+                let (path, version) = (source.path.clone(), Some(from.version));
+                vec![Source::Version { path, version, range: source.range, length_bytes }]
+            }
+        };
+        let sealing = encrypting.map(|encrypting| encrypting.of_part(&to));
+        let stored_bytes = sealing.as_ref().map_or(length_bytes, |sealing| sealing.stored_bytes(length_bytes));
+        let (written, sums) =
+            match self.store_encrypted(new_part(to, bucket, stored_bytes), sources, algorithms, sealing).await {
+                Ok(stored) => stored,
+                Err(error) => return Err(self.unless_shared(&source.path, &from, error).await),
+            };
+        let VersionResponse::Written { checksum, .. } = written else { return Err(answer::unexpected()) };
+        let etag = sums.as_ref().and_then(BodySums::etag).unwrap_or(S3ETag::Checksum(checksum));
+        let sum = sums.and_then(|sums| sums.object_checksum());
+        Ok(copied(etag, sum.as_ref()))
+    }
+
+    /// Stores a part that refers to the pieces of other uploads. Returns its entity tag.
+    async fn refer_from_part(&self, to: ObjectPath, bucket: &Bucket, manifest: &Manifest) -> Result<S3ETag, S3Error> {
+        let text = manifest.to_string().into_bytes();
+        let etag = manifest.tag_of_part();
+        let pieces = manifest.described(text.len() as u64).map_err(|_| answer::unexpected())?;
+        let mut properties =
+            kept::of_body(Some(&etag), None)?.with_pieces(&pieces).map_err(|_| answer::unexpected())?;
+        let new = new_part(to, bucket, text.len() as u64);
+        properties.extend(new.metadata.properties()).map_err(|_| answer::unexpected())?;
+        let new = NewVersion { metadata: new.metadata.with_properties(properties), ..new };
+        self.store(new, vec![Source::Bytes(text)], Vec::new()).await?;
+        Ok(etag)
+    }
+
+    pub(super) async fn list_parts(
+        &self,
+        path: &ObjectPath,
+        upload: &UploadId,
+        max_parts: usize,
+        marker: u32,
+    ) -> Result<Reply, S3Error> {
+        let layout = Layout::of(upload, path)?;
+        // A zero comes after a slash, so this is behind all parts with that number.
+        let (mut after, limit) = (format!("{:05}0", marker.min(99_999)), max_parts.max(MIN_READ) + 1);
+        let mut read = Vec::new();
+        let begun = loop {
+            let mut found = self.read_upload(upload, path, &after, limit).await?;
+            let begun = found.upload.filter(Upload::is_open).ok_or(ErrorCode::NoSuchUpload)?.record;
+            let is_all = found.parts.len() < limit;
+            read.append(&mut found.parts);
+            let numbers = read.chunk_by(|(one, _), (next, _)| number_of(one) == number_of(next)).count();
+            match read.last() {
+                Some((last, _)) if !is_all && numbers <= max_parts => after = name_in(last).into(),
+                Some(_) | None => break begun,
+            }
+        };
+        let by = kept::acl(begun.metadata.properties()).owner.shown(&self.owner);
+        let mut stored = StoredPart::all(read, layout);
+        // Of several parts with the same number, the latest counts.
+        stored.dedup_by_key(|part| part.number);
+        let is_truncated = stored.len() > max_parts;
+        let listed = |part: &StoredPart| ListedPart {
+            number: part.number.get(),
+            last_modified: part.written,
+            etag: part.etag,
+            size_bytes: part.length_bytes,
+            checksum: part.checksum,
+        };
+        let parts: Vec<_> = stored.iter().take(max_parts).map(listed).collect();
+        let page = ObjectPartsPage { parts: &parts, marker, max_parts, is_truncated };
+        let properties = begun.metadata.properties();
+        let (class, chosen) = (kept::storage_class(properties), kept::upload_checksum(properties));
+        let reply = answer::xml(documents::parts_with_checksum(path, upload, &by, class, chosen, &page));
+        Ok(self.with_abort_date(reply, &begun).await)
+    }
+}
+
+/// The error for a copy whose source was replaced at each attempt.
+pub(super) fn source_replaced() -> S3Error {
+    S3Error::new(ErrorCode::ServiceUnavailable).with_message("The source of the copy is being replaced.")
+}
+
+impl Service {
+    /// Where to store a new part with this number.
+    pub(super) fn new_place(
+        &self,
+        upload: &UploadId,
+        path: &ObjectPath,
+        number: PartNumber,
+    ) -> Result<ObjectPath, S3Error> {
+        let name = PartName { number, token: self.host.random() };
+        let place = match Layout::of(upload, path)? {
+            Layout::Lasting | Layout::Encrypted => name.path(upload),
+            Layout::Shared => {
+                let key = format!("{}{:05}", parts_prefix(upload), number.get()).parse().ok();
+                key.map(|key| ObjectPath { bucket: Bucket::uploads(), key })
+            }
+        };
+        place.ok_or_else(|| ErrorCode::NoSuchUpload.into())
+    }
+}
+
+/// A part for an object in this bucket.
+pub(super) fn new_part(path: ObjectPath, bucket: &Bucket, length_bytes: u64) -> NewVersion {
+    let (conditions, content_type) = (Conditions::default(), None);
+    let metadata = Metadata::default().with_properties(Properties::of_part_for(bucket));
+    NewVersion { path, declared_bytes: Some(length_bytes), conditions, content_type, metadata }
+}

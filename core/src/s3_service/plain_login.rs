@@ -1,0 +1,97 @@
+//! Reads the proof that a client of the plain interface sends, and says why it is not accepted.
+
+use alloc::borrow::ToOwned as _;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use super::{Arrival, Login, Proof, Rejection, Request, Service};
+use crate::http::refusal::Refusal;
+use crate::routes::access::BasicLogin;
+use crate::routes::console::{SESSION_HEADER, Session, SessionError};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::signature::{CHANGED_PART, Claim, seems_proxied};
+
+const MISSING: &str =
+    "this needs an access key: send its id and secret as user name and password (curl: --user ID:SECRET)";
+
+const WRONG: &str = "the access key is unknown or disabled, or its secret is wrong";
+
+impl Service {
+    /// Checks the header `Authorization`.
+    pub(super) async fn log_in(&self, request: &Request<'_>, arrival: Arrival<'_>) -> Result<Login, Rejection> {
+        let missing = || Rejection::Unauthorized { is_missing: true, is_session: false, message: MISSING.to_owned() };
+        let authorization = request.header("authorization").ok_or_else(missing)?;
+        if let Some(login) = BasicLogin::read(authorization) {
+            let outcome = self.authenticate(request, Proof::Password(&login)).await;
+            return self.conclude(request, outcome, WRONG, false).await.inspect(arrival.note_login);
+        }
+        let outcome = match Claim::read(&request.head, &[], self.host.time_of_day()) {
+            Ok(Some(claim)) => self.authenticate(request, Proof::Signature(&claim)).await,
+            Ok(None) => Err(ErrorCode::AccessDenied.into()),
+            Err(error) => Err(error),
+        };
+        let is_wrong = |error: &S3Error| {
+            matches!(error.code(), ErrorCode::SignatureDoesNotMatch | ErrorCode::InvalidAccessKeyId)
+                && error.detail(CHANGED_PART).is_none()
+        };
+        let message = match &outcome {
+            Ok(_) => String::new(),
+            Err(error) if !is_wrong(error) => error.message().to_owned(),
+            Err(_) if seems_proxied(&request.head) => format!(
+                "{WRONG}; or a proxy has changed the host, the path, the method or a header after the request was signed"
+            ),
+            Err(_) => WRONG.to_owned(),
+        };
+        self.conclude(request, outcome, &message, false).await.inspect(arrival.note_login)
+    }
+
+    /// Checks what was typed into the form of the console.
+    ///
+    /// # Errors
+    /// If the key is wrong, or if the catalog does not answer.
+    #[doc(hidden)]
+    pub async fn log_in_to_console(&self, request: &Request<'_>, login: &BasicLogin) -> Result<Login, Rejection> {
+        let outcome = self.authenticate(request, Proof::Password(login)).await;
+        self.conclude(request, outcome, WRONG, true).await
+    }
+
+    /// Checks the session of the console that the request has.
+    pub(super) async fn resume(&self, request: &Request<'_>, arrival: Arrival<'_>) -> Result<Login, Rejection> {
+        // Other programs on this host may have set cookies beyond ASCII.
+        let cookies = request.head.headers.iter().filter(|(name, _)| *name == "cookie");
+        let cookies = cookies.map(|(_, value)| *value).collect::<Vec<_>>().join(&b';');
+        let missing = |error: SessionError| Rejection::Unauthorized {
+            is_missing: true,
+            is_session: true,
+            message: error.to_string(),
+        };
+        let in_target = || Session::in_target(request.head.target);
+        let session = request.header(SESSION_HEADER).map_or_else(in_target, str::parse).map_err(missing)?;
+        session.check(self.host.time_of_day(), &cookies).map_err(missing)?;
+        let outcome = self.authenticate(request, Proof::Session(&session, &cookies)).await;
+        let message = "the key of this session was disabled, deleted or changed";
+        self.conclude(request, outcome, message, true).await.inspect(arrival.note_login)
+    }
+
+    /// Counts a failed login, and rejects it with this message.
+    async fn conclude(
+        &self,
+        request: &Request<'_>,
+        outcome: Result<Login, S3Error>,
+        message: &str,
+        is_session: bool,
+    ) -> Result<Login, Rejection> {
+        match outcome {
+            Ok(login) => Ok(login),
+            Err(error) if error.code() == ErrorCode::ServiceUnavailable => {
+                let reason = "it has the access keys and does not answer".to_owned();
+                Err(Rejection::Undecided(Refusal::CatalogUnavailable { reason }))
+            }
+            Err(_) => {
+                self.slow_down(request).await;
+                Err(Rejection::Unauthorized { is_missing: false, is_session, message: message.to_owned() })
+            }
+        }
+    }
+}

@@ -1,0 +1,484 @@
+//! Decides what a client may do, on both interfaces, and lets clients change the policies of buckets.
+
+use alloc::borrow::ToOwned as _;
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::auth::Client;
+use super::copy::head_only;
+use super::{Context, Head, Login, Reply, Request, Service, answer, read_call};
+use crate::api_server::messages::ApiResponse;
+use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
+use crate::auth::access_key::{AccessKey, KeyId};
+use crate::catalog::{Lock, query};
+use crate::http::refusal::Refusal;
+use crate::object::{Bucket, Version};
+use crate::routes::access::Need as RouteNeed;
+use crate::routes::s3_call::{s3_call, with_s3_head};
+use crate::s3::access::{BucketGuard, BucketPolicy, HiddenDetails, Need, RequestContext, refusal};
+use crate::s3::acl::Acl;
+use crate::s3::call::{BucketCall, BucketSetting, ObjectCall, ObjectSetting, S3Call, SettingAction};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::form::Form;
+use crate::s3::request::RequestHead;
+use crate::s3::tags::Tags;
+use crate::s3::{answer as documents, kept};
+
+/// What a client wants to do.
+#[derive(Clone, Copy)]
+pub struct Action<'a>(Kind<'a>);
+
+#[derive(Clone, Copy)]
+enum Kind<'a> {
+    Call(&'a S3Call, Details<'a>),
+    Route(Option<&'a RouteNeed>),
+}
+
+impl<'a> Action<'a> {
+    /// What a request to the plain interface asks for. `need` is that of its route, or `None` if the interface requires no
+    /// key.
+    #[must_use]
+    pub const fn of_route(need: Option<&'a RouteNeed>) -> Self {
+        Self(Kind::Route(need))
+    }
+
+    pub(super) const fn of(call: &'a S3Call, details: Details<'a>) -> Self {
+        Self(Kind::Call(call, details))
+    }
+}
+
+/// Why an [`Action`] may not go on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Denial {
+    /// The key lacks the rights for the route.
+    Rights,
+    /// The policy of the bucket `objects` denies the request to the plain interface.
+    Policy,
+    /// The decision depends on something that cannot be read now.
+    Undecided(Refusal),
+    /// A call of S3 gets this error.
+    S3(S3Error),
+}
+
+impl From<Denial> for S3Error {
+    fn from(denial: Denial) -> Self {
+        match denial {
+            Denial::Rights | Denial::Policy => ErrorCode::AccessDenied.into(),
+            Denial::Undecided(refusal) => Self::from(&refusal),
+            Denial::S3(error) => error,
+        }
+    }
+}
+
+/// Where a request says how to store an object.
+#[derive(Clone, Copy)]
+pub(super) enum Details<'a> {
+    /// In its head.
+    Head,
+    /// In the fields of a form.
+    Form(&'a Form),
+    /// These are the tags in its body.
+    Tags(&'a Tags),
+    /// This is the lock in its body.
+    Lock(Lock),
+}
+
+/// What the decision to allow an [`Action`] was based on.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Permit {
+    /// The version that the call may read, if its tags or its ACL were looked at. By now, another one may be the current
+    /// version, with other tags.
+    pub(super) version: Option<Version>,
+    /// What the answer to a read leaves out.
+    pub(super) hidden: HiddenDetails,
+}
+
+impl Permit {
+    /// Refuses another version than the one that was allowed. The client can try again.
+    pub(super) fn check(self, version: Version) -> Result<(), S3Error> {
+        let is_other = self.version.is_some_and(|allowed| allowed != version);
+        if is_other { Err(replaced(ErrorCode::NoSuchVersion.into())) } else { Ok(()) }
+    }
+}
+
+/// A version with what decisions can depend on, or why there is none.
+type Seen = Result<SeenVersion, S3Error>;
+
+#[derive(Clone)]
+struct SeenVersion {
+    version: Version,
+    tags: Tags,
+    acl: Acl,
+}
+
+/// The version that may be read.
+///
+/// # Errors
+/// If there was none. An object that is stored in the meantime may not be read.
+fn allowed_version(seen: Option<Seen>) -> Result<Option<Version>, S3Error> {
+    match seen {
+        None => Ok(None),
+        Some(Ok(seen)) => Ok(Some(seen.version)),
+        Some(Err(error)) => Err(error),
+    }
+}
+
+/// The error for a version that was replaced after a policy had allowed to read it. The client can try again.
+pub(super) fn replaced(error: S3Error) -> S3Error {
+    if matches!(error.code(), ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion) {
+        return S3Error::new(ErrorCode::ServiceUnavailable).with_message("The object is being replaced.");
+    }
+    error
+}
+
+impl Service {
+    /// Decides whether a client may do this. `login` is `None` if it has no key.
+    ///
+    /// # Errors
+    /// If it may not, or if that cannot be found out.
+    pub async fn authorize(
+        &self,
+        request: &Request<'_>,
+        login: Option<&Login>,
+        action: Action<'_>,
+    ) -> Result<Permit, Denial> {
+        match action.0 {
+            Kind::Call(call, details) => {
+                self.check_call(request, Client(login), call, details).await.map_err(Denial::S3)
+            }
+            Kind::Route(need) => {
+                Box::pin(self.check_route(request, Client(login), need)).await.map(|()| Permit::default())
+            }
+        }
+    }
+
+    /// Whether this key could send a request with this method and target from where `request` comes. If that cannot be found
+    /// out, the answer is yes: the request itself then gets the reason.
+    pub async fn would_allow(&self, request: &Request<'_>, key: &Arc<AccessKey>, method: &str, target: &str) -> bool {
+        let head = RequestHead { method, target: target.as_bytes(), headers: &[] };
+        let Ok(call) = read_call(&head, &[]) else { return false };
+        let (request, login) = (Request { head, ..*request }, self.login_of(key));
+        let decided = self.authorize(&request, Some(&login), Action::of(&call, Details::Head)).await;
+        decided.err().is_none_or(|denial| S3Error::from(denial).code() != ErrorCode::AccessDenied)
+    }
+
+    /// What a policy knows about a request with this head, before anything about its object is added.
+    pub(super) fn policy_context<'a>(
+        &self,
+        request: &Request<'_>,
+        head: &'a RequestHead<'a>,
+        client: Client<'a>,
+    ) -> RequestContext<'a> {
+        RequestContext {
+            head,
+            signer: client.signer(),
+            address: request.address,
+            tls: request.tls,
+            now: self.host.time_of_day(),
+            existing_tags: None,
+            existing_acl: None,
+            new_tags: None,
+            new_lock: None,
+        }
+    }
+
+    /// On the plain interface, a policy allows nothing. But what it denies is refused, or this would be a way around it.
+    async fn check_route(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        need: Option<&RouteNeed>,
+    ) -> Result<(), Denial> {
+        if need.is_some_and(|need| !client.access().is_some_and(|access| need.is_met_by(access))) {
+            return Err(Denial::Rights);
+        }
+        let Some(call) = s3_call(request.head.method, request.head.target) else { return Ok(()) };
+        let (since, guard) = self.host.state(|state| (state.objects.since, state.objects.guard.clone()));
+        if self.written.is_none() && since.is_none() && self.config.has_catalog {
+            let reason = "it has not said yet what the policy of the bucket denies".to_owned();
+            return Err(Denial::Undecided(Refusal::CatalogUnavailable { reason }));
+        }
+        let guard = match &self.written {
+            Some(settings) => Some(settings.guard()).filter(|guard| guard.can_deny()),
+            None => guard.as_deref(),
+        };
+        let Some((guard, need)) = guard.zip(Need::of(&call)) else { return Ok(()) };
+        let tags =
+            if guard.asks_for_tags(&need) { self.tags_of(&need).await.map_err(Denial::Undecided)? } else { None };
+        let is_denied = with_s3_head(&request.head, |head| {
+            let context = self.policy_context(request, head, client);
+            guard.denies(&need, &RequestContext { existing_tags: tags.as_ref(), ..context })
+        });
+        if is_denied { Err(Denial::Policy) } else { Ok(()) }
+    }
+
+    /// The tags of the object that a request to the plain interface is about, if there is one.
+    ///
+    /// # Errors
+    /// If that is unknown. The request itself may still succeed, so the policy must not be passed over.
+    async fn tags_of(&self, need: &Need<'_>) -> Result<Option<Tags>, Refusal> {
+        let Some((path, version)) = need.object() else { return Ok(None) };
+        let version = version.and_then(|id| id.number().ok());
+        match self.host.ask(VersionOperation::Get { path, version, selection: head_only() }).await {
+            ApiResponse::Version(VersionResponse::Head(head)) => Ok(Some(kept::tags(head.metadata.properties()))),
+            ApiResponse::Refused(Refusal::NotFound | Refusal::NoSuchVersion) => Ok(None),
+            ApiResponse::Refused(refusal) => Err(refusal),
+            ApiResponse::Version(_)
+            | ApiResponse::Stored { .. }
+            | ApiResponse::Removed
+            | ApiResponse::Located(_)
+            | ApiResponse::AllLocated { .. } => unreachable!("this reads the head of an object"),
+        }
+    }
+
+    /// A call that deletes several objects needs another decision about each.
+    ///
+    /// # Errors
+    /// `AccessDenied`; `NoSuchBucket`; if an object to read is missing; or if the catalog fails.
+    async fn check_call(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        call: &S3Call,
+        details: Details<'_>,
+    ) -> Result<Permit, S3Error> {
+        let Some(need) = Need::of(call) else {
+            let is_within = client.access().is_some_and(|access| access.allows(call));
+            let refused = || refusal(client.signer().map(|signer| signer.key));
+            return is_within.then(Permit::default).ok_or_else(refused);
+        };
+        let source_need = Need::of_source(call);
+        let (mut object, mut source, mut hidden) = (None, None, HiddenDetails::default());
+        // A catalog that was set back may have a policy, an ACL or a key that was revoked since. It must not let strangers in,
+        // and a recovery would keep the settings that such a key changes.
+        let mut needs_confirmation =
+            call.writes() && matches!(call, S3Call::Bucket { call: BucketCall::Setting { .. }, .. });
+        for (need, is_source) in [(Some(&need), false), (source_need.as_ref(), true)] {
+            let Some(need) = need else { continue };
+            let settings = self.settings(need.bucket()).await?;
+            let guard = settings.guard();
+            // Most requests need nothing more.
+            let is_within = client.access().is_some_and(|access| guard.is_within(need, access));
+            if guard.is_idle() && is_within {
+                continue;
+            }
+            let copies_tags = guard.asks_for_copied_tags(call, &request.head);
+            let asks =
+                guard.asks_for_tags(need) || guard.hides_by_tags(need) || (!is_within && guard.asks_for_acl(need));
+            if asks && !is_source {
+                object = Some(Box::pin(self.look_at_object(need)).await?);
+            }
+            if let Some(need) = source_need.as_ref().filter(|_| copies_tags || (asks && is_source))
+                && source.is_none()
+            {
+                source = Some(Box::pin(self.look_at_object(need)).await?);
+            }
+            let found = |seen: &Option<Seen>| seen.as_ref().and_then(|seen| seen.as_ref().ok()).cloned();
+            let existing = found(if is_source { &source } else { &object });
+            // An ACL that allows to read the source says nothing about its tags.
+            let copied = found(&source).filter(|_| copies_tags || is_source);
+            let mut tells_missing = false;
+            let mut check = |head: &RequestHead<'_>| {
+                let context = RequestContext {
+                    existing_tags: existing.as_ref().map(|seen| &seen.tags),
+                    existing_acl: existing.as_ref().map(|seen| &seen.acl),
+                    new_tags: match details {
+                        Details::Tags(tags) => Some(tags),
+                        Details::Head | Details::Form(_) | Details::Lock(_) => copied.as_ref().map(|seen| &seen.tags),
+                    },
+                    new_lock: match details {
+                        Details::Lock(lock) => Some(lock),
+                        Details::Head | Details::Form(_) | Details::Tags(_) => None,
+                    },
+                    ..self.policy_context(request, head, client)
+                };
+                let checked = guard.check(need, client.access(), &context);
+                hidden = guard.hidden_details(need, client.access(), &context);
+                tells_missing = checked.is_err() && guard.tells_missing(call, &context);
+                checked
+            };
+            let checked = match details {
+                Details::Form(form) => with_form(request, form, check),
+
+                Details::Head | Details::Tags(_) | Details::Lock(_) => check(&request.head),
+            };
+            if tells_missing && Box::pin(self.look_at_object(need)).await?.is_err() {
+                return Err(ErrorCode::NoSuchKey.into());
+            }
+            checked?;
+            needs_confirmation |= !is_within;
+        }
+        if needs_confirmation && !client.0.is_some_and(|login| login.is_root) && !self.host.relies_on_catalog() {
+            Box::pin(self.confirm_catalog()).await.map_err(|refusal| S3Error::from(&refusal))?;
+        }
+        let of_version = matches!(
+            call,
+            S3Call::Object {
+                call: ObjectCall::Get { .. }
+                    | ObjectCall::Attributes { .. }
+                    | ObjectCall::Setting { setting: ObjectSetting::Acl | ObjectSetting::Tagging, .. },
+                ..
+            }
+        );
+        Ok(Permit { version: allowed_version(if of_version { object } else { source })?, hidden })
+    }
+
+    /// Reads the tags and the access control list of the object or unfinished upload that a call is about.
+    async fn look_at_object(&self, need: &Need<'_>) -> Result<Seen, S3Error> {
+        let Some((path, version)) = need.object() else { return Ok(Err(ErrorCode::NoSuchKey.into())) };
+        let looked = match need.upload() {
+            Some(upload) => self.find_upload(upload, &path).await.map(|upload| (Version::FIRST, upload.metadata)),
+            None => self.look_at_version(&path, version).await.map(|(head, _)| (head.version, head.metadata)),
+        };
+        match looked {
+            Ok((version, metadata)) => {
+                let (tags, acl) = (kept::tags(metadata.properties()), kept::acl(metadata.properties()));
+                Ok(Ok(SeenVersion { version, tags, acl }))
+            }
+            // Also for delete markers, and for ids that no version can have.
+            Err(error) if (400..500).contains(&error.status()) => Ok(Err(error)),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Reads or changes the policy of a bucket.
+    pub(super) async fn bucket_policy(
+        &self,
+        cx: &mut Context<'_>,
+        bucket: &Bucket,
+        action: SettingAction,
+    ) -> Result<Reply, S3Error> {
+        match action {
+            SettingAction::Get => {
+                let settings = self.current_settings(bucket).await?;
+                let policy = settings.get(BucketSetting::Policy.name()).ok_or(ErrorCode::NoSuchBucketPolicy)?;
+                Ok(Reply { head: Head::new(200).header("content-type", "application/json"), body: policy.into() })
+            }
+            SettingAction::Put | SettingAction::PutAcl(_) => {
+                let text = cx.document().await?;
+                let policy = BucketPolicy::read_new(&text, bucket)?;
+                let settings = self.current_settings(bucket).await?;
+                let blocked = settings.get(BucketSetting::PublicAccessBlock.name()).unwrap_or_default();
+                if policy.is_public() && blocked.contains("<BlockPublicPolicy>true") {
+                    let message = "The public access block of the bucket does not allow public policies.";
+                    return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
+                }
+                policy.check_bypass(&settings, cx.client.access())?;
+                self.check_names(&policy).await?;
+                let text = String::from_utf8(text).map_err(|_| ErrorCode::MalformedPolicy)?;
+                // Programs that read the policy back would stumble over a byte order mark.
+                self.set_setting(bucket, BucketSetting::Policy, Some(text.trim_start_matches('\u{feff}'))).await?;
+                Ok(answer::empty(204))
+            }
+            SettingAction::Delete => {
+                self.set_setting(bucket, BucketSetting::Policy, None).await?;
+                Ok(answer::empty(204))
+            }
+        }
+    }
+
+    /// Refuses a policy with the name of a key in place of its id: it would not apply to that key.
+    async fn check_names(&self, policy: &BucketPolicy) -> Result<(), S3Error> {
+        if policy.keys().next().is_none() {
+            return Ok(());
+        }
+        let keys = self.query(query::access_keys(None)).await?;
+        let is_id = |id: &KeyId| self.is_root(id.as_str()) || keys.iter().any(|key| key.id == *id);
+        let is_name = |id: &KeyId| keys.iter().any(|key| key.name == id.as_str());
+        let Some(name) = policy.keys().find(|id| !is_id(id) && is_name(id)) else { return Ok(()) };
+        let message = format!(
+            "Invalid principal in policy: {name} is the name of an access key. Write its id, which `lode key list` shows."
+        );
+        Err(S3Error::new(ErrorCode::MalformedPolicy).with_message(message))
+    }
+
+    /// Tells whether the policy or the access control list of a bucket is public.
+    pub(super) async fn policy_status(&self, bucket: &Bucket) -> Result<Reply, S3Error> {
+        let settings = self.current_settings(bucket).await?;
+        let policy = settings.get(BucketSetting::Policy.name());
+        let has_public_policy = policy.is_some_and(|text| BucketPolicy::may_be_public(text, bucket));
+        Ok(answer::xml(documents::policy_status(has_public_policy || BucketGuard::of(&settings).has_public_acl())))
+    }
+}
+
+/// Calls `read` with the head that a PUT of the form's file would have.
+fn with_form<T>(
+    request: &Request<'_>,
+    form: &Form,
+    read: impl FnOnce(&RequestHead<'_>) -> Result<T, S3Error>,
+) -> Result<T, S3Error> {
+    let fields = form.headers()?;
+    let of_client = ["user-agent", "referer"].map(|name| request.header(name).map(|value| (name, value.as_bytes())));
+    let fields = fields.iter().map(|(name, value)| (*name, value.as_bytes()));
+    let signed_at = form.get("x-amz-date").map(|date| ("x-amz-date", date.as_bytes()));
+    let headers: Vec<_> = of_client.into_iter().flatten().chain(signed_at).chain(fields).collect();
+    read(&RequestHead { method: "POST", target: b"/", headers: &headers })
+}
+
+/// Refuses what S3 does not let clients without a key ask for.
+pub(super) fn check_anonymous(call: &S3Call) -> Result<(), S3Error> {
+    match call {
+        S3Call::Object { call: ObjectCall::Get { overrides, .. }, .. } if !overrides.is_empty() => {
+            let message = "Request specific response headers cannot be used for anonymous GET requests.";
+            Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message))
+        }
+        S3Call::Bucket { call: BucketCall::Setting { setting: BucketSetting::Acl, .. }, .. }
+        | S3Call::Object { call: ObjectCall::Setting { setting: ObjectSetting::Acl, .. }, .. }
+            if call.writes() =>
+        {
+            Err(ErrorCode::AccessDenied.into())
+        }
+        S3Call::Object { .. } | S3Call::Bucket { .. } | S3Call::ListBuckets(_) => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+    use core::net::Ipv4Addr;
+    use std::time::{Duration, Instant};
+
+    use super::*;
+    use crate::base::time::WallTime;
+    use crate::s3::access::Decision;
+    use crate::s3::acl::User;
+
+    #[test]
+    fn only_the_version_that_was_allowed_may_be_read() {
+        let version = Version::new(3).unwrap();
+        assert_eq!(allowed_version(None), Ok(None));
+        let checked = [None, Some(version), Version::new(2)]
+            .map(|allowed| Permit { version: allowed, ..Permit::default() }.check(version).is_ok());
+        assert_eq!(checked, [true, true, false]);
+        let seen = SeenVersion { version, tags: Tags::default(), acl: Acl::private(User::BucketOwner) };
+        assert_eq!(allowed_version(Some(Ok(seen))), Ok(Some(version)));
+        assert_eq!(allowed_version(Some(Err(ErrorCode::NoSuchKey.into()))), Err(ErrorCode::NoSuchKey.into()));
+        assert_eq!(replaced(ErrorCode::NoSuchVersion.into()).code(), ErrorCode::ServiceUnavailable);
+        assert_eq!(replaced(ErrorCode::InvalidRange.into()).code(), ErrorCode::InvalidRange);
+    }
+
+    #[test]
+    fn the_slowest_policy_decides_within_a_moment() {
+        let resource = format!("\"arn:aws:s3:::photos/*{}?b\"", "a".repeat(500));
+        let resources = vec![resource; 37].join(",");
+        let text = format!(
+            r#"{{"Statement": {{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": [{resources}]}}}}"#
+        );
+        let policy = BucketPolicy::read_new(text.as_bytes(), &"photos".parse().unwrap()).unwrap();
+        let target = format!("/photos/{}", "a".repeat(1024));
+        let head = RequestHead { method: "GET", target: target.as_bytes(), headers: &[] };
+        let call = S3Call::read(&head, &[]).unwrap();
+        let address = Ipv4Addr::LOCALHOST.into();
+        let (signer, tls, now, new_lock) = (None, None, WallTime::EPOCH, None);
+        let (existing_tags, existing_acl, new_tags) = (None, None, None);
+        let context =
+            RequestContext { head: &head, signer, address, tls, now, existing_tags, existing_acl, new_tags, new_lock };
+        let began = Instant::now();
+        assert_eq!(policy.evaluate(&Need::of(&call).unwrap(), &context), Decision::Silent);
+        assert!(began.elapsed() < Duration::from_secs(2), "{:?}", began.elapsed());
+    }
+}

@@ -1,0 +1,91 @@
+//! Lets copies refer to the data of a large object that is one blob. The first copy [shares](crate::catalog::share) it.
+
+use alloc::string::ToString as _;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::copy::head_only;
+use super::objects::size_of;
+use super::parts::COPY_ATTEMPTS;
+use super::single_part::SinglePart;
+use super::{Service, Source, answer};
+use crate::api_server::messages::versions::{NewVersion, VersionHead};
+use crate::catalog::query;
+use crate::catalog::share::{can_be_shared, part_in};
+use crate::catalog::uploads::single::upload_sharing;
+use crate::http::conditions::Conditions;
+use crate::object::ObjectPath;
+use crate::s3::error::{ErrorCode, S3Error};
+
+impl Service {
+    /// Shares the source of a copy if that is due, and returns it as it is then. It stays one blob if it has no room for
+    /// another property, or if others keep changing it.
+    ///
+    /// # Errors
+    /// `NoSuchUpload` if the source was replaced in the meantime.
+    pub(super) async fn share(&self, path: &ObjectPath, mut from: VersionHead) -> Result<VersionHead, S3Error> {
+        for _ in 0..COPY_ATTEMPTS {
+            if !self.is_shared_by_a_copy(&from) {
+                break;
+            }
+            let found = self.query(query::version(path.clone(), Some(from.version))).await?;
+            let upload =
+                upload_sharing(found.ok_or(ErrorCode::NoSuchUpload)?.record.blob).ok_or_else(answer::unexpected)?;
+            let Some((new, text)) = self.manifest_to_share(&self.new_single_part(upload).await?, path, &from) else {
+                break;
+            };
+            let stored = self.host.store(new, vec![Source::Bytes(text)], Vec::new(), None).await;
+            match answer::granted(stored.response) {
+                Err(error) if error.code() != ErrorCode::PreconditionFailed => return Err(error),
+                // Another copy may have been faster.
+                Ok(_) | Err(_) => from = self.look_again(path, &from).await?,
+            }
+        }
+        // Only the log tells where the data of the copy is. Another request may have shared it, and not written the log yet.
+        if from.metadata.properties().pieces().is_some_and(|pieces| part_in(&pieces).is_some()) {
+            self.log_changes().await?;
+        }
+        Ok(from)
+    }
+
+    /// The error for a copy that has failed to store the data of this source. It is `NoSuchUpload`, so that the copy is tried
+    /// again, if another copy has shared the source in the meantime: the version then no longer has the blob that was wanted.
+    pub(super) async fn unless_shared(&self, path: &ObjectPath, from: &VersionHead, error: S3Error) -> S3Error {
+        let is_shared = error.code() == ErrorCode::ServiceUnavailable
+            && self.is_shared_by_a_copy(from)
+            && self.look_again(path, from).await.is_ok_and(|now| !self.is_shared_by_a_copy(&now));
+        if is_shared { ErrorCode::NoSuchUpload.into() } else { error }
+    }
+
+    pub(super) fn is_shared_by_a_copy(&self, head: &VersionHead) -> bool {
+        size_of(&head.object.content) >= self.config.large_object_bytes && can_be_shared(head.metadata.properties())
+    }
+
+    fn manifest_to_share(
+        &self,
+        part: &SinglePart,
+        path: &ObjectPath,
+        from: &VersionHead,
+    ) -> Option<(NewVersion, Vec<u8>)> {
+        let manifest = part.manifest(size_of(&from.object.content))?;
+        let text = manifest.to_string().into_bytes();
+        let pieces = manifest.described(text.len() as u64).ok()?;
+        let pieces = pieces.with_content(from.object.etag?.checksum(), self.host.blob_checksum(&text));
+        let properties = from.metadata.properties().clone().with_pieces(&pieces).ok()?;
+        let new = NewVersion {
+            path: path.clone(),
+            declared_bytes: Some(text.len() as u64),
+            conditions: Conditions::default(),
+            content_type: from.content_type.clone(),
+            metadata: from.metadata.clone().with_properties(properties),
+        };
+        Some((new.sharing(from.version)?, text))
+    }
+
+    async fn look_again(&self, path: &ObjectPath, from: &VersionHead) -> Result<VersionHead, S3Error> {
+        self.look_at(path.clone(), Some(from.version), head_only()).await.map_err(|error| {
+            let is_gone = matches!(error.code(), ErrorCode::NoSuchKey | ErrorCode::NoSuchVersion);
+            if is_gone { ErrorCode::NoSuchUpload.into() } else { error }
+        })
+    }
+}

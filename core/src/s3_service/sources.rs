@@ -1,0 +1,270 @@
+//! Where the content of objects is: finds the sources of a range, and sends objects that consist of pieces or are
+//! encrypted. Both interfaces do that in the same way.
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::{Exchange, HeadOf, Request, Service};
+use crate::api_server::messages::ApiResponse;
+use crate::api_server::messages::versions::{ObjectInPieces, VersionHead, VersionOperation, VersionResponse};
+use crate::base::checksum::Checksum;
+use crate::http::range::ByteRange;
+use crate::http::refusal::Refusal;
+use crate::object::{ObjectPath, Properties, Version};
+use crate::s3::encryption::segments::Segments;
+use crate::s3::encryption::{BlobKey, CustomerKey, ObjectKey, kept};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::manifest::{MAX_MANIFEST_BYTES, Manifest, StoredRange};
+
+/// How often a GET is repeated because the object's pieces were removed after its version was read.
+const REPETITIONS: usize = 3;
+
+/// The most memory for all kept manifests together, in bytes. An object with 10,000 parts takes about 1 MB.
+const MAX_KEPT_BYTES: usize = 16 << 20;
+
+/// The most manifests that are kept. They are searched one after the other.
+const MAX_KEPT: usize = 128;
+
+/// One part of a body that no client sends. A driver reads them through a [`SourceQueue`](super::SourceQueue).
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub enum Source {
+    /// A stored version or a range of it, with this length. `None` is the current version.
+    Version { path: ObjectPath, version: Option<Version>, range: Option<ByteRange>, length_bytes: u64 },
+    /// The manifest of a version that consists of pieces.
+    Manifest { path: ObjectPath, version: Version, length_bytes: u64 },
+    /// A range of the content of an encrypted blob.
+    Encrypted(Box<EncryptedSource>),
+    /// Bytes in memory.
+    Bytes(Vec<u8>),
+}
+
+/// A range of the content of an encrypted blob.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct EncryptedSource {
+    pub(super) path: ObjectPath,
+    /// That of an object which is one blob. It is short, and read from its beginning. `None` for a stored part.
+    pub(super) version: Option<Version>,
+    pub key: BlobKey,
+    pub segments: Segments,
+    /// The tags of all segments of the blob. Empty if each follows its segment.
+    pub tags: Vec<u8>,
+}
+
+impl Source {
+    /// A complete version with this length.
+    #[must_use]
+    pub const fn version(path: ObjectPath, version: Version, length_bytes: u64) -> Self {
+        Self::Version { path, version: Some(version), range: None, length_bytes }
+    }
+
+    /// The length of the content.
+    #[must_use]
+    pub fn length_bytes(&self) -> u64 {
+        match self {
+            Self::Version { length_bytes, .. } | Self::Manifest { length_bytes, .. } => *length_bytes,
+            Self::Encrypted(source) => source.segments.length_bytes(),
+            Self::Bytes(bytes) => bytes.len() as u64,
+        }
+    }
+}
+
+/// A piece of an object.
+impl From<StoredRange> for Source {
+    fn from(StoredRange { path, first, length_bytes }: StoredRange) -> Self {
+        Self::Version { path, version: None, range: range_of(first, length_bytes), length_bytes }
+    }
+}
+
+pub(super) fn range_of(first: u64, length_bytes: u64) -> Option<ByteRange> {
+    ByteRange::between(first, first + length_bytes.saturating_sub(1))
+}
+
+impl Service {
+    /// Sends an object that consists of pieces or is encrypted, and reads it again if it was replaced in the meantime.
+    /// `client` is the key that the client has sent. Returns what [`Exchange::get`] does, but never pieces.
+    ///
+    /// # Errors
+    /// If the key of the object is missing.
+    pub async fn send_pieces(
+        &self,
+        request: &Request<'_>,
+        exchange: &mut dyn Exchange,
+        mut found: Box<ObjectInPieces>,
+        client: Option<&CustomerKey>,
+        head_of: HeadOf<'_>,
+    ) -> Result<Option<ApiResponse>, S3Error> {
+        let mut repetitions = 0;
+        loop {
+            let ObjectInPieces { path, version, selection, head } = *found;
+            let key = self.open_to_send(request, head.metadata.properties(), client)?;
+            let Some(range) = head.object.content.body() else {
+                unreachable!("the state machine returns pieces only if there is a body");
+            };
+            let sent = match self.sources_of(&path, &head, range, key.as_ref()).await {
+                Ok(sources) => exchange.send(head_of(&head), sources).await,
+                Err(refusal) => Err(refusal),
+            };
+            match sent {
+                Ok(()) => return Ok(None),
+                Err(refusal) if !is_gone(&refusal) => return Ok(Some(ApiResponse::Refused(refusal))),
+                Err(_) if repetitions == REPETITIONS => return Ok(Some(ApiResponse::Refused(no_copy()))),
+                Err(_) => repetitions += 1,
+            }
+            match exchange.get(VersionOperation::Get { path, version, selection }, head_of).await {
+                Some(ApiResponse::Version(VersionResponse::Pieces(now))) => found = now,
+                response => return Ok(response),
+            }
+        }
+    }
+
+    /// Where to read a range of an object that consists of pieces, or is encrypted with this key.
+    ///
+    /// # Errors
+    /// The same as for [`read_manifest`](Self::read_manifest).
+    pub(super) async fn sources_of(
+        &self,
+        path: &ObjectPath,
+        head: &VersionHead,
+        (first, length_bytes): (u64, u64),
+        key: Option<&ObjectKey>,
+    ) -> Result<Vec<Source>, Refusal> {
+        let properties = head.metadata.properties();
+        let encrypted = |path, version, key, segments, tags| {
+            Source::Encrypted(Box::new(EncryptedSource { path, version, key, segments, tags }))
+        };
+        if let Some(key) = key.filter(|_| properties.has_encrypted_blob()) {
+            let segments = Segments::of(head.object.content.size_bytes().unwrap_or(0), first, length_bytes);
+            let source = segments.map(|segments| {
+                encrypted(path.clone(), Some(head.version), key.of_content(), segments, kept::tags(properties))
+            });
+            return Ok(source.into_iter().collect());
+        }
+        let checksum = head.object.etag.map_or_else(|| Checksum::new([0; 32]), |etag| etag.checksum());
+        let manifest = self.read_manifest(path, head.version, checksum, properties).await?;
+        let Some(key) = key else { return Ok(manifest.ranges(first, length_bytes).map(Source::from).collect()) };
+        let ranges = manifest.encrypted_ranges(first, length_bytes);
+        Ok(ranges
+            .map(|range| encrypted(range.path.clone(), None, key.of_part(&range.path), range.segments, Vec::new()))
+            .collect())
+    }
+
+    /// Reads the manifest of a version with these properties. `checksum` is the one that the catalog has for the version.
+    ///
+    /// # Errors
+    /// If the version does not consist of pieces, if it was removed in the meantime, or if no data server sends the
+    /// manifest.
+    pub(super) async fn read_manifest(
+        &self,
+        path: &ObjectPath,
+        version: Version,
+        checksum: Checksum,
+        properties: &Properties,
+    ) -> Result<Arc<Manifest>, Refusal> {
+        let pieces = properties.pieces().filter(|pieces| pieces.manifest_bytes() <= MAX_MANIFEST_BYTES);
+        let pieces = pieces.ok_or_else(no_copy)?;
+        let checksum = pieces.exchanged(checksum);
+        if let Some(manifest) = self.host.state(|state| state.manifests.find(checksum)) {
+            return Ok(manifest);
+        }
+        let source = Source::Manifest { path: path.clone(), version, length_bytes: pieces.manifest_bytes() };
+        let text = self.host.read(source).await?;
+        let manifest = str::from_utf8(&text).ok().and_then(|text| text.parse::<Manifest>().ok());
+        let manifest =
+            manifest.filter(|manifest| manifest.total_bytes() == pieces.total_bytes()).ok_or_else(no_copy)?;
+        let kept = Kept::new(checksum, Arc::new(manifest));
+        let manifest = Arc::clone(&kept.manifest);
+        self.host.state(|state| state.manifests.keep(kept));
+        Ok(manifest)
+    }
+}
+
+/// Whether a manifest or a piece does not exist. Its object was probably replaced or deleted in the meantime.
+const fn is_gone(refusal: &Refusal) -> bool {
+    matches!(refusal, Refusal::NotFound | Refusal::NoSuchVersion | Refusal::NoSuchBucket)
+}
+
+/// The error for a manifest that cannot be read: `NoSuchUpload` if it is gone.
+pub(super) fn gone_or(refusal: &Refusal) -> S3Error {
+    if is_gone(refusal) { ErrorCode::NoSuchUpload.into() } else { S3Error::from(refusal) }
+}
+
+const fn no_copy() -> Refusal {
+    Refusal::NoCopy { failing: Vec::new() }
+}
+
+/// The manifests that were used last. So a client that reads many ranges of a large object does not read its manifest each
+/// time.
+#[derive(Debug, Default)]
+pub(super) struct Manifests(VecDeque<Kept>);
+
+#[derive(Debug)]
+struct Kept {
+    /// That of the manifest.
+    checksum: Checksum,
+    manifest: Arc<Manifest>,
+    bytes: usize,
+}
+
+impl Kept {
+    fn new(checksum: Checksum, manifest: Arc<Manifest>) -> Self {
+        let pieces: usize = manifest.parts().iter().map(|part| size_of_val(&*part.pieces)).sum();
+        let uploads: usize =
+            manifest.uploads().iter().map(|upload| size_of_val(upload) + upload.id.as_str().len()).sum();
+        Self { checksum, bytes: size_of_val(manifest.parts()) + pieces + uploads, manifest }
+    }
+}
+
+impl Manifests {
+    fn find(&mut self, checksum: Checksum) -> Option<Arc<Manifest>> {
+        let at = self.0.iter().position(|kept| kept.checksum == checksum)?;
+        let found = self.0.remove(at)?;
+        let manifest = Arc::clone(&found.manifest);
+        self.0.push_front(found);
+        Some(manifest)
+    }
+
+    fn keep(&mut self, new: Kept) {
+        self.0.retain(|kept| kept.checksum != new.checksum);
+        self.0.push_front(new);
+        while self.0.len() > MAX_KEPT || self.0.iter().map(|kept| kept.bytes).sum::<usize>() > MAX_KEPT_BYTES {
+            self.0.pop_back();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::format;
+    use alloc::string::String;
+
+    use super::*;
+
+    fn manifest(parts: usize) -> Arc<Manifest> {
+        let upload = format!("upload {:048x} 1\n", 7);
+        let parts = (1..=parts).map(|number| format!("part {number}\npiece 0 {number:05}/{number:016x} 0 1\n"));
+        Arc::new(format!("lode-pieces 1\n{upload}{}", parts.collect::<String>()).parse().unwrap())
+    }
+
+    #[test]
+    fn the_manifests_that_were_used_last_are_kept() {
+        let mut manifests = Manifests::default();
+        let small = manifest(1);
+        let number = |number: usize| Checksum::new([u8::try_from(number).unwrap(); 32]);
+        for at in 0..=MAX_KEPT {
+            manifests.keep(Kept::new(number(at), Arc::clone(&small)));
+            assert!(manifests.find(number(0)).is_some(), "{at}");
+        }
+        assert_eq!(manifests.find(number(1)), None);
+        assert_eq!(manifests.find(number(MAX_KEPT)), Some(small));
+        let large = manifest(10_000);
+        for at in 0..40 {
+            manifests.keep(Kept::new(number(at), Arc::clone(&large)));
+        }
+        assert!((8..40).contains(&manifests.0.len()), "{}", manifests.0.len());
+        assert_eq!(manifests.0.front().unwrap().checksum, number(39));
+    }
+}

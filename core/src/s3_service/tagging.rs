@@ -1,0 +1,67 @@
+//! Reads and changes the tags of objects.
+
+use super::copy::head_only;
+use super::versions::id_of;
+use super::{Permit, Reply, Service, answer};
+use crate::api_server::messages::versions::VersionHead;
+use crate::catalog::query::{self, Changed};
+use crate::object::ObjectPath;
+use crate::s3::call::{SettingAction, VersionId};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::kept;
+use crate::s3::tags::Tags;
+
+/// How often to look for the current version again if others keep replacing it.
+const ATTEMPTS: usize = 5;
+
+impl Service {
+    /// Reads, replaces or removes the tags of a version. `tags` are the new ones.
+    pub(super) async fn tagging(
+        &self,
+        path: &ObjectPath,
+        version: Option<&VersionId>,
+        permit: Permit,
+        action: SettingAction,
+        tags: &Tags,
+    ) -> Result<Reply, S3Error> {
+        for _ in 0..ATTEMPTS {
+            let (head, id) = self.look_at_version(path, version).await?;
+            permit.check(head.version)?;
+            let reply = match action {
+                SettingAction::Get => {
+                    let reply = answer::xml(kept::tags(head.metadata.properties()).to_xml());
+                    return Ok(answer::with_version(reply, id.as_ref()));
+                }
+                SettingAction::Delete => answer::empty(204),
+                SettingAction::Put | SettingAction::PutAcl(_) => answer::empty(200),
+            };
+            let value = (!tags.is_empty()).then(|| tags.to_text());
+            match self.query(query::change_property(path.clone(), head.version, kept::TAGGING, value)).await? {
+                Changed::Done => return Ok(answer::with_version(reply, id.as_ref())),
+                Changed::TooLong => {
+                    let message = "The tags and the other metadata of the object are larger than what is kept.";
+                    return Err(S3Error::new(ErrorCode::InvalidTag).with_message(message));
+                }
+                Changed::Gone => {}
+            }
+        }
+        Err(ErrorCode::OperationAborted.into())
+    }
+
+    /// Reads the properties of a version, and its id for the response.
+    pub(super) async fn look_at_version(
+        &self,
+        path: &ObjectPath,
+        version: Option<&VersionId>,
+    ) -> Result<(VersionHead, Option<VersionId>), S3Error> {
+        let number = self.number_of(path, version).await?;
+        match self.look_at(path.clone(), number, head_only()).await {
+            Ok(head) => {
+                let rules = self.settings_to_read(&path.bucket, version).await?.record.rules();
+                let id = id_of(&head, rules);
+                Ok((head, id))
+            }
+            Err(error) => Err(self.missing(path, number, error).await),
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! Targets for what is read from disks.
+
+pub(crate) mod blob_texts;
+pub(crate) mod s3_manifest;
+pub(crate) mod segments;

@@ -1,0 +1,18 @@
+//! Threads, clocks, buffers and the computing on bytes: digests, parity and encryption. It also drives a machine of the core.
+//!
+//! This floor uses no other.
+
+pub(crate) mod clock;
+pub(crate) mod codec;
+pub(crate) mod digesting;
+pub(crate) mod driver;
+pub(crate) mod encryption;
+pub(crate) mod flood_log;
+pub mod liveness;
+pub(crate) mod mailbox;
+pub(crate) mod pieces;
+pub mod shutdown;
+#[cfg(test)]
+pub(crate) mod small_disk;
+pub(crate) mod url_text;
+pub mod workers;

@@ -1,0 +1,132 @@
+//! Reads what all data servers hold.
+
+use std::time::Duration;
+
+use async_io::Timer;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use http_types::Method;
+use lode_core::base::address::ServerAddress;
+use lode_core::catalog::rebuild::FoundCopy;
+use lode_core::cluster::inventory::text::InventoryTextError;
+use lode_core::cluster::inventory::{FullEntry, FullPage, InventoryQuery};
+use lode_core::object::{BlobId, MAX_KEY_BYTES, MAX_METADATA_BYTES, MAX_PROPERTIES_BYTES};
+use lode_core::recovery::RecoveryError;
+
+use crate::http::client::{ClientError, HttpClient, Request};
+
+/// Number of blobs per page.
+const PAGE: usize = 500;
+
+/// The largest accepted page, in bytes. Each character that came from a client may be encoded as three.
+const PAGE_BYTES: usize = PAGE * (512 + 3 * (MAX_KEY_BYTES + 2 * MAX_METADATA_BYTES) + MAX_PROPERTIES_BYTES);
+
+/// The longest blob that is read, in bytes. The settings of 10,000 buckets with policies of 20 KiB need a fifth of that.
+const MOST_BLOB_BYTES: usize = 1 << 30;
+
+/// How often a page is requested before the data server is considered failed.
+const ATTEMPTS: u32 = 3;
+
+/// Pause between these attempts.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Why a data server has not returned what it holds.
+#[derive(Debug, thiserror::Error)]
+pub enum AskError {
+    /// The server could not be reached, or the connection broke.
+    #[error(transparent)]
+    Client(#[from] ClientError),
+    /// The server answered with a status other than 200.
+    #[error("it answered with status {status}; is this a data server with the same version of Lode?")]
+    Refused {
+        /// The status code.
+        status: u16,
+    },
+    /// The answer cannot be parsed.
+    #[error("its answer is invalid: {0}")]
+    Nonsense(#[from] InventoryTextError),
+    /// The change log, of which the server holds a part, cannot be applied.
+    #[error(transparent)]
+    Log(RecoveryError),
+}
+
+/// Reads all these data servers concurrently, and passes each page to `take`. Returns the servers that have not sent
+/// everything, with the reasons.
+pub(crate) async fn read_copies<E>(
+    client: &HttpClient,
+    servers: &[ServerAddress],
+    mut take: impl FnMut(Vec<FoundCopy>) -> Result<(), E>,
+) -> Result<Vec<(ServerAddress, AskError)>, E> {
+    let mut failed = Vec::new();
+    let mut asked: FuturesUnordered<_> = servers.iter().map(|server| page(client, server, None)).collect();
+    while let Some((server, outcome)) = asked.next().await {
+        match outcome {
+            Ok(FullPage { blobs, next }) => {
+                let copy = |FullEntry { blob, size_bytes, checksum, stored, label, description }| FoundCopy {
+                    on: server.clone(),
+                    blob,
+                    size_bytes,
+                    checksum,
+                    description,
+                    label,
+                    stored,
+                };
+                take(blobs.into_iter().map(copy).collect())?;
+                asked.extend(next.map(|next| page(client, server, Some(next))));
+            }
+            Err(error) => failed.push((server.clone(), error)),
+        }
+    }
+    failed.sort_by(|(one, _), (other, _)| one.cmp(other));
+    Ok(failed)
+}
+
+/// Reads a whole blob from the first of its holders that sends it. The error has a message for each.
+pub(crate) async fn read_blob(
+    client: &HttpClient,
+    blob: BlobId,
+    holders: &[ServerAddress],
+) -> Result<Vec<u8>, Vec<String>> {
+    let (target, mut failures) = (["/objects/", blob.name().as_str()].concat(), Vec::new());
+    for holder in holders {
+        let read = async {
+            let response = client.send(holder, &Request::new(Method::Get, &target)).await?;
+            match response.status() {
+                200 => Ok(response.read_whole(MOST_BLOB_BYTES).await?),
+                status => Err(AskError::Refused { status }),
+            }
+        };
+        match read.await {
+            Ok(content) => return Ok(content),
+            Err(error) => failures.push(format!("{holder} ({error})")),
+        }
+    }
+    Err(failures)
+}
+
+/// Reads the page of blobs that follows `after` in the server's own order.
+async fn page<'a>(
+    client: &HttpClient,
+    server: &'a ServerAddress,
+    after: Option<BlobId>,
+) -> (&'a ServerAddress, Result<FullPage, AskError>) {
+    let target = InventoryQuery { after, limit: PAGE }.full_target();
+    let mut outcome = ask(client, server, &target).await;
+    for _ in 1..ATTEMPTS {
+        if outcome.is_ok() {
+            break;
+        }
+        Timer::after(PAUSE).await;
+        outcome = ask(client, server, &target).await;
+    }
+    (server, outcome)
+}
+
+async fn ask(client: &HttpClient, server: &ServerAddress, target: &str) -> Result<FullPage, AskError> {
+    let request = Request::new(Method::Get, target).header(FullPage::ACCEPT, FullPage::ACCEPT_PROPERTIES);
+    let response = client.send(server, &request).await?;
+    match response.status() {
+        200 => Ok(FullPage::from_text(&response.read_whole(PAGE_BYTES).await?)?),
+        status => Err(AskError::Refused { status }),
+    }
+}

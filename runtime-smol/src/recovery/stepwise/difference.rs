@@ -1,0 +1,244 @@
+//! Determines what a stale catalog lacks, and which of its versions are obsolete.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use lode_core::base::address::ServerAddress;
+use lode_core::base::id::Incarnation;
+use lode_core::base::time::WallTime;
+use lode_core::catalog::rebuild::Rebuilt;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, changes, tombstones, uploads};
+use lode_core::object::{BlobId, Bucket, ObjectPath, Retention, Version};
+use lode_core::redundancy::erasure::Holder;
+
+use super::locks;
+use super::put_back::buckets_of;
+use crate::catalog::Catalog;
+use crate::recovery::error::{ReconcileError, nonsense};
+use crate::recovery::status::{for_each_version, servers_of};
+
+/// The changes that bring a stale catalog up to date.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Difference {
+    /// Versions that data servers hold and the catalog lacks, or has with the tags or the lock from before a logged change,
+    /// or with the holders from before a conversion.
+    pub missing: Vec<HeldBlob>,
+    /// Versions that were written after the restore from the backup, and whose number a missing version needs.
+    pub renumbered: Vec<Renumbered>,
+    /// Versions without any copy that a later version replaced after the backup. Also everything in a bucket that was
+    /// deleted and created again since.
+    pub overtaken: Vec<(ObjectPath, Version)>,
+    /// Versions without any copy that no later version has replaced. They were deleted permanently after the backup, or
+    /// are lost.
+    pub without_copy: Vec<(ObjectPath, Version)>,
+}
+
+/// A version that gets a higher number, because older versions are restored below it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Renumbered {
+    pub path: ObjectPath,
+    /// Its current number.
+    pub from: Version,
+    /// Its new number.
+    pub to: Version,
+}
+
+/// A version in the catalog.
+struct Kept {
+    path: ObjectPath,
+    version: Version,
+    written: WallTime,
+    /// When the bucket that it was written to was created, if that is known.
+    meant: Option<WallTime>,
+    noted_on: BTreeSet<ServerAddress>,
+    /// Whether its bucket was deleted and created again since.
+    is_of_deleted: bool,
+    /// Whether it is a tombstone that may have expired since.
+    may_expire: bool,
+}
+
+/// Compares a catalog with everything that was read from these data servers.
+///
+/// # Errors
+/// If the catalog fails, or [needs a recovery](ReconcileError::NeedsRecovery).
+#[deprecated(note = "use `lode_core::recovery` with `recovery::Recoverer`")]
+pub async fn compare(
+    catalog: &dyn Catalog,
+    found: &Rebuilt,
+    last_commits: &[BlobId],
+    read: &BTreeSet<ServerAddress>,
+) -> Result<Difference, ReconcileError> {
+    let log = changes::path();
+    let has_log = found.versions.iter().any(|held| held.path == log);
+    let logged: BTreeMap<_, _> =
+        found.versions.iter().filter(|_| has_log).map(|held| (held.record.blob, held)).collect();
+    let (mut kept, mut changed) = (BTreeMap::new(), Vec::new());
+    for_each_version(catalog, |held| {
+        let later = logged.get(&held.record.blob).copied();
+        changed.extend(later.filter(|later| locks::differ(later, &held) || is_recoded(later, &held)).cloned());
+        let may_expire = tombstones::may_expire(&held);
+        let noted_on = servers_of(&held).collect();
+        let HeldBlob { path, record, .. } = held;
+        let (version, written, meant) = (record.version, record.written, record.bucket_created());
+        kept.insert(record.blob, Kept { path, version, written, meant, noted_on, is_of_deleted: false, may_expire });
+    })
+    .await?;
+    if logged.iter().any(|(blob, held)| kept.get(blob).is_some_and(|kept| kept.path != held.path)) {
+        return Err(ReconcileError::NeedsRecovery);
+    }
+    // The data servers may also hold blobs of other catalogs.
+    let mut uploaders = recorded_uploaders(catalog, last_commits).await?;
+    uploaders.extend(kept.keys().map(|blob| blob.uploader()));
+    let is_ours = |held: &&HeldBlob| uploaders.contains(&held.record.blob.uploader());
+    let created_again = created_again(catalog, found.versions.iter().filter(is_ours)).await?;
+    for kept in kept.values_mut() {
+        let created = created_again.get(&kept.path.bucket);
+        // What was written to the earlier bucket after the restore was never deleted.
+        kept.is_of_deleted = created.is_some_and(|created| kept.written < *created && kept.meant != Some(*created));
+    }
+    let missing = found.versions.iter().filter(is_ours).filter(|held| !kept.contains_key(&held.record.blob));
+    let (missing, renumbered) = in_order(missing.cloned().collect(), &mut kept);
+    let latest: BTreeMap<&ObjectPath, Version> = missing.iter().map(|held| (&held.path, held.record.version)).collect();
+    let there: BTreeSet<BlobId> =
+        found.versions.iter().map(|held| held.record.blob).chain(found.left_out.iter().copied()).collect();
+    // A version is gone only if all of its recorded copies are on servers that were read.
+    let is_gone =
+        |(blob, kept): &(&BlobId, &Kept)| kept.is_of_deleted || !there.contains(blob) && kept.noted_on.is_subset(read);
+    let gone: Vec<&Kept> = kept.iter().filter(is_gone).map(|(_, kept)| kept).collect();
+    let last_surplus = last_surplus(&gone, &kept, &retentions(catalog).await?);
+    let is_overtaken = |kept: &&Kept| {
+        kept.is_of_deleted
+            || latest.get(&kept.path).is_some_and(|latest| *latest > kept.version)
+            || last_surplus.get(&kept.path).is_some_and(|last| *last >= kept.version)
+    };
+    let (overtaken, mut without_copy): (Vec<_>, Vec<_>) = gone.into_iter().partition(is_overtaken);
+    without_copy.retain(|kept| !kept.may_expire);
+    let [overtaken, without_copy] =
+        [overtaken, without_copy].map(|gone| gone.into_iter().map(|kept| (kept.path.clone(), kept.version)).collect());
+    Ok(Difference { missing: [missing, changed].concat(), renumbered, overtaken, without_copy })
+}
+
+/// Whether a blob that has or had shards was found with a holder that the catalog lacks.
+fn is_recoded(found: &HeldBlob, listed: &HeldBlob) -> bool {
+    found.holders.iter().chain(&listed.holders).any(|entry| Holder::of(entry).shard.is_some())
+        && found.holders.iter().any(|entry| !listed.holders.contains(entry) && !listed.retired.contains(entry))
+}
+
+/// For the keys of these versions, the latest version in the catalog that its bucket does not keep. A reconciliation
+/// without some data servers leaves such versions behind.
+fn last_surplus<'a>(
+    of: &[&'a Kept],
+    all: &BTreeMap<BlobId, Kept>,
+    retentions: &BTreeMap<Bucket, Retention>,
+) -> BTreeMap<&'a ObjectPath, Version> {
+    let mut versions: BTreeMap<_, _> = of.iter().map(|kept| (&kept.path, BTreeSet::new())).collect();
+    for kept in all.values() {
+        if let Some(versions) = versions.get_mut(&kept.path) {
+            versions.insert(kept.version);
+        }
+    }
+    let last_of = |(path, versions): (&'a ObjectPath, BTreeSet<Version>)| {
+        let retention = uploads::retention_of(path, *retentions.get(&path.bucket)?);
+        let (_, last) = versions.into_iter().rev().enumerate().find(|(later, _)| !retention.keeps(*later))?;
+        Some((path, last))
+    };
+    versions.into_iter().filter_map(last_of).collect()
+}
+
+/// The API servers that have uploaded blobs of this catalog: the registered ones, and those of the last commits and of
+/// all versions in it.
+///
+/// # Errors
+/// If the catalog fails.
+pub async fn uploaders(
+    catalog: &dyn Catalog,
+    last_commits: &[BlobId],
+) -> Result<BTreeSet<Incarnation>, ReconcileError> {
+    let mut uploaders = recorded_uploaders(catalog, last_commits).await?;
+    for_each_version(catalog, |held| _ = uploaders.insert(held.record.blob.uploader())).await?;
+    Ok(uploaders)
+}
+
+async fn recorded_uploaders(
+    catalog: &dyn Catalog,
+    last_commits: &[BlobId],
+) -> Result<BTreeSet<Incarnation>, ReconcileError> {
+    let answer = catalog.ask(CatalogRequest::Uploaders).await?;
+    let CatalogAnswer::Uploaders(registered) = answer else { return Err(nonsense(&answer)) };
+    Ok(registered.into_iter().chain(last_commits.iter().map(|blob| blob.uploader())).collect())
+}
+
+/// How many old versions each bucket keeps.
+///
+/// # Errors
+/// If the catalog fails.
+pub async fn retentions(catalog: &dyn Catalog) -> Result<BTreeMap<Bucket, Retention>, ReconcileError> {
+    let answer = catalog.ask(CatalogRequest::Buckets).await?;
+    let CatalogAnswer::Buckets(buckets) = answer else { return Err(nonsense(&answer)) };
+    Ok(buckets.into_iter().collect())
+}
+
+/// The buckets that clients have deleted and created again since the backup, as these versions show, and when they were
+/// created.
+async fn created_again(
+    catalog: &dyn Catalog,
+    versions: impl Iterator<Item = &HeldBlob>,
+) -> Result<BTreeMap<Bucket, WallTime>, ReconcileError> {
+    let answer = catalog.ask(CatalogRequest::DescribeBuckets { bucket: None }).await?;
+    let CatalogAnswer::BucketRecords(records) = answer else { return Err(nonsense(&answer)) };
+    let recorded: BTreeMap<Bucket, Option<WallTime>> =
+        records.into_iter().map(|record| (record.bucket, record.created)).collect();
+    let mut created_again = BTreeMap::new();
+    for (bucket, created) in buckets_of(versions) {
+        let is_later = created > recorded.get(&bucket).copied().flatten();
+        if let Some(created) = created.filter(|_| is_later && !bucket.is_hidden()) {
+            created_again.insert(bucket, created);
+        }
+    }
+    Ok(created_again)
+}
+
+/// Numbers the versions of each key in the order in which they were written. If the catalog accepted writes after it
+/// was restored from a backup, it has reused numbers, and these writes are now below older versions that are being
+/// restored. The later writes get higher numbers, so that the last one remains the current version.
+fn in_order(missing: Vec<HeldBlob>, kept: &mut BTreeMap<BlobId, Kept>) -> (Vec<HeldBlob>, Vec<Renumbered>) {
+    let keys: BTreeSet<ObjectPath> = missing.iter().map(|held| held.path.clone()).collect();
+    let mut kept_of: BTreeMap<ObjectPath, Vec<&mut Kept>> = BTreeMap::new();
+    for kept in kept.values_mut().filter(|kept| keys.contains(&kept.path)) {
+        kept_of.entry(kept.path.clone()).or_default().push(kept);
+    }
+    let mut missing_of: BTreeMap<ObjectPath, Vec<HeldBlob>> = BTreeMap::new();
+    missing.into_iter().for_each(|held| missing_of.entry(held.path.clone()).or_default().push(held));
+    let (mut ordered, mut renumbered) = (Vec::new(), Vec::new());
+    for (path, mut missing) in missing_of {
+        let mut kept = kept_of.remove(&path).unwrap_or_default();
+        kept.sort_by_key(|kept| kept.version);
+        missing.sort_by_key(|held| (held.record.written, held.record.version));
+        let mut missing = missing.into_iter().peekable();
+        let mut last = None;
+        let mut moved = Vec::new();
+        for kept in kept {
+            let time_of_kept = (kept.written, kept.version);
+            while let Some(mut held) =
+                missing.next_if(|held| (held.record.written, held.record.version) <= time_of_kept)
+            {
+                held.record.version = held.record.version.max(Version::after(last));
+                last = Some(held.record.version);
+                ordered.push(held);
+            }
+            let to = kept.version.max(Version::after(last));
+            if to != kept.version {
+                moved.push(Renumbered { path: path.clone(), from: kept.version, to });
+                kept.version = to;
+            }
+            last = Some(to);
+        }
+        for mut held in missing {
+            held.record.version = held.record.version.max(Version::after(last));
+            last = Some(held.record.version);
+            ordered.push(held);
+        }
+        // The highest number comes first, so that its old number is free for the next version.
+        renumbered.extend(moved.into_iter().rev());
+    }
+    (ordered, renumbered)
+}

@@ -1,0 +1,175 @@
+//! The file `disk.json`, which makes a folder a disk of a store. It is JSON, and only its owner can read it.
+//!
+//! | member         | content                                                                                        |
+//! |----------------|------------------------------------------------------------------------------------------------|
+//! | `format`       | 1                                                                                              |
+//! | `disk`         | the id of this disk. All other members are the same on each disk                               |
+//! | `store`        | the id of the store, in hexadecimal                                                            |
+//! | `revision`     | rises with each change                                                                         |
+//! | `settings_key` | 32 bytes in Base64, which open the copy of the access keys and the settings                    |
+//! | `catalog`      | `"shared"`, `"not_made"`, or `{"own": …}` with `generation`, `disk`, `id` and `partial`        |
+//! | `disks`        | for the id of each disk: its last `folder` and `mount_point`, and whether it is `replaced`     |
+//!
+//! Unknown members are ignored. [`lode_core::data_server::disk_set`] says what they mean.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use lode_core::base::address::DiskId;
+use lode_core::data_server::disk_set::{CatalogHome, DiskSet, OwnCatalog, Place, StoreId};
+use lode_smol::catalog::settings::SettingsKey;
+use serde::{Deserialize, Serialize};
+
+const FORMAT: u64 = 1;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct DiskFile {
+    pub(super) disk: DiskId,
+    pub(super) set: DiskSet,
+    pub(super) settings_key: SettingsKey,
+}
+
+/// Why the file cannot be used.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unfit {
+    Newer,
+    Damaged,
+}
+
+#[derive(Deserialize)]
+struct Version {
+    format: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Text {
+    format: u64,
+    disk: String,
+    store: String,
+    revision: u64,
+    settings_key: String,
+    catalog: CatalogText,
+    disks: BTreeMap<String, PlaceText>,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum CatalogText {
+    Shared,
+    NotMade,
+    Own { generation: u64, disk: String, id: String, partial: bool },
+}
+
+#[derive(Serialize, Deserialize)]
+struct PlaceText {
+    folder: String,
+    mount_point: String,
+    replaced: bool,
+}
+
+impl DiskFile {
+    pub(super) fn parse(bytes: &[u8]) -> Result<Self, Unfit> {
+        if serde_json::from_slice::<Version>(bytes).is_ok_and(|version| version.format > FORMAT) {
+            return Err(Unfit::Newer);
+        }
+        serde_json::from_slice(bytes).ok().and_then(Self::of_text).ok_or(Unfit::Damaged)
+    }
+
+    fn of_text(text: Text) -> Option<Self> {
+        let catalog = match text.catalog {
+            CatalogText::Shared => CatalogHome::Shared,
+            CatalogText::NotMade => CatalogHome::NotMade,
+            CatalogText::Own { generation, disk, id, partial: is_partial } => {
+                CatalogHome::Own(OwnCatalog { generation, disk: disk.parse().ok()?, id: id.parse().ok()?, is_partial })
+            }
+        };
+        let store = StoreId(u64::from_str_radix(&text.store, 16).ok()?);
+        let mut set = DiskSet { store, revision: text.revision, disks: [].into(), replaced: [].into(), catalog };
+        for (disk, PlaceText { folder, mount_point, replaced }) in text.disks {
+            let disk = disk.parse().ok()?;
+            set.disks.insert(disk, Place { folder, mount_point });
+            set.replaced.extend(replaced.then_some(disk));
+        }
+        let settings_key = SettingsKey(STANDARD.decode(text.settings_key).ok()?.try_into().ok()?);
+        Some(Self { disk: text.disk.parse().ok()?, set, settings_key })
+    }
+
+    pub(super) fn to_text(&self) -> String {
+        let Self { disk, set, settings_key } = self;
+        let catalog = match set.catalog.own() {
+            Some(OwnCatalog { generation, disk, id, is_partial: partial }) => {
+                CatalogText::Own { generation, disk: disk.to_string(), id: id.to_string(), partial }
+            }
+            None if set.catalog == CatalogHome::Shared => CatalogText::Shared,
+            None => CatalogText::NotMade,
+        };
+        let disks = set.disks.clone().into_iter().map(|(disk, Place { folder, mount_point })| {
+            (disk.to_string(), PlaceText { folder, mount_point, replaced: set.replaced.contains(&disk) })
+        });
+        let text = Text {
+            format: FORMAT,
+            disk: disk.to_string(),
+            store: format!("{:016x}", set.store.0),
+            revision: set.revision,
+            settings_key: STANDARD.encode(settings_key.0),
+            catalog,
+            disks: disks.collect(),
+        };
+        let Ok(text) = serde_json::to_string_pretty(&text) else { unreachable!("all keys are strings") };
+        text + "\n"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FORMAT_1: &str = r#"{
+  "format": 1,
+  "disk": "disk-00000000000a",
+  "store": "00000000000000ff",
+  "revision": 3,
+  "settings_key": "AQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE=",
+  "catalog": {
+    "own": {
+      "generation": 2,
+      "disk": "disk-00000000000a",
+      "id": "0000000000000007",
+      "partial": true
+    }
+  },
+  "disks": {
+    "disk-00000000000a": {
+      "folder": "/mnt/d\"1",
+      "mount_point": "/",
+      "replaced": false
+    },
+    "disk-00000000000b": {
+      "folder": "/mnt/d2/lode",
+      "mount_point": "/mnt/d2",
+      "replaced": true
+    }
+  }
+}
+"#;
+
+    #[test]
+    fn format_1_is_read_and_written() {
+        let file = DiskFile::parse(FORMAT_1.as_bytes()).unwrap();
+        assert_eq!((file.disk, &file.set.replaced), (DiskId::new(10), &[DiskId::new(11)].into()));
+        assert_eq!(file.to_text(), FORMAT_1);
+        for catalog in [CatalogHome::Shared, CatalogHome::NotMade] {
+            let file = DiskFile { set: DiskSet { catalog, ..file.set.clone() }, ..file.clone() };
+            assert_eq!(DiskFile::parse(file.to_text().as_bytes()), Ok(file));
+        }
+    }
+
+    #[test]
+    fn a_later_format_is_told_from_damage() {
+        assert_eq!(DiskFile::parse(br#"{"format": 2}"#), Err(Unfit::Newer));
+        for end in 0..FORMAT_1.len() - 2 {
+            assert_eq!(DiskFile::parse(&FORMAT_1.as_bytes()[..end]), Err(Unfit::Damaged));
+        }
+    }
+}

@@ -1,0 +1,83 @@
+//! Folders with ranges in their names, such as `/mnt/d{1...6}`.
+
+use std::path::{Path, PathBuf};
+
+use crate::startup::failure::Failure;
+
+/// No machine has more disks, so a longer list is a mistake.
+const MOST_FOLDERS: usize = 256;
+
+/// The folders that these arguments stand for.
+///
+/// # Errors
+/// If a range is invalid, if there are too many folders, or if an argument is a URL.
+pub(super) fn expand(arguments: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
+    let mut folders = Vec::new();
+    for argument in arguments {
+        let refused = |reason| Failure::Usage(format!("the folder {} cannot be used: {reason}", argument.display()));
+        match argument.to_str() {
+            Some(text) if text.contains("://") => {
+                return Err(refused("give each machine only its own folders, and join them with --bus and --catalog"));
+            }
+            Some(text) => add("", text, &mut folders).map_err(refused)?,
+            None => folders.push(argument.clone()),
+        }
+    }
+    Ok(folders)
+}
+
+/// Adds `done` followed by each text that `rest` stands for.
+fn add(done: &str, rest: &str, folders: &mut Vec<PathBuf>) -> Result<(), &'static str> {
+    let braces = rest.split_once('{').and_then(|(before, behind)| Some((before, behind.split_once('}')?)));
+    let Some((before, (inside, behind))) = braces else {
+        if folders.len() >= MOST_FOLDERS {
+            return Err("a server takes at most 256 folders");
+        }
+        folders.push(Path::new(&[done, rest].concat()).to_owned());
+        return Ok(());
+    };
+    // Bash expands two dots by itself. Without a shell, they would become one folder with an odd name.
+    let Some((first, last)) = inside.split_once("...").or_else(|| inside.split_once("..")) else {
+        return add(&format!("{done}{before}{{{inside}}}"), behind, folders);
+    };
+    let range = first.parse::<u32>().ok().zip(last.parse::<u32>().ok()).filter(|(first, last)| first <= last);
+    let (from, to) = range.ok_or("write a range with two rising numbers, such as {1...6}")?;
+    let width = if first.len() > 1 && first.starts_with('0') { first.len().max(last.len()) } else { 0 };
+    (from..=to).try_for_each(|number| add(&format!("{done}{before}{number:0width$}"), behind, folders))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn expanded(text: &str) -> Option<String> {
+        let folders = expand(&[text.into()]).ok()?;
+        Some(folders.iter().map(|folder| folder.display().to_string()).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn ranges_are_expanded() {
+        for (text, folders) in [
+            ("/data", "/data"),
+            ("/mnt/d{1...3}/lode", "/mnt/d1/lode /mnt/d2/lode /mnt/d3/lode"),
+            ("d{09...11}", "d09 d10 d11"),
+            ("d{9..10}", "d9 d10"),
+            ("{1...2}-{0...1}", "1-0 1-1 2-0 2-1"),
+            ("{a}{1...2}{", "{a}1{ {a}2{"),
+        ] {
+            assert_eq!(expanded(text).as_deref(), Some(folders));
+        }
+        for text in ["d{3...1}", "d{1...}", "d{a...c}", "d{0...4000000000}", "http://minio{1...4}/data"] {
+            assert_eq!(expanded(text), None, "{text}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_text_gives_a_bounded_list(text in r"([{}a/]|\.{2,3}|[0-9]{1,10}){0,20}") {
+            prop_assert!(expand(&[text.into()]).map_or(true, |folders| (1..=MOST_FOLDERS).contains(&folders.len())));
+        }
+    }
+}

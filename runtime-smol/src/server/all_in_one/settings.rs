@@ -1,0 +1,257 @@
+//! The settings of `lode server`, from its arguments, its variables and those of MinIO. Reading them changes nothing.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use lode_core::cluster::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
+use lode_core::cluster::config::{ApiConfig, DataConfig};
+use lode_core::redundancy::copies::Copies;
+use lode_core::redundancy::space::Space;
+use lode_core::routes::console::S3Url;
+use lode_core::s3::cors::CorsOrigin;
+use lode_core::s3::encryption::OperatorKeys;
+use lode_smol::api::s3::Region;
+use lode_smol::bus::{Bus, EmbeddedBus};
+use lode_smol::catalog::CatalogUrl;
+use lode_smol::catalog::root_key::RootKey;
+use lode_smol::http::cluster_key::{Credentials, random_secret};
+use lode_smol::tls::ServerTls;
+
+use super::buckets::Wanted;
+use super::minio::Variables;
+use super::pattern;
+use super::redundancy::Wish;
+use super::store::Store;
+use crate::server::api;
+use crate::startup::args::{DiskArgs, Interfaces, PortAddress, ServerArgs};
+use crate::startup::failure::Failure;
+use crate::startup::open_catalog::copies;
+use crate::startup::serve::rabbit;
+use crate::startup::{cluster_key, encryption_key, root_key, secret_file, tls};
+
+const S3_PORT: u16 = 9000;
+
+/// The smallest and the largest reserve of a disk, unless one is given.
+const RESERVE_BYTES: (u64, u64) = (1 << 20, 1 << 30);
+
+pub(super) struct Settings {
+    pub(super) folders: Vec<PathBuf>,
+    pub(super) address: PortAddress,
+    pub(super) console_address: Option<PortAddress>,
+    pub(super) has_console: bool,
+    pub(super) s3_url: Option<S3Url>,
+    /// The root key if one is given, and where it comes from.
+    pub(super) root: Option<(RootKey, String)>,
+    pub(super) region: Option<Region>,
+    pub(super) domains: Vec<String>,
+    pub(super) buckets: Vec<Wanted>,
+    pub(super) cors: Vec<CorsOrigin>,
+    pub(super) tls: Option<ServerTls>,
+    pub(super) console_tls: Option<ServerTls>,
+    pub(super) encryption_keys: Option<Arc<OperatorKeys>>,
+    pub(super) config: ApiConfig,
+    pub(super) redundancy: Wish,
+    pub(super) bus: Arc<dyn Bus>,
+    /// On one machine this is a random key, which never leaves the process.
+    pub(super) credentials: Credentials,
+    /// `None` on one machine.
+    pub(super) cluster: Option<Cluster>,
+    is_cors_of_minio: bool,
+    ignored: Vec<String>,
+}
+
+/// What several machines need besides the bus and the key.
+pub(super) struct Cluster {
+    pub(super) catalog: CatalogUrl,
+    pub(super) address: PortAddress,
+    pub(super) tls: Option<ServerTls>,
+}
+
+impl Settings {
+    /// # Errors
+    /// If a setting is invalid, or lacks another one.
+    pub(super) fn of(args: &ServerArgs) -> Result<Self, Failure> {
+        let mut minio = Variables::of_environment();
+        let root = given_root_key(args, &mut minio)?;
+        let address = minio.or(args.address.clone(), &["MINIO_ADDRESS"])?.unwrap_or(PortAddress::Everywhere(S3_PORT));
+        let console_address = minio.or(args.console_address.clone(), &["MINIO_CONSOLE_ADDRESS"])?;
+        let browser: Option<String> = minio.or(None, &["MINIO_BROWSER"])?;
+        let is_off =
+            browser.is_some_and(|value| matches!(&*value.to_ascii_lowercase(), "off" | "false" | "0" | "disabled"));
+        let s3_url = minio.or(args.s3.url.clone(), &["MINIO_SERVER_URL"])?;
+        let region = minio.or(args.s3.region.clone(), &["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"])?;
+        let domains = minio.or_list(args.s3.domains.clone(), "MINIO_DOMAIN")?;
+        let buckets =
+            minio.or_list(args.buckets.iter().cloned().map(Wanted::from).collect(), "MINIO_DEFAULT_BUCKETS")?;
+        let redundancy = Wish::of(args, &mut minio)?;
+        let mut cors = minio.or_list(args.cors.origins.clone(), "MINIO_API_CORS_ALLOW_ORIGIN")?;
+        let is_cors_of_minio = cors.is_empty() && minio.is_any_read();
+        if is_cors_of_minio {
+            cors.extend("*".parse::<CorsOrigin>());
+        }
+        let files = args.tls.read()?;
+        let tls = || files.clone().map(|files| args.tls.mode.server(files));
+        let given_key = cluster_key::of_server(&args.cluster_key)?;
+        let cluster = cluster(args, given_key.is_some(), root.is_some(), tls())?;
+        let (bus, credentials): (Arc<dyn Bus>, _) = match given_key.filter(|_| cluster.is_some()) {
+            Some(credentials) => (rabbit(args.machines.bus.as_deref())?.0, credentials),
+            None => (Arc::new(EmbeddedBus::new()), private_credentials()?),
+        };
+        let encryption_keys = encryption_key::of_server(&args.encryption_key)?;
+        encryption_key::assert_separate(encryption_keys.as_deref(), Some(&credentials))?;
+        Ok(Self {
+            folders: pattern::expand(&args.folders)?,
+            address,
+            console_address,
+            has_console: !args.no_console && !is_off,
+            s3_url,
+            root,
+            region,
+            domains,
+            buckets,
+            cors,
+            tls: tls(),
+            console_tls: tls().filter(|_| args.tls.interfaces == Interfaces::All),
+            encryption_keys,
+            config: config(args)?,
+            redundancy,
+            bus,
+            credentials,
+            cluster,
+            is_cors_of_minio,
+            ignored: minio.ignored(),
+        })
+    }
+
+    /// The copies of each object without a setting in the catalog: as many as were asked for, or as suit the disks.
+    pub(super) fn copies(&self, store: &Store) -> Copies {
+        if self.config.copies == Copies::default() { store.set.copies() } else { self.config.copies }
+    }
+
+    /// Logs what the operator should know about these settings.
+    pub(super) fn log(&self, args: &ServerArgs) {
+        if !self.ignored.is_empty() {
+            tracing::warn!("these variables of MinIO are ignored: {}", self.ignored.join(", "));
+        }
+        if self.is_cors_of_minio {
+            tracing::info!(
+                "as with MinIO, web pages of every origin may send requests to buckets without CORS rules: --cors-origin \
+                 narrows that"
+            );
+        }
+        if self.root.as_ref().is_some_and(|(key, _)| key.secret().expose() == "minioadmin") {
+            tracing::warn!("everybody knows the password minioadmin: choose another one, unless this is only a test");
+        }
+        if self.cluster.is_some() {
+            cluster_key::log(&args.cluster_key, Some(&self.credentials));
+        }
+        if let Some(warning) = args.s3.key_file.as_deref().and_then(|file| secret_file::exposed(file, "root key")) {
+            tracing::warn!("{warning}");
+        }
+        encryption_key::log(&args.encryption_key);
+        tls::log(self.tls.as_ref(), args.tls.key().as_deref());
+    }
+}
+
+/// The settings of the data server on a disk of this size.
+pub(super) fn data_config(args: &ServerArgs) -> impl Fn(Space) -> DataConfig + use<> {
+    let DiskArgs { reserve, scrub_every, scrub_rate, .. } = args.disks;
+    let (max_requests, zone) = (args.bounds.max_requests, args.machines.zone.clone());
+    move |space| {
+        let usual_reserve = (space.total_bytes / 100).clamp(RESERVE_BYTES.0, RESERVE_BYTES.1);
+        DataConfig {
+            max_requests,
+            reserve_bytes: reserve.map_or(usual_reserve, |reserve| reserve.as_u64()),
+            scrub_every: Some(*scrub_every).filter(|every| !every.is_zero()),
+            scrub_rate_bytes: scrub_rate.as_u64(),
+            zone: zone.clone(),
+            ..DataConfig::default()
+        }
+    }
+}
+
+fn config(args: &ServerArgs) -> Result<ApiConfig, Failure> {
+    let mut upkeep = api::upkeep(&args.upkeep);
+    // After a crash, repairs wait for the claims of the run before. A running server renews its own.
+    upkeep.claim_lasts = upkeep.claim_lasts.min(Duration::from_secs(20));
+    let config = ApiConfig {
+        max_requests: args.bounds.max_requests,
+        copies: copies(args.disks.copies)?,
+        upkeep: Some(upkeep),
+        ..ApiConfig::default()
+    };
+    let checked = config.check().and_then(|()| data_config(args)(Space { free_bytes: 0, total_bytes: 0 }).check());
+    checked.map(|()| config).map_err(|error| Failure::Usage(error.to_string()))
+}
+
+/// Our variables come first, then the file, and then MinIO's variables.
+fn given_root_key(args: &ServerArgs, minio: &mut Variables) -> Result<Option<(RootKey, String)>, Failure> {
+    if let Some(file) = args.s3.key_file.as_deref()
+        && root_key::of_environment()?.is_none()
+    {
+        return Ok(Some((root_key::of_file(file, root_key::LINES)?, file.display().to_string())));
+    }
+    let given = root_key::of_server_environment()?;
+    Ok(given.inspect(|(_, name)| minio.note_root_key(name)).map(|(key, name)| (key, name.to_owned())))
+}
+
+fn cluster(
+    args: &ServerArgs,
+    has_key: bool,
+    has_root: bool,
+    tls: Option<ServerTls>,
+) -> Result<Option<Cluster>, Failure> {
+    let machines = &args.machines;
+    let needs = [
+        (machines.bus.is_some(), "--bus amqp://… (RABBITMQ_SERVER)"),
+        (machines.catalog.is_some(), "--catalog postgres://… (LODE_CATALOG)"),
+        (machines.cluster_address.is_some(), "--cluster-address HOST:PORT"),
+        (has_key, "--cluster-key FILE, made with `lode cluster-key`"),
+        (has_root, "the same LODE_ROOT_KEY and LODE_ROOT_SECRET on each"),
+    ];
+    let (given, lacking): (Vec<_>, Vec<_>) = needs.into_iter().partition(|(is_given, _)| *is_given);
+    if machines.bus.is_none() && machines.catalog.is_none() && machines.cluster_address.is_none() {
+        return Ok(None);
+    }
+    if machines.catalog.as_ref().is_some_and(|catalog| !matches!(catalog, CatalogUrl::Postgres(_))) {
+        let told = "--catalog (LODE_CATALOG) is for several machines, and must be postgres://…: leave it out on one machine, \
+                    which keeps its catalog in its folders";
+        return Err(Failure::Usage(told.to_owned()));
+    }
+    let (Some(catalog), Some(address), []) = (&machines.catalog, &machines.cluster_address, &lacking[..]) else {
+        let lacking: Vec<_> = lacking.iter().map(|(_, option)| *option).collect();
+        let first = given.first().map_or("", |(_, option)| option);
+        return Err(Failure::Usage(format!(
+            "{first} is for several machines, which also need: {}",
+            lacking.join("; ")
+        )));
+    };
+    if args.tls.ca.is_some() && tls.is_none() {
+        return Err(Failure::Usage(
+            "--tls-ca needs a certificate for this machine: add --tls-cert and --tls-key".to_owned(),
+        ));
+    }
+    Ok(Some(Cluster { catalog: catalog.clone(), address: address.clone(), tls: tls.filter(|_| args.tls.ca.is_some()) }))
+}
+
+fn private_credentials() -> Result<Credentials, Failure> {
+    let keys = ClusterKeys::new(ClusterKey::new(random_secret().map_err(cluster_key::no_random_bytes)?), None);
+    Credentials::new(ClusterGuard::new(keys, KeyMode::Require)).map_err(cluster_key::no_random_bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+    use crate::startup::args::{Cli, Command};
+
+    #[test]
+    fn the_claims_of_a_crashed_run_hold_up_repairs_for_20_seconds_at_most() {
+        for (line, seconds) in [("lode server d", 20), ("lode server d --repair-after 3s", 3)] {
+            let Command::Server(args) = Cli::try_parse_from(line.split(' ')).unwrap().command else { panic!("{line}") };
+            assert_eq!(config(&args).unwrap().upkeep.unwrap().claim_lasts.as_secs(), seconds, "{line}");
+        }
+    }
+}

@@ -1,0 +1,228 @@
+//! Finds out what is in the folders that were given, and leaves them as they are.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::mpsc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use lode_core::data_server::disk_set::{Content, Folder, Place};
+use lode_core::object::Bucket;
+use lode_smol::disk::missing_mount;
+use rustix::fs::Access;
+
+use super::disk_file::{DiskFile, Unfit};
+use super::folder::{DISK_FILE, Dir, SYSTEM};
+use crate::startup::failure::Failure;
+
+/// A disk that sleeps answers within this time.
+const PATIENCE: Duration = Duration::from_secs(40);
+
+/// What file systems and tools put into a folder that people call empty.
+const HARMLESS: [&str; 8] =
+    ["lost+found", ".snapshot", ".snapshots", ".zfs", ".DS_Store", ".gitignore", ".gitkeep", ".keep"];
+
+const WAY_IN: &str = "start Lode on an empty folder, and copy the objects there with `mc mirror --preserve` (see \"Moving \
+                      from MinIO\" in the manual)";
+
+/// A folder, and what is in it.
+pub(super) struct Surveyed {
+    pub(super) dir: Dir,
+    pub(super) folder: Folder,
+    pub(super) file: Option<DiskFile>,
+    pub(super) lock: Option<File>,
+    /// The empty folders in it that have the names of buckets.
+    pub(super) buckets: Vec<Bucket>,
+    /// Why it cannot be used as it is, and what to do.
+    pub(super) trouble: Option<String>,
+    /// Whether this user may not look into it. That is a mistake of the operator, and no dead disk.
+    pub(super) is_forbidden: bool,
+}
+
+/// Looks at all folders at once. One that does not answer counts as failing.
+///
+/// # Errors
+/// If a folder is given twice, has other people's files, or is a disk that this server must not or may not use.
+pub(super) fn all(folders: &[PathBuf]) -> Result<Vec<Surveyed>, Failure> {
+    let start = |given: &PathBuf| {
+        let (given, (tell, told)) = (given.clone(), mpsc::channel());
+        thread::spawn(move || tell.send(one(Dir::resolve(&given))).is_ok());
+        told
+    };
+    let (answers, deadline): (Vec<_>, _) = (folders.iter().map(start).collect(), Instant::now() + PATIENCE);
+    let wait = |(told, given): (mpsc::Receiver<_>, &PathBuf)| {
+        told.recv_timeout(deadline.saturating_duration_since(Instant::now())).unwrap_or_else(|_| Ok(hung(given)))
+    };
+    let found: Vec<Result<Surveyed, Refusal>> = answers.into_iter().zip(folders).map(wait).collect();
+    let dirs = found.iter().map(|found| found.as_ref().map_or_else(|refusal| &refusal.0, |surveyed| &surveyed.dir));
+    assert_apart(&dirs.collect::<Vec<_>>())?;
+    found.into_iter().map(|found| found.map_err(|Refusal(_, failure)| failure)).collect()
+}
+
+/// Says what to do about a folder that cannot be written.
+pub(super) fn cannot_write(path: &Path, error: &io::Error) -> String {
+    let (shown, user) = (path.display(), rustix::process::geteuid().as_raw());
+    if error.kind() == ErrorKind::PermissionDenied {
+        format!(
+            "user {user} cannot write to {shown}: give that folder to this user (chown -R {user} {shown}), or choose another one"
+        )
+    } else if error.kind() == ErrorKind::ReadOnlyFilesystem {
+        format!("{shown} is on a read-only file system: mount it for writing, or choose another folder")
+    } else {
+        format!("{shown} cannot be used ({error}): check its disk, or choose another folder")
+    }
+}
+
+struct Refusal(Dir, Failure);
+
+fn assert_apart(dirs: &[&Dir]) -> Result<(), Failure> {
+    for (at, dir) in dirs.iter().enumerate() {
+        let around =
+            dirs.iter().enumerate().find(|(other, around)| *other != at && dir.path().starts_with(around.path()));
+        if let Some((_, around)) = around {
+            let fault = if around == dir { "is given twice".to_owned() } else { format!("is inside of {around}") };
+            return Err(Failure::Usage(format!("{dir} {fault}: give one folder for each disk")));
+        }
+    }
+    Ok(())
+}
+
+fn hung(given: &Path) -> Surveyed {
+    let dir = Dir::unresolved(given);
+    let trouble = format!("{dir} has not answered for {} s: check its disk", PATIENCE.as_secs());
+    Surveyed::new(dir, String::new()).failing(trouble)
+}
+
+fn one(dir: Dir) -> Result<Surveyed, Refusal> {
+    let mount_point = dir.mount_point().display().to_string();
+    look_into(Surveyed::new(dir.clone(), mount_point)).map_err(|failure| Refusal(dir, failure))
+}
+
+fn look_into(mut found: Surveyed) -> Result<Surveyed, Failure> {
+    let dir = found.dir.clone();
+    let names = match names_in(dir.path()) {
+        Ok(names) => names,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(found.empty(false)),
+        Err(error) if error.kind() == ErrorKind::NotADirectory => {
+            return Err(Failure::Usage(format!("{} is a file: give a folder", dir.nearest().display())));
+        }
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            found.is_forbidden = true;
+            return Ok(found.unwritable(true, cannot_write(dir.nearest(), &error)));
+        }
+        Err(error) => return Ok(found.failing(cannot_write(dir.path(), &error))),
+    };
+    if names.iter().any(|name| name == ".minio.sys") {
+        return Err(Failure::Usage(format!("{dir} holds data of MinIO, which Lode cannot read in place: {WAY_IN}")));
+    }
+    if names.iter().any(|name| name == SYSTEM) {
+        match read_disk(&mut found) {
+            Ok(None) => {}
+            Ok(Some(read)) => return found.disk(read),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                return Err(Failure::Start(format!(
+                    "another `lode server` uses {dir}: stop it, or choose another folder"
+                )));
+            }
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                return Err(Failure::Start(cannot_write(dir.path(), &error)));
+            }
+            Err(error) => return Ok(found.failing(cannot_write(dir.path(), &error))),
+        }
+    }
+    for name in names.iter().filter(|name| *name != SYSTEM && !HARMLESS.iter().any(|harmless| name == harmless)) {
+        if !names_in(&dir.path().join(name)).is_ok_and(|inside| inside.is_empty()) {
+            return Err(Failure::Usage(foreign(&dir, name.as_ref())));
+        }
+        found.buckets.extend(name.to_str().and_then(|name| name.parse::<Bucket>().ok()).filter(|it| !it.is_hidden()));
+    }
+    Ok(found.empty(true))
+}
+
+fn foreign(dir: &Dir, name: &Path) -> String {
+    if dir.path().join("lode.json").exists() {
+        format!("{dir} belongs to `lode data`: start it with that command, or give an empty folder")
+    } else if dir.path().join("data-1/lode.json").exists() {
+        format!("{dir} belongs to `lode dev`: start it with that command, or give an empty folder")
+    } else {
+        format!("{dir} holds files that Lode would not show, such as {name:?}: {WAY_IN}")
+    }
+}
+
+/// Locks the folder and reads its file. `None` if the start that began to make it a disk was interrupted.
+fn read_disk(found: &mut Surveyed) -> io::Result<Option<Result<DiskFile, Unfit>>> {
+    found.lock = Some(found.dir.lock()?);
+    let bytes = match fs::read(found.dir.file(DISK_FILE)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => {
+            return Ok(found.dir.data().try_exists()?.then_some(Err(Unfit::Damaged)));
+        }
+        read => read?,
+    };
+    // A disk that fails may still be read from the cache. One that is full must work, so that objects can be deleted.
+    match found.dir.write("probe", "written at the start").and_then(|()| found.dir.remove("probe")) {
+        Err(error) if !matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => Err(error),
+        Ok(()) | Err(_) => Ok(Some(DiskFile::parse(&bytes))),
+    }
+}
+
+fn names_in(folder: &Path) -> io::Result<Vec<std::ffi::OsString>> {
+    // One name too many is enough to refuse a folder, and it may have millions.
+    fs::read_dir(folder)?.take(10_000).map(|entry| Ok(entry?.file_name())).collect()
+}
+
+impl Surveyed {
+    fn new(dir: Dir, mount_point: String) -> Self {
+        let folder = Folder { place: Place { folder: dir.to_string(), mount_point }, content: Content::Failing };
+        Self { dir, folder, file: None, lock: None, buckets: Vec::new(), trouble: None, is_forbidden: false }
+    }
+
+    fn failing(self, trouble: String) -> Self {
+        Self { trouble: Some(trouble), ..self }
+    }
+
+    fn unwritable(mut self, exists: bool, trouble: String) -> Self {
+        self.folder.content = Content::Empty { exists, is_writable: false };
+        self.failing(trouble)
+    }
+
+    fn empty(mut self, exists: bool) -> Self {
+        if let Some(point) = missing_mount(self.dir.path()) {
+            return self.unwritable(
+                exists,
+                format!("nothing is mounted on {}, which is in /etc/fstab: mount it", point.display()),
+            );
+        }
+        if let Err(error) = rustix::fs::access(self.dir.nearest(), Access::WRITE_OK | Access::EXEC_OK) {
+            let (error, dir, user) = (io::Error::from(error), &self.dir, rustix::process::geteuid().as_raw());
+            let trouble = if exists || error.kind() != ErrorKind::PermissionDenied {
+                cannot_write(dir.path(), &error)
+            } else {
+                format!(
+                    "user {user} cannot create {dir}: create it for this user (install -d -o {user} {dir}), or choose another folder"
+                )
+            };
+            return self.unwritable(exists, trouble);
+        }
+        self.folder.content = Content::Empty { exists, is_writable: true };
+        self
+    }
+
+    fn disk(mut self, read: Result<DiskFile, Unfit>) -> Result<Self, Failure> {
+        let (dir, path) = (&self.dir, self.dir.file(DISK_FILE));
+        match read {
+            Ok(file) => {
+                self.folder.content = Content::Disk(file.disk, file.set.clone());
+                Ok(Self { file: Some(file), ..self })
+            }
+            Err(Unfit::Newer) => {
+                Err(Failure::Usage(format!("a later release of Lode has written {dir}: start it with that release")))
+            }
+            Err(Unfit::Damaged) => {
+                let path = path.display();
+                Ok(self
+                    .failing(format!("{path} is missing or damaged: restore it from a backup, or replace this disk")))
+            }
+        }
+    }
+}

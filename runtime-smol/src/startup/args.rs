@@ -1,0 +1,186 @@
+//! The command line: the commands and their arguments.
+
+mod all_in_one;
+mod api_address;
+mod bench;
+mod bucket;
+mod catalog;
+mod client;
+mod cluster_key;
+mod cors;
+mod dev;
+mod encryption_key;
+mod health;
+mod key;
+mod list;
+mod operate;
+mod proxy;
+mod rebuild;
+mod redundancy;
+mod server;
+mod tls;
+mod values;
+
+use std::ffi::{OsStr, OsString};
+
+use clap::error::ContextValue;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap_complete::Shell;
+
+pub(crate) use self::all_in_one::{DiskArgs, PortAddress, ServerArgs};
+pub(crate) use self::api_address::ApiAddress;
+pub(crate) use self::bench::{BenchArgs, Choose, Workload};
+pub(crate) use self::bucket::{BucketAction, BucketArgs, OneBucketArgs, Public, Quota};
+pub(crate) use self::catalog::{
+    AcceptArgs, CatalogAction, CatalogArgs, EncryptionKeysArgs, ImportArgs, MoveArgs, ReconcileArgs, RecoverArgs,
+    RecoveryArgs, SaveArgs, StartAfreshArgs,
+};
+pub(crate) use self::client::{
+    ClusterArgs, GetArgs, LocateArgs, NameArgs, OutputArgs, PutArgs, RemoveArgs, StatusArgs, VersionArg,
+};
+pub(crate) use self::cluster_key::{ClusterKeyArgs, KeyFileArgs};
+pub(crate) use self::dev::DevArgs;
+pub(crate) use self::encryption_key::EncryptionKeyArgs;
+pub(crate) use self::health::HealthArgs;
+pub(crate) use self::key::{CreateKeyArgs, KeyAction, KeyArgs, OneKeyArgs, RequireKeyArgs, Switch};
+pub(crate) use self::list::{ListArgs, VersionsArgs};
+pub(crate) use self::operate::{
+    DrainArgs, ForgetArgs, RebalanceAction, RebalanceArgs, ReplaceArgs, RouteArgs, ScrubArgs, UnpackArgs,
+};
+pub(crate) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
+pub(crate) use self::redundancy::{RedundancyAction, RedundancyArgs};
+pub(crate) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
+pub(crate) use self::tls::{CommandTlsArgs, Interfaces};
+pub(crate) use self::values::{ListenAddress, ObjectsUrl};
+
+use super::exit::EXIT_STATUS_HELP;
+
+const EXAMPLES: &str = "\
+Examples:
+  A store for S3 clients on this machine, with one folder for each disk:
+    lode server /srv/lode
+    export LODE_KEY_FILE=/srv/lode/lode.sys/root.key
+    lode bucket create photos
+    lode put s3://photos/holiday.jpg photo.jpg
+    lode status
+
+  A cluster of API and data servers in one process, for trying things out:
+    lode dev
+    lode put holiday/photo.jpg photo.jpg
+    lode get holiday/photo.jpg copy.jpg
+
+  The same parts as separate processes, which find each other over RabbitMQ:
+    export RABBITMQ_SERVER=amqp://guest:guest@broker:5672
+    lode data --listen 10.0.0.11:7501 --root /srv/lode
+    lode api --listen 10.0.0.1:7401 --catalog sqlite:/var/lib/lode/catalog.db
+";
+
+/// Lode: a distributed object store
+///
+/// `lode server` runs a whole store. Its parts also run alone: API servers answer clients and store nothing, and data servers
+/// store the objects. A data server joins the cluster when you start it on the same message bus.
+#[derive(Debug, Parser)]
+#[command(
+    name = "lode",
+    version = lode_commit::version!(),
+    max_term_width = 110,
+    arg_required_else_help = true,
+    subcommand_required = true,
+    after_help = EXAMPLES,
+    after_long_help = format!("{EXAMPLES}\n{EXIT_STATUS_HELP}"),
+)]
+pub(crate) struct Cli {
+    #[command(subcommand)]
+    pub(crate) command: Command,
+}
+
+/// The commands. The help text of each is at its arguments.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Command {
+    Server(Box<ServerArgs>),
+    Dev(DevArgs),
+    Api(Box<ApiArgs>),
+    Data(DataArgs),
+    Put(PutArgs),
+    Get(GetArgs),
+    Rm(RemoveArgs),
+    Ls(ListArgs),
+    Versions(VersionsArgs),
+    Locate(LocateArgs),
+    Bucket(BucketArgs),
+    Key(KeyArgs),
+    Status(StatusArgs),
+    Health(HealthArgs),
+    Redundancy(RedundancyArgs),
+    Drain(DrainArgs),
+    Forget(ForgetArgs),
+    Replace(ReplaceArgs),
+    Rebalance(RebalanceArgs),
+    Scrub(ScrubArgs),
+    Unpack(UnpackArgs),
+    Catalog(CatalogArgs),
+    RebuildCatalog(RebuildArgs),
+    Bench(BenchArgs),
+    /// Print a new cluster key: the secret that all servers of a cluster can share, to keep strangers out
+    #[command(after_help = "\
+Examples:
+  (umask 077; lode cluster-key > /etc/lode/cluster.key)
+  lode data --cluster-key /etc/lode/cluster.key --listen 10.0.0.11:7501 --root /srv/lode
+  lode api --cluster-key /etc/lode/cluster.key --listen 10.0.0.1:7401 --catalog postgres://db/lode")]
+    ClusterKey,
+    /// Print a new key for API servers to encrypt S3 objects with
+    #[command(after_help = "\
+Examples:
+  (umask 077; lode encryption-key > /etc/lode/encryption.key)
+  lode api --encryption-key /etc/lode/encryption.key --s3 0.0.0.0:7601 --listen 10.0.0.1:7401")]
+    EncryptionKey,
+    /// Print a script that completes the arguments of `lode` in a shell
+    #[command(after_help = "\
+Examples:
+  bash:  lode completions bash > ~/.local/share/bash-completion/completions/lode
+  zsh:   lode completions zsh > ~/.zfunc/_lode        (with ~/.zfunc in $fpath)
+  fish:  lode completions fish > ~/.config/fish/completions/lode.fish")]
+    Completions {
+        /// Shell that runs the script
+        shell: Shell,
+    },
+}
+
+/// Parses the command line. A mistake in it ends the process.
+///
+/// An empty environment variable counts as not set: scripts and compose files often leave some behind.
+pub(crate) fn parse() -> Cli {
+    let matches =
+        without_empty_variables(Cli::command()).try_get_matches_from(without_program_name(std::env::args_os()));
+    matches.and_then(|matches| Cli::from_arg_matches(&matches)).unwrap_or_else(|error| without_passwords(error).exit())
+}
+
+/// An error repeats the argument that it is about, which may be a URL in the wrong place.
+fn without_passwords(error: clap::Error) -> clap::Error {
+    let is_secret = |text: &str| (text.contains("://") && text.contains('@')) || text.contains("password=");
+    if !error.context().any(|(_, value)| matches!(value, ContextValue::String(text) if is_secret(text))) {
+        return error;
+    }
+    Cli::command().error(
+        error.kind(),
+        "a URL with a password is in the wrong place: only --bus and --catalog take one, and only one each",
+    )
+}
+
+/// Leaves out a first argument that names the program. The entry point of the container image is `lode`, and many
+/// compose files have the command `minio server /data`, which MinIO's image takes as well.
+fn without_program_name(arguments: impl Iterator<Item = OsString>) -> impl Iterator<Item = OsString> {
+    let is_name = |argument: &OsStr| argument == "minio" || argument == "lode";
+    arguments.enumerate().filter(move |(at, argument)| *at != 1 || !is_name(argument)).map(|(_, argument)| argument)
+}
+
+fn without_empty_variables(command: clap::Command) -> clap::Command {
+    let is_empty = |name: &OsStr| std::env::var_os(name).is_some_and(|value| value.is_empty());
+    let command = command.mut_args(|argument| {
+        if argument.get_env().is_some_and(is_empty) { argument.env(None::<&'static str>) } else { argument }
+    });
+    command.mut_subcommands(without_empty_variables)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,62 @@
+//! Arguments of the commands that list objects and their versions.
+
+use std::ffi::OsString;
+
+use clap::Args;
+
+use super::client::{ClusterArgs, NameArgs, OutputArgs};
+use crate::startup::exit::EXIT_STATUS_HELP;
+
+/// List objects or buckets
+///
+/// Slashes in names divide them into folders, and one level is shown at a time. This command needs API servers with a
+/// catalog.
+#[derive(Debug, Args)]
+#[command(after_help = LIST_EXAMPLES, after_long_help = format!("{LIST_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(crate) struct ListArgs {
+    /// s3:// for the buckets, s3://BUCKET/PREFIX, or the beginning of names in the bucket `objects`, as plain text
+    pub(crate) prefix: Option<OsString>,
+
+    /// Also list what is in the folders
+    #[arg(short, long)]
+    pub(crate) recursive: bool,
+
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+/// List the versions of an object, latest first
+///
+/// A deleted object has a delete marker as its latest version. Remove the marker with `lode rm --version` to get the
+/// object back. `lode bucket set` sets how many old versions are kept.
+#[derive(Debug, Args)]
+#[command(after_help = VERSIONS_EXAMPLES, after_long_help = format!("{VERSIONS_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(crate) struct VersionsArgs {
+    #[command(flatten)]
+    pub(crate) name: NameArgs,
+
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+const LIST_EXAMPLES: &str = "\
+Examples:
+  lode ls s3://
+  lode ls s3://photos/holiday/
+  lode ls holiday/
+  lode ls --recursive --json | jq '[.listing[].size] | add'
+";
+
+const VERSIONS_EXAMPLES: &str = "\
+Examples:
+  lode versions s3://photos/holiday/photo.jpg
+  lode versions holiday/photo.jpg
+  lode get holiday/photo.jpg old.jpg --version 3
+  lode rm holiday/photo.jpg --version 7        the delete marker: the object is back
+";

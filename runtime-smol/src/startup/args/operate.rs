@@ -1,0 +1,232 @@
+//! Arguments of the commands for operators of data servers.
+
+use std::path::PathBuf;
+
+use clap::{Args, Command, FromArgMatches as _, ValueEnum};
+use humantime::Duration;
+use lode_core::base::address::{DiskId, ServerAddress};
+
+use super::api_address::ApiAddress;
+use super::client::{ClusterArgs, OutputArgs};
+use super::cluster_key::KeyFileArgs;
+use super::tls::CommandTlsArgs;
+use super::values::address_or_disk;
+use crate::startup::exit::EXIT_STATUS_HELP;
+
+/// Move all data off a data server, so that it can be taken out of service
+///
+/// The server accepts no new objects, and API servers with a catalog copy its objects to other data servers. The
+/// command waits until the server is empty. You can interrupt the command: draining continues, even after a restart of
+/// the server, until you stop it with --cancel. Once it is empty, the server no longer belongs to the cluster.
+#[derive(Debug, Args)]
+#[command(after_help = DRAIN_EXAMPLES, after_long_help = format!("{DRAIN_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(crate) struct DrainArgs {
+    /// Address of the data server, or id of its disk
+    #[arg(value_name = "HOST:PORT|DISK", value_parser = address_or_disk)]
+    pub(crate) data_server: ServerAddress,
+
+    /// Stop draining; the server accepts objects again
+    #[arg(long)]
+    pub(crate) cancel: bool,
+
+    #[command(flatten)]
+    pub(crate) route: RouteArgs,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+/// Declare a data server lost, so that the cluster no longer counts on it
+///
+/// Its copies are replaced at once, `lode status` no longer lists it, and a recovery of the catalog does not ask for it.
+/// If it has the last copy of anything, the command says so and changes nothing. Nothing is deleted: if the server comes
+/// back, it joins again with its data. This needs an access key that may do everything.
+#[derive(Debug, Args)]
+#[command(after_help = FORGET_EXAMPLES, after_long_help = format!("{FORGET_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(crate) struct ForgetArgs {
+    /// Address of the data server or id of its disk, as `lode status` shows it
+    #[arg(value_name = "HOST:PORT|DISK", value_parser = address_or_disk)]
+    pub(crate) data_server: ServerAddress,
+
+    /// Only say what would be lost
+    #[arg(long, conflicts_with = "force")]
+    pub(crate) dry_run: bool,
+
+    /// Forget the server even if it has the last copy of something
+    #[arg(long)]
+    pub(crate) force: bool,
+
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+/// Fill an empty disk in the place of one that has failed, while the server runs
+///
+/// Mount the new disk at the folder of the old one first, and send this to the `lode server` of that machine. If the old disk has
+/// the last copy of anything, the command says so and changes nothing. This needs an access key that may do everything.
+#[derive(Debug, Args)]
+#[command(after_help = REPLACE_EXAMPLES, after_long_help = format!("{REPLACE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(crate) struct ReplaceArgs {
+    /// Id of the old disk, as `lode status` shows it
+    pub(crate) disk: DiskId,
+
+    /// Replace the disk even if it has the last copy of something
+    #[arg(long)]
+    pub(crate) force: bool,
+
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+/// Pause or resume the moving of copies from full disks to empty ones
+///
+/// Rebalancing starts by itself when disks are unequally full, and `lode status` shows its progress. A pause holds for all API
+/// servers, also after restarts. Repairs and drains go on. This needs an access key that may do everything.
+#[derive(Debug, Args)]
+#[command(after_help = REBALANCE_EXAMPLES, after_long_help = format!("{REBALANCE_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(crate) struct RebalanceArgs {
+    /// What to do
+    pub(crate) action: RebalanceAction,
+
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub(crate) enum RebalanceAction {
+    /// Begin no more moves
+    Pause,
+    /// End the pause
+    Resume,
+}
+
+/// Check all data on data servers for damage, now
+///
+/// Data servers do this on their own from time to time, slowly. This command checks as fast as the disk allows. You can
+/// interrupt the command: the check continues. Damaged copies are no longer served. With a catalog they are replaced
+/// from another copy.
+#[derive(Debug, Args)]
+#[command(after_help = SCRUB_EXAMPLES, after_long_help = format!("{SCRUB_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(crate) struct ScrubArgs {
+    /// Addresses of the data servers, or ids of their disks
+    #[arg(value_name = "HOST:PORT|DISK", value_parser = address_or_disk, required = true)]
+    pub(crate) data_servers: Vec<ServerAddress>,
+
+    #[command(flatten)]
+    pub(crate) route: RouteArgs,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+const UNPACK_EXAMPLES: &str = "\
+Examples:
+  lode unpack /mnt/disk1 /mnt/disk2
+";
+
+/// Prepare data folders for a release that does not pack small objects
+///
+/// Gives each packed blob a file of its own. Stop the server first. The disk needs room for these files beside the packed
+/// blobs. If the command is interrupted, run it again. A server of this release packs the files again when it starts.
+#[derive(Debug, Args)]
+#[command(after_help = UNPACK_EXAMPLES, after_long_help = format!("{UNPACK_EXAMPLES}\n{EXIT_STATUS_HELP}"))]
+pub(crate) struct UnpackArgs {
+    /// Folders of `lode server` or `lode data`
+    #[arg(value_name = "DIR", required = true)]
+    pub(crate) folders: Vec<PathBuf>,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+/// How a command reaches data servers.
+#[derive(Debug, Args)]
+pub(crate) struct RouteArgs {
+    /// Go through this API server, with an access key in place of the cluster key
+    ///
+    /// The key must be the root key or one that may do everything, also if the API server requires no key otherwise. Name
+    /// data servers as `lode status` shows them. The id of a disk always goes through an API server: by default the one that
+    /// `lode status` asks.
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with = "cluster-key")]
+    via: Vec<ApiAddress>,
+
+    /// File with the access key for --via; LODE_ACCESS_KEY and LODE_SECRET_KEY come first
+    #[arg(long, value_name = "FILE", env = "LODE_KEY_FILE")]
+    key_file: Option<PathBuf>,
+
+    /// With --via, use the access key of this profile of aws-cli
+    #[arg(long, value_name = "NAME", requires = "via")]
+    profile: Option<String>,
+
+    /// Longest time to wait for an answer from a data server
+    #[arg(long, value_name = "DURATION", default_value = "60s")]
+    pub(crate) timeout: Duration,
+
+    #[command(flatten)]
+    pub(crate) cluster_key: KeyFileArgs,
+
+    #[command(flatten)]
+    pub(crate) tls: CommandTlsArgs,
+}
+
+impl RouteArgs {
+    /// The API servers to go through, if any.
+    pub(crate) fn api_servers(&self) -> Option<ClusterArgs> {
+        (!self.via.is_empty()).then(|| ClusterArgs {
+            servers: self.via.clone(),
+            timeout: self.timeout,
+            key_file: self.key_file.clone(),
+            profile: self.profile.clone(),
+            tls: self.tls.clone(),
+        })
+    }
+
+    /// The API servers that other commands use if none is named.
+    ///
+    /// # Errors
+    /// If a variable of the environment is invalid.
+    pub(crate) fn default_api_servers(&self) -> Result<ClusterArgs, clap::Error> {
+        let unnamed = ClusterArgs::augment_args(Command::new("lode")).try_get_matches_from(["lode"])?;
+        let unnamed = ClusterArgs::from_arg_matches(&unnamed)?;
+        Ok(ClusterArgs { timeout: self.timeout, key_file: self.key_file.clone(), tls: self.tls.clone(), ..unnamed })
+    }
+}
+
+const FORGET_EXAMPLES: &str = "\
+Examples:
+  lode forget 10.0.0.11:7501 --server 10.0.0.1:7401 --key-file admin.key
+";
+
+const REPLACE_EXAMPLES: &str = "\
+Examples:
+  umount --lazy /mnt/d3; mount /dev/sdg /mnt/d3; chown lode /mnt/d3
+  lode replace disk-5f2c5b963b08
+";
+
+const REBALANCE_EXAMPLES: &str = "\
+Examples:
+  lode rebalance pause
+  lode rebalance resume --server 10.0.0.1:7401 --key-file admin.key
+";
+
+const SCRUB_EXAMPLES: &str = "\
+Examples:
+  lode scrub 10.0.0.11:7501 10.0.0.12:7501
+Exit status 1 means that damage was found.
+";
+
+const DRAIN_EXAMPLES: &str = "\
+Examples:
+  lode drain 10.0.0.11:7501
+  lode drain 10.0.0.11:7501 --cancel
+  lode drain 10.0.0.11:7501 --via 10.0.0.1:7401 --key-file admin.key
+";

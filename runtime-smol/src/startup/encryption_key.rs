@@ -1,0 +1,96 @@
+//! The keys for encrypted objects: from a file or from the environment.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use lode_core::s3::encryption::OperatorKeys;
+use lode_smol::http::cluster_key::{Credentials, random_secret};
+
+use super::args::EncryptionKeyArgs;
+use super::cluster_key::is_readable_by_others;
+use super::failure::Failure;
+use super::output::print;
+use super::secret_file::{self, keys_in};
+
+const VARIABLE: &str = "LODE_ENCRYPTION_KEY";
+
+/// `lode encryption-key`: prints a new key.
+pub(crate) fn print_new() -> Result<(), Failure> {
+    let failed = |error| Failure::Start(format!("the system provides no random bytes: {error}"));
+    print(&format!("{}\n", OperatorKeys::text_of(&random_secret().map_err(failed)?)))
+}
+
+/// The keys of an API server, if it has any.
+///
+/// # Errors
+/// If the keys cannot be read or are invalid.
+pub(crate) fn of_server(args: &EncryptionKeyArgs) -> Result<Option<Arc<OperatorKeys>>, Failure> {
+    let (text, place) = match &args.file {
+        Some(file) => {
+            let failed = |error| Failure::Local { action: "read the encryption key in", path: file.clone(), error };
+            (secret_file::read(file).map_err(failed)?, file.display().to_string())
+        }
+        None => match std::env::var(VARIABLE).ok().filter(|text| !text.is_empty()) {
+            Some(text) => (text, VARIABLE.to_owned()),
+            None => return Ok(None),
+        },
+    };
+    let keys = keys_in(&text, VARIABLE, |key| key.parse::<OperatorKeys>().map(drop));
+    let keys = keys.and_then(|keys| keys.parse::<OperatorKeys>().map(Arc::new).map_err(|error| error.to_string()));
+    keys.map(Some).map_err(|error| Failure::Usage(format!("the encryption key in {place} is invalid: {error}")))
+}
+
+/// Checks that data servers do not know any of these keys.
+///
+/// # Errors
+/// If one of them is also the cluster key.
+pub(crate) fn assert_separate(keys: Option<&OperatorKeys>, cluster: Option<&Credentials>) -> Result<(), Failure> {
+    if keys.zip(cluster).is_some_and(|(keys, cluster)| keys.are_shared_with(cluster.guard())) {
+        let told = "the same key is used as cluster key and as encryption key, so every data server could decrypt the objects: \
+                    make another one with `lode encryption-key`, or with `lode cluster-key` if there are encrypted objects";
+        return Err(Failure::Usage(told.to_owned()));
+    }
+    Ok(())
+}
+
+/// Warns if other users of this machine can read the file. Call it once the log is started.
+pub(crate) fn log(args: &EncryptionKeyArgs) {
+    let is_exposed = |file: &&Path| is_readable_by_others(file);
+    if let Some(file) = args.file.as_deref().filter(is_exposed) {
+        tracing::warn!("other users can read the encryption key in {0}: run chmod 600 {0}", file.display());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use lode_core::cluster::cluster_key::{ClusterGuard, KeyMode};
+
+    use super::*;
+
+    #[test]
+    fn a_malformed_key_is_refused_without_being_shown() {
+        let folder = tempfile::tempdir().unwrap();
+        let args = EncryptionKeyArgs { file: Some(folder.path().join("key")) };
+        assert!(matches!(of_server(&args), Err(Failure::Local { .. })));
+        fs::write(folder.path().join("key"), "s3cret").unwrap();
+        let refused = of_server(&args).unwrap_err().to_string();
+        assert!(refused.contains("lode encryption-key") && !refused.contains("s3cret"), "{refused}");
+        fs::write(folder.path().join("key"), format!("{}\n", OperatorKeys::text_of(&[7; 32]))).unwrap();
+        assert!(of_server(&args).unwrap().is_some());
+    }
+    #[test]
+    fn the_cluster_key_is_no_encryption_key() {
+        let keys = |bytes: &[u8]| {
+            bytes.iter().map(|byte| format!("{}\n", OperatorKeys::text_of(&[*byte; 32]))).collect::<String>()
+        };
+        let cluster = ClusterGuard::new(keys(&[1, 2]).parse().unwrap(), KeyMode::Require);
+        let cluster = Credentials::new(cluster).unwrap();
+        for (bytes, are_separate) in [([3, 4], true), ([3, 2], false), ([1, 3], false)] {
+            let keys: OperatorKeys = keys(&bytes).parse().unwrap();
+            assert_eq!(assert_separate(Some(&keys), Some(&cluster)).is_ok(), are_separate, "{bytes:?}");
+            assert!(assert_separate(Some(&keys), None).is_ok());
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! Errors of commands: a sentence for people, a code for programs, an exit status for scripts.
+
+use std::io;
+use std::path::PathBuf;
+
+use lode_core::base::address::ServerAddress;
+use lode_core::recovery::RecoveryError;
+use lode_smol::http::client::ClientError;
+use lode_smol::recovery::{PutBackError, ReconcileError};
+use serde_json::{Value, json};
+
+use super::exit::Exit;
+use super::name::NameRefused;
+
+/// Why a command failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    /// The arguments or settings are invalid.
+    #[error("{0}")]
+    Usage(String),
+
+    #[error("{0}")]
+    Name(#[from] NameRefused),
+    /// A command for API servers was given the address of a data server.
+    #[error(
+        "{server} is a data server, and this command needs an API server: give the address of one with --server or LODE_SERVER"
+    )]
+    IsDataServer { server: ServerAddress },
+    /// A command for data servers was given the address of an API server.
+    #[error(
+        "{server} is an API server, and this command needs a data server: `lode status --server {server}` lists their addresses"
+    )]
+    IsApiServer { server: ServerAddress },
+    /// A command for data servers was given another address.
+    #[error("{server} is not a data server of Lode. It may be a node of the seed, which does not support this command")]
+    IsNoDataServer { server: ServerAddress },
+    /// No server could be reached, so nothing was done.
+    #[error("{}{}", joined(.0), address_advice(.0))]
+    Unreachable(Vec<ClientError>),
+
+    #[error("{}", joined(.0))]
+    DataServerUnreachable(Vec<ClientError>),
+    /// The connection broke, or the server stopped answering, so the request may have been carried out.
+    #[error("{0}")]
+    Broken(#[source] ClientError),
+    #[error("the answer of the server is invalid; is it a server of Lode? {0}")]
+    Nonsense(String),
+    /// The server has refused the request.
+    #[error("{message}")]
+    Refused { status: u16, code: String, message: String },
+    #[error("{what}: the checksum is {found}, but should be {expected}")]
+    Corrupt {
+        /// What does not match, and what happened to the data.
+        what: String,
+        expected: String,
+        found: String,
+    },
+    /// The object was overwritten while it was read, and the part that was already written cannot be taken back.
+    #[error(
+        "the object was overwritten while it was being read, after {written_bytes} bytes of the old version were \
+         written: read it again, and into a file if it changes often"
+    )]
+    Changed { written_bytes: u64 },
+    /// Something failed on this machine.
+    #[error("cannot {action} {}: {error}", path.display())]
+    Local { action: &'static str, path: PathBuf, error: io::Error },
+    /// A drained data server holds objects that are not moved automatically.
+    #[error(
+        "{server} still holds {objects} objects that were stored without a catalog; these are not moved automatically: read \
+         them and store them again before you stop the server"
+    )]
+    ObjectsLeft { server: ServerAddress, objects: u64 },
+    /// A data server is not forgotten, because of what it may hold.
+    #[error("{0}. Nothing was changed: bring the data servers back that are gone, or give this up with --force")]
+    WouldLose(String),
+
+    #[error("{0}")]
+    Start(String),
+    #[error(
+        "found {damaged} damaged files and {unreadable} that could not be read. With a catalog, damaged copies are replaced \
+         within minutes: see `lode status`"
+    )]
+    DamageFound { damaged: u64, unreadable: u64 },
+    /// The server is not ready, or does not answer.
+    #[error("{0}")]
+    Unhealthy(String),
+    /// A benchmark could not be run.
+    #[error("{0}")]
+    NotMeasured(String),
+    /// Requests to a store that was measured have failed.
+    #[error("{failed} of {requests} requests failed")]
+    RequestsFailed {
+        failed: u64,
+        requests: u64,
+        /// Whether a read returned other bytes than were stored.
+        corrupt: bool,
+    },
+    #[error(
+        "{}. Nothing was written, because without these data servers objects may be missing from the catalog. Make sure \
+         that they run and answer, and list them with --data. Leave out with --without only those that are lost", .0.join("; ")
+    )]
+    ServersMissed(Vec<String>),
+    #[error(transparent)]
+    PutBack(#[from] PutBackError),
+    #[error(transparent)]
+    Reconcile(#[from] ReconcileError),
+    #[error("{0}. Nothing is lost: run this command again")]
+    Recovery(#[from] RecoveryError),
+    /// Another user or command has stopped the operation that this command waited for.
+    #[error("{0}")]
+    Cancelled(String),
+    #[error("the reader of the standard output has closed it")]
+    ReaderGone,
+}
+
+impl Failure {
+    pub(crate) fn no_such_object() -> Self {
+        Self::Refused {
+            status: 404,
+            code: "not_found".to_owned(),
+            message: "there is no object with this name".to_owned(),
+        }
+    }
+
+    /// Stable code for programs; that of the server if the server has refused.
+    pub(crate) fn code(&self) -> &str {
+        match self {
+            Self::Usage(_) => "usage",
+            Self::Name(_) => "bad_name",
+            Self::IsDataServer { .. } => "is_data_server",
+            Self::IsApiServer { .. } => "is_api_server",
+            Self::IsNoDataServer { .. } => "is_no_data_server",
+            Self::Unreachable(_) | Self::DataServerUnreachable(_) => "unreachable",
+            Self::Broken(_) => "connection_lost",
+            Self::Nonsense(_) => "bad_answer",
+            Self::Refused { code, .. } => code,
+            Self::Corrupt { .. } => "checksum_mismatch",
+            Self::Changed { .. } => "changed",
+            Self::Local { .. } => "local_io",
+            Self::ObjectsLeft { .. } => "objects_left",
+            Self::WouldLose(_) => "would_lose",
+            Self::DamageFound { .. } => "damage_found",
+            Self::Unhealthy(_) => "unhealthy",
+            Self::NotMeasured(_) => "not_measured",
+            Self::RequestsFailed { .. } => "requests_failed",
+            Self::ServersMissed(_) => "servers_missed",
+            Self::PutBack(PutBackError::NotNew { .. }) => "catalog_not_new",
+            Self::PutBack(PutBackError::Failed(_) | PutBackError::Nonsense(_))
+            | Self::Reconcile(_)
+            | Self::Recovery(_) => "catalog_failed",
+            Self::Cancelled(_) => "cancelled",
+            Self::Start(_) => "start",
+            Self::ReaderGone => "reader_gone",
+        }
+    }
+
+    pub(crate) fn exit(&self) -> Exit {
+        match self {
+            Self::Usage(_)
+            | Self::Name(_)
+            | Self::IsDataServer { .. }
+            | Self::IsApiServer { .. }
+            | Self::IsNoDataServer { .. } => Exit::Usage,
+            Self::Unreachable(_)
+            | Self::DataServerUnreachable(_)
+            | Self::Broken(_)
+            | Self::NotMeasured(_)
+            | Self::ServersMissed(_)
+            | Self::Recovery(_)
+            | Self::PutBack(PutBackError::Failed(_))
+            | Self::Reconcile(
+                ReconcileError::Failed(_) | ReconcileError::Missed(_) | ReconcileError::NotBroughtBack(_),
+            ) => Exit::Unavailable,
+            Self::Nonsense(_)
+            | Self::Local { .. }
+            | Self::ObjectsLeft { .. }
+            | Self::WouldLose(_)
+            | Self::Cancelled(_)
+            | Self::Unhealthy(_)
+            | Self::DamageFound { .. }
+            | Self::PutBack(PutBackError::NotNew { .. } | PutBackError::Nonsense(_))
+            | Self::Reconcile(ReconcileError::Nonsense(_) | ReconcileError::NeedsRecovery)
+            | Self::Start(_) => Exit::Failed,
+            Self::Refused { status, code, .. } => exit_of(*status, code),
+            Self::RequestsFailed { corrupt: false, .. } => Exit::Failed,
+            Self::Corrupt { .. } | Self::Changed { .. } | Self::RequestsFailed { corrupt: true, .. } => Exit::Corrupt,
+            Self::ReaderGone => Exit::ReaderGone,
+        }
+    }
+
+    pub(crate) fn to_json(&self) -> Value {
+        json!({ "error": { "code": self.code(), "message": self.to_string() } })
+    }
+}
+
+fn exit_of(status: u16, code: &str) -> Exit {
+    match (status, code) {
+        (_, "corrupt" | "digest_mismatch") => Exit::Corrupt,
+        (404, _) => Exit::NotFound,
+        // The name is too long. Only the server knows, because the limit depends on whether it has a catalog.
+        (414, _) => Exit::Usage,
+        (502..=504, _) => Exit::Unavailable,
+        _ => Exit::Failed,
+    }
+}
+
+/// Another address does not help if a server was found, but not trusted.
+fn address_advice(errors: &[ClientError]) -> &'static str {
+    if errors.iter().any(ClientError::is_distrust) {
+        ""
+    } else {
+        "; give the address of a running API server with --server or LODE_SERVER (of `lode server`, its --console-address)"
+    }
+}
+
+fn joined(errors: &[ClientError]) -> String {
+    let sentences: Vec<String> = errors.iter().map(ClientError::to_string).collect();
+    sentences.join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refused(status: u16, code: &str) -> Failure {
+        Failure::Refused { status, code: code.to_owned(), message: "no".to_owned() }
+    }
+
+    #[test]
+    fn a_script_can_tell_the_reasons_apart() {
+        for (failure, exit) in [
+            (Failure::Name(NameRefused::TooLong { bytes: 1025 }), Exit::Usage),
+            (refused(414, "name_too_long"), Exit::Usage),
+            (Failure::Unreachable(Vec::new()), Exit::Unavailable),
+            (refused(404, "not_found"), Exit::NotFound),
+            (refused(503, "unanswered"), Exit::Unavailable),
+            (refused(503, "corrupt"), Exit::Corrupt),
+            (refused(400, "digest_mismatch"), Exit::Corrupt),
+            (refused(507, "no_space"), Exit::Failed),
+            (Failure::Changed { written_bytes: 1 }, Exit::Corrupt),
+            (Failure::ReaderGone, Exit::ReaderGone),
+        ] {
+            assert_eq!(failure.exit(), exit, "{failure:?}");
+        }
+    }
+
+    #[test]
+    fn the_servers_words_are_passed_on() {
+        let told = refused(503, "unanswered").to_json();
+        assert_eq!(told, json!({ "error": { "code": "unanswered", "message": "no" } }));
+    }
+}

@@ -1,0 +1,92 @@
+//! Inspects a server's files from outside, and provides a small disk that fills up quickly.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use lode_core::data_server::segments::{Index, SegmentId};
+use lode_core::object::BlobId;
+
+use crate::base::scratch::Scratch;
+
+/// All files under `root`, at any depth, with their sizes in bytes.
+#[must_use]
+pub fn files(root: &Path) -> Vec<(PathBuf, u64)> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(root).into_iter().flatten().flatten() {
+        match entry.metadata() {
+            Ok(metadata) if metadata.is_dir() => found.extend(files(&entry.path())),
+            Ok(metadata) => found.push((entry.path(), metadata.len())),
+            // The file was renamed or removed after it was listed.
+            Err(_) => {}
+        }
+    }
+    found
+}
+
+/// The total size of the files under `root`.
+#[must_use]
+pub fn size_bytes(root: &Path) -> u64 {
+    files(root).iter().map(|(_, size_bytes)| size_bytes).sum()
+}
+
+/// The segments of the data server with this folder.
+#[must_use]
+pub fn segments(root: &Path) -> BTreeMap<SegmentId, PathBuf> {
+    let files = files(&root.join("segments")).into_iter();
+    files.filter_map(|(path, _)| Some((SegmentId::of_name(path.file_name()?.to_str()?)?, path))).collect()
+}
+
+/// The blobs of the data server with this folder, packed or not: the file of each, and its bytes in there. Blobs that are
+/// being moved may be missing.
+#[must_use]
+pub fn blobs(root: &Path) -> BTreeMap<BlobId, (PathBuf, Range<usize>)> {
+    let in_files = files(&root.join("blobs")).into_iter().filter_map(|(path, length)| {
+        Some((path.file_name()?.to_str()?.parse().ok()?, (path, 0..length.try_into().ok()?)))
+    });
+    let paths = segments(root);
+    let bytes: BTreeMap<_, _> = paths.iter().map(|(id, path)| (*id, fs::read(path).unwrap_or_default())).collect();
+    let index = Index::of_segments(&bytes);
+    let packed = index.after(None).filter_map(|place| {
+        let start = usize::try_from(place.offset).ok()?;
+        Some((place.blob, (paths[&place.segment].clone(), start..start + place.length)))
+    });
+    in_files.chain(packed).collect()
+}
+
+/// An in-memory file system of fixed size. Dropping it unmounts it.
+#[derive(Debug)]
+pub struct SmallDisk {
+    folder: Scratch,
+}
+
+impl SmallDisk {
+    /// Mounts a file system of this size.
+    ///
+    /// # Panics
+    /// If mounting is refused. It needs root and, in a container, permission to mount.
+    #[must_use]
+    pub fn mount(size_bytes: u64) -> Self {
+        let folder = Scratch::new();
+        let option = format!("size={size_bytes}");
+        let output = Command::new("mount").args(["-t", "tmpfs", "-o", &option, "tmpfs"]).arg(folder.path()).output();
+        let output = output.expect("there is a program `mount`");
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "cannot mount a small tmpfs; run as root, where mounting is allowed: {said}");
+        Self { folder }
+    }
+
+    /// The mount point.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        self.folder.path()
+    }
+}
+
+impl Drop for SmallDisk {
+    fn drop(&mut self) {
+        let _ = Command::new("umount").arg("--lazy").arg(self.folder.path()).status();
+    }
+}
