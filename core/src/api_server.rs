@@ -16,21 +16,22 @@
 mod admission;
 mod bus_events;
 mod capacity;
+mod catalog_guard;
 mod context;
 mod counters;
+mod deferred;
 mod delete;
 mod disks;
+mod findings;
 mod gate;
 mod get;
 mod halves;
 mod health_checks;
-mod held;
 mod known_settings;
 mod locate;
 mod locate_queries;
 pub mod losses;
 pub mod messages;
-mod patience;
 mod pending;
 pub mod polling;
 mod probe;
@@ -39,6 +40,7 @@ mod readiness;
 mod redundancy;
 mod requests;
 mod setting_check;
+mod timeouts;
 mod twins;
 pub mod upkeep;
 pub mod verdict;
@@ -46,29 +48,28 @@ mod versions;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 use self::context::Context;
 pub use self::counters::ApiCounters;
+use self::deferred::{Generation, Held, WaitingWrites};
 use self::delete::Delete;
-use self::disks::KnownDisks;
+pub use self::findings::{ShardShortfall, Shortfall, Survival, Unhealthy};
 use self::gate::Gate;
 pub use self::gate::Strangers;
 use self::get::Get;
-use self::halves::OwnDisks;
-pub use self::health_checks::Unhealthy;
-use self::held::{Generation, Held};
+use self::halves::{KnownDisks, OwnDisks};
 use self::locate::LocateRequest;
 use self::locate_queries::LocateQueries;
+use self::messages::upkeep::UpkeepInput;
 use self::messages::versions::{VersionInput, VersionOperation};
 use self::messages::{ApiEffect, ApiInput, ApiOperation, ApiResponse};
-use self::patience::WaitingWrites;
 use self::pending::{Look, Owner, Pending, SecondTries};
 use self::probe::probe;
 use self::put::Put;
-pub use self::redundancy::{ShardShortfall, Shortfall, Survival};
 use self::requests::{ActiveRequest, Completion};
 use self::twins::Twins;
-use self::upkeep::report::{CodingReport, ForeignCopies, Rebalancing, UpkeepReport};
+use self::upkeep::report::{CodingReport, ForeignCopies, Rebalancing, TaskStatus, UpkeepReport};
 use self::upkeep::{Tasks, Upkeep, UpkeepContext};
 use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::base::machine::{Effects, Machine};
@@ -251,15 +252,21 @@ impl ApiServer {
     /// what is missing.
     #[must_use]
     pub fn loose_ends(&self) -> usize {
-        let labels = self.upkeep.as_ref().map_or(0, |upkeep| upkeep.labels_to_tell());
+        let labels = self.upkeep.as_ref().map_or(0, |upkeep| upkeep.labels_to_tell(&self.pending));
         let displaced = self.upkeep.as_ref().map_or(0, |upkeep| upkeep.displaced());
-        self.pending.late_copies() + self.pending.labels_being_told() + labels + displaced
+        self.pending.late_copies() + labels + displaced
     }
 
     /// The state of all stored copies, as far as this server has counted them; `None` without a catalog.
     #[must_use]
     pub fn upkeep(&self) -> Option<UpkeepReport> {
         self.upkeep.as_ref().map(|upkeep| upkeep.report(&self.config))
+    }
+
+    /// What each background task does. There are none without a catalog.
+    #[must_use]
+    pub fn tasks(&self) -> Vec<TaskStatus> {
+        self.upkeep.as_ref().map(|upkeep| upkeep.tasks.statuses(&upkeep.state, &self.pending)).unwrap_or_default()
     }
 
     /// The state of coded blobs and of their conversion; `None` without a catalog.
@@ -346,7 +353,10 @@ impl ApiServer {
                 copy.ended(&outcome, &mut self.context(now, effects));
             }
             (Some(Owner::Upkeep(task)), Completion::Removed(outcome)) => {
-                self.keep_up(now, effects, |upkeep, context| upkeep.removed(task, id, [outcome].into(), context));
+                let error =
+                    outcome.verdict().and_then(Result::err).map(|failure| alloc::format!("a data server {failure}"));
+                let input = UpkeepInput::RemovedMany { removal: id, outcomes: [outcome].into() };
+                self.keep_up(now, effects, |tasks, context| tasks.server_answered(task, input, error, context));
             }
             (Some(Owner::Upkeep(task)), Completion::Catalogued(outcome)) => {
                 self.keep_up(now, effects, |upkeep, context| upkeep.catalogued(task, id, outcome, context));
@@ -568,13 +578,14 @@ impl Machine for ApiServer {
                 }
             },
             ApiInput::Upkeep(input) => {
-                if let Some(Owner::Upkeep(task)) = self.pending.upkeep_ends(now, &input, &mut self.membership) {
-                    self.keep_up(now, effects, |upkeep, context| upkeep.heard(task, input, context));
+                if let (Some(Owner::Upkeep(task)), error) = self.pending.upkeep_ends(now, &input, &mut self.membership)
+                {
+                    self.keep_up(now, effects, |tasks, context| tasks.server_answered(task, input, error, context));
                 }
             }
             ApiInput::Forget { server } => self.forget(now, server, effects),
             ApiInput::RebalancingPaused { is_paused } => {
-                self.keep_up(now, effects, |upkeep, _| upkeep.rebalancing_paused(is_paused, now));
+                self.keep_up(now, effects, |tasks, context| tasks.rebalancing_paused(is_paused, context));
             }
             ApiInput::Ending => {
                 self.keep_up(now, effects, |upkeep, context| upkeep.end(context.now));

@@ -7,12 +7,14 @@
 //! | has [another owner](super::upkeep::ownership) | only while nothing is written                                |
 
 use super::ApiServer;
+use super::gate::Strangers;
 use super::messages::ApiEffect;
 use super::upkeep::ownership::Admission;
 use crate::base::address::ServerAddress;
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
 use crate::cluster::bus::BusMessage;
+use crate::cluster::cluster_key::ClusterGuard;
 use crate::cluster::wire::{DiskOwner, DiskTrouble, Heartbeat, OwnerId, Warnings};
 
 impl ApiServer {
@@ -90,5 +92,21 @@ impl ApiServer {
                 upkeep.forgotten(server.clone(), context);
             });
         }
+    }
+
+    /// Sets the cluster key. Without one, the server uses the messages of everybody. The driver must use the same key
+    /// for its connections to data servers.
+    #[must_use]
+    pub fn guarded(mut self, guard: ClusterGuard) -> Self {
+        self.locate_queries.set_guard(guard.clone());
+        self.gate.set_guard(guard);
+        self
+    }
+
+    /// The messages that were ignored because their senders do not know the cluster key. `None` if the server does not
+    /// insist on one.
+    #[must_use]
+    pub fn strangers(&self) -> Option<&Strangers> {
+        self.gate.guard().filter(|guard| guard.is_strict()).map(|_| self.gate.strangers())
     }
 }

@@ -2,28 +2,11 @@
 
 use super::ApiServer;
 use super::context::Context;
-use crate::base::address::ServerAddress;
+use super::readiness::Sharing;
 use crate::base::time::Instant;
 use crate::cluster::membership::{Member, Membership, Trust};
 use crate::redundancy::erasure::{Code, Layout, Redundancy};
-use crate::redundancy::placement::hardware::HardwareName;
 use crate::redundancy::space::{Capacity, Space};
-
-/// Data servers with the same value share their space.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Sharing<'a> {
-    FileSystem { machine: &'a HardwareName, name: Option<&'a HardwareName> },
-    Unknown(&'a ServerAddress),
-}
-
-impl<'a> Sharing<'a> {
-    pub(super) fn of(address: &'a ServerAddress, member: &'a Member) -> Self {
-        member.hardware().map_or(Self::Unknown(address), |hardware| Self::FileSystem {
-            machine: &hardware.machine,
-            name: hardware.file_system().or(hardware.disk.as_ref()),
-        })
-    }
-}
 
 impl ApiServer {
     /// What fits on the data servers that are there now. Those that are sick or draining do not count, nor do those of the

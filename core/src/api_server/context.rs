@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 use super::counters::ApiCounters;
+use super::deferred::Held;
 use super::halves::OwnDisks;
-use super::held::Held;
 use super::locate_queries::{LocateQueries, Wanted};
 use super::messages::{ApiEffect, ApiResponse};
 use super::pending::{Owner, Pending, SecondTries};

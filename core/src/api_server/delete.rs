@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use super::context::Context;
 use super::locate_queries::Wanted;
 use super::messages::{ApiEffect, ApiResponse};
-use super::patience::{Search, dead, patience_with_the_only};
+use super::timeouts::{Search, dead, patience_with_the_only};
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
 use crate::base::name::ObjectName;

@@ -1,26 +1,23 @@
-//! Maps the ids of disks to the endpoints at which they are reached.
+//! Follows the disks of a store: where each is reached, whether it is filled, and whether writes wait for it.
 //!
 //! A disk is where the last heartbeat that the [gate](super::gate) has let through says. Its whereabouts are kept when it is
 //! gone, so that an operator can be told which folder is missing.
 
-use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
 
 use super::ApiServer;
-use super::messages::ApiEffect;
+use super::halves::{KnownDisk, OwnDisks, works};
+use super::messages::versions::VersionOperation;
+use super::messages::{ApiEffect, ApiOperation};
+use super::readiness::copies_now;
 use crate::base::address::{DiskId, ServerAddress};
+use crate::base::id::RequestId;
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
+use crate::cluster::membership::Member;
 use crate::cluster::wire::{FolderName, Whereabouts};
-
-/// What is known of each disk. There are at most twice as many as there may be members.
-pub(super) type KnownDisks = BTreeMap<DiskId, KnownDisk>;
-
-#[derive(Debug, Clone)]
-pub(super) struct KnownDisk {
-    /// `None` until the disk is heard.
-    endpoint: Option<ServerAddress>,
-    folder: FolderName,
-}
+use crate::data_server::disk_set::DiskSet;
+use crate::redundancy::copies::quorum_of;
 
 impl ApiServer {
     /// Adds a disk that belongs to the cluster, whether or not the catalog lists copies on it. Until it is heard, it counts
@@ -62,5 +59,87 @@ impl ApiServer {
             self.disks.remove(&disk);
             effects.push(ApiEffect::RouteDisk { disk, endpoint: None });
         }
+    }
+
+    /// Takes writes only while more than half of these disks work, or half that include the catalog's. Otherwise the others
+    /// could recover a catalog without these writes. Forgotten disks do not count. With a shared catalog, this does nothing.
+    #[must_use]
+    pub fn on_disks(mut self, set: &DiskSet) -> Self {
+        let all = set.disks.keys().filter(|disk| !set.replaced.contains(disk)).map(|disk| (*disk).into()).collect();
+        self.own_disks = set.catalog.own().map(|own| OwnDisks { all, home: own.disk.into() });
+        self
+    }
+
+    /// The disk with the store's own catalog, if it hangs.
+    pub(super) fn hung_catalog_disk(&self) -> Option<&ServerAddress> {
+        let home = &self.own_disks.as_ref()?.home;
+        self.membership.member(home)?.health().has_stuck_disk().then_some(home)
+    }
+
+    /// Whether this new disk holds all that it should: it works, and a current count has found all copies.
+    #[must_use]
+    pub fn is_filled(&self, disk: DiskId) -> bool {
+        let audited = self.upkeep().and_then(|upkeep| upkeep.audited).filter(|audited| !audited.is_outdated);
+        let is_complete = audited.is_some_and(|audited| audited.tally.short == 0 && audited.tally.awaited == 0);
+        // Until a disk is given up, its copies may count.
+        let is_awaited = |(_, member): (_, &Member)| member.health().sick_by_own_word().is_some();
+        is_complete
+            && !self.membership.members().any(is_awaited)
+            && self.relies_on_catalog()
+            && works(&self.membership, &disk.into())
+    }
+
+    /// Keeps a write that needs disks which may be spinning up. Returns any other operation.
+    pub(super) fn unless_it_waits_for_disks(
+        &mut self,
+        now: Instant,
+        request: RequestId,
+        operation: ApiOperation,
+    ) -> Option<ApiOperation> {
+        let needs_disks = matches!(
+            operation,
+            ApiOperation::Put { .. }
+                | ApiOperation::Version(
+                    VersionOperation::Put(_) | VersionOperation::Delete { .. } | VersionOperation::MarkDeleted { .. }
+                )
+        );
+        let has_copies = matches!(operation, ApiOperation::Version(_));
+        let Some(until) = needs_disks.then(|| self.disks_are_awaited_until(now, has_copies)).flatten() else {
+            return Some(operation);
+        };
+        self.waiting_writes.until = Some(until);
+        self.waiting_writes.writes.push((request, operation));
+        None
+    }
+
+    /// Starts the waiting writes if the disks respond again, or are no longer waited for.
+    pub(super) fn begin_waiting_writes(&mut self, now: Instant, effects: &mut Effects<ApiEffect>) {
+        let first = self.waiting_writes.writes.first();
+        let has_copies = first.map(|(_, operation)| matches!(operation, ApiOperation::Version(_)));
+        self.waiting_writes.until = has_copies.and_then(|has_copies| self.disks_are_awaited_until(now, has_copies));
+        if self.waiting_writes.until.is_none() {
+            for (request, operation) in core::mem::take(&mut self.waiting_writes.writes) {
+                self.requested(now, request, operation, effects);
+            }
+        }
+    }
+
+    /// Until when a write waits, if it cannot do without servers whose disks have just become stuck. A disk that has
+    /// been stuck for longer than the patience is not spinning up.
+    fn disks_are_awaited_until(&self, now: Instant, has_copies: bool) -> Option<Instant> {
+        let takes = |member: &Member| member.accepts_writes() && !(has_copies && member.is_of_the_seed());
+        let members = || self.membership.members().map(|(_, member)| member);
+        let needed = if has_copies {
+            quorum_of(copies_now(now, &self.config, self.usually_wanted().copies, &self.membership, takes))
+        } else {
+            1
+        };
+        let lacking = needed - members().filter(|member| takes(member)).take(needed).count();
+        let last_needed = lacking.checked_sub(1)?;
+        let stuck = members().filter(|member| member.health().has_stuck_disk() && !member.is_draining());
+        let mut since: Vec<Instant> = stuck.filter_map(|member| member.health().sick_by_own_word()).collect();
+        since.sort_unstable();
+        let until = *since.iter().rev().nth(last_needed)? + self.config.last_patience();
+        (until > now).then_some(until)
     }
 }

@@ -18,7 +18,6 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 
-use super::ApiServer;
 use crate::base::address::ServerAddress;
 use crate::base::id::{Incarnation, OperationId};
 use crate::base::time::Instant;
@@ -39,24 +38,6 @@ pub struct Strangers {
     messages: u64,
     repeated: u64,
     servers: BTreeMap<ServerAddress, Instant>,
-}
-
-impl ApiServer {
-    /// Sets the cluster key. Without one, the server uses the messages of everybody. The driver must use the same key
-    /// for its connections to data servers.
-    #[must_use]
-    pub fn guarded(mut self, guard: ClusterGuard) -> Self {
-        self.locate_queries.set_guard(guard.clone());
-        self.gate.set_guard(guard);
-        self
-    }
-
-    /// The messages that were ignored because their senders do not know the cluster key. `None` if the server does not
-    /// insist on one.
-    #[must_use]
-    pub fn strangers(&self) -> Option<&Strangers> {
-        self.gate.guard().filter(|guard| guard.is_strict()).map(|_| self.gate.strangers())
-    }
 }
 
 impl Strangers {

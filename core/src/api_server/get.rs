@@ -16,7 +16,7 @@ use alloc::collections::BTreeSet;
 use super::context::Context;
 use super::locate_queries::Wanted;
 use super::messages::{ApiEffect, RelayBody, RelayFailure};
-use super::patience::{Search, dead, patience_with_the_only};
+use super::timeouts::{Search, dead, patience_with_the_only};
 use crate::base::address::ServerAddress;
 use crate::base::id::RequestId;
 use crate::base::name::ObjectName;

@@ -1,39 +1,13 @@
 //! The answers to [MinIO's health checks](crate::s3::health).
 
-use alloc::string::String;
-
 use super::ApiServer;
-use super::readiness::copies_now;
-use super::redundancy::{takes_versions, usual_copies};
+use super::findings::Unhealthy;
+use super::readiness::{copies_now, takes_versions, usual_copies};
 use crate::base::time::Instant;
 use crate::cluster::membership::Member;
 use crate::http::refusal::Refusal;
 use crate::redundancy::copies::quorum_of;
 use crate::s3::health::HealthCheck;
-
-/// Why a health check fails.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum Unhealthy {
-    /// Requests would be refused.
-    #[error(transparent)]
-    Refuses(Refusal),
-    /// So many data servers have failed that they may have all copies of an object, or too many of its shards.
-    #[error(
-        "some objects may have no copy that can be read (copies of each: {copies}, data servers that have failed or are \
-         gone: {failed}): bring the servers back, or run `lode forget` for those that are lost"
-    )]
-    MayLackObjects { failed: usize, copies: usize },
-    /// The cluster works, but is not known to survive without one of its machines.
-    #[error("no machine can be switched off now: `lode status` does not show that the cluster survives that")]
-    NeedsEveryMachine,
-    /// The catalog fails, for this reason.
-    #[error("the catalog is unavailable: {0}")]
-    CatalogDown(String),
-    /// The disk of the catalog has no room for new objects.
-    #[error("the catalog has no space left")]
-    CatalogFull,
-}
 
 impl ApiServer {
     /// Answers a health check, judged by the known data servers and the state of the catalog. Whether the catalog answers

@@ -11,9 +11,6 @@
 
 use core::time::Duration;
 
-use super::ApiServer;
-use super::context::Context;
-use super::upkeep::{Upkeep, UpkeepContext};
 use crate::base::time::Instant;
 use crate::object::{ObjectPath, Properties};
 use crate::redundancy::copies::Copies;
@@ -27,14 +24,14 @@ const RETRY_AFTER: Duration = Duration::from_millis(250);
 /// What an API server knows of the settings.
 #[derive(Debug, Clone)]
 pub(super) struct KnownSettings {
-    settings: Option<Settings>,
+    pub(super) settings: Option<Settings>,
     fresh_until: Instant,
     asking: Asking,
     retry_after: Duration,
     is_catalog_trusted: bool,
     /// Whether the audit has yet to hear of a change.
     has_changed: bool,
-    coded_from_bytes: u64,
+    pub(super) coded_from_bytes: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -128,129 +125,38 @@ impl KnownSettings {
 
     /// Takes settings that another request has read or written. Answers can overtake each other, so a difference is
     /// asked about once more.
-    fn note(&mut self, now: Instant, settings: Settings) {
+    pub(super) fn note(&mut self, now: Instant, settings: Settings) {
         if self.replace(settings) {
             self.doubt(now);
         }
     }
 
     /// Returns whether that makes a difference.
-    fn replace(&mut self, settings: Settings) -> bool {
+    pub(super) fn replace(&mut self, settings: Settings) -> bool {
         let differs = !settings.mean_the_same(&self.settings.take().unwrap_or_default());
         self.has_changed |= differs;
         self.settings = Some(settings);
         differs
     }
 
-    fn are_fresh(&self, now: Instant) -> bool {
+    pub(super) fn are_fresh(&self, now: Instant) -> bool {
         self.is_catalog_trusted && now < self.fresh_until
     }
 
-    fn wanted(&self, configured: Copies, path: &ObjectPath, properties: &Properties, bytes: Option<u64>) -> Wanted {
+    pub(super) fn wanted(
+        &self,
+        configured: Copies,
+        path: &ObjectPath,
+        properties: &Properties,
+        bytes: Option<u64>,
+    ) -> Wanted {
         let wanted = Wanted::by(self.get().and_then(|settings| settings.of(path, properties, configured)), configured);
         let is_large = bytes.is_none_or(|bytes| bytes >= self.coded_from_bytes);
         Wanted { code: wanted.code.filter(|_| is_large && ShardNote::fits(properties)), ..wanted }
     }
 
-    fn of_cluster(&self) -> Option<Redundancy> {
+    pub(super) fn of_cluster(&self) -> Option<Redundancy> {
         self.get()?.cluster
-    }
-}
-
-impl Upkeep {
-    /// What the setting of the cluster wants for a large blob.
-    pub(super) fn usually_wanted(upkeep: Option<&Self>, configured: Copies) -> Wanted {
-        Wanted::by(upkeep.and_then(|upkeep| upkeep.state.settings.of_cluster()), configured)
-    }
-}
-
-impl ApiServer {
-    /// Codes blobs from this length on, in place of [`CODED_FROM_BYTES`]. All API servers of a cluster need the same value.
-    #[must_use]
-    pub fn with_coded_from_bytes(mut self, bytes: u64) -> Self {
-        if let Some(upkeep) = &mut self.upkeep {
-            upkeep.state.settings.coded_from_bytes = bytes.max(1);
-        }
-        self
-    }
-
-    /// The settings of redundancy as this server has last read them. `None` before that, and without a catalog.
-    #[must_use]
-    pub fn redundancy(&self) -> Option<&Settings> {
-        self.upkeep.as_ref()?.state.settings.get()
-    }
-
-    /// The copies of a blob that is not coded, unless its bucket has a setting.
-    #[must_use]
-    pub fn copies(&self) -> Copies {
-        self.usually_wanted().copies
-    }
-
-    /// What each setting wants for a large blob.
-    pub(super) fn all_wanted(&self) -> impl Iterator<Item = Wanted> {
-        self.redundancy().unwrap_or(&Settings::default()).all().map(|setting| Wanted::by(setting, self.config.copies))
-    }
-
-    /// What the setting of the cluster wants for a large blob.
-    pub(super) fn usually_wanted(&self) -> Wanted {
-        Upkeep::usually_wanted(self.upkeep.as_deref(), self.config.copies)
-    }
-}
-
-impl Context<'_> {
-    /// The form for a blob of this length, if that is known. A tombstone has the length 0.
-    pub(super) fn wanted(&self, path: &ObjectPath, properties: &Properties, blob_bytes: Option<u64>) -> Wanted {
-        match &self.upkeep {
-            Some(upkeep) => upkeep.state.settings.wanted(self.config.copies, path, properties, blob_bytes),
-            None => Wanted::by(None, self.config.copies),
-        }
-    }
-
-    pub(super) fn coded_from_bytes(&self) -> u64 {
-        self.upkeep.as_ref().map_or(CODED_FROM_BYTES, |upkeep| upkeep.state.settings.coded_from_bytes)
-    }
-
-    /// A request has read the settings from the catalog.
-    pub(super) fn note_settings(&mut self, settings: Settings) {
-        if let Some(upkeep) = &mut self.upkeep {
-            upkeep.state.settings.note(self.now, settings);
-        }
-    }
-
-    /// A request may have changed the settings in the catalog. `change` does what is known to have happened.
-    pub(super) fn change_settings(&mut self, change: impl FnOnce(&mut Settings)) {
-        let Some(known) = self.upkeep.as_mut().map(|upkeep| &mut upkeep.state.settings) else { return };
-        if let Some(mut settings) = known.settings.clone() {
-            change(&mut settings);
-            known.replace(settings);
-        }
-        known.doubt(self.now);
-    }
-}
-
-impl UpkeepContext<'_> {
-    /// The form for a blob of this length. A tombstone has the length 0.
-    pub(super) fn wanted(&self, path: &ObjectPath, properties: &Properties, blob_bytes: Option<u64>) -> Wanted {
-        self.state.settings.wanted(self.config.copies, path, properties, blob_bytes)
-    }
-
-    /// What the setting of the cluster wants for a large blob.
-    pub(super) fn usually_wanted(&self) -> Wanted {
-        Wanted::by(self.state.settings.of_cluster(), self.config.copies)
-    }
-
-    pub(super) const fn coded_from_bytes(&self) -> u64 {
-        self.state.settings.coded_from_bytes
-    }
-
-    /// Whether the settings are fresh.
-    pub(super) fn knows_settings(&self) -> bool {
-        self.state.settings.are_fresh(self.now)
-    }
-
-    /// A task has read the settings from the catalog.
-    pub(super) fn note_settings(&mut self, settings: Settings) {
-        self.state.settings.note(self.now, settings);
     }
 }
 

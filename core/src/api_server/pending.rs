@@ -4,13 +4,15 @@
 //! all of their work, and the other parts of the API server need not report anything.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::messages::ApiEffect;
 use super::messages::upkeep::{UpkeepEffect, UpkeepInput};
 use super::messages::versions::VersionEffect;
-use super::upkeep::Task;
+
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::id::{OperationId, RequestId};
@@ -42,10 +44,14 @@ pub(super) enum Owner {
     Request(RequestId),
     /// A copy that is still being sent although its request is answered.
     LateCopy(LateCopy),
-    Upkeep(Task),
+    Upkeep(TaskId),
     /// A locate query, or nothing at all.
     Other,
 }
+
+/// The name of a background task, as operators see it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct TaskId(pub(super) &'static str);
 
 /// A copy that is still being sent.
 #[derive(Debug, Clone)]
@@ -113,9 +119,9 @@ impl Pending {
         self.waiting.get(&id).map(|entry| &entry.owner)
     }
 
-    /// How many messages that tell data servers about new versions are on their way.
-    pub(super) fn labels_being_told(&self) -> usize {
-        self.waiting.values().filter(|entry| matches!(entry.owner, Owner::Upkeep(Task::Labels | Task::Commits))).count()
+    /// How many answers this task waits for.
+    pub(super) fn awaited_by(&self, task: TaskId) -> usize {
+        self.waiting.values().filter(|entry| matches!(entry.owner, Owner::Upkeep(owner) if owner == task)).count()
     }
 
     /// The request of this upload is answered, but the upload continues.
@@ -171,12 +177,13 @@ impl Pending {
     }
 
     /// An operation of the upkeep has ended, or reports its progress. Returns its owner, if it is known here.
+    /// Also returns how the data server has failed, if it has.
     pub(super) fn upkeep_ends(
         &mut self,
         now: Instant,
         input: &UpkeepInput,
         membership: &mut Membership,
-    ) -> Option<Owner> {
+    ) -> (Option<Owner>, Option<String>) {
         const fn verdict<T>(outcome: &Result<T, TransferFailure>) -> Verdict<'_> {
             Some(match outcome {
                 Ok(_) => Ok(()),
@@ -189,7 +196,7 @@ impl Pending {
             UpkeepInput::ListedVersions { ask, outcome } => (*ask, verdict(outcome)),
             UpkeepInput::Commits { exchange, outcome } => (*exchange, verdict(outcome)),
             // This input comes before the completion.
-            UpkeepInput::Transferred { transfer, .. } => return self.owner(*transfer).cloned(),
+            UpkeepInput::Transferred { transfer, .. } => return (self.owner(*transfer).cloned(), None),
             // These were no work for a certain data server.
             UpkeepInput::Answered { ask: id, .. }
             | UpkeepInput::UploadRead { read: id, .. }
@@ -204,7 +211,9 @@ impl Pending {
                 (*removal, outcomes.iter().filter_map(RemoveOutcome::verdict).min_by_key(Result::is_err))
             }
         };
-        self.ends(now, id, verdict, membership)
+        let work = self.waiting.get(&id).and_then(|entry| entry.assignment.as_ref());
+        let error = work.zip(verdict.and_then(Result::err)).map(|(work, failure)| format!("{} {failure}", work.server));
+        (self.ends(now, id, verdict, membership), error)
     }
 
     /// Records the work that this effect gives to data servers, right before the driver carries it out.

@@ -1,12 +1,15 @@
 //! Decides whether a PUT could succeed and how many copies it needs. Both depend on the known data servers.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
 use crate::cluster::config::ApiConfig;
 use crate::cluster::membership::{Member, Membership};
 use crate::http::refusal::Refusal;
 use crate::redundancy::copies::{Copies, quorum_of};
+use crate::redundancy::placement::hardware::HardwareName;
 
 /// Returns how many copies a new version needs, if the servers for which `fits` holds can store it.
 ///
@@ -54,5 +57,33 @@ fn lack(now: Instant, config: &ApiConfig, copies: Copies, membership: &Membershi
         0 if fitting().next().is_none() => Some(Refusal::NoSpace),
         known if known < needed => Some(Refusal::TooFewDataServers { known, needed }),
         _ => None,
+    }
+}
+
+/// How many copies a version has while all data servers of the cluster work.
+pub(super) fn usual_copies(copies: Copies, membership: &Membership, absent: &BTreeSet<ServerAddress>) -> usize {
+    let members = membership.members().filter(|(_, member)| !member.is_of_the_seed() && !member.is_draining());
+    let missed = membership.missed_of_ours().filter(|server| !absent.contains(*server));
+    let servers = members.map(|(server, _)| server).chain(absent).chain(missed);
+    copies.among(servers.take(copies.most()).count())
+}
+
+pub(super) fn takes_versions(member: &Member) -> bool {
+    member.accepts_writes() && !member.is_of_the_seed()
+}
+
+/// Data servers with the same value share their space.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Sharing<'a> {
+    FileSystem { machine: &'a HardwareName, name: Option<&'a HardwareName> },
+    Unknown(&'a ServerAddress),
+}
+
+impl<'a> Sharing<'a> {
+    pub(super) fn of(address: &'a ServerAddress, member: &'a Member) -> Self {
+        member.hardware().map_or(Self::Unknown(address), |hardware| Self::FileSystem {
+            machine: &hardware.machine,
+            name: hardware.file_system().or(hardware.disk.as_ref()),
+        })
     }
 }

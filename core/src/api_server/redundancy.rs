@@ -1,79 +1,22 @@
-//! What the cluster survives, and whether new versions get as many copies as usual.
+//! The redundancy that the settings want, what the cluster survives, and whether new versions get as many copies as usual.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::fmt;
 
 use super::ApiServer;
 use super::capacity::is_too_full_for;
 use super::context::Context;
-use super::readiness::copies_now;
+use super::findings::{ShardShortfall, Shortfall, Survival};
+use super::readiness::{copies_now, takes_versions, usual_copies};
+use super::upkeep::Upkeep;
 use super::upkeep::report::Backlog;
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
-use crate::cluster::membership::{Member, Membership, Trust};
+use crate::cluster::membership::{Member, Trust};
+use crate::object::{ObjectPath, Properties};
 use crate::redundancy::copies::{Copies, quorum_of};
-use crate::redundancy::erasure::{Code, Redundancy};
+use crate::redundancy::erasure::{CODED_FROM_BYTES, Redundancy, Settings, Wanted};
 use crate::redundancy::placement::domains::Domains;
-
-/// How many disks, or machines, or zones may be lost now, whichever they are, before a version cannot be read. It
-/// holds for the versions of the last count and for new ones.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Survival {
-    pub disks: usize,
-    pub machines: usize,
-    /// `None` if no data server has a zone.
-    pub zones: Option<usize>,
-    /// How many data servers do not tell their machine. The figures assume that they share it with the others.
-    pub servers_without_machine: usize,
-}
-
-/// New versions get fewer copies than usual, because data servers are gone or take no objects. This happens only with
-/// [`Copies::UpTo`](crate::redundancy::copies::Copies::UpTo). The text says what to do.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Shortfall {
-    /// The copies that a new version gets now.
-    pub copies: usize,
-    /// The copies that it gets while all data servers work.
-    pub usual: usize,
-}
-
-impl fmt::Display for Shortfall {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { copies, usual } = self;
-        let noun = if *copies == 1 { "copy" } else { "copies" };
-        write!(
-            f,
-            "new versions get only {copies} {noun} instead of {usual}, because data servers are gone, full or have \
-             failed: bring them back, or run `lode forget` for those that are lost. With --copies {usual}, a write \
-             needs at least {} copies",
-            quorum_of(*usual)
-        )
-    }
-}
-
-/// Fewer data servers take objects than a code has shards. The text says what new versions get.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct ShardShortfall {
-    pub code: Code,
-    pub servers: usize,
-    makes_copies: bool,
-}
-
-impl fmt::Display for ShardShortfall {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { code, servers, makes_copies } = *self;
-        let outcome = if makes_copies { "are stored as copies" } else { "lack shards" };
-        write!(
-            f,
-            "the code {code} has only {servers} of {} disks to write to, so new large objects {outcome}",
-            code.total()
-        )
-    }
-}
 
 impl ApiServer {
     /// What the cluster survives. `None` without a catalog, before the first count of all copies, and if nothing is or
@@ -146,6 +89,37 @@ impl ApiServer {
     pub fn backlog(&self) -> Option<Backlog> {
         self.upkeep.as_ref().map(|upkeep| upkeep.backlog())
     }
+
+    /// Codes blobs from this length on, in place of [`CODED_FROM_BYTES`]. All API servers of a cluster need the same value.
+    #[must_use]
+    pub fn with_coded_from_bytes(mut self, bytes: u64) -> Self {
+        if let Some(upkeep) = &mut self.upkeep {
+            upkeep.state.settings.coded_from_bytes = bytes.max(1);
+        }
+        self
+    }
+
+    /// The settings of redundancy as this server has last read them. `None` before that, and without a catalog.
+    #[must_use]
+    pub fn redundancy(&self) -> Option<&Settings> {
+        self.upkeep.as_ref()?.state.settings.get()
+    }
+
+    /// The copies of a blob that is not coded, unless its bucket has a setting.
+    #[must_use]
+    pub fn copies(&self) -> Copies {
+        self.usually_wanted().copies
+    }
+
+    /// What each setting wants for a large blob.
+    pub(super) fn all_wanted(&self) -> impl Iterator<Item = Wanted> {
+        self.redundancy().unwrap_or(&Settings::default()).all().map(|setting| Wanted::by(setting, self.config.copies))
+    }
+
+    /// What the setting of the cluster wants for a large blob.
+    pub(super) fn usually_wanted(&self) -> Wanted {
+        Upkeep::usually_wanted(self.upkeep.as_deref(), self.config.copies)
+    }
 }
 
 impl Context<'_> {
@@ -163,16 +137,33 @@ impl Context<'_> {
             upkeep.state.short_writes += 1;
         }
     }
-}
 
-/// How many copies a version has while all data servers of the cluster work.
-pub(super) fn usual_copies(copies: Copies, membership: &Membership, absent: &BTreeSet<ServerAddress>) -> usize {
-    let members = membership.members().filter(|(_, member)| !member.is_of_the_seed() && !member.is_draining());
-    let missed = membership.missed_of_ours().filter(|server| !absent.contains(*server));
-    let servers = members.map(|(server, _)| server).chain(absent).chain(missed);
-    copies.among(servers.take(copies.most()).count())
-}
+    /// The form for a blob of this length, if that is known. A tombstone has the length 0.
+    pub(super) fn wanted(&self, path: &ObjectPath, properties: &Properties, blob_bytes: Option<u64>) -> Wanted {
+        match &self.upkeep {
+            Some(upkeep) => upkeep.state.settings.wanted(self.config.copies, path, properties, blob_bytes),
+            None => Wanted::by(None, self.config.copies),
+        }
+    }
 
-pub(super) fn takes_versions(member: &Member) -> bool {
-    member.accepts_writes() && !member.is_of_the_seed()
+    pub(super) fn coded_from_bytes(&self) -> u64 {
+        self.upkeep.as_ref().map_or(CODED_FROM_BYTES, |upkeep| upkeep.state.settings.coded_from_bytes)
+    }
+
+    /// A request has read the settings from the catalog.
+    pub(super) fn note_settings(&mut self, settings: Settings) {
+        if let Some(upkeep) = &mut self.upkeep {
+            upkeep.state.settings.note(self.now, settings);
+        }
+    }
+
+    /// A request may have changed the settings in the catalog. `change` does what is known to have happened.
+    pub(super) fn change_settings(&mut self, change: impl FnOnce(&mut Settings)) {
+        let Some(known) = self.upkeep.as_mut().map(|upkeep| &mut upkeep.state.settings) else { return };
+        if let Some(mut settings) = known.settings.clone() {
+            change(&mut settings);
+            known.replace(settings);
+        }
+        known.doubt(self.now);
+    }
 }

@@ -6,7 +6,7 @@
 
 pub(super) mod ask_catalog;
 mod clearing;
-mod context;
+pub(super) mod context;
 pub(super) mod find_bucket;
 pub(super) mod get;
 pub(super) mod late_copies;
@@ -16,6 +16,7 @@ pub(super) mod remove;
 mod targets;
 
 use self::ask_catalog::AskCatalog;
+use self::context::changes_objects;
 use self::find_bucket::{FindBucket, Write};
 use self::get::GetVersion;
 use self::locate::LocateVersion;
@@ -24,8 +25,6 @@ use super::context::Context;
 use super::messages::versions::VersionOperation;
 use super::requests::ActiveRequest;
 use crate::base::id::RequestId;
-use crate::catalog::changes::Watched;
-use crate::catalog::{BucketLock, CatalogRequest, UploadRequest};
 use crate::http::refusal::Refusal;
 
 /// Starts an operation for a client.
@@ -84,32 +83,6 @@ pub(super) fn is_write(operation: &VersionOperation) -> bool {
         | VersionOperation::Locate { .. }
         | VersionOperation::SetBucket { .. } => false,
     }
-}
-
-/// Whether this trouble of the catalog keeps a running request from asking it that.
-pub(super) fn stops(refusal: &Refusal, what: &CatalogRequest) -> bool {
-    // An empty catalog with an uploader no longer looks lost. And it would call a blob condemned that is a version.
-    let relies_on_it = matches!(what, CatalogRequest::Register { .. } | CatalogRequest::Settle { .. });
-    // A key or a setting in an empty catalog would survive the recovery.
-    relies_on_it || changes_objects(what) || (*refusal == Refusal::LostCatalog && Watched::of(what).is_some())
-}
-
-/// Like [`is_write`], for a request to the catalog. Keys and most settings are left out: it must always be possible to revoke
-/// access.
-fn changes_objects(what: &CatalogRequest) -> bool {
-    matches!(
-        what,
-        CatalogRequest::Commit(_)
-            | CatalogRequest::CommitMarker(_)
-            | CatalogRequest::ShareBlob { .. }
-            | CatalogRequest::RemoveVersion { .. }
-            | CatalogRequest::CreateBucket { .. }
-            | CatalogRequest::DeleteBucket { .. }
-            | CatalogRequest::Lock(_)
-            | CatalogRequest::Upload(UploadRequest::Begin(_) | UploadRequest::End { .. })
-            | CatalogRequest::ChangeProperty { .. }
-            | CatalogRequest::SetVersioning { .. }
-    ) || matches!(what, CatalogRequest::SetBucketSetting { name, .. } if BucketLock::is_setting(name))
 }
 
 fn write(request: RequestId, write: Write, context: &mut Context<'_>) -> ActiveRequest {

@@ -45,6 +45,18 @@ pub(super) struct Cluster {
     shortfall: Option<Shortfall>,
     /// Who was ignored because they do not know the cluster key. `None` if no key is required.
     strangers: Option<Strangers>,
+    /// The background tasks of this API server.
+    tasks: Vec<Task>,
+}
+
+#[derive(Debug, Serialize)]
+struct Task {
+    name: &'static str,
+    state: &'static str,
+    due_in_ms: Option<u64>,
+    progress: Option<String>,
+    last_error: Option<String>,
+    last_error_ms: Option<u64>,
 }
 
 #[derive(Debug, Serialize)]
@@ -206,12 +218,21 @@ impl Cluster {
             summary: found.summary,
             remedy: found.remedy,
         });
+        let tasks = machine.tasks().into_iter().map(|task| Task {
+            name: task.name,
+            state: task.state.as_str(),
+            due_in_ms: task.due.map(|due| since_ms(due.max(now), now)),
+            progress: task.progress,
+            last_error_ms: task.last_error.as_ref().map(|(at, _)| since_ms(now, *at)),
+            last_error: task.last_error.map(|(_, error)| error),
+        });
         let (state, since) = match machine.membership().bus() {
             BusState::Up { since } => ("up", since),
             BusState::Down { since } => ("down", since),
         };
         Self {
             verdict: verdict.collect(),
+            tasks: tasks.collect(),
             bus: Bus { state, since_ms: since_ms(now, since) },
             api: Api {
                 address,

@@ -3,6 +3,7 @@
 mod one_machine;
 mod redundancy;
 mod survival;
+mod tasks;
 mod totals;
 mod upkeep;
 mod verdict;
@@ -39,6 +40,9 @@ pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure
     }
     let body = response.read_whole(VIEW_BYTES).await.map_err(Failure::Broken)?;
     let nonsense = |error: serde_json::Error| Failure::Nonsense(error.to_string());
+    if args.tasks && !output.is_json() {
+        return print(&serde_json::from_slice::<tasks::Tasks>(&body).map_err(nonsense)?.render(colours(&io::stdout())));
+    }
     if output.is_json() {
         // Print the answer unchanged: a newer server may send fields that this version does not know.
         let raw: Box<RawValue> = serde_json::from_slice(&body).map_err(nonsense)?;

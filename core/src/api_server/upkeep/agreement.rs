@@ -15,12 +15,8 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 
-use super::Task;
-use super::context::UpkeepContext;
-use crate::api_server::probe::probe;
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
 /// Without the word of another API server, a data server must have been sick for this many times `repair_after`.
 const ALONE: u32 = 6;
@@ -30,8 +26,6 @@ const REPORTS: u32 = 20;
 const SHORTEST_PAUSE: Duration = Duration::from_secs(1);
 /// A report counts for this many pauses, so that one or two may be late.
 const LASTS: u32 = 4;
-/// Maximum number of data servers in a report. The others follow when these have recovered or are gone.
-const MOST: usize = 1000;
 
 /// What the API servers agree on.
 #[derive(Debug, Clone)]
@@ -39,13 +33,13 @@ pub(in crate::api_server) struct Agreement {
     /// How long a finding must last.
     repair_after: Duration,
     /// When to report next; `None` while the catalog is asked.
-    next_at: Option<Instant>,
-    last_at: Instant,
-    reported: BTreeSet<ServerAddress>,
+    pub(super) next_at: Option<Instant>,
+    pub(super) last_at: Instant,
+    pub(super) reported: BTreeSet<ServerAddress>,
     /// Since when at least two API servers report these data servers.
-    agreed: BTreeMap<ServerAddress, Instant>,
+    pub(super) agreed: BTreeMap<ServerAddress, Instant>,
     /// Since when no other API server reports; `None` while one does, and before the first answer.
-    alone_since: Option<Instant>,
+    pub(super) alone_since: Option<Instant>,
 }
 
 /// On whose word a data server is treated as gone.
@@ -94,56 +88,12 @@ impl Agreement {
         }
     }
 
-    fn pause(&self) -> Duration {
+    pub(super) fn pause(&self) -> Duration {
         (self.repair_after / REPORTS).max(SHORTEST_PAUSE)
     }
 
-    fn report_lasts(&self) -> Duration {
+    pub(super) fn report_lasts(&self) -> Duration {
         self.pause() * LASTS
-    }
-}
-
-impl UpkeepContext<'_> {
-    /// Reports which data servers are sick, if it is time.
-    pub(super) fn report_sick(&mut self) {
-        let agreement = &mut self.state.agreement;
-        if agreement.next_at.is_none_or(|at| at > self.now) {
-            return;
-        }
-        let servers: BTreeSet<_> = self.membership.found_sick().map(|(server, _)| server.clone()).take(MOST).collect();
-        (agreement.next_at, agreement.last_at) = (None, self.now);
-        agreement.reported.clone_from(&servers);
-        let (by, lasting) = (self.ids.incarnation(), agreement.report_lasts());
-        self.ask_catalog(Task::Agreement, CatalogRequest::ReportSick { by, servers, lasting });
-    }
-
-    /// The catalog has returned the reports of all API servers. If it has failed, what was known stays.
-    pub(super) fn sick_reported(&mut self, outcome: Result<CatalogAnswer, CatalogFailure>) {
-        let (now, own) = (self.now, self.ids.incarnation());
-        let agreement = &mut self.state.agreement;
-        agreement.next_at = Some(now + agreement.pause());
-        let Ok(CatalogAnswer::SickReports(reports)) = outcome else { return };
-        let has_others = reports.iter().any(|report| report.by != own);
-        agreement.alone_since = if has_others { None } else { agreement.alone_since.or(Some(now)) };
-        let mut reporters: BTreeMap<ServerAddress, usize> = BTreeMap::new();
-        for server in reports.into_iter().flat_map(|report| report.servers) {
-            *reporters.entry(server).or_default() += 1;
-        }
-        let unseen = reporters.keys().filter(|server| !agreement.reported.contains(*server));
-        let unseen: BTreeSet<_> = unseen.take(MOST).cloned().collect();
-        let known = core::mem::take(&mut agreement.agreed);
-        let agreed = reporters.into_iter().filter(|(_, count)| *count > 1);
-        agreement.agreed = agreed
-            .map(|(server, _)| {
-                let since = known.get(&server).copied().unwrap_or(now);
-                (server, since)
-            })
-            .collect();
-        for server in unseen {
-            if self.is_asked(&server) {
-                self.effects.push(probe(self.config, self.ids, self.membership, server));
-            }
-        }
     }
 }
 

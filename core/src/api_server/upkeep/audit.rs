@@ -18,8 +18,6 @@
 //!
 //! One API server counts, or checks a data server, for all of them (`leases`). It gives that up when holders are silent or much
 //! must be repaired. Then each server looks for itself, and they divide the repairs by their claims.
-//!
-//! A count of all blobs meets every tombstone, so it also offers these to the catalog, which lets old ones expire.
 
 mod agenda;
 mod census;
@@ -29,6 +27,8 @@ mod verdict;
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -39,21 +39,22 @@ use self::census::Census;
 use self::conversion::Progress;
 use self::page::Page;
 use self::verdict::Verdict;
-use super::Task;
 use super::context::UpkeepContext;
+use super::job::Next;
 use super::leases::{Duty, Turn};
-use super::repair::Next;
-use super::repairs::Repairs;
 use super::report::{Audited, CodingReport, CodingTally};
+use super::state::{News, UpkeepState};
+use super::task::{CatalogOutcome, Task};
 use super::throttle::{Priority, least_period};
+use crate::api_server::messages::upkeep::UpkeepInput;
+use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::cluster::config::UpkeepConfig;
 use crate::cluster::membership::Membership;
-use crate::http::transfer::TransferFailure;
-use crate::object::{BlobId, ObjectPath};
+use crate::object::BlobId;
 use crate::redundancy::placement::domains::Domains;
 
 /// If something changed during a count, the next count starts after this many times the duration of the last one.
@@ -72,8 +73,6 @@ pub(super) struct Audit {
     last: Option<(Count, Instant)>,
     /// Data servers that have just expired, and when to count again unless all of them are back.
     silent: Option<(BTreeSet<ServerAddress>, Instant)>,
-    /// The keys with tombstones on the page that was counted last.
-    tombstones: Vec<ObjectPath>,
     page_began: Instant,
     /// When the figures last became outdated.
     changed_at: Instant,
@@ -101,6 +100,105 @@ struct Count {
     is_outdated: bool,
 }
 
+impl Task for Audit {
+    const ID: TaskId = page::TASK;
+
+    fn next_step(&self, state: &UpkeepState) -> Option<Instant> {
+        let (Step::Resting { until }, true) = (&self.step, state.audit_writes.is_empty()) else { return None };
+        if !self.turns.is_empty() || self.starts_over {
+            return Some(*until);
+        }
+        let silent_until = self.silent.as_ref().map(|(_, until)| *until);
+        earliest(self.agenda.next_at(self.count.is_some(), Room::of(state)), silent_until).map(|at| at.max(*until))
+    }
+
+    /// Requests the next page if it is due.
+    fn step(&mut self, context: &mut UpkeepContext<'_>) {
+        if context.state.audit_writes.is_empty() && self.silent.as_ref().is_some_and(|(_, until)| *until <= context.now)
+        {
+            self.figures_change(context.now);
+        }
+        if self.next_step(context.state).is_none_or(|at| at > context.now) {
+            return;
+        }
+        if core::mem::take(&mut self.starts_over) {
+            self.release(None, None, context);
+            (self.count, self.conversion) = (None, Progress::default());
+            self.agenda.start_over(context.now);
+        }
+        self.take_turns(context);
+        let room = Room::of(context.state);
+        let Some(scope) = self.agenda.next(context.now, self.count.is_some(), room) else { return };
+        if scope == Scope::All(None) && self.count.is_none() {
+            self.silent = None;
+            self.count =
+                Some(Count { began: context.now, census: Census::default(), repairs_before: None, is_outdated: false });
+            let max_age = (context.now - self.changed_at).min(context.state.config.audit_every / 2);
+            context.pass_begins(Duty::Audit(None), max_age);
+        } else if let Scope::On(server, None) = &scope {
+            // API servers hear the same heartbeat at slightly different times.
+            context.pass_begins(Duty::Audit(Some(server.clone())), RECOUNT_AFTER);
+        }
+        self.page_began = context.now;
+        let (on, after) = scope.place();
+        let limit = context.state.config.page;
+        context.ask_catalog(Self::ID, CatalogRequest::Blobs { on, after, limit });
+        self.step = Step::Listing(scope);
+    }
+
+    /// The catalog has returned a page.
+    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        if context.state.audit_writes.remove(&ask) {
+            return;
+        }
+        if let Step::Asking(_, page) = &mut self.step {
+            if let Ok(CatalogAnswer::Blobs(listed)) = outcome {
+                page.keep_listed(&listed, listed.len() < context.state.config.page);
+            }
+            return self.count_when_all_have_answered(context);
+        }
+        let until =
+            if outcome.is_ok() { context.rest_after(self.page_began, Priority::Normal) } else { context.rested(true) };
+        let Step::Listing(scope) = core::mem::replace(&mut self.step, Step::Resting { until }) else { return };
+        let Ok(CatalogAnswer::Blobs(mut blobs)) = outcome else { return self.agenda.failed(scope) };
+        context.state.uploaders.extend(blobs.iter().map(|held| held.record.blob.uploader()));
+        let is_last = blobs.len() < context.state.config.page;
+        if !is_last && matches!(scope, Scope::All(_) | Scope::On(..)) {
+            context.pass_advances(&Duty::Audit(scope.place().0));
+        }
+        for deleted in self.agenda.turned(&scope, &mut blobs, is_last) {
+            self.censuses().for_each(|census| census.correct(deleted, None));
+        }
+        if !blobs.is_empty() {
+            let page = Page::of(blobs, context);
+            self.step = Step::Asking(scope, Box::new(page));
+            self.count_when_all_have_answered(context);
+        } else if scope.is_all() {
+            let findings =
+                self.count.as_ref().filter(|count| !count.is_outdated).map(|count| count.census.findings(context));
+            self.release(None, findings, context);
+            self.counted(context.now, context);
+        } else if let Scope::On(server, _) = scope {
+            self.release(Some(server), Some(Value::Null), context);
+        }
+    }
+
+    fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
+        let (UpkeepInput::Held { ask, outcome }, Step::Asking(_, page)) = (input, &mut self.step) else { return };
+        page.answered(ask, outcome, context);
+        self.count_when_all_have_answered(context);
+    }
+
+    fn is_in_pass(&self) -> bool {
+        self.count.is_some()
+    }
+
+    fn progress(&self, _: &UpkeepState) -> Option<String> {
+        let count = self.count.as_ref().or(self.last.as_ref().map(|(last, _)| last))?;
+        Some(format!("blobs checked: {}", count.census.tally().blobs))
+    }
+}
+
 impl Audit {
     /// Creates the audit. It first runs at this time.
     pub(super) fn new(first_at: Instant) -> Self {
@@ -110,7 +208,6 @@ impl Audit {
             count: None,
             last: None,
             silent: None,
-            tombstones: Vec::new(),
             page_began: first_at,
             changed_at: Instant::START,
             turns: Vec::new(),
@@ -128,12 +225,6 @@ impl Audit {
     /// is dropped: the next full audit checks the blob anyway.
     pub(super) fn look_at_blob(&mut self, blob: BlobId, most: usize) {
         self.agenda.add_blob(blob, most);
-    }
-
-    /// Like [`Self::look_at_blob`], but not before this time. If `most` blobs are already waiting, a full audit is
-    /// scheduled for that time instead.
-    pub(super) fn look_at_blob_at(&mut self, at: Instant, blob: BlobId, most: usize) {
-        self.agenda.add_blob_at(at, blob, most);
     }
 
     /// Marks the figures as outdated and schedules a new count, because data servers came or went, or copies were made
@@ -172,17 +263,20 @@ impl Audit {
     }
 
     /// The repair of this blob has ended. If it was counted with too few copies, that may be wrong by now.
-    pub(super) fn repair_has_ended(&mut self, blob: BlobId, next: Next, now: Instant, most: usize) {
+    pub(super) fn repair_has_ended(&mut self, blob: BlobId, next: Next, now: Instant, config: &UpkeepConfig) {
         // A repair may also end because it has to wait. Then it has changed nothing.
         let has_changed = self.last.as_ref().is_none_or(|(last, _)| last.is_outdated);
         let is_counted = self.count.as_ref().is_some_and(|count| Some(blob) <= count.census.reached);
         self.conversion.has_ended(blob, next == Next::Nothing && has_changed, is_counted);
         // A repair that has failed must not start again so soon.
         if next == Next::TryAgain {
-            return;
+            return self.agenda.add_blob_at(now + config.repair_after, blob, config.max_waiting);
         }
         if self.censuses().map(|census| census.takes_second_look(blob)).fold(false, |any, takes| any | takes) {
-            self.agenda.add_blob_at(now + RECOUNT_AFTER, blob, most);
+            self.agenda.add_blob_at(now + RECOUNT_AFTER, blob, config.max_waiting);
+        }
+        if next == Next::SeeWhetherOthersDid {
+            self.agenda.add_blob_at(now + config.claim_lasts, blob, config.max_waiting);
         }
     }
 
@@ -223,9 +317,9 @@ impl Audit {
         self.censuses().any(|census| census.coding() != CodingTally::default())
     }
 
-    /// Whether the copies are counted, and nothing has changed for this long.
-    pub(super) fn is_calm_for(&self, time: Duration, now: Instant) -> bool {
-        self.last.is_some() && now - self.changed_at >= time
+    /// Since when nothing has changed; `None` until the copies are counted.
+    pub(super) fn calm_since(&self) -> Option<Instant> {
+        self.last.as_ref().map(|_| self.changed_at)
     }
 
     /// See [`Census::least_spread`]. `None` before the first count has ended.
@@ -247,7 +341,7 @@ impl Audit {
     }
 
     /// How many blobs the running full count has checked.
-    pub(super) fn progress(&self) -> Option<u64> {
+    pub(super) fn checked_blobs(&self) -> Option<u64> {
         self.count.as_ref().map(|count| count.census.tally().blobs)
     }
 
@@ -294,115 +388,7 @@ impl Audit {
         context.pass_ends(&Duty::Audit(on), findings);
     }
 
-    /// When to wake the audit next.
-    pub(super) fn next_deadline(&self, repairs: &Repairs, config: &UpkeepConfig) -> Option<Instant> {
-        let Step::Resting { until } = self.step else { return None };
-        if !self.turns.is_empty() || self.starts_over {
-            return Some(until);
-        }
-        let silent_until = self.silent.as_ref().map(|(_, until)| *until);
-        earliest(self.agenda.next_at(self.count.is_some(), Room::of(repairs, config)), silent_until)
-            .map(|at| until.max(at))
-    }
-
-    /// Requests the next page if it is due.
-    pub(super) fn wake(&mut self, repairs: &Repairs, context: &mut UpkeepContext<'_>) {
-        if self.silent.as_ref().is_some_and(|(_, until)| *until <= context.now) {
-            self.figures_change(context.now);
-        }
-        if self.next_deadline(repairs, &context.state.config).is_none_or(|at| at > context.now) {
-            return;
-        }
-        if core::mem::take(&mut self.starts_over) {
-            self.release(None, None, context);
-            (self.count, self.conversion) = (None, Progress::default());
-            self.agenda.start_over(context.now);
-        }
-        self.take_turns(context);
-        let room = Room::of(repairs, &context.state.config);
-        let Some(scope) = self.agenda.next(context.now, self.count.is_some(), room) else { return };
-        if scope == Scope::All(None) && self.count.is_none() {
-            self.silent = None;
-            self.count =
-                Some(Count { began: context.now, census: Census::default(), repairs_before: None, is_outdated: false });
-            let max_age = (context.now - self.changed_at).min(context.state.config.audit_every / 2);
-            context.pass_begins(Duty::Audit(None), max_age);
-        } else if let Scope::On(server, None) = &scope {
-            // API servers hear the same heartbeat at slightly different times.
-            context.pass_begins(Duty::Audit(Some(server.clone())), RECOUNT_AFTER);
-        }
-        self.page_began = context.now;
-        let (on, after) = scope.place();
-        let limit = context.state.config.page;
-        context.ask_catalog(Task::Audit, CatalogRequest::Blobs { on, after, limit });
-        self.step = Step::Listing(scope);
-    }
-
-    /// Lets the tombstones of the last page expire if they are no longer needed. If this fails, the next count repeats it.
-    pub(super) fn expire_tombstones(&mut self, context: &mut UpkeepContext<'_>) {
-        if !self.tombstones.is_empty() {
-            // The configured age allows for two sweeps. In a large store they are further apart.
-            let blobs = self.censuses().map(|census| census.tally().blobs).max().unwrap_or(0);
-            let (config, copies) = (&context.state.config, blobs.saturating_mul(context.most_holders() as u64));
-            let delay = least_period(copies).saturating_sub(config.garbage_age).saturating_mul(2);
-            let (paths, age) = (core::mem::take(&mut self.tombstones), config.tombstone_age().saturating_add(delay));
-            context.write_for_audit(CatalogRequest::ExpireTombstones { paths, age });
-        }
-    }
-
-    /// The catalog has returned a page.
-    pub(super) fn listed(
-        &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        repairs: &mut Repairs,
-        context: &mut UpkeepContext<'_>,
-    ) {
-        if let Step::Asking(_, page) = &mut self.step {
-            if let Ok(CatalogAnswer::Blobs(listed)) = outcome {
-                page.keep_listed(&listed, listed.len() < context.state.config.page);
-            }
-            return self.count_when_all_have_answered(repairs, context);
-        }
-        let until =
-            if outcome.is_ok() { context.rest_after(self.page_began, Priority::Normal) } else { context.rested(true) };
-        let Step::Listing(scope) = core::mem::replace(&mut self.step, Step::Resting { until }) else { return };
-        let Ok(CatalogAnswer::Blobs(mut blobs)) = outcome else { return self.agenda.failed(scope) };
-        context.state.uploaders.extend(blobs.iter().map(|held| held.record.blob.uploader()));
-        let is_last = blobs.len() < context.state.config.page;
-        if !is_last && matches!(scope, Scope::All(_) | Scope::On(..)) {
-            context.pass_advances(&Duty::Audit(scope.place().0));
-        }
-        for deleted in self.agenda.turned(&scope, &mut blobs, is_last) {
-            self.censuses().for_each(|census| census.correct(deleted, None));
-        }
-        if !blobs.is_empty() {
-            let page = Page::of(blobs, context);
-            self.step = Step::Asking(scope, Box::new(page));
-            self.count_when_all_have_answered(repairs, context);
-        } else if scope.is_all() {
-            let findings =
-                self.count.as_ref().filter(|count| !count.is_outdated).map(|count| count.census.findings(context));
-            self.release(None, findings, context);
-            self.counted(context.now, context);
-        } else if let Scope::On(server, _) = scope {
-            self.release(Some(server), Some(Value::Null), context);
-        }
-    }
-
-    /// A data server has reported which of the blobs it holds.
-    pub(super) fn held(
-        &mut self,
-        ask: OperationId,
-        outcome: Result<Vec<BlobId>, TransferFailure>,
-        repairs: &mut Repairs,
-        context: &mut UpkeepContext<'_>,
-    ) {
-        let Step::Asking(_, page) = &mut self.step else { return };
-        page.answered(ask, outcome, context);
-        self.count_when_all_have_answered(repairs, context);
-    }
-
-    fn count_when_all_have_answered(&mut self, repairs: &mut Repairs, context: &mut UpkeepContext<'_>) {
+    fn count_when_all_have_answered(&mut self, context: &mut UpkeepContext<'_>) {
         let Step::Asking(scope, page) = &mut self.step else { return };
         let is_for_retries = matches!(scope, Scope::Blobs(_));
         if !page.all_have_answered(context) {
@@ -411,12 +397,12 @@ impl Audit {
         if let Scope::All(after) = *scope
             && page.needs_second_listing()
         {
-            context
-                .ask_catalog(Task::Audit, CatalogRequest::Blobs { on: None, after, limit: context.state.config.page });
+            context.ask_catalog(Self::ID, CatalogRequest::Blobs { on: None, after, limit: context.state.config.page });
             return;
         }
         // Repairs must not run out of work.
-        let is_awaited = repairs.has_repairs() && repairs.has_room_for_repairs(&context.state.config);
+        let is_awaited =
+            context.state.queue.has_repairs() && context.state.queue.has_room_for_repairs(&context.state.config);
         let priority = match (is_awaited, is_for_retries) {
             (true, false) => Priority::High,
             (false, false) => Priority::Normal,
@@ -424,9 +410,6 @@ impl Audit {
         };
         let until = context.rest_after(self.page_began, priority);
         let Step::Asking(scope, page) = core::mem::replace(&mut self.step, Step::Resting { until }) else { return };
-        if scope.is_all() {
-            self.tombstones = page.tombstones();
-        }
         let verdicts = page.verdicts(context);
         for Verdict { blob, seen, .. } in &verdicts {
             self.censuses().for_each(|census| census.correct(*blob, Some(*seen)));
@@ -438,7 +421,7 @@ impl Audit {
         }
         let mut can_be_shared = !lacks_room && verdicts.iter().all(|verdict| verdict.job.is_none());
         if let Some(Count { census, repairs_before, .. }) = self.count.as_mut().filter(|_| scope.is_all()) {
-            repairs_before.get_or_insert(repairs.ended());
+            repairs_before.get_or_insert(context.state.queue.ended);
             verdicts.iter().for_each(|verdict| census.count(verdict));
             page.note_servers(census, context);
             can_be_shared = census.can_be_shared();
@@ -446,14 +429,18 @@ impl Audit {
         if matches!(scope, Scope::All(_) | Scope::On(..)) && !(can_be_shared && page.is_conclusive()) {
             self.release(scope.place().0, None, context);
         }
-        self.queue(&scope, verdicts, repairs, context);
+        if scope.is_all() {
+            let blobs = self.censuses().map(|census| census.tally().blobs).max().unwrap_or(0);
+            context.tell(News::Tombstones(page.tombstones(), blobs));
+        }
+        self.queue(&scope, verdicts, context);
     }
 
-    fn queue(&mut self, scope: &Scope, verdicts: Vec<Verdict>, repairs: &mut Repairs, context: &UpkeepContext<'_>) {
+    fn queue(&mut self, scope: &Scope, verdicts: Vec<Verdict>, context: &mut UpkeepContext<'_>) {
         let config = &context.state.config;
         for Verdict { blob, bytes_to_convert, job, .. } in verdicts {
             let Some(job) = job else { continue };
-            match (job.is_conversion(), repairs.add(job, config)) {
+            match (job.is_conversion(), context.state.queue.add(job, config)) {
                 (true, true) => bytes_to_convert.into_iter().for_each(|bytes| self.conversion.is_queued(blob, bytes)),
                 (true, false) => self.agenda.leave_out_conversion(scope, blob),
                 (false, true) => {}

@@ -14,53 +14,22 @@ use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
-use super::Task;
 use super::context::UpkeepContext;
-use super::repair::{Next, Progress, Repair};
-use super::repairs::{Kind, RepairJob};
+use super::job::{Ended, Kind, Next, Outbox, REPAIRS, RepairJob};
+use super::repair::{Progress, Repair};
 use crate::api_server::messages::upkeep::RecodeOutcome;
 use crate::base::address::ServerAddress;
-use crate::base::checksum::Checksum;
 use crate::base::id::{Incarnation, OperationId};
 use crate::base::time::{Instant, earliest};
 use crate::catalog::upkeep::{RepairStep, UpkeepAnswer, UpkeepRequest};
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use crate::cluster::inventory::CommittedBlob;
 use crate::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
-use crate::object::{BlobId, Description};
+use crate::object::BlobId;
 use crate::redundancy::erasure::Holder;
 
 /// How long answers wait for those of slower servers.
 const STRAGGLERS: Duration = Duration::from_millis(250);
-
-/// What the repairs of a batch want done. It is empty between two inputs. For data servers, shards have their own ids.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Outbox {
-    /// Whether the bandwidth allows transfers. This is decided once for all repairs.
-    pub(super) may_transfer: bool,
-    pub(super) asked: Vec<(BlobId, RepairStep)>,
-    /// Steps whose answers nobody waits for.
-    pub(super) told: Vec<(BlobId, RepairStep)>,
-    /// The repairs that wait for the settings of redundancy.
-    pub(super) settings_for: Vec<BlobId>,
-    pub(super) questions: BTreeMap<ServerAddress, Vec<CommittedBlob>>,
-    /// By source and target.
-    pub(super) copies: BTreeMap<(ServerAddress, ServerAddress), Vec<CommittedBlob>>,
-    pub(super) recodes: Vec<Recode>,
-    pub(super) verifications: Vec<(ServerAddress, CommittedBlob)>,
-    pub(super) removals: BTreeMap<ServerAddress, Vec<BlobId>>,
-}
-
-/// Pieces to make from others. The length and the checksum are those of the whole blob.
-#[derive(Debug, Clone)]
-pub(super) struct Recode {
-    pub(super) blob: CommittedBlob,
-    pub(super) size_bytes: u64,
-    pub(super) checksum: Checksum,
-    pub(super) description: Description,
-    pub(super) from: Vec<Holder>,
-    pub(super) to: Vec<Holder>,
-}
 
 /// The answer to a request of a batch. Outcomes are in the order of its blobs.
 #[derive(Debug, Clone)]
@@ -73,17 +42,8 @@ pub(super) enum Answer {
     Removed(Vec<RemoveOutcome>),
 }
 
-/// A repair that has ended.
-pub(super) struct Ended {
-    pub(super) blob: BlobId,
-    pub(super) next: Next,
-    /// The length of the copy or shard that was to move, if it has.
-    pub(super) moved_bytes: Option<u64>,
-}
-
 #[derive(Debug, Clone)]
 pub(super) struct Batch {
-    task: Task,
     pub(super) began: Instant,
     /// How many repairs there were at first.
     pub(super) size: usize,
@@ -106,9 +66,8 @@ struct Sent {
 }
 
 impl Batch {
-    pub(super) fn begin(task: Task, kind: Kind, jobs: Vec<RepairJob>, context: &mut UpkeepContext<'_>) -> Self {
+    pub(super) fn begin(kind: Kind, jobs: Vec<RepairJob>, context: &mut UpkeepContext<'_>) -> Self {
         let mut batch = Self {
-            task,
             began: context.now,
             size: jobs.len(),
             failed: 0,
@@ -133,6 +92,10 @@ impl Batch {
         for blob in self.sent.get(&id).iter().flat_map(|sent| &sent.blobs) {
             self.repairs.entry(blob.split_shard().0).and_modify(|repair| repair.transferred(bytes));
         }
+    }
+
+    pub(super) fn awaits(&self, id: OperationId) -> bool {
+        self.sent.contains_key(&id)
     }
 
     /// Keeps an answer for the next [`wake`](Self::wake).
@@ -207,7 +170,7 @@ impl Batch {
     fn send(&mut self, context: &mut UpkeepContext<'_>) {
         let Outbox { may_transfer: _, asked, told, settings_for, questions, copies, recodes, verifications, removals } =
             take(&mut context.state.outbox);
-        let (task, by) = (self.task, context.ids.incarnation());
+        let (task, by) = (REPAIRS, context.ids.incarnation());
         let ids = |blobs: &[CommittedBlob]| blobs.iter().map(|blob| blob.blob).collect();
         let mut sent = |blobs, server, id| self.sent.insert(id, Sent { blobs, server });
         if !told.is_empty() {

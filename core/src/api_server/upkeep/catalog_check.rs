@@ -18,17 +18,21 @@
 //! then about the commits that the data servers report. These are asked in parallel, so that one that hangs hides nothing.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::Task;
 use super::context::UpkeepContext;
 use super::staleness::MOST_TOLD;
+use super::state::UpkeepState;
+use super::task::{CatalogOutcome, Task};
+use crate::api_server::messages::upkeep::UpkeepInput;
+use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::cluster::inventory::{InventoryPage, MAX_BLOBS_AT_A_TIME};
 use crate::http::transfer::TransferFailure;
 use crate::object::BlobId;
@@ -115,34 +119,10 @@ enum Question {
     Reading,
 }
 
-impl CatalogCheck {
-    pub(super) const fn verdict(&self) -> Verdict {
-        self.verdict
-    }
+impl Task for CatalogCheck {
+    const ID: TaskId = TaskId("catalog check");
 
-    /// Whether the verdict is expected in a moment, so that requests should wait for it.
-    pub(super) fn is_worth_waiting(&self, now: Instant) -> bool {
-        // A database that has just taken a new connection will answer soon.
-        let answers = !self.round.catalog_fails || self.has_reconnected;
-        self.verdict == Verdict::Unchecked && answers && now < self.holds_until
-    }
-
-    /// Whether the check may still find that the catalog is lost.
-    pub(super) fn may_be_lost(&self) -> bool {
-        self.round.usage != Usage::Used
-    }
-
-    /// Why there is no verdict yet.
-    pub(super) const fn delay(&self) -> &'static str {
-        match (self.round.catalog_fails, self.round.has_answer) {
-            (true, _) => "it does not answer the check whether it is up to date",
-            (false, false) => "no data server has answered yet, so this API server cannot check that it is up to date",
-            (false, true) => "this API server is still checking with the data servers that it is up to date",
-        }
-    }
-
-    /// When to wake this task next.
-    pub(super) fn next_deadline(&self) -> Option<Instant> {
+    fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
         let Round { began, next_question_at, ask_again_at, .. } = self.round;
         let retries = earliest(Some(next_question_at).filter(|at| *at > self.looked_at), ask_again_at);
         if self.verdict != Verdict::Unchecked {
@@ -157,29 +137,8 @@ impl CatalogCheck {
         earliest(retries, waits.into_iter().flatten().filter(|at| *at > self.looked_at).min())
     }
 
-    /// The driver has connected to the catalog again.
-    pub(super) fn reconnected(&mut self, context: &mut UpkeepContext<'_>) {
-        self.has_reconnected = true;
-        self.begin_anew(context);
-        self.wake(context);
-    }
-
-    /// A data server has joined, restarted or recovered.
-    pub(super) fn joined(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
-        let is_first = self.round.began.is_none_or(|began| began + WAIT_FOR_ALL <= context.now);
-        if self.verdict == Verdict::Unchecked && !self.round.has_answer && is_first {
-            self.first_heard = Some(context.now);
-            self.begin_waiting(context.now);
-        }
-        // Later ones are compared by `staleness`. But they may be the first to show that the catalog is lost.
-        if self.verdict == Verdict::Unchecked || self.may_be_lost() {
-            self.round.to_ask.insert(server.clone());
-            self.wake(context);
-        }
-    }
-
     /// Asks what is left to ask, and gives the verdict when it is due.
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
         self.looked_at = context.now;
         if self.round.catalog.is_some_and(|id| Some(id) != context.state.last_commits.catalog()) {
             self.begin_anew(context);
@@ -195,13 +154,7 @@ impl CatalogCheck {
         }
     }
 
-    /// The catalog has answered.
-    pub(super) fn catalogued(
-        &mut self,
-        ask: OperationId,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        context: &mut UpkeepContext<'_>,
-    ) {
+    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let Some((_, question)) = self.round.question.take_if(|(asked, _)| *asked == ask) else { return };
         let round = &mut self.round;
         round.catalog_fails = false;
@@ -240,8 +193,72 @@ impl CatalogCheck {
         }
     }
 
+    fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
+        if let UpkeepInput::Commits { exchange, outcome } = input {
+            self.told(exchange, outcome, context);
+        } else if let UpkeepInput::Listed { ask, outcome } = input {
+            self.listed(ask, outcome, context);
+        }
+    }
+
+    fn is_in_pass(&self) -> bool {
+        self.verdict == Verdict::Unchecked
+    }
+
+    fn progress(&self, _: &UpkeepState) -> Option<String> {
+        (self.verdict == Verdict::Lost).then(|| "the catalog is lost".into())
+    }
+}
+
+impl CatalogCheck {
+    pub(super) const fn verdict(&self) -> Verdict {
+        self.verdict
+    }
+
+    /// Whether the verdict is expected in a moment, so that requests should wait for it.
+    pub(super) fn is_worth_waiting(&self, now: Instant) -> bool {
+        // A database that has just taken a new connection will answer soon.
+        let answers = !self.round.catalog_fails || self.has_reconnected;
+        self.verdict == Verdict::Unchecked && answers && now < self.holds_until
+    }
+
+    /// Whether the check may still find that the catalog is lost.
+    pub(super) fn may_be_lost(&self) -> bool {
+        self.round.usage != Usage::Used
+    }
+
+    /// Why there is no verdict yet.
+    pub(super) const fn delay(&self) -> &'static str {
+        match (self.round.catalog_fails, self.round.has_answer) {
+            (true, _) => "it does not answer the check whether it is up to date",
+            (false, false) => "no data server has answered yet, so this API server cannot check that it is up to date",
+            (false, true) => "this API server is still checking with the data servers that it is up to date",
+        }
+    }
+
+    /// The driver has connected to the catalog again.
+    pub(super) fn reconnected(&mut self, context: &mut UpkeepContext<'_>) {
+        self.has_reconnected = true;
+        self.begin_anew(context);
+        self.wake(context);
+    }
+
+    /// A data server has joined, restarted or recovered.
+    pub(super) fn joined(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
+        let is_first = self.round.began.is_none_or(|began| began + WAIT_FOR_ALL <= context.now);
+        if self.verdict == Verdict::Unchecked && !self.round.has_answer && is_first {
+            self.first_heard = Some(context.now);
+            self.begin_waiting(context.now);
+        }
+        // Later ones are compared by `staleness`. But they may be the first to show that the catalog is lost.
+        if self.verdict == Verdict::Unchecked || self.may_be_lost() {
+            self.round.to_ask.insert(server.clone());
+            self.wake(context);
+        }
+    }
+
     /// A data server has reported the latest commits that it has heard of.
-    pub(super) fn told(
+    fn told(
         &mut self,
         exchange: OperationId,
         outcome: Result<Vec<BlobId>, TransferFailure>,
@@ -252,7 +269,7 @@ impl CatalogCheck {
             Ok(commits) => {
                 self.round.told.extend(commits.into_iter().take(MOST_TOLD));
                 if self.may_be_lost() {
-                    let ask = context.list_first_blob(Task::CatalogCheck, server.clone());
+                    let ask = context.list_first_blob(Self::ID, server.clone());
                     self.round.asking.insert(ask, server);
                 } else {
                     self.round.has_answer = true;
@@ -264,7 +281,7 @@ impl CatalogCheck {
     }
 
     /// A data server has said whether it holds any blob.
-    pub(super) fn listed(
+    fn listed(
         &mut self,
         ask: OperationId,
         outcome: Result<InventoryPage, TransferFailure>,
@@ -329,7 +346,7 @@ impl CatalogCheck {
             Question::Blobs => CatalogRequest::Blobs { on: None, after: None, limit: 1 },
             Question::Reading => CatalogRequest::Reading,
         };
-        self.round.question = Some((context.ask_catalog(Task::CatalogCheck, what), question));
+        self.round.question = Some((context.ask_catalog(Self::ID, what), question));
     }
 
     fn next_question(&self, context: &UpkeepContext<'_>) -> Option<Question> {
@@ -360,7 +377,7 @@ impl CatalogCheck {
             && let Some(server) = round.to_ask.pop_first()
         {
             if context.live(&server).is_some() {
-                let ask = context.exchange_commits(Task::CatalogCheck, server.clone(), catalog, Vec::new(), Vec::new());
+                let ask = context.exchange_commits(Self::ID, server.clone(), catalog, Vec::new(), Vec::new());
                 round.asking.insert(ask, server);
             }
         }

@@ -14,10 +14,13 @@
 
 use core::time::Duration;
 
-use super::Task;
 use super::context::UpkeepContext;
+use super::state::UpkeepState;
+use super::task::{CatalogOutcome, Task};
+use crate::api_server::pending::TaskId;
+use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::{CatalogAnswer, CatalogRequest};
 
 /// How many versions one request removes. Other writers may have to wait for it.
 const CLEARED_AT_A_TIME: usize = 500;
@@ -28,31 +31,32 @@ pub(super) struct Clearing {
     at: Option<Instant>,
 }
 
-impl Clearing {
-    /// Creates the task. The catalog is asked at this time first.
-    pub(super) const fn new(first_at: Instant) -> Self {
-        Self { at: Some(first_at) }
-    }
+impl Task for Clearing {
+    const ID: TaskId = TaskId("old versions and parts");
 
-    /// When to wake this task next.
-    pub(super) const fn next_deadline(&self) -> Option<Instant> {
+    fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
         self.at
     }
 
-    /// Asks the catalog if the deadline has passed.
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
         if self.at.take_if(|at| *at <= context.now).is_some() {
             let needs_room = context.servers().any(|(_, member)| member.needs_room());
             let parts_after = if needs_room { Duration::ZERO } else { context.state.config.garbage_age };
             let clear = CatalogRequest::ClearLater { limit: CLEARED_AT_A_TIME, parts_after };
-            context.ask_catalog(Task::Clearing, clear);
+            context.ask_catalog(Self::ID, clear);
         }
     }
 
-    /// The catalog has answered.
-    pub(super) fn catalogued(&mut self, outcome: &Result<CatalogAnswer, CatalogFailure>, context: &UpkeepContext<'_>) {
+    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let config = &context.state.config;
         let has_more = matches!(outcome, Ok(CatalogAnswer::Cleared(true)));
         self.at = Some(context.now + if has_more { config.page_pause } else { config.garbage_every });
+    }
+}
+
+impl Clearing {
+    /// Creates the task. The catalog is asked at this time first.
+    pub(super) const fn new(first_at: Instant) -> Self {
+        Self { at: Some(first_at) }
     }
 }

@@ -24,17 +24,22 @@
 //! them.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::Task;
 use super::context::UpkeepContext;
 use super::leases::Duty;
+use super::state::UpkeepState;
+use super::task::{CatalogOutcome, Task};
 use super::throttle::Priority;
+use crate::api_server::messages::upkeep::UpkeepInput;
+use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate, Garbage};
+use crate::catalog::{CatalogAnswer, CatalogRequest, Fate, Garbage};
 use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::http::transfer::RemoveOutcome;
 use crate::object::BlobId;
@@ -84,33 +89,15 @@ enum Step {
     Forgetting,
 }
 
-impl Collection {
-    /// Creates the task. The first collection starts at this time.
-    pub(super) const fn new(first_at: Instant) -> Self {
-        Self {
-            step: Step::Resting { until: first_at },
-            after: None,
-            goes_on: Goes::Listing,
-            suspect: None,
-            page_began: first_at,
-        }
+impl Task for Collection {
+    const ID: TaskId = TaskId("garbage collection");
+
+    fn next_step(&self, _: &UpkeepState) -> Option<Instant> {
+        if let Step::Resting { until } = self.step { Some(until) } else { None }
     }
 
-    /// When to wake this task next.
-    pub(super) const fn next_deadline(&self) -> Option<Instant> {
-        match self.step {
-            Step::Resting { until } => Some(until),
-            Step::Listing
-            | Step::Checking { .. }
-            | Step::Confirming { .. }
-            | Step::Removing { .. }
-            | Step::Forgetting => None,
-        }
-    }
-
-    /// Continues if the deadline has passed.
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
-        if self.next_deadline().is_none_or(|at| at > context.now) {
+    fn step(&mut self, context: &mut UpkeepContext<'_>) {
+        if self.next_step(context.state).is_none_or(|at| at > context.now) {
             return;
         }
         self.page_began = context.now;
@@ -121,24 +108,14 @@ impl Collection {
                     context.pass_begins(Duty::Collection, Duration::ZERO);
                 }
                 let (after, limit) = (self.after, context.state.config.page);
-                context.ask_catalog(Task::Collection, CatalogRequest::Garbage { after, limit });
+                context.ask_catalog(Self::ID, CatalogRequest::Garbage { after, limit });
                 self.step = Step::Listing;
             }
             Goes::Forgetting => self.forget(context),
         }
     }
 
-    /// Another API server has the lease, so this collection ends after its page.
-    pub(super) const fn give_way(&mut self) {
-        self.goes_on = Goes::Yielding;
-    }
-
-    /// The catalog has answered.
-    pub(super) fn catalogued(
-        &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        context: &mut UpkeepContext<'_>,
-    ) {
+    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         match outcome {
             Ok(CatalogAnswer::Garbage(page)) if page.is_empty() => self.forget(context),
             Ok(CatalogAnswer::Garbage(page)) => {
@@ -146,7 +123,7 @@ impl Collection {
                     context.pass_advances(&Duty::Collection);
                 }
                 let blobs = BTreeSet::from_iter(page.iter().map(|garbage| garbage.blob)).into_iter().collect();
-                context.ask_catalog(Task::Collection, CatalogRequest::Settle { blobs, held_on: None });
+                context.ask_catalog(Self::ID, CatalogRequest::Settle { blobs, held_on: None });
                 self.step = Step::Checking { page };
             }
             Ok(CatalogAnswer::Settled(fates)) => self.checked(&fates, context),
@@ -164,13 +141,40 @@ impl Collection {
         }
     }
 
+    fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
+        if let UpkeepInput::RemovedMany { removal, outcomes } = input {
+            self.removed(removal, &outcomes, context);
+        }
+    }
+
+    fn is_in_pass(&self) -> bool {
+        self.after.is_some()
+    }
+
+    fn progress(&self, state: &UpkeepState) -> Option<String> {
+        Some(format!("copies and shards removed: {}", state.counters.garbage_removed))
+    }
+}
+
+impl Collection {
+    /// Creates the task. The first collection starts at this time.
+    pub(super) const fn new(first_at: Instant) -> Self {
+        Self {
+            step: Step::Resting { until: first_at },
+            after: None,
+            goes_on: Goes::Listing,
+            suspect: None,
+            page_began: first_at,
+        }
+    }
+
+    /// Another API server has the lease, so this collection ends after its page.
+    pub(super) const fn give_way(&mut self) {
+        self.goes_on = Goes::Yielding;
+    }
+
     /// The removals on one server have ended.
-    pub(super) fn removed(
-        &mut self,
-        removal: OperationId,
-        outcomes: &[RemoveOutcome],
-        context: &mut UpkeepContext<'_>,
-    ) {
+    fn removed(&mut self, removal: OperationId, outcomes: &[RemoveOutcome], context: &mut UpkeepContext<'_>) {
         let Step::Removing { removals, gone } = &mut self.step else { return };
         let Some((server, blobs)) = removals.remove(&removal) else { return };
         for ((blob, shard), outcome) in blobs.into_iter().map(BlobId::split_shard).zip(outcomes) {
@@ -193,7 +197,7 @@ impl Collection {
         match (kept, core::mem::replace(&mut self.suspect, kept)) {
             (None, _) => {
                 let what = context.state.last_commits.to_compare();
-                context.ask_catalog(Task::Collection, what);
+                context.ask_catalog(Self::ID, what);
                 self.step = Step::Confirming { page: core::mem::take(page) };
             }
             (Some(blob), before) if before == kept => {
@@ -224,7 +228,7 @@ impl Collection {
         for (server, blobs) in held {
             // A server may have several forms of each blob of the page.
             for blobs in blobs.chunks(MAX_BLOBS_AT_A_TIME) {
-                let removal = context.remove(Task::Collection, server.clone(), blobs.to_vec());
+                let removal = context.remove(Self::ID, server.clone(), blobs.to_vec());
                 removals.insert(removal, (server.clone(), blobs.to_vec()));
             }
         }
@@ -244,7 +248,7 @@ impl Collection {
 
     fn forget(&mut self, context: &mut UpkeepContext<'_>) {
         let (garbage_age, limit) = (context.state.config.garbage_age, FORGOTTEN_AT_A_TIME);
-        context.ask_catalog(Task::Collection, CatalogRequest::ForgetGarbage { garbage_age, limit });
+        context.ask_catalog(Self::ID, CatalogRequest::ForgetGarbage { garbage_age, limit });
         self.step = Step::Forgetting;
     }
 
@@ -253,5 +257,9 @@ impl Collection {
         self.after = None;
         self.goes_on = Goes::Listing;
         self.step = Step::Resting { until: context.now + context.state.config.garbage_every };
+    }
+
+    pub(super) const fn is_working(&self) -> bool {
+        !matches!(self.step, Step::Resting { .. })
     }
 }

@@ -1,37 +1,28 @@
 //! What the steps of the upkeep have access to.
 
-use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::Task;
-use super::absence::Absences;
-use super::agreement::{Agreement, Word};
-use super::backoff::Backoff;
-use super::batch::{Outbox, Recode};
-use super::leases::Leases;
-use super::ownership::Ownership;
-use super::pace::Pace;
-use super::report::UpkeepCounters;
-use super::sickness::SickServers;
-use super::staleness::LastCommits;
-use super::throttle::{Priority, Throttle};
-use crate::api_server::known_settings::KnownSettings;
+use super::agreement::Word;
+use super::job::Recode;
+use super::state::{CatalogTrust, News, UpkeepState};
+use super::throttle::Priority;
 use crate::api_server::messages::ApiEffect;
 use crate::api_server::messages::upkeep::UpkeepEffect;
 use crate::api_server::messages::versions::{VersionEffect, VersionOperation};
-use crate::api_server::pending::{Owner, Pending};
+use crate::api_server::pending::{Owner, Pending, TaskId};
 use crate::base::address::ServerAddress;
-use crate::base::id::{Incarnation, OperationId, OperationIds};
+use crate::base::id::{OperationId, OperationIds};
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
-use crate::catalog::CatalogRequest;
 use crate::catalog::stale::{CatalogId, MAX_SERVERS_AT_A_TIME};
-use crate::cluster::config::{ApiConfig, UpkeepConfig};
+use crate::catalog::{CatalogFailure, CatalogRequest};
+use crate::cluster::config::ApiConfig;
 use crate::cluster::inventory::CommittedBlob;
 use crate::cluster::membership::{Member, Membership, Trust};
-use crate::object::{BlobId, ObjectPath, Version};
+use crate::object::{BlobId, ObjectPath, Properties, Version};
+use crate::redundancy::erasure::{Redundancy, Settings, Wanted};
 
 /// The clock, members, settings, list of effects, and the shared state of the upkeep tasks.
 pub(in crate::api_server) struct UpkeepContext<'a> {
@@ -44,57 +35,10 @@ pub(in crate::api_server) struct UpkeepContext<'a> {
     pub(in crate::api_server) state: &'a mut UpkeepState,
 }
 
-/// The state that the upkeep tasks share.
-#[derive(Debug, Clone)]
-pub(in crate::api_server) struct UpkeepState {
-    pub(super) config: UpkeepConfig,
-    pub(in crate::api_server) absences: Absences,
-    pub(in crate::api_server) sick: SickServers,
-    /// Whether this server is registered in the catalog, so that the catalog recognizes its uploads as its own.
-    pub(super) is_registered: bool,
-    /// How the catalog with this id has contradicted itself.
-    pub(super) damage: Option<(CatalogId, String)>,
-    pub(super) agreement: Agreement,
-    pub(super) last_commits: LastCommits,
-    /// The API servers whose versions an audit has found in the catalog. In a catalog that was rebuilt from some of the
-    /// data servers, they are not registered.
-    pub(super) uploaders: BTreeSet<Incarnation>,
-    /// The codes of the shards that sweeps have met. A catalog that was set back may know nothing of them.
-    pub(super) stored_codes: BTreeSet<crate::redundancy::erasure::Code>,
-    /// Servers that are no members and were not forgotten, and on which the catalog lists copies.
-    pub(in crate::api_server) absent_holders: BTreeSet<ServerAddress>,
-    /// How many versions were written with fewer copies than usual.
-    pub(in crate::api_server) short_writes: u64,
-    /// When a write was last acknowledged with fewer copies or shards than it had begun.
-    pub(in crate::api_server) weak_write: Option<Instant>,
-    pub(in crate::api_server) ownership: Ownership,
-    pub(in crate::api_server) settings: KnownSettings,
-    pub(super) pace: Pace,
-    pub(super) throttle: Throttle,
-    pub(super) leases: Leases,
-    pub(super) outbox: Outbox,
-    /// How many writes of the audit the catalog has yet to answer. The next page waits for them, so that they do not pile up.
-    pub(super) audit_writes: usize,
-    pub(super) backoff: Backoff,
-    pub(super) counters: UpkeepCounters,
-}
-
 /// A catalog that has failed is asked again after this many pauses. Asking more often would not help it recover.
 const PAUSES_AFTER_FAILURE: u32 = 20;
 /// The next page never begins in the same instant.
 const SHORTEST_REST: Duration = Duration::from_micros(100);
-
-impl UpkeepState {
-    /// Whether the last recovery has read this server, or there was none.
-    pub(in crate::api_server) fn was_read(&self, server: &ServerAddress) -> bool {
-        self.last_commits.was_read(server)
-    }
-
-    /// How the present catalog has contradicted itself, if it has.
-    pub(in crate::api_server) fn damage(&self) -> Option<&str> {
-        self.damage.as_ref().filter(|(id, _)| Some(*id) == self.last_commits.catalog()).map(|(_, how)| how.as_str())
-    }
-}
 
 impl<'a> UpkeepContext<'a> {
     /// When a task continues after an answer or a failure of the catalog.
@@ -109,13 +53,28 @@ impl<'a> UpkeepContext<'a> {
     }
 
     /// Sends a write of the audit to the catalog. If it fails, the next audit repeats it.
-    pub(super) fn write_for_audit(&mut self, what: CatalogRequest) {
-        self.state.audit_writes += 1;
-        self.ask_catalog(Task::AuditWrite, what);
+    pub(super) fn write_for_audit(&mut self, task: TaskId, what: CatalogRequest) {
+        let ask = self.ask_catalog(task, what);
+        self.state.audit_writes.insert(ask);
+    }
+
+    pub(super) fn tell(&mut self, news: News) {
+        self.state.news.push(news);
+    }
+
+    /// Keeps an error for the operator. Most failed requests are noted without this.
+    pub(super) fn note_error(&mut self, task: TaskId, error: String) {
+        self.state.errors.insert(task, (self.now, error));
+    }
+
+    /// For work that began with a checked catalog. One that has taken its place since may not know living blobs.
+    pub(super) fn if_checked<T>(&self, outcome: Result<T, CatalogFailure>) -> Result<T, CatalogFailure> {
+        let unchecked = || CatalogFailure::Unavailable { reason: "it is not known to be up to date".into() };
+        if self.state.trust == CatalogTrust::None { Err(unchecked()) } else { outcome }
     }
 
     /// Sends a request to the catalog, for which `task` waits.
-    pub(super) fn ask_catalog(&mut self, task: Task, what: CatalogRequest) -> OperationId {
+    pub(super) fn ask_catalog(&mut self, task: TaskId, what: CatalogRequest) -> OperationId {
         let ask = self.await_for(task);
         self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
         ask
@@ -128,7 +87,7 @@ impl<'a> UpkeepContext<'a> {
     }
 
     /// Makes a request like a client, for whose answer `task` waits.
-    pub(super) fn request(&mut self, task: Task, operation: VersionOperation) -> OperationId {
+    pub(super) fn request(&mut self, task: TaskId, operation: VersionOperation) -> OperationId {
         let ask = self.await_for(task);
         self.effects.push(UpkeepEffect::Request { ask, operation: operation.into() }.into());
         ask
@@ -137,7 +96,7 @@ impl<'a> UpkeepContext<'a> {
     /// Reads which object an upload is for.
     pub(super) fn read_upload(
         &mut self,
-        task: Task,
+        task: TaskId,
         path: ObjectPath,
         version: Version,
         size_bytes: u64,
@@ -148,20 +107,20 @@ impl<'a> UpkeepContext<'a> {
     }
 
     /// Asks a data server which of these blobs it holds.
-    pub(super) fn ask_held(&mut self, task: Task, server: ServerAddress, blobs: Vec<CommittedBlob>) -> OperationId {
+    pub(super) fn ask_held(&mut self, task: TaskId, server: ServerAddress, blobs: Vec<CommittedBlob>) -> OperationId {
         let (ask, patience) = (self.await_for(task), self.config.short_patience);
         self.effects.push(UpkeepEffect::AskHeld { ask, server, blobs, patience }.into());
         ask
     }
 
     /// Asks a data server for a page of its blobs.
-    pub(super) fn list_blobs(&mut self, task: Task, server: ServerAddress, after: Option<BlobId>) {
+    pub(super) fn list_blobs(&mut self, task: TaskId, server: ServerAddress, after: Option<BlobId>) {
         let (ask, patience, limit) = (self.await_for(task), self.config.short_patience, self.state.config.page);
         self.effects.push(UpkeepEffect::ListBlobs { ask, server, after, limit, patience }.into());
     }
 
     /// Asks a data server for one of its blobs. It may have to read a large folder for that.
-    pub(super) fn list_first_blob(&mut self, task: Task, server: ServerAddress) -> OperationId {
+    pub(super) fn list_first_blob(&mut self, task: TaskId, server: ServerAddress) -> OperationId {
         let (ask, patience) = (self.await_for(task), self.config.last_patience());
         self.effects.push(UpkeepEffect::ListBlobs { ask, server, after: None, limit: 1, patience }.into());
         ask
@@ -170,7 +129,7 @@ impl<'a> UpkeepContext<'a> {
     /// Starts copying one blob, or several small ones.
     pub(super) fn copy(
         &mut self,
-        task: Task,
+        task: TaskId,
         blobs: Vec<CommittedBlob>,
         from: ServerAddress,
         to: ServerAddress,
@@ -186,7 +145,7 @@ impl<'a> UpkeepContext<'a> {
     /// Starts making copies or shards from others.
     pub(super) fn recode(
         &mut self,
-        task: Task,
+        task: TaskId,
         Recode { blob, size_bytes, checksum, description, from, to }: Recode,
     ) -> OperationId {
         let (recode, patience) = (self.await_for(task), self.config.long_patience);
@@ -197,7 +156,7 @@ impl<'a> UpkeepContext<'a> {
     }
 
     /// Starts reading a whole copy to verify it.
-    pub(super) fn verify(&mut self, task: Task, blob: CommittedBlob, server: ServerAddress) -> OperationId {
+    pub(super) fn verify(&mut self, task: TaskId, blob: CommittedBlob, server: ServerAddress) -> OperationId {
         let (verify, patience) = (self.await_for(task), self.config.long_patience);
         self.effects.push(UpkeepEffect::Verify { verify, blob, server, patience }.into());
         verify
@@ -208,13 +167,13 @@ impl<'a> UpkeepContext<'a> {
         let Some(id) = self.state.last_commits.catalog() else { return };
         self.state.damage = Some((id, how));
         self.ask_catalog(
-            Task::Damage,
+            TaskId("nobody"),
             CatalogRequest::Compare { catalog: Some(id), commits: alloc::vec![id.as_entry()] },
         );
     }
 
     /// Asks a data server for a page of its blobs with their versions.
-    pub(super) fn list_versions(&mut self, task: Task, server: ServerAddress, after: Option<BlobId>) {
+    pub(super) fn list_versions(&mut self, task: TaskId, server: ServerAddress, after: Option<BlobId>) {
         let (ask, patience, limit) = (self.await_for(task), self.config.short_patience, self.state.config.page);
         self.effects.push(UpkeepEffect::ListVersions { ask, server, after, limit, patience }.into());
     }
@@ -223,7 +182,7 @@ impl<'a> UpkeepContext<'a> {
     /// remembers.
     pub(super) fn exchange_commits(
         &mut self,
-        task: Task,
+        task: TaskId,
         server: ServerAddress,
         catalog: CatalogId,
         commits: Vec<BlobId>,
@@ -236,7 +195,7 @@ impl<'a> UpkeepContext<'a> {
     }
 
     /// Tells a data server the addresses of the others. It answers with the commits that it remembers.
-    pub(super) fn tell_of_servers(&mut self, task: Task, server: ServerAddress, catalog: CatalogId) {
+    pub(super) fn tell_of_servers(&mut self, task: TaskId, server: ServerAddress, catalog: CatalogId) {
         // A drained or failed server must not be brought to mind again once it is forgotten.
         let others =
             self.servers().filter(|(_, member)| !member.is_draining() && member.health().sick_by_own_word().is_none());
@@ -248,7 +207,7 @@ impl<'a> UpkeepContext<'a> {
     }
 
     /// Starts removing copies.
-    pub(super) fn remove(&mut self, task: Task, server: ServerAddress, blobs: Vec<BlobId>) -> OperationId {
+    pub(super) fn remove(&mut self, task: TaskId, server: ServerAddress, blobs: Vec<BlobId>) -> OperationId {
         let (removal, patience) = (self.await_for(task), self.config.short_patience);
         self.effects.push(match blobs[..] {
             [blob] => ApiEffect::Remove { removal, server, name: blob.name(), patience },
@@ -334,9 +293,48 @@ impl<'a> UpkeepContext<'a> {
             .min_by_key(|holder| (self.membership.trust(self.now, holder), self.state.backoff.avoids(self.now, holder)))
     }
 
-    fn await_for(&mut self, task: Task) -> OperationId {
+    fn await_for(&mut self, task: TaskId) -> OperationId {
         let id = self.ids.fresh();
         self.pending.waits(id, Owner::Upkeep(task));
         id
+    }
+
+    /// The form for a blob of this length. A tombstone has the length 0.
+    pub(super) fn wanted(&self, path: &ObjectPath, properties: &Properties, blob_bytes: Option<u64>) -> Wanted {
+        self.state.settings.wanted(self.config.copies, path, properties, blob_bytes)
+    }
+
+    /// What the setting of the cluster wants for a large blob.
+    pub(super) fn usually_wanted(&self) -> Wanted {
+        Wanted::by(self.state.settings.of_cluster(), self.config.copies)
+    }
+
+    pub(super) const fn coded_from_bytes(&self) -> u64 {
+        self.state.settings.coded_from_bytes
+    }
+
+    /// Whether the settings are fresh.
+    pub(super) fn knows_settings(&self) -> bool {
+        self.state.settings.are_fresh(self.now)
+    }
+
+    /// A task has read the settings from the catalog.
+    pub(super) fn note_settings(&mut self, settings: Settings) {
+        self.state.settings.note(self.now, settings);
+    }
+
+    /// The most servers that the settings want for one blob.
+    pub(super) fn most_holders(&self) -> usize {
+        self.forms().map(Redundancy::servers).max().unwrap_or_default()
+    }
+
+    /// The fewest servers that the settings want for one blob.
+    pub(super) fn fewest_holders(&self) -> usize {
+        self.forms().map(Redundancy::copies).min().unwrap_or_default()
+    }
+
+    fn forms(&self) -> impl Iterator<Item = Redundancy> {
+        let of_buckets = self.state.settings.get().into_iter().flat_map(|settings| settings.buckets.values().copied());
+        of_buckets.chain([self.usually_wanted().form()])
     }
 }

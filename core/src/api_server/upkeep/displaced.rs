@@ -7,14 +7,19 @@
 //! | confirming | the catalog is current          | the copies are removed; resting                         |
 //! | confirming | the catalog is stale, or fails  | the copies are left to the garbage collection; resting  |
 
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::Task;
 use super::context::UpkeepContext;
+use super::state::UpkeepState;
+use super::task::{CatalogOutcome, Task};
 use crate::api_server::messages::ApiEffect;
+use crate::api_server::pending::TaskId;
+use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogFailure, Garbage};
+use crate::catalog::{CatalogAnswer, Garbage};
 use crate::redundancy::erasure::Holder;
 
 /// The least time between two comparisons, so that a busy server makes one for many writes.
@@ -29,34 +34,22 @@ pub(super) struct Displaced {
     rests_until: Instant,
 }
 
-impl Displaced {
-    pub(super) fn add(&mut self, garbage: Garbage) {
-        self.waiting.push(garbage);
-    }
+impl Task for Displaced {
+    const ID: TaskId = TaskId("replaced versions");
 
-    pub(super) const fn len(&self) -> usize {
-        self.waiting.len() + self.confirming.len()
-    }
-
-    /// When to wake this task next.
-    pub(super) fn next_deadline(&self) -> Option<Instant> {
+    fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
         (self.confirming.is_empty() && !self.waiting.is_empty()).then_some(self.rests_until)
     }
 
     /// Begins a comparison if that is due.
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
-        if self.next_deadline().is_some_and(|at| at <= context.now) {
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+        if self.next_deadline(context.state).is_some_and(|at| at <= context.now) {
             (self.confirming, self.rests_until) = (core::mem::take(&mut self.waiting), context.now + PAUSE);
-            context.ask_catalog(Task::Displaced, context.state.last_commits.to_compare());
+            context.ask_catalog(Self::ID, context.state.last_commits.to_compare());
         }
     }
 
-    /// The catalog has answered.
-    pub(super) fn catalogued(
-        &mut self,
-        outcome: &Result<CatalogAnswer, CatalogFailure>,
-        context: &mut UpkeepContext<'_>,
-    ) {
+    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let garbage = core::mem::take(&mut self.confirming);
         if !matches!(outcome, Ok(CatalogAnswer::Compared(standing)) if !standing.is_stale) {
             return;
@@ -68,5 +61,19 @@ impl Displaced {
                 context.effects.push(ApiEffect::Remove { removal, server: holder.server, name, patience });
             }
         }
+    }
+
+    fn progress(&self, _: &UpkeepState) -> Option<String> {
+        Some(format!("blobs queued: {}", self.len()))
+    }
+}
+
+impl Displaced {
+    pub(super) fn add(&mut self, garbage: Garbage) {
+        self.waiting.push(garbage);
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.waiting.len() + self.confirming.len()
     }
 }

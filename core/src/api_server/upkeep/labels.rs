@@ -6,15 +6,17 @@
 
 mod held_answers;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 pub(in crate::api_server) use self::held_answers::HeldAnswer;
 use self::held_answers::HeldAnswers;
-use super::Task;
 use super::context::UpkeepContext;
-use super::settling::Settling;
+use super::state::{News, UpkeepState};
+use super::task::Task;
+use crate::api_server::messages::upkeep::UpkeepInput;
+use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::{Incarnation, OperationId};
 use crate::base::time::{Instant, earliest};
@@ -38,6 +40,44 @@ pub(super) struct Labels {
     pub(super) held_answers: HeldAnswers,
     /// Whether the server is about to stop, so that nothing may wait.
     is_ending: bool,
+}
+
+impl Task for Labels {
+    const ID: TaskId = held_answers::TASK;
+
+    fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
+        earliest(self.at, self.held_answers.next_deadline())
+    }
+
+    /// Sends all pending labels if they are due.
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+        self.held_answers.wake(context);
+        if self.at.take_if(|at| *at <= context.now).is_none() {
+            return;
+        }
+        for (server, labels) in core::mem::take(&mut self.to_tell) {
+            for labels in labels.chunks(MAX_BLOBS_AT_A_TIME) {
+                let blobs = labels.iter().map(|label| label.blob).collect();
+                if context.is_asked(&server) {
+                    self.sent.insert(context.ask_held(Self::ID, server.clone(), labels.to_vec()), blobs);
+                } else {
+                    context.tell(News::Unlabelled(blobs));
+                }
+            }
+        }
+    }
+
+    fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
+        let UpkeepInput::Held { ask, outcome } = input else { return };
+        let unconfirmed = match self.sent.remove(&ask) {
+            Some(blobs) => blobs,
+            None => self.held_answers.answered(ask, &outcome.iter().flatten().copied().collect(), context),
+        };
+        if outcome.is_err() {
+            context.tell(News::Unlabelled(unconfirmed));
+        }
+        context.tell(News::LabelsAnswered);
+    }
 }
 
 impl Labels {
@@ -75,57 +115,6 @@ impl Labels {
     pub(super) fn len(&self) -> usize {
         self.to_tell.len()
     }
-
-    /// When to wake this task next.
-    pub(super) fn next_deadline(&self) -> Option<Instant> {
-        earliest(self.at, self.held_answers.next_deadline())
-    }
-
-    /// Sends all pending labels if they are due.
-    pub(super) fn wake(&mut self, settling: &mut Settling, context: &mut UpkeepContext<'_>) {
-        self.held_answers.wake(context);
-        if self.at.take_if(|at| *at <= context.now).is_none() {
-            return;
-        }
-        for (server, labels) in core::mem::take(&mut self.to_tell) {
-            for labels in labels.chunks(MAX_BLOBS_AT_A_TIME) {
-                let blobs = labels.iter().map(|label| label.blob).collect();
-                if context.is_asked(&server) {
-                    self.sent.insert(context.ask_held(Task::Labels, server.clone(), labels.to_vec()), blobs);
-                } else {
-                    doubt(blobs, settling, context);
-                }
-            }
-        }
-    }
-
-    /// A data server has answered with the blobs that it holds. `None` if it has failed.
-    pub(super) fn answered(
-        &mut self,
-        ask: OperationId,
-        held: Option<Vec<BlobId>>,
-        settling: &mut Settling,
-        context: &mut UpkeepContext<'_>,
-    ) {
-        let has_failed = held.is_none();
-        let unconfirmed = match self.sent.remove(&ask) {
-            Some(blobs) => blobs,
-            None => self.held_answers.answered(ask, &BTreeSet::from_iter(held.into_iter().flatten()), context),
-        };
-        if has_failed {
-            doubt(unconfirmed, settling, context);
-        }
-    }
-}
-
-/// A copy without a label stays on its server even if the version is replaced. Within [`LATE`], a recovery could then take it
-/// for the later one.
-fn doubt(unlabelled: Vec<BlobId>, settling: &mut Settling, context: &UpkeepContext<'_>) {
-    let blobs = unlabelled.into_iter().map(|blob| blob.split_shard().0);
-    for blob in blobs.filter(|blob| blob.uploader() == context.ids.incarnation()) {
-        settling.doubt(context.now, blob);
-        settling.doubt(context.now + LATE, blob);
-    }
 }
 
 #[cfg(test)]
@@ -147,9 +136,9 @@ mod tests {
     fn they_wait_for_more_until_there_are_very_many() {
         let mut labels = Labels::default();
         add(&mut labels, MAX_BLOBS_AT_A_TIME - 1);
-        assert_eq!(labels.next_deadline(), Some(Instant::START + DELAY));
+        assert_eq!(labels.at, Some(Instant::START + DELAY));
         add(&mut labels, 1);
-        assert_eq!(labels.next_deadline(), Some(Instant::START));
+        assert_eq!(labels.at, Some(Instant::START));
     }
 
     #[test]
@@ -158,12 +147,12 @@ mod tests {
         add(&mut labels, 1);
         let now = Instant::START + Duration::from_secs(1);
         labels.end(now);
-        assert_eq!(labels.next_deadline(), Some(now));
+        assert_eq!(labels.at, Some(now));
         let mut labels = Labels::default();
         labels.end(Instant::START);
-        assert_eq!(labels.next_deadline(), None);
+        assert_eq!(labels.at, None);
         add(&mut labels, 1);
-        assert_eq!(labels.next_deadline(), Some(Instant::START));
+        assert_eq!(labels.at, Some(Instant::START));
     }
 
     #[test]

@@ -27,23 +27,27 @@ mod visit;
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::visit::{Candidate, Standing, Visit};
-use super::Task;
 use super::context::UpkeepContext;
 use super::report::LifecyclePass;
+use super::state::UpkeepState;
+use super::task::{CatalogOutcome, Task};
 use crate::api_server::messages::ApiResponse;
+use crate::api_server::messages::upkeep::UpkeepInput;
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
+use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::listing::{Listed, Page};
 use crate::catalog::uploads::marker::Adoption;
 use crate::catalog::{
-    BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Found, LifecycleRequest, LifecycleTurn, State,
-    UploadQuery, UploadRecord, UploadRequest,
+    BucketSettings, CatalogAnswer, CatalogRequest, Found, LifecycleRequest, LifecycleTurn, State, UploadQuery,
+    UploadRecord, UploadRequest,
 };
 use crate::http::conditions::Conditions;
 use crate::http::refusal::Refusal;
@@ -108,51 +112,30 @@ enum Job {
     Abort(UploadId),
 }
 
-impl Lifecycles {
-    /// Creates the task. Its first pass begins at this time.
-    pub(super) fn new(first_at: Instant) -> Self {
-        Self { at: Some(first_at), question: None, pass: None, last: LifecyclePass::default() }
-    }
+impl Task for Lifecycles {
+    const ID: TaskId = TaskId("lifecycle rules");
 
-    /// When to wake this task next.
-    pub(super) const fn next_deadline(&self) -> Option<Instant> {
+    fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
         self.at
     }
 
-    /// The last pass.
-    pub(super) const fn last(&self) -> LifecyclePass {
-        self.last
-    }
-
-    /// The API server is about to stop. What is running ends by itself.
-    pub(super) fn end(&mut self) {
-        (self.at, self.question, self.pass) = (None, None, None);
-    }
-
-    /// Goes on if the deadline has passed.
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
         if self.at.take_if(|at| *at <= context.now).is_none() {
             return;
         }
         let every = context.state.config.lifecycle_every;
         let Some(pass) = self.pass.as_mut().filter(|pass| context.now - pass.turn.0 < every / 2) else {
             let request = LifecycleRequest::TakeTurn { by: context.ids.incarnation(), lasting: every };
-            self.question = Some(context.ask_catalog(Task::Lifecycle, CatalogRequest::Lifecycle(request)));
+            self.question = Some(context.ask_catalog(Lifecycles::ID, CatalogRequest::Lifecycle(request)));
             return;
         };
         match pass.next_question(context.state.config.page) {
-            Some(question) => self.question = Some(context.ask_catalog(Task::Lifecycle, question)),
+            Some(question) => self.question = Some(context.ask_catalog(Lifecycles::ID, question)),
             None => self.end_pass(true, context),
         }
     }
 
-    /// The catalog has answered.
-    pub(super) fn catalogued(
-        &mut self,
-        ask: OperationId,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        context: &mut UpkeepContext<'_>,
-    ) {
+    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         if self.question.take_if(|question| *question == ask).is_some() {
             return self.answered_question(outcome, context);
         }
@@ -182,8 +165,42 @@ impl Lifecycles {
         self.go_on(context);
     }
 
+    fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
+        if let UpkeepInput::Answered { ask, response } = input {
+            self.answered(ask, &response, context);
+        } else if let UpkeepInput::UploadRead { read, target } = input {
+            self.upload_read(read, target.as_ref(), context);
+        }
+    }
+
+    fn is_in_pass(&self) -> bool {
+        self.pass.is_some()
+    }
+
+    fn progress(&self, _: &UpkeepState) -> Option<String> {
+        let done = self.pass.as_ref().map_or(self.last, |pass| pass.done);
+        Some(format!("buckets: {}, expired: {}", done.buckets, done.objects + done.versions + done.uploads))
+    }
+}
+
+impl Lifecycles {
+    /// Creates the task. Its first pass begins at this time.
+    pub(super) fn new(first_at: Instant) -> Self {
+        Self { at: Some(first_at), question: None, pass: None, last: LifecyclePass::default() }
+    }
+
+    /// The last pass.
+    pub(super) const fn last(&self) -> LifecyclePass {
+        self.last
+    }
+
+    /// The API server is about to stop. What is running ends by itself.
+    pub(super) fn end(&mut self) {
+        (self.at, self.question, self.pass) = (None, None, None);
+    }
+
     /// The deletion of a current object was answered.
-    pub(super) fn answered(&mut self, ask: OperationId, response: &ApiResponse, context: &mut UpkeepContext<'_>) {
+    fn answered(&mut self, ask: OperationId, response: &ApiResponse, context: &mut UpkeepContext<'_>) {
         let Some(pass) = &mut self.pass else { return };
         if pass.running.remove(&ask).is_none() {
             return;
@@ -202,19 +219,14 @@ impl Lifecycles {
     }
 
     /// It was read which object an upload is for. `None` if that is not known, for example because the upload is gone.
-    pub(super) fn upload_read(
-        &mut self,
-        read: OperationId,
-        target: Option<&ObjectPath>,
-        context: &mut UpkeepContext<'_>,
-    ) {
+    fn upload_read(&mut self, read: OperationId, target: Option<&ObjectPath>, context: &mut UpkeepContext<'_>) {
         let Some(pass) = &mut self.pass else { return };
         let Some(Job::ReadMarker(marker)) = pass.running.remove(&read) else { return };
         pass.waiting.push_front(Job::Adopt(Adoption::new(marker.key, target.cloned())));
         self.go_on(context);
     }
 
-    fn answered_question(&mut self, outcome: Result<CatalogAnswer, CatalogFailure>, context: &mut UpkeepContext<'_>) {
+    fn answered_question(&mut self, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let (now, every) = (context.now, context.state.config.lifecycle_every);
         let Some(pass) = &mut self.pass else {
             if let Ok(CatalogAnswer::LifecycleTurn(Some(turn))) = outcome {
@@ -380,22 +392,22 @@ impl Pass {
         match job {
             Job::ReadTags(Candidate { path, version, .. }) => {
                 let (path, version) = (path.clone(), Some(*version));
-                context.ask_catalog(Task::Lifecycle, CatalogRequest::Read { path, version })
+                context.ask_catalog(Lifecycles::ID, CatalogRequest::Read { path, version })
             }
             Job::Remove(Candidate { path, written, content: Some(content), standing: Standing::Current, .. }) => {
                 let conditions = Conditions::only_for(*written, &content.s3_tag);
-                context.request(Task::Lifecycle, VersionOperation::MarkDeleted { path: path.clone(), conditions })
+                context.request(Lifecycles::ID, VersionOperation::MarkDeleted { path: path.clone(), conditions })
             }
             Job::Remove(Candidate { path, version, .. }) => {
                 let request = LifecycleRequest::RemoveHidden { path: path.clone(), version: *version };
-                context.ask_catalog(Task::Lifecycle, CatalogRequest::Lifecycle(request))
+                context.ask_catalog(Lifecycles::ID, CatalogRequest::Lifecycle(request))
             }
             Job::ReadMarker(Listed { key, version, size_bytes, .. }) => {
                 let path = ObjectPath { bucket: Bucket::uploads(), key: key.clone() };
-                context.read_upload(Task::Lifecycle, path, *version, *size_bytes)
+                context.read_upload(Lifecycles::ID, path, *version, *size_bytes)
             }
-            Job::Adopt(adoption) => context.ask_catalog(Task::Lifecycle, adoption.request()),
-            Job::Abort(id) => context.ask_catalog(Task::Lifecycle, UploadRequest::End { id: id.clone() }.into()),
+            Job::Adopt(adoption) => context.ask_catalog(Lifecycles::ID, adoption.request()),
+            Job::Abort(id) => context.ask_catalog(Lifecycles::ID, UploadRequest::End { id: id.clone() }.into()),
         }
     }
 }

@@ -2,11 +2,12 @@
 
 use alloc::vec::Vec;
 
+use super::Tasks;
 use super::context::UpkeepContext;
-use super::{Task, Tasks};
+use super::task::Task;
+use super::telling::Telling;
 use crate::base::address::ServerAddress;
 use crate::cluster::membership::Trust;
-use crate::redundancy::erasure::Redundancy;
 use crate::redundancy::placement::domains::Domains;
 
 impl Tasks {
@@ -30,14 +31,14 @@ impl Tasks {
     /// A data server has joined, has come back after it was removed, or has restarted.
     pub(in crate::api_server) fn joined(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
         context.state.last_commits.has_come(server);
-        self.check.joined(server, context);
+        self.catalog.joined(server, context);
         let was_given_up = context.state.absences.has_given_up(server);
         let somebody_was_missed = context.state.absences.is_anybody_missed();
         context.state.absences.heard(server);
         context.state.absent_holders.remove(server);
         let details = context.membership.member(server).and_then(|member| member.details());
         let process = details.map(|details| details.incarnation);
-        let is_the_same = process.is_some() && self.processes.get(server).copied() == process && !was_given_up;
+        let is_the_same = process.is_some() && context.state.processes.get(server).copied() == process && !was_given_up;
         let is_unnoticed = is_the_same && self.audit.is_back_in_time(server);
         if !is_unnoticed && (somebody_was_missed || self.audit.last().is_some_and(|last| last.tally.short > 0)) {
             self.audit.figures_change(context.now);
@@ -50,10 +51,10 @@ impl Tasks {
             self.audit.figures_change(context.now);
         }
         if let Some(process) = process {
-            if self.processes.len() >= context.config.max_members {
-                self.processes.pop_first();
+            if context.state.processes.len() >= context.config.max_members {
+                context.state.processes.pop_first();
             }
-            self.processes.insert(server.clone(), process);
+            context.state.processes.insert(server.clone(), process);
         }
         self.telling.forget(server);
         self.audit.look_at(server.clone());
@@ -82,7 +83,7 @@ impl Tasks {
         // At its end, `lode drain` asks this server whom to tell. It may not have heard of those that joined after it.
         let leaves = context.is_asked(server) && !context.stays(server);
         if let Some(catalog) = context.state.last_commits.catalog().filter(|_| leaves) {
-            context.tell_of_servers(Task::Commits, server.clone(), catalog);
+            context.tell_of_servers(Telling::ID, server.clone(), catalog);
         }
     }
 
@@ -104,7 +105,7 @@ impl Tasks {
         context.state.agreement.finds(server, found_since.is_some());
         let Some((gone_at, word)) = context.gone_at(server, found_since) else {
             if context.state.sick.forget(server) {
-                self.check.joined(server, context);
+                self.catalog.joined(server, context);
                 self.audit.look_at(server.clone());
                 self.sweep.look_at(server.clone());
                 self.audit.figures_change(context.now);
@@ -114,29 +115,12 @@ impl Tasks {
         if gone_at > context.now {
             return;
         }
-        if !self.repairs.has_repairs() && self.audit.has_checked_servers() {
+        if !context.state.queue.has_repairs() && self.audit.has_checked_servers() {
             context.state.sick.all_are_replaced();
         }
         if context.state.sick.gives_up(server, context.membership.len(), word) {
             self.audit.look_at(server.clone());
             self.audit.figures_change(context.now);
         }
-    }
-}
-
-impl UpkeepContext<'_> {
-    /// The most servers that the settings want for one blob.
-    pub(super) fn most_holders(&self) -> usize {
-        self.forms().map(Redundancy::servers).max().unwrap_or_default()
-    }
-
-    /// The fewest servers that the settings want for one blob.
-    pub(super) fn fewest_holders(&self) -> usize {
-        self.forms().map(Redundancy::copies).min().unwrap_or_default()
-    }
-
-    fn forms(&self) -> impl Iterator<Item = Redundancy> {
-        let of_buckets = self.state.settings.get().into_iter().flat_map(|settings| settings.buckets.values().copied());
-        of_buckets.chain([self.usually_wanted().form()])
     }
 }

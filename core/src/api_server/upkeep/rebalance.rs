@@ -22,19 +22,23 @@
 //! does not come back, as under snapshots, is followed by a longer rest of this kind.
 
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use core::time::Duration;
 
-use super::Task;
-use super::audit::Audit;
 use super::context::UpkeepContext;
+use super::job::RepairJob;
+use super::queue::RepairQueue;
 use super::repair::movable;
-use super::repairs::{RepairJob, Repairs};
 use super::report::{Rebalancing, RebalancingState};
+use super::state::{CatalogTrust, UpkeepState};
+use super::task::{CatalogOutcome, Task};
 use super::throttle::Priority;
-use crate::api_server::capacity::Sharing;
+use crate::api_server::pending::TaskId;
+use crate::api_server::readiness::Sharing;
+use crate::base::id::OperationId;
 use crate::base::time::Instant;
 use crate::catalog::upkeep::{LeaseRequest, MoveProgress, UpkeepAnswer};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob};
+use crate::catalog::{CatalogAnswer, CatalogRequest, HeldBlob};
 use crate::object::BlobId;
 use crate::redundancy::placement::balance::{Aim, Balance};
 
@@ -62,6 +66,7 @@ pub(super) struct Rebalance {
     before_round: Option<(Balance, u64)>,
     /// `None` while the catalog is asked.
     poll_at: Option<Instant>,
+    poll: Option<OperationId>,
     /// Whether the answer that is on its way may be from before a pause, or before its end.
     is_poll_outdated: bool,
     is_listing: bool,
@@ -114,6 +119,78 @@ impl Pass {
     }
 }
 
+impl Task for Rebalance {
+    const ID: TaskId = TaskId("rebalancing");
+
+    fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
+        self.poll_at
+    }
+
+    /// Asks for the next page, if it is due.
+    fn step(&mut self, context: &mut UpkeepContext<'_>) {
+        let limit = context.state.config.page;
+        if self.next_step(context.state).is_some_and(|at| at <= context.now)
+            && let Step::Choosing { page_at, .. } = &mut self.step
+        {
+            (*page_at, self.is_listing) = (context.now, true);
+            context.ask_catalog(Self::ID, CatalogRequest::Blobs { on: None, after: self.pass.after, limit });
+        }
+    }
+
+    /// Compares the disks and asks the catalog, if it is time.
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+        if self.poll_at.take_if(|at| *at <= context.now).is_none() {
+            return;
+        }
+        let (measured, is_catalog_current) = (measure(context), context.state.trust == CatalogTrust::Full);
+        let is_outdated =
+            if let Step::Choosing { balance, .. } = &mut self.step { !balance.update(&measured) } else { false };
+        let is_round_over = self.round_until <= context.now || measured.servers().len() > self.servers;
+        if is_outdated || is_round_over || !is_catalog_current {
+            self.interrupt(&mut context.state.queue);
+        }
+        self.advance(&measured, context);
+        self.stuck.take_if(|(then, until)| *until <= context.now || !then.resembles(&measured));
+        if measured.servers().len() <= context.fewest_holders() {
+            self.stuck = Some((measured.clone(), context.now));
+        }
+        let left_bytes = match &self.step {
+            Step::Watching => {
+                let may_begin = is_catalog_current
+                    && !self.is_paused
+                    && self.stuck.is_none()
+                    && context.state.queue.waiting_repairs() == 0;
+                (may_begin && measured.is_uneven()).then(|| measured.excess_bytes())
+            }
+            Step::Choosing { balance, .. } => Some(balance.excess_bytes()),
+            Step::Finishing { left_bytes, .. } | Step::Settling { left_bytes, .. } => Some(*left_bytes),
+        };
+        let left_bytes = left_bytes.map(|bytes| bytes.saturating_add(context.state.queue.bytes_to_move()));
+        let progress = left_bytes.map(|left_bytes| MoveProgress { moved_bytes: self.moved_bytes, left_bytes });
+        self.measured = Some(measured);
+        let request = LeaseRequest::Rebalance { by: context.ids.incarnation(), lasting: LEASE_LASTS, progress };
+        self.poll = Some(context.ask_catalog(Self::ID, request.into()));
+    }
+
+    /// When to ask for the next page.
+    fn next_step(&self, state: &UpkeepState) -> Option<Instant> {
+        let Step::Choosing { page_at, .. } = self.step else { return None };
+        (!self.is_listing && state.queue.waiting_moves() < state.config.page).then_some(page_at)
+    }
+
+    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        if self.poll == Some(ask) { self.polled(&outcome, context) } else { self.listed(outcome, context) }
+    }
+
+    fn is_in_pass(&self) -> bool {
+        !matches!(self.step, Step::Watching)
+    }
+
+    fn progress(&self, _: &UpkeepState) -> Option<String> {
+        self.report().map(|report| report.state.as_str().into())
+    }
+}
+
 impl Rebalance {
     pub(super) const fn new(first_at: Instant) -> Self {
         Self {
@@ -123,6 +200,7 @@ impl Rebalance {
             round_until: first_at,
             before_round: None,
             poll_at: Some(first_at),
+            poll: None,
             is_poll_outdated: false,
             is_listing: false,
             is_paused: false,
@@ -156,16 +234,6 @@ impl Rebalance {
         self.is_listing
     }
 
-    pub(super) const fn next_poll(&self) -> Option<Instant> {
-        self.poll_at
-    }
-
-    /// When to ask for the next page, which has this many blobs.
-    pub(super) fn next_page(&self, repairs: &Repairs, page: usize) -> Option<Instant> {
-        let Step::Choosing { page_at, .. } = self.step else { return None };
-        (!self.is_listing && repairs.waiting_moves() < page).then_some(page_at)
-    }
-
     /// A copy has moved.
     pub(super) const fn moved(&mut self, bytes: u64) {
         self.pass.has_moved = true;
@@ -173,43 +241,10 @@ impl Rebalance {
         self.own_bytes += bytes;
     }
 
-    /// Compares the disks and asks the catalog, if it is time.
-    pub(super) fn poll(&mut self, is_catalog_current: bool, repairs: &mut Repairs, context: &mut UpkeepContext<'_>) {
-        if self.poll_at.take_if(|at| *at <= context.now).is_none() {
-            return;
-        }
-        let measured = measure(context);
-        let is_outdated =
-            if let Step::Choosing { balance, .. } = &mut self.step { !balance.update(&measured) } else { false };
-        let is_round_over = self.round_until <= context.now || measured.servers().len() > self.servers;
-        if is_outdated || is_round_over || !is_catalog_current {
-            self.interrupt(repairs);
-        }
-        self.advance(&measured, repairs, context);
-        self.stuck.take_if(|(then, until)| *until <= context.now || !then.resembles(&measured));
-        if measured.servers().len() <= context.fewest_holders() {
-            self.stuck = Some((measured.clone(), context.now));
-        }
-        let left_bytes = match &self.step {
-            Step::Watching => {
-                let may_begin =
-                    is_catalog_current && !self.is_paused && self.stuck.is_none() && repairs.waiting_repairs() == 0;
-                (may_begin && measured.is_uneven()).then(|| measured.excess_bytes())
-            }
-            Step::Choosing { balance, .. } => Some(balance.excess_bytes()),
-            Step::Finishing { left_bytes, .. } | Step::Settling { left_bytes, .. } => Some(*left_bytes),
-        };
-        let left_bytes = left_bytes.map(|bytes| bytes.saturating_add(repairs.bytes_to_move()));
-        let progress = left_bytes.map(|left_bytes| MoveProgress { moved_bytes: self.moved_bytes, left_bytes });
-        self.measured = Some(measured);
-        let request = LeaseRequest::Rebalance { by: context.ids.incarnation(), lasting: LEASE_LASTS, progress };
-        context.ask_catalog(Task::RebalanceLease, request.into());
-    }
-
     /// Leaves the states that only wait.
-    fn advance(&mut self, measured: &Balance, repairs: &Repairs, context: &UpkeepContext<'_>) {
+    fn advance(&mut self, measured: &Balance, context: &UpkeepContext<'_>) {
         match self.step {
-            Step::Finishing { left_bytes, is_pass_over } if !repairs.has_moves() && !self.is_listing => {
+            Step::Finishing { left_bytes, is_pass_over } if !context.state.queue.has_moves() && !self.is_listing => {
                 let (Pass { aim, chosen_copies, chosen_bytes, has_moved, .. }, config) =
                     (self.pass, &context.state.config);
                 self.step = if has_moved {
@@ -247,34 +282,28 @@ impl Rebalance {
     }
 
     /// An operator has begun or ended a pause through this server. The catalog is asked at once what follows from that.
-    pub(super) fn paused(&mut self, is_paused: bool, repairs: &mut Repairs, now: Instant) {
+    pub(super) fn paused(&mut self, is_paused: bool, context: &mut UpkeepContext<'_>) {
         self.is_paused = is_paused;
         if is_paused {
-            self.interrupt(repairs);
+            self.interrupt(&mut context.state.queue);
         }
         match &mut self.poll_at {
             // The first poll waits until all data servers are known.
             Some(_) if self.measured.is_none() => {}
-            Some(at) => *at = now,
+            Some(at) => *at = context.now,
             None => self.is_poll_outdated = true,
         }
     }
 
     /// The catalog has told who has the lease, and whether there is a pause.
-    pub(super) fn polled(
-        &mut self,
-        outcome: &Result<CatalogAnswer, CatalogFailure>,
-        audit: &Audit,
-        repairs: &mut Repairs,
-        context: &UpkeepContext<'_>,
-    ) {
+    fn polled(&mut self, outcome: &CatalogOutcome, context: &mut UpkeepContext<'_>) {
         if core::mem::take(&mut self.is_poll_outdated) {
             self.poll_at = Some(context.now);
             return;
         }
         self.poll_at = Some(context.now + POLL_EVERY);
         let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Rebalancing { is_paused, holder })) = *outcome else {
-            return self.interrupt(repairs);
+            return self.interrupt(&mut context.state.queue);
         };
         if self.is_paused && !is_paused {
             // This poll has not asked for the lease.
@@ -283,48 +312,22 @@ impl Rebalance {
         (self.is_paused, self.progress) = (is_paused, holder.map(|(_, progress)| progress));
         self.moved_bytes = self.moved_bytes.max(self.progress.unwrap_or_default().moved_bytes);
         if is_paused || holder.is_none_or(|(holder, _)| holder != context.ids.incarnation()) {
-            self.interrupt(repairs);
+            self.interrupt(&mut context.state.queue);
         } else if matches!(self.step, Step::Watching) {
             let balance = measure(context);
             self.servers = balance.servers().len();
             self.before_round = Some((balance.clone(), self.own_bytes));
             self.round_until = context.now + ROUND;
             let lag = context.config.timing.heartbeat_period() * PERIODS_TO_SHOW;
-            let is_certain = repairs.is_idle() && audit.is_calm_for(lag, context.now);
+            let is_certain = context.state.queue.is_idle()
+                && context.state.calm_since.is_some_and(|since| context.now - since >= lag);
             let halfway_bytes = (!is_certain).then(|| balance.excess_bytes() / 2);
             self.step = Step::Choosing { balance, page_at: context.now, halfway_bytes };
         }
     }
 
-    fn interrupt(&mut self, repairs: &mut Repairs) {
-        let chosen_bytes = repairs.bytes_to_move();
-        repairs.drop_waiting_moves();
-        if let Step::Choosing { balance, .. } = &self.step {
-            self.step = Step::Finishing { left_bytes: balance.excess_bytes(), is_pass_over: false };
-        }
-        if let Step::Finishing { left_bytes, .. } = &mut self.step {
-            *left_bytes = left_bytes.saturating_add(chosen_bytes - repairs.bytes_to_move());
-        }
-    }
-
-    /// Asks for the next page, if it is due.
-    pub(super) fn wake(&mut self, repairs: &Repairs, context: &mut UpkeepContext<'_>) {
-        let limit = context.state.config.page;
-        if self.next_page(repairs, limit).is_some_and(|at| at <= context.now)
-            && let Step::Choosing { page_at, .. } = &mut self.step
-        {
-            (*page_at, self.is_listing) = (context.now, true);
-            context.ask_catalog(Task::Rebalance, CatalogRequest::Blobs { on: None, after: self.pass.after, limit });
-        }
-    }
-
     /// The catalog has returned a page.
-    pub(super) fn listed(
-        &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        repairs: &mut Repairs,
-        context: &mut UpkeepContext<'_>,
-    ) {
+    fn listed(&mut self, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         self.is_listing = false;
         let Step::Choosing { balance, page_at, halfway_bytes } = &mut self.step else { return };
         let Ok(CatalogAnswer::Blobs(page)) = outcome else {
@@ -337,16 +340,28 @@ impl Rebalance {
             let Some(job) = choose(balance, self.pass.aim, held, context) else { continue };
             self.pass.chosen_copies += 1;
             self.pass.chosen_bytes = self.pass.chosen_bytes.saturating_add(job.size_bytes);
-            repairs.add_move(job);
+            context.state.queue.add_move(job);
             is_halfway = halfway_bytes.is_some_and(|bytes| balance.excess_bytes() <= bytes);
             if is_halfway {
                 break;
             }
         }
-        *page_at = context.rest_after(*page_at, if repairs.has_moves() { Priority::High } else { Priority::Normal });
+        *page_at = context
+            .rest_after(*page_at, if context.state.queue.has_moves() { Priority::High } else { Priority::Normal });
         let is_pass_over = page.is_empty() || balance.is_level();
         if is_pass_over || is_halfway {
             self.step = Step::Finishing { left_bytes: to_move(balance), is_pass_over };
+        }
+    }
+
+    fn interrupt(&mut self, queue: &mut RepairQueue) {
+        let chosen_bytes = queue.bytes_to_move();
+        queue.drop_waiting_moves();
+        if let Step::Choosing { balance, .. } = &self.step {
+            self.step = Step::Finishing { left_bytes: balance.excess_bytes(), is_pass_over: false };
+        }
+        if let Step::Finishing { left_bytes, .. } = &mut self.step {
+            *left_bytes = left_bytes.saturating_add(chosen_bytes - queue.bytes_to_move());
         }
     }
 }

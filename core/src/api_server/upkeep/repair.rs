@@ -52,15 +52,14 @@ mod planned;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-pub(super) use self::judge::{has_shards, is_planned, judge, wanted_for};
+pub(super) use self::judge::{is_planned, judge, wanted_for};
 use self::known::{Known, News};
 pub(super) use self::movable::movable;
 use self::places::{are_too_few, better_place, is_spare, places};
-use super::batch::Recode;
 use super::context::UpkeepContext;
+use super::job::{Next, REPAIRS, Recode, RepairJob, has_shards};
 use super::need::{BlobCopies, Need};
 use super::plan::Evidence;
-use super::repairs::RepairJob;
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
 use crate::catalog::upkeep::RepairStep;
@@ -69,7 +68,7 @@ use crate::cluster::inventory::CommittedBlob;
 use crate::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
 use crate::object::BlobId;
 use crate::redundancy::copies::Copies;
-use crate::redundancy::erasure::{Code, Holder, Shard};
+use crate::redundancy::erasure::{Code, Holder, Shard, Wanted};
 use crate::redundancy::placement::balance::Move;
 
 /// The repair of one blob.
@@ -137,17 +136,6 @@ pub(super) enum Progress {
     Over(Next),
 }
 
-/// What to do after a repair.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Next {
-    Nothing,
-    /// Another API server has claimed the blob, or it has become garbage. The other server may fail, so the blob is
-    /// checked again when that claim has expired.
-    SeeWhetherOthersDid,
-    /// The repair failed and may work later.
-    TryAgain,
-}
-
 const DONE: Progress = Progress::Over(Next::Nothing);
 const AGAIN: Progress = Progress::Over(Next::TryAgain);
 
@@ -177,11 +165,6 @@ impl Repair {
     /// The length of the copy or shard that was to move, if it has.
     pub(super) const fn moved_bytes(&self) -> Option<u64> {
         self.moved_bytes
-    }
-
-    /// About how many bytes the repair writes.
-    pub(super) const fn size_bytes(&self) -> u64 {
-        self.what.size_bytes
     }
 
     /// Whether a transfer waits for its turn.
@@ -356,6 +339,7 @@ impl Repair {
         if *failure == TransferFailure::TimedOut {
             context.state.backoff.timed_out(context.now, &holder.server);
         }
+        context.note_error(REPAIRS, alloc::format!("{} {failure}", holder.server));
         self.known.cannot_be_read(holder.entry());
         self.fails(context);
     }
@@ -364,6 +348,7 @@ impl Repair {
         if *failure == TransferFailure::TimedOut {
             context.state.backoff.timed_out(context.now, &server);
         }
+        context.note_error(REPAIRS, alloc::format!("{server} {failure}"));
         self.known.refuses(server);
         self.fails(context);
     }
@@ -467,7 +452,7 @@ impl Repair {
 
     fn go_on(&mut self, context: &mut UpkeepContext<'_>) -> Progress {
         self.known.fall_silent(|entry| context.membership.member(&Holder::of(entry).server).is_none());
-        let wanted = self.what.wanted(context);
+        let wanted = self.wanted(context);
         self.what.is_planned |= wanted.code.is_some();
         if self.what.is_planned { self.follow_plan(wanted, context) } else { self.follow_need(wanted.copies, context) }
     }
@@ -570,7 +555,7 @@ impl Repair {
         // This includes sick servers, because one of them may have the last copy.
         let others = context.membership.members().filter(|(_, member)| !member.is_of_the_seed());
         let listed = self.known.worth_asking().into_iter().filter_map(|entry| Holder::of(&entry).shard);
-        let codes: BTreeSet<_> = listed.map(Shard::code).chain(self.what.wanted(context).code).collect();
+        let codes: BTreeSet<_> = listed.map(Shard::code).chain(self.wanted(context).code).collect();
         let pieces: Vec<_> = codes.into_iter().flat_map(Code::shards).map(Some).chain([None]).collect();
         let entries =
             others.flat_map(|(server, _)| pieces.iter().map(|&shard| Holder { server: server.clone(), shard }.entry()));
@@ -617,5 +602,10 @@ impl Repair {
         }
         told.push((self.blob(), RepairStep::Release));
         progress
+    }
+
+    /// The form that the settings want now.
+    fn wanted(&self, context: &UpkeepContext<'_>) -> Wanted {
+        context.wanted(&self.what.description.path, self.what.description.properties(), Some(self.what.blob_bytes))
     }
 }

@@ -1,6 +1,7 @@
 //! The findings and counters of the upkeep. All figures come from asking the data servers, not from assumptions.
 
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use core::fmt;
 use core::num::NonZeroU64;
 use core::time::Duration;
@@ -262,4 +263,40 @@ pub struct LifecyclePass {
     pub failed: u64,
     /// Whether everything that was due was removed.
     pub is_complete: bool,
+}
+
+/// What a background task of this API server does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TaskStatus {
+    pub name: &'static str,
+    pub state: TaskState,
+    /// When it goes on, unless it waits for an answer or an event. This may be in the past.
+    pub due: Option<Instant>,
+    /// How far it has come, as text for people.
+    pub progress: Option<String>,
+    /// When and how one of its requests has last failed. It may have succeeded since.
+    pub last_error: Option<(Instant, String)>,
+}
+
+/// Whether a task works.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TaskState {
+    Idle,
+    Running,
+    /// It waits until the catalog can be relied on.
+    Blocked,
+}
+
+impl TaskState {
+    /// The name in lower case.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Idle => "idle",
+            Self::Running => "running",
+            Self::Blocked => "blocked",
+        }
+    }
 }

@@ -11,13 +11,15 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::Task;
 use super::context::UpkeepContext;
-use crate::base::id::{Incarnation, RequestId};
+use super::state::{News, UpkeepState};
+use super::task::{CatalogOutcome, Task};
+use crate::api_server::pending::TaskId;
+use crate::base::id::{Incarnation, OperationId, RequestId};
 use crate::base::time::Instant;
+use crate::catalog::CatalogAnswer;
 use crate::catalog::runs::{BlobRange, Lease, RESERVED_IDS, RunRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{CatalogAnswer, CatalogFailure};
 use crate::object::BlobId;
 
 const PERIOD: Duration = Duration::from_secs(10);
@@ -52,6 +54,48 @@ pub(super) struct Run {
     is_ending: bool,
     /// Whether no other API server can use the catalog, so that all other runs have ended.
     pub(super) is_alone: bool,
+}
+
+impl Task for Run {
+    const ID: TaskId = TaskId("write lease");
+
+    fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
+        self.asking.is_none().then_some(self.at)
+    }
+
+    /// Finds the runs that have ended.
+    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        let takes_lease = self.asking.take() == Some(true);
+        self.has_read = true;
+        let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases))) = outcome else {
+            // Other runs may not reach the catalog either.
+            self.seen.clear();
+            self.had_lease |= takes_lease;
+            if !self.is_ending {
+                self.at = self.at.min(context.rested(true));
+            }
+            return context.tell(News::RunsEnded(Vec::new()));
+        };
+        let (run, now) = (context.ids.incarnation(), context.now);
+        let own = leases.iter().find(|lease| lease.run() == run);
+        let last_skipped = BlobId::numbered(run, self.skipped_to - 1);
+        if own.map_or(self.had_lease, |own| own.is_closed && own.ids.last() > last_skipped) {
+            self.skip();
+        }
+        self.had_lease = takes_lease && own.is_none_or(|own| !own.is_closed);
+        let since = |lease| self.seen.get(&Lease::run(lease)).filter(|seen| seen.0 == lease).map_or(now, |seen| seen.1);
+        let others = leases.into_iter().filter(|lease| lease.run() != run || lease.is_closed);
+        self.seen = others.map(|lease| (lease.run(), (lease, since(lease)))).collect();
+        let has_ended =
+            |(lease, since): &&(Lease, Instant)| self.is_alone || lease.is_closed || *since + ENDED_AFTER <= now;
+        context.tell(News::RunsEnded(self.seen.values().filter(has_ended).map(|(lease, _)| *lease).collect()));
+    }
+
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+        if self.next_deadline(context.state).is_some_and(|at| at <= context.now) {
+            context.tell(News::LeaseIsDue);
+        }
+    }
 }
 
 impl Run {
@@ -125,10 +169,6 @@ impl Run {
         self.has_read
     }
 
-    pub(super) fn next_deadline(&self) -> Option<Instant> {
-        self.asking.is_none().then_some(self.at)
-    }
-
     /// Asks the catalog. `doubt` is the oldest blob of an ended write that is not settled or labelled yet.
     pub(super) fn renew(&mut self, doubt: Option<BlobId>, context: &mut UpkeepContext<'_>) {
         let by = context.ids.incarnation();
@@ -140,39 +180,7 @@ impl Run {
             context.state.is_registered = false;
         }
         (self.is_writing, self.asking, self.at) = (ids.is_some(), Some(ids.is_some()), context.now + PERIOD);
-        context.ask_catalog(Task::Run, RunRequest::Renew { by, ids }.into());
-    }
-
-    /// The catalog has answered. Returns the leases of the runs that have ended.
-    pub(super) fn catalogued(
-        &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        context: &UpkeepContext<'_>,
-    ) -> Vec<Lease> {
-        let takes_lease = self.asking.take() == Some(true);
-        self.has_read = true;
-        let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases))) = outcome else {
-            // Other runs may not reach the catalog either.
-            self.seen.clear();
-            self.had_lease |= takes_lease;
-            if !self.is_ending {
-                self.at = self.at.min(context.rested(true));
-            }
-            return Vec::new();
-        };
-        let (run, now) = (context.ids.incarnation(), context.now);
-        let own = leases.iter().find(|lease| lease.run() == run);
-        let last_skipped = BlobId::numbered(run, self.skipped_to - 1);
-        if own.map_or(self.had_lease, |own| own.is_closed && own.ids.last() > last_skipped) {
-            self.skip();
-        }
-        self.had_lease = takes_lease && own.is_none_or(|own| !own.is_closed);
-        let since = |lease| self.seen.get(&Lease::run(lease)).filter(|seen| seen.0 == lease).map_or(now, |seen| seen.1);
-        let others = leases.into_iter().filter(|lease| lease.run() != run || lease.is_closed);
-        self.seen = others.map(|lease| (lease.run(), (lease, since(lease)))).collect();
-        let has_ended =
-            |(lease, since): &&(Lease, Instant)| self.is_alone || lease.is_closed || *since + ENDED_AFTER <= now;
-        self.seen.values().filter(has_ended).map(|(lease, _)| *lease).collect()
+        context.ask_catalog(Self::ID, RunRequest::Renew { by, ids }.into());
     }
 
     fn skip(&mut self) {

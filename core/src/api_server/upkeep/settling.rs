@@ -14,17 +14,21 @@
 //! | any        | anything else, or it fails                    | resting; the work is begun again      |
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::Task;
 use super::context::UpkeepContext;
-use super::labels::Labels;
+use super::state::{News, UpkeepState};
+use super::task::{CatalogOutcome, Task};
+use crate::api_server::messages::upkeep::UpkeepInput;
+use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
+use crate::catalog::rebuild::LATE;
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate, HeldBlob};
-use crate::cluster::inventory::CommittedBlob;
+use crate::catalog::{CatalogAnswer, CatalogRequest, Fate, HeldBlob};
 use crate::http::transfer::RemoveOutcome;
 use crate::object::BlobId;
 
@@ -57,69 +61,31 @@ enum Step {
     Forgetting,
 }
 
-impl Settling {
-    /// These runs have ended.
-    pub(super) fn settle(&mut self, ended: Vec<Lease>) {
-        self.ended = ended;
-    }
+impl Task for Settling {
+    const ID: TaskId = TaskId("failed writes");
 
-    /// A data server may hold this blob without a label, and it may be no version at that time.
-    pub(super) fn doubt(&mut self, at: Instant, blob: BlobId) {
-        if self.doubts.len() < MAX_DOUBTS {
-            self.doubts.insert((at, blob));
-        }
-    }
-
-    /// Doubts a blob of a failed write if this removal fails.
-    pub(super) fn await_removal(&mut self, removal: OperationId, blob: BlobId) {
-        self.removals.insert(removal, blob);
-    }
-
-    pub(super) fn removed(&mut self, now: Instant, removal: OperationId, outcomes: &[RemoveOutcome]) {
-        let is_gone = matches!(outcomes, [RemoveOutcome::Removed | RemoveOutcome::NotHeld]);
-        if let Some(blob) = self.removals.remove(&removal).filter(|_| !is_gone) {
-            self.doubt(now, blob);
-        }
-    }
-
-    /// The oldest blob of this run that is in doubt.
-    pub(super) fn oldest(&self) -> Option<BlobId> {
-        self.doubts.iter().map(|(_, blob)| blob).chain(self.removals.values()).min().copied()
-    }
-
-    /// Whether an ended run is being settled, or is about to be.
-    pub(super) fn is_settling_runs(&self) -> bool {
-        !self.ended.is_empty() || !matches!(self.step, Step::Resting)
-    }
-
-    pub(super) fn next_deadline(&self) -> Option<Instant> {
+    fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
         let due = if self.ended.is_empty() { self.doubts.first()?.0 } else { Instant::START };
         matches!(self.step, Step::Resting).then(|| due.max(self.rests_until))
     }
 
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
-        if self.next_deadline().is_some_and(|at| at <= context.now) {
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+        if self.next_deadline(context.state).is_some_and(|at| at <= context.now) {
             // A catalog that was just set back would call void what it has lost.
             let compare = context.state.last_commits.to_compare();
             self.ask(Step::Confirming, compare, context);
         }
     }
 
-    /// The catalog has answered. Returns the doubtful blobs that are versions: they may lack labels.
-    pub(super) fn catalogued(
-        &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        labels: &mut Labels,
-        context: &mut UpkeepContext<'_>,
-    ) -> Vec<BlobId> {
+    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         use CatalogAnswer::{Blobs, Compared, Settled, Upkeep};
-        match (core::mem::take(&mut self.step), outcome) {
+        match (core::mem::take(&mut self.step), context.if_checked(outcome)) {
             (Step::Confirming, Ok(Compared(standing))) if !standing.is_stale => self.begin(context),
             (Step::Judging(doubts), Ok(Settled(fates))) => {
                 let (kept, void): (Vec<_>, _) = fates.into_iter().partition(|(_, fate)| matches!(fate, Fate::Kept(_)));
                 let void = BlobRange::merged(void.into_iter().map(|(blob, _)| BlobRange::of(blob)).collect());
                 self.ask(Step::VoidingDoubts(doubts), RunRequest::Void(void).into(), context);
-                return kept.into_iter().map(|(blob, _)| blob).collect();
+                kept.into_iter().for_each(|(blob, _)| context.tell(News::Kept(blob)));
             }
             // The catalog of a program that embeds Lode may not name void blobs.
             (Step::VoidingDoubts(doubts), Ok(Upkeep(UpkeepAnswer::Voided(Some(_))) | CatalogAnswer::Done)) => {
@@ -130,7 +96,7 @@ impl Settling {
                 self.ask(Step::Fencing(closed), RunRequest::Fence(lease.ids.last()).into(), context);
             }
             (Step::Fencing(lease), Ok(Upkeep(UpkeepAnswer::Fenced))) => self.list(lease, lease.ids, context),
-            (Step::Listing(lease, ids), Ok(Blobs(page))) => self.listed(lease, ids, &page, labels, context),
+            (Step::Listing(lease, ids), Ok(Blobs(page))) => self.listed(lease, ids, &page, context),
             (Step::Voiding(lease, Some(rest)), Ok(Upkeep(UpkeepAnswer::Voided(Some(_))))) => {
                 self.list(lease, rest, context);
             }
@@ -152,7 +118,62 @@ impl Settling {
                 Ok(_) | Err(_),
             ) => (self.ended, self.rests_until) = (Vec::new(), context.rested(true)),
         }
-        Vec::new()
+    }
+
+    fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
+        if let UpkeepInput::RemovedMany { removal, outcomes } = input {
+            self.removed(context.now, removal, &outcomes);
+        }
+    }
+
+    fn progress(&self, _: &UpkeepState) -> Option<String> {
+        Some(format!("blobs in doubt: {}", self.doubts.len()))
+    }
+}
+
+impl Settling {
+    /// These runs have ended.
+    pub(super) fn settle(&mut self, ended: Vec<Lease>) {
+        self.ended = ended;
+    }
+
+    /// A data server may hold this blob without a label, and it may be no version at that time.
+    pub(super) fn doubt(&mut self, at: Instant, blob: BlobId) {
+        if self.doubts.len() < MAX_DOUBTS {
+            self.doubts.insert((at, blob));
+        }
+    }
+
+    /// A copy without a label stays on its server even if the version is replaced. Within [`LATE`], a recovery could then take it
+    /// for the later one.
+    pub(super) fn doubt_unlabelled(&mut self, stored: &[BlobId], context: &UpkeepContext<'_>) {
+        let blobs = stored.iter().map(|blob| blob.split_shard().0);
+        for blob in blobs.filter(|blob| blob.uploader() == context.ids.incarnation()) {
+            self.doubt(context.now, blob);
+            self.doubt(context.now + LATE, blob);
+        }
+    }
+
+    /// Doubts a blob of a failed write if this removal fails.
+    pub(super) fn await_removal(&mut self, removal: OperationId, blob: BlobId) {
+        self.removals.insert(removal, blob);
+    }
+
+    fn removed(&mut self, now: Instant, removal: OperationId, outcomes: &[RemoveOutcome]) {
+        let is_gone = matches!(outcomes, [RemoveOutcome::Removed | RemoveOutcome::NotHeld]);
+        if let Some(blob) = self.removals.remove(&removal).filter(|_| !is_gone) {
+            self.doubt(now, blob);
+        }
+    }
+
+    /// The oldest blob of this run that is in doubt.
+    pub(super) fn oldest(&self) -> Option<BlobId> {
+        self.doubts.iter().map(|(_, blob)| blob).chain(self.removals.values()).min().copied()
+    }
+
+    /// Whether an ended run is being settled, or is about to be.
+    pub(super) fn is_settling_runs(&self) -> bool {
+        !self.ended.is_empty() || !matches!(self.step, Step::Resting)
     }
 
     fn begin(&mut self, context: &mut UpkeepContext<'_>) {
@@ -170,30 +191,21 @@ impl Settling {
         self.ask(Step::Listing(lease, ids), list, context);
     }
 
-    fn listed(
-        &mut self,
-        lease: Lease,
-        ids: BlobRange,
-        page: &[HeldBlob],
-        labels: &mut Labels,
-        context: &mut UpkeepContext<'_>,
-    ) {
+    fn listed(&mut self, lease: Lease, ids: BlobRange, page: &[HeldBlob], context: &mut UpkeepContext<'_>) {
         let (mut void, mut rest) = (Vec::new(), Some(ids));
         let kept = &page[..page.partition_point(|held| held.record.blob <= ids.last())];
-        for HeldBlob { record, holders, .. } in kept {
+        for HeldBlob { record, .. } in kept {
             let (before, after) = rest.map_or((None, None), |rest| rest.around(record.blob));
             void.extend(before);
             rest = after;
-            let label = CommittedBlob { blob: record.blob, version: record.version, written: record.written };
-            labels.add(context.now, label, holders);
         }
-        labels.hurry(context.now);
+        context.tell(News::ToLabel(kept.to_vec()));
         void.extend(rest.take_if(|_| kept.len() < context.state.config.page));
         self.ask(Step::Voiding(lease, rest), RunRequest::Void(void).into(), context);
     }
 
     fn ask(&mut self, step: Step, what: CatalogRequest, context: &mut UpkeepContext<'_>) {
-        context.ask_catalog(Task::Settling, what);
+        context.ask_catalog(Self::ID, what);
         self.step = step;
     }
 }

@@ -26,20 +26,21 @@
 //!
 //! Each data server that is asked also receives the addresses of the others.
 
-mod last_commits;
-
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use self::last_commits::Check;
-pub(super) use self::last_commits::LastCommits;
-use super::Task;
 use super::context::UpkeepContext;
+use super::last_commits::{Check, LastCommits};
+use super::state::UpkeepState;
+use super::task::{CatalogOutcome, Task};
+use crate::api_server::messages::upkeep::UpkeepInput;
+use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
 use crate::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
+use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::cluster::inventory::FullPage;
 use crate::http::transfer::TransferFailure;
 use crate::object::BlobId;
@@ -78,6 +79,81 @@ enum Step {
     Recalling { server: ServerAddress, former: CatalogId },
     Listing { server: ServerAddress },
     Checking { server: ServerAddress, next: Option<Check> },
+}
+
+impl Task for Staleness {
+    const ID: TaskId = TaskId("catalog comparison");
+
+    fn next_deadline(&self, state: &UpkeepState) -> Option<Instant> {
+        let Step::Resting { until } = self.step else { return None };
+        self.work_at(&state.last_commits).map(|at| at.max(until))
+    }
+
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+        if !matches!(self.step, Step::Resting { until } if until <= context.now) {
+            return;
+        }
+        if self.work_at(&context.state.last_commits).is_none_or(|at| at > context.now) {
+            return;
+        }
+        let Some(standing) = self.standing else { return self.compare(None, context) };
+        if self.learned != Some(standing.id) {
+            context.ask_catalog(Self::ID, CatalogRequest::Reading);
+            self.step = Step::Learning { catalog: standing.id };
+            return;
+        }
+        let Some(server) = self.next_to_ask(context) else { return self.compare(None, context) };
+        self.step = match context.state.last_commits.checks.get(&server).copied() {
+            Some(Check::Commits(former)) => {
+                context.exchange_commits(Self::ID, server.clone(), former, Vec::new(), Vec::new());
+                Step::Recalling { server, former }
+            }
+            Some(Check::Versions(after)) => {
+                context.list_versions(Self::ID, server.clone(), after);
+                Step::Listing { server }
+            }
+            None => {
+                context.tell_of_servers(Self::ID, server.clone(), standing.id);
+                Step::Asking { server, catalog: standing.id }
+            }
+        };
+    }
+
+    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        match (self.step.clone(), outcome) {
+            (Step::Comparing { server }, Ok(CatalogAnswer::Compared(_))) => {
+                if let Some(server) = server {
+                    Self::was_heard(&server, context);
+                }
+                self.compare_at = context.now + COMPARE_EVERY.min(context.state.config.garbage_age / 4);
+                self.step = Step::Resting { until: context.now };
+            }
+            (Step::Learning { catalog }, Ok(answer)) => self.learn(catalog, answer, context),
+            (Step::Checking { server, next }, Ok(CatalogAnswer::Compared(standing))) => {
+                // If the catalog is stale, the rest of the list is not needed until it was reconciled.
+                self.is_checked(&server, next.filter(|_| !standing.is_stale), context);
+            }
+            (Step::Comparing { server }, Ok(_) | Err(_)) => self.ask_again(server, context),
+            (Step::Checking { server, .. }, Ok(_) | Err(_)) => self.ask_again(Some(server), context),
+            (Step::Learning { .. }, Err(_)) => self.step = Step::Resting { until: context.rested(true) },
+            (
+                Step::Resting { .. } | Step::Asking { .. } | Step::Recalling { .. } | Step::Listing { .. },
+                Ok(_) | Err(_),
+            ) => {}
+        }
+    }
+
+    fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
+        if let UpkeepInput::Commits { outcome, .. } = input {
+            self.told(outcome, context);
+        } else if let UpkeepInput::ListedVersions { outcome, .. } = input {
+            self.listed(outcome, context);
+        }
+    }
+
+    fn progress(&self, _: &UpkeepState) -> Option<String> {
+        self.is_stale().then(|| "the catalog has lost commits".into())
+    }
 }
 
 impl Staleness {
@@ -119,48 +195,11 @@ impl Staleness {
         self.standing.is_some_and(|standing| !standing.is_stale && self.learned == Some(standing.id))
     }
 
-    /// When to wake this task next.
-    pub(super) fn next_deadline(&self, commits: &LastCommits) -> Option<Instant> {
-        let Step::Resting { until } = self.step else { return None };
-        self.work_at(commits).map(|at| at.max(until))
-    }
-
     /// When the next question to the catalog or a data server is due.
     fn work_at(&self, commits: &LastCommits) -> Option<Instant> {
         let is_to_learn = self.standing.is_some_and(|standing| self.learned != Some(standing.id));
         let ask_at = if is_to_learn { Some(Instant::START) } else { commits.unheard.next().map(|(at, _)| *at) };
         earliest(Some(self.compare_at), ask_at)
-    }
-
-    /// Runs everything that is due.
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
-        if !matches!(self.step, Step::Resting { until } if until <= context.now) {
-            return;
-        }
-        if self.work_at(&context.state.last_commits).is_none_or(|at| at > context.now) {
-            return;
-        }
-        let Some(standing) = self.standing else { return self.compare(None, context) };
-        if self.learned != Some(standing.id) {
-            context.ask_catalog(Task::Staleness, CatalogRequest::Reading);
-            self.step = Step::Learning { catalog: standing.id };
-            return;
-        }
-        let Some(server) = self.next_to_ask(context) else { return self.compare(None, context) };
-        self.step = match context.state.last_commits.checks.get(&server).copied() {
-            Some(Check::Commits(former)) => {
-                context.exchange_commits(Task::Staleness, server.clone(), former, Vec::new(), Vec::new());
-                Step::Recalling { server, former }
-            }
-            Some(Check::Versions(after)) => {
-                context.list_versions(Task::Staleness, server.clone(), after);
-                Step::Listing { server }
-            }
-            None => {
-                context.tell_of_servers(Task::Staleness, server.clone(), standing.id);
-                Step::Asking { server, catalog: standing.id }
-            }
-        };
     }
 
     /// Chooses the data server to ask: new ones first, then the others in turn.
@@ -187,7 +226,7 @@ impl Staleness {
     }
 
     /// A data server has reported the latest commits it has heard of.
-    pub(super) fn told(&mut self, outcome: Result<Vec<BlobId>, TransferFailure>, context: &mut UpkeepContext<'_>) {
+    fn told(&mut self, outcome: Result<Vec<BlobId>, TransferFailure>, context: &mut UpkeepContext<'_>) {
         if let Step::Recalling { server, former } = self.step.clone() {
             return self.recalled(server, former, outcome, context);
         }
@@ -230,12 +269,12 @@ impl Staleness {
             return self.is_checked(&server, next, context);
         }
         // The uploaders are those of the learned id. If the catalog has another one by now, the commits prove nothing.
-        context.ask_catalog(Task::Staleness, CatalogRequest::Compare { catalog: self.learned, commits });
+        context.ask_catalog(Self::ID, CatalogRequest::Compare { catalog: self.learned, commits });
         self.step = Step::Checking { server, next };
     }
 
     /// A data server has returned a page of its blobs with their versions.
-    pub(super) fn listed(&mut self, outcome: Result<FullPage, TransferFailure>, context: &mut UpkeepContext<'_>) {
+    fn listed(&mut self, outcome: Result<FullPage, TransferFailure>, context: &mut UpkeepContext<'_>) {
         let Step::Listing { server } = &self.step else { return };
         let server = server.clone();
         let Ok(page) = outcome else { return self.has_failed(&server, context) };
@@ -248,37 +287,8 @@ impl Staleness {
         if versions.is_empty() {
             return self.is_checked(&server, next, context);
         }
-        context.ask_catalog(Task::Staleness, CatalogRequest::CompareVersions { versions });
+        context.ask_catalog(Self::ID, CatalogRequest::CompareVersions { versions });
         self.step = Step::Checking { server, next };
-    }
-
-    /// The catalog has answered.
-    pub(super) fn catalogued(
-        &mut self,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        context: &mut UpkeepContext<'_>,
-    ) {
-        match (self.step.clone(), outcome) {
-            (Step::Comparing { server }, Ok(CatalogAnswer::Compared(_))) => {
-                if let Some(server) = server {
-                    Self::was_heard(&server, context);
-                }
-                self.compare_at = context.now + COMPARE_EVERY.min(context.state.config.garbage_age / 4);
-                self.step = Step::Resting { until: context.now };
-            }
-            (Step::Learning { catalog }, Ok(answer)) => self.learn(catalog, answer, context),
-            (Step::Checking { server, next }, Ok(CatalogAnswer::Compared(standing))) => {
-                // If the catalog is stale, the rest of the list is not needed until it was reconciled.
-                self.is_checked(&server, next.filter(|_| !standing.is_stale), context);
-            }
-            (Step::Comparing { server }, Ok(_) | Err(_)) => self.ask_again(server, context),
-            (Step::Checking { server, .. }, Ok(_) | Err(_)) => self.ask_again(Some(server), context),
-            (Step::Learning { .. }, Err(_)) => self.step = Step::Resting { until: context.rested(true) },
-            (
-                Step::Resting { .. } | Step::Asking { .. } | Step::Recalling { .. } | Step::Listing { .. },
-                Ok(_) | Err(_),
-            ) => {}
-        }
     }
 
     /// Asks for the reading of the catalog, its former ids and its uploaders, in this order and as far as they are needed.
@@ -298,7 +308,7 @@ impl Staleness {
             return;
         };
         if let Some(next) = next {
-            context.ask_catalog(Task::Staleness, next);
+            context.ask_catalog(Self::ID, next);
             return;
         }
         self.learned = Some(catalog);
@@ -360,7 +370,7 @@ impl Staleness {
 
     fn compare(&mut self, server: Option<ServerAddress>, context: &mut UpkeepContext<'_>) {
         let what = context.state.last_commits.to_compare();
-        context.ask_catalog(Task::Staleness, what);
+        context.ask_catalog(Self::ID, what);
         self.step = Step::Comparing { server };
     }
 

@@ -38,23 +38,28 @@
 mod inquiry;
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use serde_json::json;
 
 use self::inquiry::{Inquiry, Unknown, Verdict};
-use super::Task;
 use super::context::UpkeepContext;
 use super::foreign::Foreign;
 use super::leases::{Duty, Turn};
 use super::report::{ForeignCopies, SetAside};
+use super::state::{News, UpkeepState};
+use super::task::{CatalogOutcome, Task};
 use super::throttle::{Priority, least_period};
+use crate::api_server::messages::upkeep::UpkeepInput;
+use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::{Incarnation, OperationId};
 use crate::base::time::Instant;
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate};
+use crate::catalog::{CatalogAnswer, CatalogRequest, Fate};
 use crate::cluster::inventory::{FullPage, InventoryEntry, InventoryPage};
 use crate::http::transfer::TransferFailure;
 use crate::object::BlobId;
@@ -118,6 +123,127 @@ enum Step {
 /// The ids of whole blobs, by what a server has of them: a shard, or a copy.
 type Found = BTreeMap<Option<Shard>, BTreeSet<BlobId>>;
 
+impl Task for Sweep {
+    const ID: TaskId = inquiry::TASK;
+
+    fn next_step(&self, _: &UpkeepState) -> Option<Instant> {
+        let Step::Resting { until } = self.step else { return None };
+        let is_asked_for =
+            self.at.is_some() || !self.servers.is_empty() || self.ending.is_some() || !self.turns.is_empty();
+        Some(if is_asked_for { until } else { until.max(self.all_at) })
+    }
+
+    fn step(&mut self, context: &mut UpkeepContext<'_>) {
+        if self.next_step(context.state).is_none_or(|at| at > context.now) {
+            return;
+        }
+        self.share(context);
+        self.page_began = context.now;
+        // A new sweep starts only after the running one has covered all servers, however long that takes.
+        if self.all_at <= context.now && self.at.is_none() && self.servers.is_empty() {
+            self.servers.extend(context.servers().map(|(server, _)| server.clone()));
+            self.set_aside.retain(|server, _| context.live(server).is_some());
+            self.foreign.retain(|server| context.live(server).is_some());
+            self.listed.retain(|server, _| context.live(server).is_some());
+            self.all_began = context.now;
+            self.all_at = context.now + context.state.config.garbage_age;
+            self.uploaders = None;
+        }
+        let catalog = context.state.last_commits.catalog();
+        if self.uploaders.is_none() || self.catalog != catalog {
+            self.catalog = catalog;
+            self.uploaders = None;
+            self.uploaders_asked_at = context.now;
+            let uploader = context.ids.incarnation();
+            context.ask_catalog(Self::ID, CatalogRequest::Register { uploader });
+            self.step = Step::Registering;
+            return;
+        }
+        let commits = &context.state.last_commits;
+        let next =
+            || self.servers.iter().find(|server| !commits.awaits(server)).or_else(|| self.servers.first()).cloned();
+        let at = self.at.take().or_else(|| next().map(|server| (server, None)));
+        if let Some((server, _)) = &at {
+            self.servers.remove(server);
+        }
+        match at {
+            // This server may know that the catalog is stale. It is swept as soon as it was asked about that.
+            Some((server, _)) if context.state.last_commits.awaits(&server) => {
+                self.servers.insert(server);
+                self.rest(context);
+            }
+            Some((server, after)) if context.is_asked(&server) => {
+                if after.is_none() {
+                    context.pass_begins(Duty::Sweep(server.clone()), self.period(context) / 2);
+                }
+                context.list_blobs(Self::ID, server.clone(), after);
+                self.at = Some((server, after));
+                self.step = Step::Listing;
+            }
+            Some(_) | None => self.rest(context),
+        }
+    }
+
+    /// The catalog has registered this server, or answered about the blobs of a page.
+    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        let outcome = context.if_checked(outcome);
+        if let Step::Inquiring { inquiry, .. } = &mut self.step {
+            let verdict = inquiry.catalogued(ask, outcome, context);
+            return self.inquired(verdict, context);
+        }
+        match (core::mem::replace(&mut self.step, Step::Resting { until: context.rested(true) }), outcome) {
+            (Step::Settling { server, rest }, Ok(_)) => self.settle(server, rest, context),
+            (Step::Judging { server, blobs, after, next }, Ok(CatalogAnswer::Settled(fates))) => {
+                let (fates, mut known, mut unknown) = (BTreeMap::from_iter(fates), Found::new(), BTreeMap::new());
+                for entry in blobs {
+                    let (blob, shard) = entry.blob.split_shard();
+                    match fates.get(&blob) {
+                        Some(Fate::Kept(_) | Fate::Gone(_)) => _ = known.entry(shard).or_default().insert(blob),
+                        Some(Fate::Condemned | Fate::Forgotten) => {
+                            _ = unknown.insert(entry.blob, Unknown::new(entry.age))
+                        }
+                        None => {}
+                    }
+                }
+                if unknown.is_empty() {
+                    return self.settle(server, known, context);
+                }
+                context.list_versions(Self::ID, server.clone(), after);
+                self.step = Step::Inquiring { server, inquiry: Inquiry::new(unknown, next), known };
+            }
+            (_, Ok(CatalogAnswer::Uploaders(uploaders))) => {
+                self.uploaders = Some(uploaders.into_iter().collect());
+                self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Low) };
+            }
+            (
+                Step::Resting { .. }
+                | Step::Registering
+                | Step::Listing
+                | Step::Judging { .. }
+                | Step::Inquiring { .. }
+                | Step::Settling { .. },
+                Ok(_) | Err(_),
+            ) => {}
+        }
+    }
+
+    fn server_answered(&mut self, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
+        if let UpkeepInput::Listed { outcome, .. } = input {
+            self.listed(outcome, context);
+        } else if let UpkeepInput::ListedVersions { outcome, .. } = input {
+            self.described(outcome.ok(), context);
+        }
+    }
+
+    fn is_in_pass(&self) -> bool {
+        self.at.is_some()
+    }
+
+    fn progress(&self, _: &UpkeepState) -> Option<String> {
+        Some(format!("copies and shards seen: {}", self.listed.values().sum::<u64>()))
+    }
+}
+
 impl Sweep {
     /// Creates the task. The first sweep starts at this time.
     pub(super) fn new(first_at: Instant) -> Self {
@@ -143,14 +269,6 @@ impl Sweep {
     /// Schedules a sweep of this server, because it has come back and may hold old blobs.
     pub(super) fn look_at(&mut self, server: ServerAddress) {
         self.servers.insert(server);
-    }
-
-    /// When to wake this task next.
-    pub(super) fn next_deadline(&self) -> Option<Instant> {
-        let Step::Resting { until } = self.step else { return None };
-        let is_asked_for =
-            self.at.is_some() || !self.servers.is_empty() || self.ending.is_some() || !self.turns.is_empty();
-        Some(if is_asked_for { until } else { until.max(self.all_at) })
     }
 
     /// The lease on the sweep of this server says what to do. That is done between two pages.
@@ -189,60 +307,8 @@ impl Sweep {
         context.state.config.garbage_age.max(least_period(self.listed.values().sum()))
     }
 
-    /// Continues if the deadline has passed.
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
-        if self.next_deadline().is_none_or(|at| at > context.now) {
-            return;
-        }
-        self.share(context);
-        self.page_began = context.now;
-        // A new sweep starts only after the running one has covered all servers, however long that takes.
-        if self.all_at <= context.now && self.at.is_none() && self.servers.is_empty() {
-            self.servers.extend(context.servers().map(|(server, _)| server.clone()));
-            self.set_aside.retain(|server, _| context.live(server).is_some());
-            self.foreign.retain(|server| context.live(server).is_some());
-            self.listed.retain(|server, _| context.live(server).is_some());
-            self.all_began = context.now;
-            self.all_at = context.now + context.state.config.garbage_age;
-            self.uploaders = None;
-        }
-        let catalog = context.state.last_commits.catalog();
-        if self.uploaders.is_none() || self.catalog != catalog {
-            self.catalog = catalog;
-            self.uploaders = None;
-            self.uploaders_asked_at = context.now;
-            let uploader = context.ids.incarnation();
-            context.ask_catalog(Task::Sweep, CatalogRequest::Register { uploader });
-            self.step = Step::Registering;
-            return;
-        }
-        let commits = &context.state.last_commits;
-        let next =
-            || self.servers.iter().find(|server| !commits.awaits(server)).or_else(|| self.servers.first()).cloned();
-        let at = self.at.take().or_else(|| next().map(|server| (server, None)));
-        if let Some((server, _)) = &at {
-            self.servers.remove(server);
-        }
-        match at {
-            // This server may know that the catalog is stale. It is swept as soon as it was asked about that.
-            Some((server, _)) if context.state.last_commits.awaits(&server) => {
-                self.servers.insert(server);
-                self.rest(context);
-            }
-            Some((server, after)) if context.is_asked(&server) => {
-                if after.is_none() {
-                    context.pass_begins(Duty::Sweep(server.clone()), self.period(context) / 2);
-                }
-                context.list_blobs(Task::Sweep, server.clone(), after);
-                self.at = Some((server, after));
-                self.step = Step::Listing;
-            }
-            Some(_) | None => self.rest(context),
-        }
-    }
-
     /// The data server has returned a page of its blobs.
-    pub(super) fn listed(&mut self, outcome: Result<InventoryPage, TransferFailure>, context: &mut UpkeepContext<'_>) {
+    fn listed(&mut self, outcome: Result<InventoryPage, TransferFailure>, context: &mut UpkeepContext<'_>) {
         let Some((server, after)) = self.at.take() else { return self.rest(context) };
         let Ok(page) = outcome else {
             context.pass_ends(&Duty::Sweep(server), None);
@@ -254,7 +320,9 @@ impl Sweep {
             self.foreign.begin(&server);
         }
         let shards = page.blobs.iter().filter_map(|entry| entry.blob.split_shard().1);
-        context.state.stored_codes.extend(shards.map(Shard::code));
+        if shards.fold(false, |is_new, shard| is_new | context.state.stored_codes.insert(shard.code())) {
+            context.tell(News::NewCode);
+        }
         let foreign = page.blobs.iter().filter(|entry| self.is_foreign(entry, context)).count();
         self.foreign.add(&server, foreign);
         *self.listed.entry(server.clone()).or_default() += page.blobs.len() as u64;
@@ -276,62 +344,15 @@ impl Sweep {
         }
         // Settling them without a holder prevents a later commit, but does not have them collected.
         let whole: BTreeSet<_> = blobs.iter().map(|entry| entry.blob.split_shard().0).collect();
-        context.ask_catalog(Task::Sweep, CatalogRequest::Settle { blobs: whole.into_iter().collect(), held_on: None });
+        context.ask_catalog(Self::ID, CatalogRequest::Settle { blobs: whole.into_iter().collect(), held_on: None });
         self.step = Step::Judging { server, blobs, after, next: page.next };
     }
 
     /// The data server has described the blobs of the page.
-    pub(super) fn described(&mut self, page: Option<FullPage>, context: &mut UpkeepContext<'_>) {
+    fn described(&mut self, page: Option<FullPage>, context: &mut UpkeepContext<'_>) {
         if let Step::Inquiring { inquiry, .. } = &mut self.step {
             let verdict = inquiry.described(page, context);
             self.inquired(verdict, context);
-        }
-    }
-
-    /// The catalog has registered this server, or answered about the blobs of a page.
-    pub(super) fn catalogued(
-        &mut self,
-        ask: OperationId,
-        outcome: Result<CatalogAnswer, CatalogFailure>,
-        context: &mut UpkeepContext<'_>,
-    ) {
-        if let Step::Inquiring { inquiry, .. } = &mut self.step {
-            let verdict = inquiry.catalogued(ask, outcome, context);
-            return self.inquired(verdict, context);
-        }
-        match (core::mem::replace(&mut self.step, Step::Resting { until: context.rested(true) }), outcome) {
-            (Step::Settling { server, rest }, Ok(_)) => self.settle(server, rest, context),
-            (Step::Judging { server, blobs, after, next }, Ok(CatalogAnswer::Settled(fates))) => {
-                let (fates, mut known, mut unknown) = (BTreeMap::from_iter(fates), Found::new(), BTreeMap::new());
-                for entry in blobs {
-                    let (blob, shard) = entry.blob.split_shard();
-                    match fates.get(&blob) {
-                        Some(Fate::Kept(_) | Fate::Gone(_)) => _ = known.entry(shard).or_default().insert(blob),
-                        Some(Fate::Condemned | Fate::Forgotten) => {
-                            _ = unknown.insert(entry.blob, Unknown::new(entry.age))
-                        }
-                        None => {}
-                    }
-                }
-                if unknown.is_empty() {
-                    return self.settle(server, known, context);
-                }
-                context.list_versions(Task::Sweep, server.clone(), after);
-                self.step = Step::Inquiring { server, inquiry: Inquiry::new(unknown, next), known };
-            }
-            (_, Ok(CatalogAnswer::Uploaders(uploaders))) => {
-                self.uploaders = Some(uploaders.into_iter().collect());
-                self.step = Step::Resting { until: context.rest_after(self.page_began, Priority::Low) };
-            }
-            (
-                Step::Resting { .. }
-                | Step::Registering
-                | Step::Listing
-                | Step::Judging { .. }
-                | Step::Inquiring { .. }
-                | Step::Settling { .. },
-                Ok(_) | Err(_),
-            ) => {}
         }
     }
 
@@ -381,12 +402,16 @@ impl Sweep {
             return;
         };
         let held_on = Some(Holder { server: server.clone(), shard }.entry());
-        context.ask_catalog(Task::Sweep, CatalogRequest::Settle { blobs: blobs.into_iter().collect(), held_on });
+        context.ask_catalog(Self::ID, CatalogRequest::Settle { blobs: blobs.into_iter().collect(), held_on });
         self.step = Step::Settling { server, rest };
     }
 
     fn rest(&mut self, context: &UpkeepContext<'_>) {
         self.step = Step::Resting { until: context.now + context.state.config.page_pause };
+    }
+
+    pub(super) const fn is_working(&self) -> bool {
+        !matches!(self.step, Step::Resting { .. })
     }
 }
 

@@ -13,9 +13,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::Task;
 use super::context::UpkeepContext;
-use super::staleness::LastCommits;
+use super::last_commits::LastCommits;
+use super::state::UpkeepState;
+use super::task::Task;
+use crate::api_server::messages::upkeep::UpkeepInput;
+use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
@@ -40,6 +43,40 @@ pub(super) struct Telling {
     on_their_way: BTreeMap<OperationId, ServerAddress>,
     /// Whether the API server is about to stop, so that nothing may wait.
     is_ending: bool,
+}
+
+impl Task for Telling {
+    const ID: TaskId = TaskId("latest commits");
+
+    /// Nothing can be sent before the id of the catalog is known.
+    fn next_deadline(&self, state: &UpkeepState) -> Option<Instant> {
+        state.last_commits.catalog().and(self.at)
+    }
+
+    /// Sends the latest commits if that is due.
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+        let Some(catalog) = context.state.last_commits.catalog() else { return };
+        if self.at.take_if(|at| *at <= context.now).is_none() {
+            return;
+        }
+        let mut holders = core::mem::take(&mut self.uninformed);
+        holders.extend(self.latest.drain(..));
+        let own: Vec<BlobId> = context.state.last_commits.own().collect();
+        for holder in holders {
+            if own.is_empty() || !context.is_asked(&holder) {
+                self.tell_later(holder);
+            } else {
+                let exchange = context.exchange_commits(Self::ID, holder.clone(), catalog, own.clone(), Vec::new());
+                self.on_their_way.insert(exchange, holder);
+            }
+        }
+    }
+
+    fn server_answered(&mut self, input: UpkeepInput, _: &mut UpkeepContext<'_>) {
+        if let UpkeepInput::Commits { exchange, outcome } = input {
+            self.answered(exchange, outcome.is_ok());
+        }
+    }
 }
 
 impl Telling {
@@ -88,33 +125,8 @@ impl Telling {
         self.at = self.at.and(Some(now));
     }
 
-    /// When to wake this task next. Nothing can be sent before the id of the catalog is known.
-    pub(super) fn next_deadline(&self, commits: &LastCommits) -> Option<Instant> {
-        commits.catalog().and(self.at)
-    }
-
-    /// Sends the latest commits if that is due.
-    pub(super) fn wake(&mut self, context: &mut UpkeepContext<'_>) {
-        let Some(catalog) = context.state.last_commits.catalog() else { return };
-        if self.at.take_if(|at| *at <= context.now).is_none() {
-            return;
-        }
-        let mut holders = core::mem::take(&mut self.uninformed);
-        holders.extend(self.latest.drain(..));
-        let own: Vec<BlobId> = context.state.last_commits.own().collect();
-        for holder in holders {
-            if own.is_empty() || !context.is_asked(&holder) {
-                self.tell_later(holder);
-            } else {
-                let exchange =
-                    context.exchange_commits(Task::Commits, holder.clone(), catalog, own.clone(), Vec::new());
-                self.on_their_way.insert(exchange, holder);
-            }
-        }
-    }
-
     /// A data server has confirmed a message, or the message has failed.
-    pub(super) fn answered(&mut self, exchange: OperationId, is_confirmed: bool) {
+    fn answered(&mut self, exchange: OperationId, is_confirmed: bool) {
         match self.on_their_way.remove(&exchange) {
             Some(holder) if is_confirmed => _ = self.informed.insert(holder),
             Some(holder) => self.tell_later(holder),

@@ -1,6 +1,9 @@
 //! What writes tell the upkeep, so that a recovery knows what has become of their blobs. See [`crate::catalog::runs`].
 
-use super::{HeldAnswer, Task, Tasks, Upkeep, UpkeepContext};
+use super::settling::Settling;
+use super::state::CatalogTrust;
+use super::task::Task;
+use super::{HeldAnswer, Tasks, Upkeep, UpkeepContext};
 use crate::api_server::context::Context;
 use crate::api_server::pending::Owner;
 use crate::base::address::ServerAddress;
@@ -15,7 +18,7 @@ impl Context<'_> {
     pub(in crate::api_server) fn take_lease(&mut self) {
         self.keep_up(|tasks, context| {
             tasks.run.will_write();
-            tasks.renew_lease(context);
+            tasks.call(CatalogTrust::Checked, context, |tasks, context| tasks.run.wake(context));
         });
     }
 
@@ -47,7 +50,7 @@ impl Context<'_> {
     pub(in crate::api_server) fn discard(&mut self, blob: BlobId, entry: &ServerAddress) {
         let removal = self.ids.fresh();
         self.keep_up(|tasks, context| {
-            context.pending.waits(removal, Owner::Upkeep(Task::Settling));
+            context.pending.waits(removal, Owner::Upkeep(Settling::ID));
             tasks.settling.await_removal(removal, blob);
         });
         self.remove_as(removal, blob, entry);
@@ -103,14 +106,5 @@ impl Upkeep {
     /// Whether runs that have ended may still have to be settled, and that has not failed.
     pub(in crate::api_server) fn is_settling_runs(&self) -> bool {
         self.refusal().is_none() && (!self.tasks.run.has_read() || self.tasks.settling.is_settling_runs())
-    }
-}
-
-impl Tasks {
-    pub(super) fn renew_lease(&mut self, context: &mut UpkeepContext<'_>) {
-        if self.run.next_deadline().is_some_and(|at| at <= context.now) && self.relies_on_catalog() {
-            let doubt = self.labels.oldest(context.ids.incarnation()).into_iter().chain(self.settling.oldest()).min();
-            self.run.renew(doubt, context);
-        }
     }
 }

@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use super::Severity::{Critical, Notice, Warning};
 use super::{Cause, Judge, counted, sentence};
-use crate::api_server::redundancy::takes_versions;
+use crate::api_server::readiness::takes_versions;
 use crate::http::refusal::Refusal;
 use crate::redundancy::erasure::Code;
 

@@ -5,10 +5,10 @@ use core::time::Duration;
 use super::super::context::Context;
 use super::super::messages::ApiEffect;
 use super::super::messages::versions::VersionEffect;
-use super::stops;
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
-use crate::catalog::{CatalogFailure, CatalogRequest, Garbage};
+use crate::catalog::changes::Watched;
+use crate::catalog::{BucketLock, CatalogFailure, CatalogRequest, Garbage, UploadRequest};
 use crate::cluster::config::ApiConfig;
 use crate::http::refusal::Refusal;
 use crate::http::transfer::TransferFailure;
@@ -103,4 +103,30 @@ impl Context<'_> {
         let (name, patience) = (holder.stored_id(blob).name(), self.config.short_patience);
         self.effects.push(ApiEffect::Remove { removal, server: holder.server, name, patience });
     }
+}
+
+/// Whether this trouble of the catalog keeps a running request from asking it that.
+pub(in crate::api_server) fn stops(refusal: &Refusal, what: &CatalogRequest) -> bool {
+    // An empty catalog with an uploader no longer looks lost. And it would call a blob condemned that is a version.
+    let relies_on_it = matches!(what, CatalogRequest::Register { .. } | CatalogRequest::Settle { .. });
+    // A key or a setting in an empty catalog would survive the recovery.
+    relies_on_it || changes_objects(what) || (*refusal == Refusal::LostCatalog && Watched::of(what).is_some())
+}
+
+/// Like [`is_write`](super::is_write), for a request to the catalog. Keys and most settings are left out: it must always be possible to revoke
+/// access.
+pub(super) fn changes_objects(what: &CatalogRequest) -> bool {
+    matches!(
+        what,
+        CatalogRequest::Commit(_)
+            | CatalogRequest::CommitMarker(_)
+            | CatalogRequest::ShareBlob { .. }
+            | CatalogRequest::RemoveVersion { .. }
+            | CatalogRequest::CreateBucket { .. }
+            | CatalogRequest::DeleteBucket { .. }
+            | CatalogRequest::Lock(_)
+            | CatalogRequest::Upload(UploadRequest::Begin(_) | UploadRequest::End { .. })
+            | CatalogRequest::ChangeProperty { .. }
+            | CatalogRequest::SetVersioning { .. }
+    ) || matches!(what, CatalogRequest::SetBucketSetting { name, .. } if BucketLock::is_setting(name))
 }

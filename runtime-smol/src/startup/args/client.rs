@@ -112,6 +112,10 @@ pub(crate) struct LocateArgs {
 #[derive(Debug, Args)]
 #[command(after_long_help = EXIT_STATUS_HELP)]
 pub(crate) struct StatusArgs {
+    /// List the background tasks of the API server instead, each with its progress and last error
+    #[arg(long)]
+    pub(crate) tasks: bool,
+
     #[command(flatten)]
     pub(crate) cluster: ClusterArgs,
 

@@ -7,7 +7,7 @@ use core::time::Duration;
 use super::cluster::{Cluster, Trouble, upkeep};
 use crate::api_server::ApiServer;
 use crate::api_server::tests::bench::address;
-use crate::api_server::upkeep::report::ForeignCopies;
+use crate::api_server::upkeep::report::{ForeignCopies, TaskState};
 use crate::base::id::{Incarnation, OperationIds};
 use crate::catalog::model::Catalog;
 use crate::catalog::{CONDEMNED_FACTOR, CatalogAnswer, CatalogRequest};
@@ -437,4 +437,30 @@ fn without_servers_enough_nothing_is_too_much() {
     cluster.pass(3 * MINUTE);
     assert_eq!(cluster.holders(blob).len(), 1);
     assert_eq!(Copies::default().most(), 3);
+}
+
+#[test]
+fn tasks_tell_their_state_their_progress_and_their_last_error() {
+    let mut cluster = Cluster::of(1, 3, 3, &upkeep());
+    let task = |cluster: &Cluster, name| cluster.apis[0].tasks().into_iter().find(|task| task.name == name).unwrap();
+    let all = cluster.apis[0].tasks();
+    assert_eq!(all.iter().map(|task| task.name).collect::<BTreeSet<_>>().len(), all.len(), "answers go by these names");
+    assert_eq!(task(&cluster, "sweep").state, TaskState::Blocked);
+
+    cluster.put("a", &[1, 2, 3]);
+    cluster.pass(MINUTE / 2);
+    let check = task(&cluster, "copy check");
+    assert_eq!(
+        (check.state, check.progress.as_deref(), check.last_error),
+        (TaskState::Idle, Some("blobs checked: 1"), None)
+    );
+    assert!(check.due > Some(cluster.now));
+
+    cluster.hung.insert(address(2));
+    cluster.pass(MINUTE);
+    let errors: Vec<_> = cluster.apis[0].tasks().into_iter().filter_map(|task| task.last_error).collect();
+    assert!(!errors.is_empty() && errors.iter().all(|(_, error)| error.starts_with(address(2).as_str())), "{errors:?}");
+    cluster.chance = alloc::vec![(0, Trouble::Fails); 10_000];
+    cluster.pass(MINUTE / 2);
+    assert!(task(&cluster, "garbage collection").last_error.unwrap().1.contains("it was restarted"));
 }

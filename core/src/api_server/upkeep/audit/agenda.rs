@@ -17,11 +17,10 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use crate::api_server::upkeep::repairs::Repairs;
+use crate::api_server::upkeep::state::UpkeepState;
 use crate::base::address::ServerAddress;
 use crate::base::time::{Instant, earliest};
 use crate::catalog::HeldBlob;
-use crate::cluster::config::UpkeepConfig;
 use crate::object::BlobId;
 
 /// The last blob that was checked; `None` is the beginning.
@@ -69,8 +68,8 @@ pub(super) struct Room {
 }
 
 impl Room {
-    pub(super) fn of(repairs: &Repairs, config: &UpkeepConfig) -> Self {
-        Self { for_repairs: repairs.has_room_for_repairs(config), for_conversions: repairs.have_room(config) }
+    pub(super) fn of(UpkeepState { queue, config, .. }: &UpkeepState) -> Self {
+        Self { for_repairs: queue.has_room_for_repairs(config), for_conversions: queue.have_room(config) }
     }
 }
 
@@ -150,6 +149,7 @@ impl Agenda {
         }
     }
 
+    /// If `most` blobs are already waiting, a full count is scheduled for that time instead.
     pub(super) fn add_blob_at(&mut self, at: Instant, blob: BlobId, most: usize) {
         let before = self.due.remove(&blob).inspect(|before| _ = self.blobs_later.remove(&(*before, blob)));
         let at = before.map_or(at, |before| before.min(at));

@@ -11,7 +11,7 @@ use core::str::FromStr;
 
 use serde_json::{Value, from_value, json};
 
-use super::verdict::Verdict;
+use super::verdict::{Sighting, Verdict};
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::report::{Amount, CodingTally, Tally};
 use crate::base::address::ServerAddress;
@@ -19,7 +19,6 @@ use crate::base::id::Incarnation;
 use crate::base::time::Instant;
 use crate::cluster::membership::{Membership, Trust};
 use crate::object::BlobId;
-use crate::redundancy::erasure::Code;
 use crate::redundancy::placement::domains::Domains;
 use crate::redundancy::placement::position::{OwnedPosition, Position};
 
@@ -27,20 +26,6 @@ use crate::redundancy::placement::position::{OwnedPosition, Position};
 const MOST_REMEMBERED: usize = 10_000;
 /// If more blobs need a repair, the other API servers count for themselves, and so take part in the repairs.
 const MOST_SHARED: usize = 100;
-
-/// What the audit has seen of one blob.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Sighting {
-    /// How many live servers have confirmed a copy. Shards count as in the [`Tally`].
-    pub(super) copies: usize,
-    pub(super) wanted: usize,
-    /// Whether silent servers may have more.
-    pub(super) awaits_others: bool,
-    pub(super) spread: Domains,
-    /// Its strongest form, unless that is copies.
-    pub(super) code: Option<Code>,
-    pub(super) lacks_room: bool,
-}
 
 impl Sighting {
     fn to_json(self) -> Value {

@@ -5,10 +5,10 @@ use alloc::vec::Vec;
 
 use super::census::Census;
 use super::verdict::{Answers, Verdict, Verdicts};
-use crate::api_server::upkeep::Task;
+use crate::api_server::pending::TaskId;
 use crate::api_server::upkeep::context::UpkeepContext;
+use crate::api_server::upkeep::job::{committed, size_of};
 use crate::api_server::upkeep::repair::wanted_for;
-use crate::api_server::upkeep::repairs::{committed, size_of};
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::catalog::{CatalogRequest, HeldBlob, tombstones};
@@ -16,6 +16,8 @@ use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use crate::http::transfer::TransferFailure;
 use crate::object::{BlobId, ObjectPath};
 use crate::redundancy::erasure::{Code, Holder, Shard, is_readable};
+
+pub(super) const TASK: TaskId = TaskId("copy check");
 
 /// How many questions are asked in parallel.
 const MOST_ASKED: usize = 50;
@@ -106,7 +108,7 @@ impl Page {
             self.confirming.insert(server);
         }
         for (entry, blobs) in found {
-            context.write_for_audit(CatalogRequest::Settle { blobs, held_on: Some(entry) });
+            context.write_for_audit(TASK, CatalogRequest::Settle { blobs, held_on: Some(entry) });
         }
     }
 
@@ -124,7 +126,7 @@ impl Page {
             }
             if !pieces.is_empty() {
                 let stored = pieces.iter().map(|piece| self.as_stored(*piece)).collect();
-                self.asked.insert(context.ask_held(Task::Audit, server.clone(), stored), (server, pieces));
+                self.asked.insert(context.ask_held(TASK, server.clone(), stored), (server, pieces));
             }
         }
         self.asked.is_empty()

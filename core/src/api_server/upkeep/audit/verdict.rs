@@ -2,16 +2,15 @@
 
 use alloc::vec::Vec;
 
-use super::census::Sighting;
-use crate::api_server::redundancy::usual_copies;
+use crate::api_server::readiness::usual_copies;
 use crate::api_server::upkeep::context::UpkeepContext;
+use crate::api_server::upkeep::job::{RepairJob, size_of};
 use crate::api_server::upkeep::need::CopyCounts;
 use crate::api_server::upkeep::repair::{is_planned, judge, wanted_for};
-use crate::api_server::upkeep::repairs::{RepairJob, size_of};
 use crate::base::address::ServerAddress;
 use crate::catalog::HeldBlob;
 use crate::object::BlobId;
-use crate::redundancy::erasure::{Holder, Wanted};
+use crate::redundancy::erasure::{Code, Holder, Wanted};
 use crate::redundancy::placement::domains::Domains;
 use crate::redundancy::placement::position::Position;
 
@@ -145,4 +144,18 @@ impl<'a> Verdicts<'a> {
         });
         free.len() - free.partition_point(|free| *free < size_bytes)
     }
+}
+
+/// What the audit has seen of one blob.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Sighting {
+    /// How many live servers have confirmed a copy. Shards count as in the `Tally`.
+    pub(super) copies: usize,
+    pub(super) wanted: usize,
+    /// Whether silent servers may have more.
+    pub(super) awaits_others: bool,
+    pub(super) spread: Domains,
+    /// Its strongest form, unless that is copies.
+    pub(super) code: Option<Code>,
+    pub(super) lacks_room: bool,
 }

@@ -11,15 +11,17 @@
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
-use super::super::Task;
 use super::super::context::UpkeepContext;
 use crate::api_server::messages::{ApiEffect, ApiResponse};
+use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
 use crate::base::time::Instant;
 use crate::cluster::inventory::{CommittedBlob, MAX_BLOBS_AT_A_TIME};
 use crate::object::BlobId;
 use crate::redundancy::erasure::Holder;
+
+pub(super) const TASK: TaskId = TaskId("labels");
 
 #[derive(Debug, Clone, Default)]
 pub(in crate::api_server::upkeep) struct HeldAnswers {
@@ -124,7 +126,7 @@ impl HeldAnswers {
         context: &mut UpkeepContext<'_>,
     ) {
         self.queues.insert(server.clone(), labels.split_off(labels.len().min(MAX_BLOBS_AT_A_TIME)));
-        let ask = context.ask_held(Task::Labels, server.clone(), labels.iter().map(|(_, label)| *label).collect());
+        let ask = context.ask_held(TASK, server.clone(), labels.iter().map(|(_, label)| *label).collect());
         self.sent.insert(ask, (server, labels));
     }
 }

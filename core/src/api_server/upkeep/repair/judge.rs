@@ -3,11 +3,10 @@
 use alloc::vec::Vec;
 
 use super::places::sites;
-use crate::api_server::redundancy::usual_copies;
+use crate::api_server::readiness::usual_copies;
 use crate::api_server::upkeep::context::UpkeepContext;
+use crate::api_server::upkeep::job::{RepairJob, has_shards, size_of};
 use crate::api_server::upkeep::plan::{Evidence, Form, Plan, Rest, Situation};
-use crate::api_server::upkeep::repairs::{RepairJob, size_of};
-use crate::base::address::ServerAddress;
 use crate::catalog::{HeldBlob, State};
 use crate::object::Properties;
 use crate::redundancy::erasure::{Code, Holder, Wanted};
@@ -41,10 +40,6 @@ pub(in crate::api_server::upkeep) fn wanted_for(held: &HeldBlob, context: &Upkee
 /// Whether the blob has shards, or is to get some.
 pub(in crate::api_server::upkeep) fn is_planned(held: &HeldBlob, wanted: &Wanted) -> bool {
     wanted.code.is_some() || has_shards(held.holders.iter().chain(&held.retired))
-}
-
-pub(in crate::api_server::upkeep) fn has_shards<'a>(entries: impl IntoIterator<Item = &'a ServerAddress>) -> bool {
-    entries.into_iter().any(|entry| Holder::of(entry).shard.is_some())
 }
 
 /// Judges a blob by the pieces that servers have `confirmed`, and those on servers that are `awaited`.

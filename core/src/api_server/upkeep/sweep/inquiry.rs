@@ -17,8 +17,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use core::time::Duration;
 
-use super::super::Task;
 use super::super::context::UpkeepContext;
+use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::catalog::changes::KEPT_FOR;
 use crate::catalog::runs::{BlobRange, RunRequest};
@@ -26,6 +26,8 @@ use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate, State, VersionRecord, share};
 use crate::cluster::inventory::FullPage;
 use crate::object::{BlobId, ObjectPath};
+
+pub(super) const TASK: TaskId = TaskId("sweep");
 
 /// How many of the latest versions of a key are read, for a blob that has no label or got another number in a recovery.
 const LATEST_VERSIONS: usize = 16;
@@ -140,7 +142,7 @@ impl Inquiry {
     }
 
     fn look_up(&mut self, path: &ObjectPath, what: CatalogRequest, context: &mut UpkeepContext<'_>) {
-        self.asked.insert(context.ask_catalog(Task::Sweep, what), path.clone());
+        self.asked.insert(context.ask_catalog(TASK, what), path.clone());
     }
 
     fn compare(&mut self, path: &ObjectPath, record: &VersionRecord, context: &mut UpkeepContext<'_>) {
@@ -162,7 +164,7 @@ impl Inquiry {
             None if self.has_failed || self.blobs.is_empty() => return Some(BTreeMap::new()),
             None => RunRequest::Void(self.whole_ids().into_iter().map(BlobRange::of).collect()).into(),
         };
-        context.ask_catalog(Task::Sweep, what);
+        context.ask_catalog(TASK, what);
         None
     }
 

@@ -18,7 +18,7 @@ const CLOCKS_DIFFER_BY: Duration = Duration::from_secs(3600);
 
 /// The latest known commits, and the data servers that have not reported theirs yet.
 #[derive(Debug, Clone, Default)]
-pub(in crate::api_server::upkeep) struct LastCommits {
+pub(super) struct LastCommits {
     /// The catalog that the commits were made to, once it is known.
     pub(super) catalog: Option<CatalogId>,
     /// Commits of this API server, newest first.
@@ -71,47 +71,47 @@ impl Unheard {
 
 impl LastCommits {
     /// A data server has joined, and may know commits that this server does not know.
-    pub(in crate::api_server::upkeep) fn has_come(&mut self, server: &ServerAddress) {
+    pub(super) fn has_come(&mut self, server: &ServerAddress) {
         self.checks.remove(server);
         self.unheard.ask_at(Instant::START, server);
     }
 
     /// Whether this data server has not reported everything yet and may know that the catalog is stale. Until then
     /// nothing on it may be collected.
-    pub(in crate::api_server::upkeep) fn awaits(&self, server: &ServerAddress) -> bool {
+    pub(super) fn awaits(&self, server: &ServerAddress) -> bool {
         self.unheard.asked_at.contains_key(server)
     }
 
     /// The id of the catalog, if known.
-    pub(in crate::api_server::upkeep) const fn catalog(&self) -> Option<CatalogId> {
+    pub(super) const fn catalog(&self) -> Option<CatalogId> {
         self.catalog
     }
 
     /// The latest commits of this API server, newest first.
-    pub(in crate::api_server::upkeep) fn own(&self) -> impl Iterator<Item = BlobId> {
+    pub(super) fn own(&self) -> impl Iterator<Item = BlobId> {
         self.own.iter().copied()
     }
 
     /// This API server has committed a blob.
-    pub(in crate::api_server::upkeep) fn add_own(&mut self, blob: BlobId) {
+    pub(super) fn add_own(&mut self, blob: BlobId) {
         self.own.push_front(blob);
         self.own.truncate(COMMITS_PER_RUN);
     }
 
     /// Returns the request that asks the catalog whether it knows all of these commits.
-    pub(in crate::api_server::upkeep) fn to_compare(&self) -> CatalogRequest {
+    pub(super) fn to_compare(&self) -> CatalogRequest {
         let commits = self.own.iter().chain(&self.told).copied().collect();
         CatalogRequest::Compare { catalog: self.catalog, commits }
     }
 
     /// Whether a blob of this age may be a version that the catalog lacks, because this server was not read when the
     /// catalog was rebuilt or reconciled. If so, the blob must stay.
-    pub(in crate::api_server::upkeep) fn protects(&self, now: Instant, server: &ServerAddress, age: Duration) -> bool {
+    pub(super) fn protects(&self, now: Instant, server: &ServerAddress, age: Duration) -> bool {
         !self.was_read(server) && self.predates_reading(now, age)
     }
 
     /// Whether a blob of this age was stored before the catalog was last rebuilt or reconciled.
-    pub(in crate::api_server::upkeep) fn predates_reading(&self, now: Instant, age: Duration) -> bool {
+    pub(super) fn predates_reading(&self, now: Instant, age: Duration) -> bool {
         let is_older =
             |(reading, learned): &(Reading, Instant)| age + CLOCKS_DIFFER_BY >= reading.ago + (now - *learned);
         self.reading.as_ref().is_some_and(is_older)
@@ -123,7 +123,7 @@ impl LastCommits {
         }
     }
 
-    pub(in crate::api_server::upkeep) fn was_read(&self, server: &ServerAddress) -> bool {
+    pub(super) fn was_read(&self, server: &ServerAddress) -> bool {
         self.reading.as_ref().is_none_or(|(reading, _)| reading.servers.contains(server))
     }
 

@@ -12,56 +12,20 @@
 //! A write is stopped when it arrives, and once more before its commit: the catalog may be replaced while the body passes.
 
 use alloc::string::ToString as _;
-use alloc::vec::Vec;
 
 use super::ApiServer;
 use super::context::Context;
+use super::deferred::{Generation, Held};
 use super::messages::versions::VersionResponse;
-use super::messages::{ApiEffect, ApiOperation, ApiResponse};
+use super::messages::{ApiEffect, ApiResponse};
 use super::pending::Owner;
 use super::requests::Completion;
-use super::versions::stops;
+use super::versions::context::stops;
 use crate::base::id::{OperationId, RequestId};
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, KeyAnswer, State};
 use crate::http::refusal::Refusal;
-
-/// What waits for the check of the catalog.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Held {
-    /// Requests that have not begun.
-    pub(super) requests: Vec<(RequestId, ApiOperation)>,
-    /// Writes to the catalog. Their requests are running, and wait for the completion with this id.
-    pub(super) writes: Vec<(OperationId, CatalogRequest)>,
-    /// Responses of requests that have ended.
-    responses: Vec<(RequestId, ApiResponse)>,
-}
-
-impl Held {
-    /// How many clients wait here and have no running request.
-    pub(super) const fn clients(&self) -> usize {
-        self.requests.len() + self.responses.len()
-    }
-
-    /// The client of this request is gone.
-    pub(super) fn forget(&mut self, request: RequestId) {
-        self.requests.retain(|(held, _)| *held != request);
-        self.responses.retain(|(held, _)| *held != request);
-    }
-
-    const fn is_empty(&self) -> bool {
-        self.clients() == 0 && self.writes.is_empty()
-    }
-}
-
-/// Which state of the database the requests to the catalog are meant for.
-#[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Generation {
-    number: u64,
-    /// Requests with lower ids were made before this server knew of the generation.
-    since: Option<OperationId>,
-}
 
 impl ApiServer {
     /// The generation of the catalog that this request may be sent to. See
