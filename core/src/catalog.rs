@@ -33,9 +33,22 @@
 //!    of a commit that it lacks. A catalog that was rebuilt or reconciled remembers which data servers were read for
 //!    it. See [`stale`].
 //!
-//! Decisions that are made inside a transaction are shared by all implementations: whether a write is allowed and which
-//! version it becomes ([`mod@write`]), which versions S3 clients know as `null` ([`versioning`]), and what a page of a
-//! listing shows ([`listing`], [`version_listing`]). So are whole procedures: those on [`records`], and [`clearing`].
+//! All implementations share the decisions inside a transaction: whether a write is allowed and which version it becomes
+//! ([`mod@write`]), whether a version may be removed (`removal`), which versions S3 clients know as `null` ([`versioning`]), and
+//! what a page shows ([`listing`], [`version_listing`]).
+//!
+//! ## Adding a table and a request
+//!
+//! 1. **Write the logic once.** For a few small rows, that is a [`records::Procedure`] on a new kind of record, like
+//!    [`records::access_keys`]. For many rows, it is an `async fn` over a small trait, like [`clearing::Tables`]. The
+//!    [`model`] and the two databases in `runtime-smol/src/catalog` implement only that trait.
+//! 2. **Add the request and its answer** to enums that are `#[non_exhaustive]`, such as [`upkeep::LeaseRequest`] and
+//!    [`upkeep::UpkeepAnswer`]. Programs match on [`CatalogRequest`] itself, so it cannot grow.
+//! 3. **Pair the two in [`query`].** New callers use that function, and never match on a [`CatalogAnswer`].
+//! 4. **Say in `profile.rs`** whether it writes, and whether it may be repeated.
+//! 5. **Migrate.** Each database gets a numbered script, and one that undoes it. What must survive a lost catalog goes into the
+//!    log of [`changes`], and the [`recovery`](crate::recovery) puts it back.
+//! 6. **Test** it in `tests/tests/scenarios/catalog`, which compares both databases with the model.
 
 mod access_keys;
 mod answer;
@@ -46,12 +59,16 @@ pub mod listing;
 pub mod lock;
 pub mod model;
 pub mod pieces;
+#[doc(hidden)]
+pub mod profile;
 pub mod query;
 mod quota;
 pub mod rebuild;
 mod record;
 pub mod records;
 pub mod redundancy_change;
+#[doc(hidden)]
+pub mod removal;
 mod request;
 #[doc(hidden)]
 pub mod room;

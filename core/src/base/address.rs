@@ -10,7 +10,6 @@ use core::str::FromStr;
 use smol_str::SmolStr;
 
 pub use self::disk::{DiskId, DiskIdError};
-use crate::base::code::Shard;
 
 /// The maximum length of an address in bytes: a DNS name of 253 bytes, a colon, five digits, and room for brackets.
 pub const MAX_ADDRESS_BYTES: usize = 264;
@@ -58,18 +57,9 @@ impl ServerAddress {
         if self.port == 0 { DiskId::of_text(&self.text) } else { None }
     }
 
-    /// The catalog's entry for this server with a shard.
-    pub(crate) fn with_shard(&self, shard: Shard) -> Self {
-        assert!(!self.text.contains('/'), "an entry names one shard");
-        Self::of_parts(&alloc::format!("{self}/{shard}"), self.written_host(), self.port)
-    }
-
-    /// The reverse of [`with_shard`](Self::with_shard).
-    pub(crate) fn split_shard(&self) -> (Self, Option<Shard>) {
-        match self.text.split_once('/') {
-            Some((server, shard)) => (Self::of_parts(server, self.written_host(), self.port), shard.parse().ok()),
-            None => (self.clone(), None),
-        }
+    /// The same host and port under another text. Only [`Holder`](crate::redundancy::erasure::Holder) needs this.
+    pub(crate) fn with_text(&self, text: &str) -> Self {
+        Self::of_parts(text, self.written_host(), self.port)
     }
 
     fn written_host(&self) -> &str {

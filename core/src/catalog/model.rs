@@ -39,6 +39,7 @@ use super::{
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
+use crate::catalog::removal::Remover;
 use crate::catalog::uploads::id::UploadId;
 use crate::object::s3_properties::storage_class;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
@@ -104,7 +105,7 @@ impl Catalog {
             CatalogRequest::Commit(commit) => self.commit(now, commit, false),
             CatalogRequest::CommitMarker(commit) => self.commit(now, commit, true),
             CatalogRequest::ShareBlob { manifest, version } => self.share_blob(manifest, *version),
-            CatalogRequest::RemoveVersion { path, version } => self.remove_unless_locked(now, path, *version, false),
+            CatalogRequest::RemoveVersion { path, version } => self.remove_for(now, path, *version, Remover::Client),
             CatalogRequest::Read { path, version } => CatalogAnswer::Found(self.read(path, *version)),
             CatalogRequest::ReadMany { bucket, keys } => {
                 let read = |key: &Key| self.read(&ObjectPath { bucket: bucket.clone(), key: key.clone() }, None);

@@ -19,6 +19,7 @@ use crate::http::conditions::Conditions;
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
 
 /// A request to the catalog. Each is one transaction. The documentation of each variant names the possible answers.
+/// New code asks through a [`query`](super::query), whose type names the answer.
 ///
 /// Holders of blobs are [entries](crate::redundancy::erasure::Holder::entry), and are compared exactly. So the catalog treats each shard
 /// like a copy on a server of its own.

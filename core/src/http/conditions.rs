@@ -7,18 +7,17 @@
 //! the whole object, which is always correct.
 
 pub(crate) mod date;
+mod for_commit;
 mod tags;
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
-use alloc::sync::Arc;
 
 use date::DateHeader;
+use for_commit::ForCommit;
 use tags::TagList;
 pub use tags::{ConditionError, Current, MAX_TAGS};
 
 use crate::base::time::WallTime;
-use crate::object::Key;
 use crate::object::etag::ETag;
 use crate::object::etag::s3::S3ETag;
 
@@ -32,9 +31,7 @@ pub struct Conditions {
     times: Option<Box<Times>>,
     /// The current S3 entity tag of the object, if it has one and a condition may refer to it.
     s3_tag: Option<Box<S3ETag>>,
-    /// See [`kept_parts`](Self::kept_parts).
-    kept_parts: Option<Arc<BTreeSet<Key>>>,
-    forbid_versioning: bool,
+    for_commit: ForCommit,
 }
 
 /// What the request does to the object.
@@ -98,28 +95,6 @@ impl Conditions {
     pub fn only_for(written: WallTime, tag: &S3ETag) -> Self {
         let times = Times { unmodified_since: Some(written), ..Times::default() };
         Self { if_match: Some(TagList::only(tag)), times: Some(Box::new(times)), ..Self::default() }
-    }
-
-    /// Sets the [parts to keep](Self::kept_parts).
-    #[must_use]
-    pub fn keeping_parts(self, parts: BTreeSet<Key>) -> Self {
-        Self { kept_parts: Some(Arc::new(parts)), ..self }
-    }
-
-    /// For a write that completes an upload: the keys of the parts that the object needs. The catalog drops all others
-    /// with the commit. They travel with the conditions, because these reach the catalog and are stored nowhere.
-    #[must_use]
-    pub fn kept_parts(&self) -> Option<&BTreeSet<Key>> {
-        self.kept_parts.as_deref()
-    }
-
-    /// Adds the condition that the versioning of the bucket is off. Only the commit checks it.
-    pub(crate) fn forbidding_versioning(self) -> Self {
-        Self { forbid_versioning: true, ..self }
-    }
-
-    pub(crate) const fn forbid_versioning(&self) -> bool {
-        self.forbid_versioning
     }
 
     /// Whether any condition on the object could prevent a write.

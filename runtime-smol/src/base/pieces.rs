@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 pub(crate) use self::buffer::{Buffer, PAGE_BYTES};
 
-/// Piece size for a body that is being stored, in bytes. For measurements see MEASURED.md, "Speed".
+/// Piece size for a body that is being stored, in bytes.
 pub(crate) const PIECE_BYTES: usize = 256 * 1024;
 
 /// Piece size for a body that is being read, in bytes. Measured with 1 GiB through an API server, relative to nginx as

@@ -1,11 +1,10 @@
 //! Turns at carrying out lifecycle rules, and the removal of hidden versions.
 
-use core::ops::Bound;
-
 use super::Catalog;
 use crate::base::time::WallTime;
 use crate::catalog::records::take_lifecycle_turn;
-use crate::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn, State};
+use crate::catalog::removal::Remover;
+use crate::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn};
 
 impl Catalog {
     pub(super) fn lifecycle(&mut self, now: WallTime, request: &LifecycleRequest) -> CatalogAnswer {
@@ -17,20 +16,7 @@ impl Catalog {
                 )
             }
             LifecycleRequest::RemoveHidden { path, version } => {
-                let is_whole = !self.clearing.holds_pieces;
-                let is_hidden = self.keys.get(path).is_some_and(|versions| {
-                    if versions.kept.get(version).is_some_and(|record| self.must_stay(now, path, record)) {
-                        return false;
-                    }
-                    let mut later = versions.kept.range((Bound::Excluded(*version), Bound::Unbounded));
-                    later.next().is_some()
-                        || (is_whole && versions.kept.values().all(|record| record.state == State::Tombstone))
-                });
-                if is_hidden && !self.standing.is_stale {
-                    self.remove_version(now, path, *version)
-                } else {
-                    CatalogAnswer::Removed(None)
-                }
+                self.remove_for(now, path, *version, Remover::Lifecycle)
             }
         }
     }

@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use super::Catalog;
 use crate::base::time::WallTime;
+use crate::catalog::removal::{Facts, Remover};
 use crate::catalog::{CatalogAnswer, LockChange, LockRequest, State, VersionRecord, lock, uploads};
 use crate::object::{BlobId, ObjectPath, Retention, Version};
 
@@ -13,7 +14,7 @@ impl Catalog {
             LockRequest::Change { path, version, change, bypasses } => {
                 self.change_lock(now, path, *version, *change, *bypasses)
             }
-            LockRequest::Remove { path, version } => self.remove_unless_locked(now, path, *version, true),
+            LockRequest::Remove { path, version } => self.remove_for(now, path, *version, Remover::Governor),
         }
     }
 
@@ -38,33 +39,30 @@ impl Catalog {
         }
     }
 
-    /// `bypasses` says that a retention in governance mode does not count.
-    pub(super) fn remove_unless_locked(
+    pub(super) fn remove_for(
         &mut self,
         now: WallTime,
         path: &ObjectPath,
         version: Version,
-        bypasses: bool,
+        by: Remover,
     ) -> CatalogAnswer {
-        let record = self.keys.get(path).and_then(|versions| versions.kept.get(&version));
-        let lock = record.and_then(|record| Some((lock::of_version(path, record)?, record.written)));
-        let is_object = record.is_some_and(|record| record.state != State::Tombstone);
-        if lock.is_some_and(|(lock, written)| !lock.allows_removal(written, now, bypasses))
-            || (is_object && self.keeps_all(path))
-        {
-            return CatalogAnswer::Locked;
-        }
-        self.remove_version(now, path, version)
+        let found = self.keys.get(path).and_then(|versions| Some((&versions.kept, versions.kept.get(&version)?)));
+        let Some((all, record)) = found else { return CatalogAnswer::Removed(None) };
+        let facts = Facts {
+            is_locked: by.is_locked_out(path, record, now),
+            is_tombstone: record.state == State::Tombstone,
+            bucket_has_locks: self.buckets.lock_of(&path.bucket).is_some(),
+            may_lack_objects: self.clearing.holds_pieces,
+            is_stale: self.standing.is_stale,
+            is_current: all.keys().next_back() == Some(&version),
+            has_objects: all.values().any(|record| record.state != State::Tombstone),
+        };
+        by.refusal(facts).unwrap_or_else(|| self.remove_version(now, path, version))
     }
 
     /// Whether the catalog may lack notes about locks in this bucket.
     fn keeps_all(&self, path: &ObjectPath) -> bool {
         self.clearing.holds_pieces && self.buckets.lock_of(&path.bucket).is_some()
-    }
-
-    /// Whether lifecycle rules must leave this version.
-    pub(super) fn must_stay(&self, now: WallTime, path: &ObjectPath, record: &VersionRecord) -> bool {
-        is_locked(now, path, record) || (record.state != State::Tombstone && self.keeps_all(path))
     }
 
     /// How many old versions of this object are kept, in a bucket with this retention.

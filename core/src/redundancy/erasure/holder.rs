@@ -44,14 +44,16 @@ impl Holder {
     /// The holder that an entry of the catalog stands for.
     #[must_use]
     pub fn of(entry: &ServerAddress) -> Self {
-        let (server, shard) = entry.split_shard();
-        Self { server, shard }
+        let Some((server, shard)) = entry.as_str().split_once('/') else { return Self::of_copy(entry.clone()) };
+        Self { server: entry.with_text(server), shard: shard.parse().ok() }
     }
 
     /// How the catalog lists this holder.
     #[must_use]
     pub fn entry(&self) -> ServerAddress {
-        self.shard.map_or_else(|| self.server.clone(), |shard| self.server.with_shard(shard))
+        let Self { server, shard: Some(shard) } = self else { return self.server.clone() };
+        assert!(!server.as_str().contains('/'), "an entry names one shard");
+        server.with_text(&alloc::format!("{server}/{shard}"))
     }
 
     /// Reads the text of an entry.

@@ -1,26 +1,13 @@
 //! Retries a request until it is done or its time is up, and reports whether it may have been done.
 //!
-//! A commit that gets no answer is simply sent again, because committing a blob twice has the same effect as once. If
-//! the first attempt has succeeded, the second one finds its blob. If the first one is still on its way, it will later
-//! find the key at another revision, or its blob. And if the second attempt is refused, so is the first, because the
-//! reason for the refusal came with another revision of the key or with the blob. So the second answer is true of both
-//! attempts. The same holds for settling, unless it records where copies are; and for restoring, because the second
-//! attempt skips what the first one has restored.
-//!
-//! All other writes end with an unknown outcome. Each has the same effect when it is done twice in a row, but another
-//! request may come in between, and the repetition would undo it. This applies to recording where copies are or are
-//! not, in any request; to claiming or releasing a repair; and to setting, creating or deleting a bucket or an access key. Also, the
-//! second answer may not be true of both attempts. The first one, still on its way, may retire a copy that the second
-//! one was refused. A version that the first attempt removed no longer exists for the second. Garbage that the first
-//! attempt forgot is missing from the second one's count. The tasks that repair and that collect garbage look at the
-//! current state and decide again.
+//! Its [profile](lode_core::catalog::profile) says whether it may be sent again.
 
 use std::time::{Duration, Instant};
 
-use lode_core::catalog::changes::ChangeRequest;
-use lode_core::catalog::upkeep::UpkeepRequest;
+use lode_core::catalog::profile::Effect;
+use lode_core::catalog::removal::Remover;
 use lode_core::catalog::uploads::query_of_uploads;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, UploadRequest, records};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, records};
 
 use super::limits::{OVERTAKEN_LIMIT, PAUSE, REQUEST_LIMIT, SLOW_WRITE};
 use super::pool::Pool;
@@ -33,15 +20,6 @@ use super::{
     settle, share, sizes, tombstones, versioning, versions,
 };
 use crate::catalog::Asked;
-
-/// What a request does to the database.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Effect {
-    Reads,
-    /// It writes, and can be sent again if it is not answered.
-    Repeatable,
-    WritesOnce,
-}
 
 /// How an attempt has ended, unless it has failed.
 enum Attempted {
@@ -98,7 +76,7 @@ impl Attempts {
             Trouble::Unreachable(_) | Trouble::Refused(_) | Trouble::Full(_) => self.unanswered.is_some(),
             Trouble::Unanswered(reason) => {
                 self.unanswered = Some(reason.clone());
-                effect_of(request) != Effect::WritesOnce
+                request.profile().effect != Effect::WritesOnce
             }
         }
     }
@@ -118,7 +96,8 @@ async fn attempt(
     only_in: Option<u64>,
     before: &Attempts,
 ) -> Result<Attempted, Trouble> {
-    let writes = effect_of(request) != Effect::Reads;
+    // A comparison writes only once in the life of a stale catalog, and reads must not wait behind writes for it.
+    let writes = !matches!(request.profile().effect, Effect::Reads | Effect::Compares);
     let mut lease = if writes { pool.lease_for_writing().await? } else { pool.lease().await? };
     let superseded = || Trouble::Lost("PostgreSQL was restarted, or another server has become the primary".to_owned());
     let generation = lease.generation().ok_or_else(superseded)?;
@@ -167,7 +146,7 @@ pub(super) async fn carry_out_unmarked(
         CatalogRequest::CommitMarker(commit) => commit::commit(session, commit, true, locked).await,
         CatalogRequest::ShareBlob { manifest, version } => share::share_blob(session, manifest, *version).await,
         CatalogRequest::RemoveVersion { path, version } => {
-            remove::remove_version(session, path, *version, locked).await
+            remove::remove(session, path, *version, Remover::Client, locked).await
         }
         CatalogRequest::ReadMany { bucket, keys } => read::many(session, bucket, keys).await,
         CatalogRequest::Read { path, version } => read::found(session, path, *version).await.map(CatalogAnswer::Found),
@@ -233,77 +212,5 @@ pub(super) async fn carry_out_unmarked(
         CatalogRequest::Lifecycle(request) => lifecycle::answer(session, request, locked).await,
         CatalogRequest::Lock(request) => locks::answer(session, request).await,
         CatalogRequest::ExpireTombstones { paths, age } => tombstones::expire(session, paths, *age).await,
-    }
-}
-
-fn effect_of(request: &CatalogRequest) -> Effect {
-    match request {
-        CatalogRequest::Changes(ChangeRequest::List { .. }) | CatalogRequest::Upkeep(UpkeepRequest::Redundancy) => {
-            Effect::Reads
-        }
-        CatalogRequest::Changes(ChangeRequest::Unmarked(request)) => effect_of(request),
-        CatalogRequest::Changes(ChangeRequest::Logged(_) | ChangeRequest::Forget(_) | ChangeRequest::Adopt(_)) => {
-            Effect::Repeatable
-        }
-        CatalogRequest::AccessKeys(request) if request.writes() => Effect::WritesOnce,
-        CatalogRequest::Upload(UploadRequest::End { .. }) => Effect::WritesOnce,
-        CatalogRequest::Upload(request) if request.writes() => Effect::Repeatable,
-        CatalogRequest::Commit(_)
-        | CatalogRequest::CommitMarker(_)
-        | CatalogRequest::ShareBlob { .. }
-        | CatalogRequest::RestoreVersioning { .. }
-        | CatalogRequest::Settle { held_on: None, .. }
-        | CatalogRequest::Register { .. }
-        | CatalogRequest::NoteReading { .. }
-        | CatalogRequest::Renumber { .. }
-        | CatalogRequest::Renew { .. }
-        | CatalogRequest::Restore { .. }
-        | CatalogRequest::RestoreBucket { .. }
-        | CatalogRequest::ReportSick { .. }
-        | CatalogRequest::Clear { .. }
-        | CatalogRequest::ClearLater { .. }
-        | CatalogRequest::HoldPieces { .. } => Effect::Repeatable,
-        CatalogRequest::RemoveVersion { .. }
-        | CatalogRequest::Lifecycle(_)
-        | CatalogRequest::Lock(_)
-        | CatalogRequest::Settle { held_on: Some(_), .. }
-        | CatalogRequest::NoteHolders { .. }
-        | CatalogRequest::Retire { .. }
-        | CatalogRequest::NoteRemoved { .. }
-        | CatalogRequest::ForgetGarbage { .. }
-        | CatalogRequest::ExpireTombstones { .. }
-        | CatalogRequest::Upkeep(_)
-        | CatalogRequest::ClaimRepair { .. }
-        | CatalogRequest::ReleaseRepair { .. }
-        | CatalogRequest::SetBucket { .. }
-        | CatalogRequest::SetRetention { .. }
-        | CatalogRequest::SetBucketSetting { .. }
-        | CatalogRequest::SetVersioning { .. }
-        | CatalogRequest::ChangeProperty { .. }
-        | CatalogRequest::CreateBucket { .. }
-        | CatalogRequest::DeleteBucket { .. } => Effect::WritesOnce,
-        // A comparison writes only once in the life of a stale catalog, and reads must not wait behind writes for it.
-        CatalogRequest::Compare { .. }
-        | CatalogRequest::CompareVersions { .. }
-        | CatalogRequest::AccessKeys(_)
-        | CatalogRequest::Read { .. }
-        | CatalogRequest::ReadMany { .. }
-        | CatalogRequest::Versions { .. }
-        | CatalogRequest::List(_)
-        | CatalogRequest::ListTagged(_)
-        | CatalogRequest::ListUploads { .. }
-        | CatalogRequest::Upload(_)
-        | CatalogRequest::Blobs { .. }
-        | CatalogRequest::Garbage { .. }
-        | CatalogRequest::Reading
-        | CatalogRequest::FormerIds
-        | CatalogRequest::Uploaders
-        | CatalogRequest::Buckets
-        | CatalogRequest::BucketSizes
-        | CatalogRequest::DescribeBuckets { .. }
-        | CatalogRequest::BucketSettings { .. }
-        | CatalogRequest::BucketConfiguration { .. }
-        | CatalogRequest::ListVersions(_)
-        | CatalogRequest::FindVersion { .. } => Effect::Reads,
     }
 }

@@ -1,6 +1,7 @@
 //! Turns at carrying out lifecycle rules.
 
 use lode_core::catalog::records::take_lifecycle_turn;
+use lode_core::catalog::removal::Remover;
 use lode_core::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn};
 use lode_core::s3::call::BucketSetting;
 
@@ -28,7 +29,7 @@ pub(super) async fn answer(
             Ok(CatalogAnswer::LifecycleTurn(Some(LifecycleTurn { now, buckets })))
         }
         LifecycleRequest::RemoveHidden { path, version } => {
-            remove::remove_hidden(session, path, *version, locked).await
+            remove::remove(session, path, *version, Remover::Lifecycle, locked).await
         }
     }
 }

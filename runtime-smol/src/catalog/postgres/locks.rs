@@ -1,6 +1,7 @@
 //! Locks of versions: see [`lode_core::catalog::lock`].
 
 use lode_core::catalog::lock::LockEnd;
+use lode_core::catalog::removal::Remover;
 use lode_core::catalog::{
     BucketLock, CatalogAnswer, HeldBlob, Lock, LockChange, LockRequest, State, VersionRules, lock,
 };
@@ -97,7 +98,7 @@ async fn remove_governed(session: &mut Session, path: &ObjectPath, version: Vers
             session.rows(sqlx::query(RELEASE).bind(row.blob()?.to_string())).await?;
         }
     }
-    remove::remove_held(session, path, version).await
+    remove::remove(session, path, version, Remover::Governor, false).await
 }
 
 /// Until when a new version stays: in milliseconds since 1970, or in milliseconds after it is written. Both are `None` if it

@@ -1,6 +1,7 @@
 //! Permanently removes a version. Like a commit, this reads first and then writes if the revision is unchanged.
 
 use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::removal::{Facts, Remover};
 use lode_core::object::{ObjectPath, Version};
 
 use super::bind;
@@ -9,26 +10,17 @@ use super::row::{Reading, each};
 use super::session::Session;
 use super::trouble::Trouble;
 
+/// The [`Facts`]. `$4` says whether those for lifecycle rules are needed.
 const READ: &str = "
-    SELECT k.id, k.revision,
-           EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.millis())
-           -- The catalog may lack notes about locks.
-           OR (v.size_bytes IS NOT NULL AND (SELECT may_lack_objects FROM lode.catalog_state)
-               AND EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock')) AS is_locked
-    FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id AND v.version = $3
-    WHERE k.bucket = $1 AND k.key = $2";
-
-/// Finds the version only if it is not locked and the key has a later one, or only tombstones. Finds nothing in a stale
-/// catalog.
-const READ_HIDDEN: &str = "
-    SELECT k.id, k.revision, FALSE AS is_locked FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id AND v.version = $3
-    WHERE k.bucket = $1 AND k.key = $2 AND NOT (SELECT is_stale FROM lode.catalog_state)
-      AND NOT EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.millis())
-      AND NOT (v.size_bytes IS NOT NULL AND (SELECT may_lack_objects FROM lode.catalog_state)
-               AND EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock'))
-      AND (EXISTS (SELECT FROM lode.versions later WHERE later.key_id = k.id AND later.version > $3)
-           OR (NOT EXISTS (SELECT FROM lode.versions o WHERE o.key_id = k.id AND o.size_bytes IS NOT NULL)
-               AND NOT (SELECT may_lack_objects FROM lode.catalog_state)))";
+SELECT k.id, k.revision, v.size_bytes IS NULL AS is_tombstone, c.is_current,
+    (SELECT may_lack_objects FROM lode.catalog_state) AS may_lack_objects,
+    (SELECT is_stale FROM lode.catalog_state) AS is_stale,
+    EXISTS (SELECT FROM lode.locks l WHERE l.blob = v.blob AND l.until > lode.millis()) AS is_locked,
+    EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock') AS bucket_has_locks,
+    c.is_current AND EXISTS (SELECT FROM lode.versions o WHERE o.key_id = k.id AND o.size_bytes IS NOT NULL) AS has_objects
+FROM lode.keys k JOIN lode.versions v ON v.key_id = k.id AND v.version = $3,
+LATERAL (SELECT $4 AND NOT EXISTS (SELECT FROM lode.versions n WHERE n.key_id = k.id AND n.version > $3) AS is_current) c
+WHERE k.bucket = $1 AND k.key = $2";
 
 /// After the removal, listings show the latest remaining version, if that is an object. It is read from the snapshot of
 /// the statement. Either that snapshot shows the expected revision, or the update finds another revision.
@@ -56,65 +48,38 @@ const WRITE: &str = "
     FROM removed, now WHERE l.blob = removed.blob
     RETURNING l.blob, l.holders";
 
-/// Removes the version, if it exists. With `locked`, nothing else can write the key in the meantime.
-pub(super) async fn remove_version(
+/// Removes the version, unless it must stay. With `locks_key`, nothing else can write the key in the meantime.
+pub(super) async fn remove(
     session: &mut Session,
     path: &ObjectPath,
     version: Version,
-    locked: bool,
-) -> Result<CatalogAnswer, Trouble> {
-    remove(session, READ, path, version, locked).await
-}
-
-/// Like [`remove_version`], but only if that hides no object.
-pub(super) async fn remove_hidden(
-    session: &mut Session,
-    path: &ObjectPath,
-    version: Version,
-    locked: bool,
-) -> Result<CatalogAnswer, Trouble> {
-    remove(session, READ_HIDDEN, path, version, locked).await
-}
-
-async fn remove(
-    session: &mut Session,
-    read: &'static str,
-    path: &ObjectPath,
-    version: Version,
-    locked: bool,
-) -> Result<CatalogAnswer, Trouble> {
-    if locked {
-        session.begin().await?;
-        session.rows(sqlx::query(LOCK_KEY).bind(path.bucket.as_str()).bind(path.key.as_str())).await?;
-    }
-    read_and_write(session, read, path, version).await
-}
-
-/// Like [`remove_version`], in a transaction that has locked the key.
-pub(super) async fn remove_held(
-    session: &mut Session,
-    path: &ObjectPath,
-    version: Version,
-) -> Result<CatalogAnswer, Trouble> {
-    read_and_write(session, READ, path, version).await
-}
-
-async fn read_and_write(
-    session: &mut Session,
-    read: &'static str,
-    path: &ObjectPath,
-    version: Version,
+    by: Remover,
+    locks_key: bool,
 ) -> Result<CatalogAnswer, Trouble> {
     let (bucket, key, number) = (path.bucket.as_str(), path.key.as_str(), bind::version(version));
-    let found = session.rows(sqlx::query(read).bind(bucket).bind(key).bind(number)).await?;
+    if locks_key {
+        session.begin().await?;
+        session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await?;
+    }
+    let found =
+        session.rows(sqlx::query(READ).bind(bucket).bind(key).bind(number).bind(by == Remover::Lifecycle)).await?;
     let Some(row) = found.first() else {
         session.roll_back().await?;
         return Ok(CatalogAnswer::Removed(None));
     };
     let row = Reading(row);
-    if row.get("is_locked")? {
+    let facts = Facts {
+        is_locked: row.get("is_locked")?,
+        is_tombstone: row.get("is_tombstone")?,
+        bucket_has_locks: row.get("bucket_has_locks")?,
+        may_lack_objects: row.get("may_lack_objects")?,
+        is_stale: row.get("is_stale")?,
+        is_current: row.get("is_current")?,
+        has_objects: row.get("has_objects")?,
+    };
+    if let Some(refusal) = by.refusal(facts) {
         session.roll_back().await?;
-        return Ok(CatalogAnswer::Locked);
+        return Ok(refusal);
     }
     let (id, revision): (i64, i64) = (row.get("id")?, row.get("revision")?);
     let write = sqlx::query(WRITE).bind(id).bind(revision).bind(number).bind(bucket);

@@ -1,43 +1,65 @@
 //! Locks of versions: see [`lode_core::catalog::lock`]. Each function runs inside a transaction.
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::{CatalogAnswer, LockChange, LockRequest, State, VersionRecord, VersionRules, lock};
+use lode_core::catalog::removal::{Facts, Remover};
+use lode_core::catalog::{CatalogAnswer, Found, LockChange, LockRequest, State, VersionRecord, VersionRules, lock};
 use lode_core::object::{BlobId, ObjectPath, Properties, Version};
 use rusqlite::{Connection, params};
 
-use super::commit;
 use super::read::{self, BucketRow};
 use super::row::{self, value};
+use super::{commit, identity};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
+
+const MAY_LACK: &str = "SELECT 1 FROM catalog_state WHERE may_lack_objects";
+const LATER: &str = "SELECT 1 FROM versions WHERE bucket = ?1 AND key = ?2 AND version > ?3";
+const OBJECTS: &str = "SELECT 1 FROM versions WHERE bucket = ?1 AND key = ?2 AND version <= ?3 AND size IS NOT NULL";
 
 pub(super) fn answer(connection: &Connection, now: WallTime, request: &LockRequest) -> Result<CatalogAnswer> {
     match request {
         LockRequest::Change { path, version, change, bypasses } => {
             self::change(connection, now, path, *version, *change, *bypasses)
         }
-        LockRequest::Remove { path, version } => remove(connection, now, path, *version, true),
+        LockRequest::Remove { path, version } => remove(connection, now, path, *version, Remover::Governor),
     }
 }
 
-/// Removes a version, unless it is locked. `bypasses` says that a retention in governance mode does not count.
+/// Removes a version, unless it must stay.
 pub(super) fn remove(
     connection: &Connection,
     now: WallTime,
     path: &ObjectPath,
     version: Version,
-    bypasses: bool,
+    by: Remover,
 ) -> Result<CatalogAnswer> {
-    let found = read::found(connection, path, Some(version))?.map(|found| found.record);
-    if found.as_ref().is_some_and(|record| record.state != State::Tombstone) && of_path(connection, path)? {
-        return Ok(CatalogAnswer::Locked);
-    }
-    if let Some(record) = &found
-        && lock::of_version(path, record).is_some_and(|lock| !lock.allows_removal(record.written, now, bypasses))
-    {
-        return Ok(CatalogAnswer::Locked);
-    }
-    commit::remove_version(connection, now, path, version)
+    refusal(connection, now, path, version, by)?
+        .map_or_else(|| commit::remove_version(connection, now, path, version), Ok)
+}
+
+/// The answer if the version must stay.
+pub(super) fn refusal(
+    connection: &Connection,
+    now: WallTime,
+    path: &ObjectPath,
+    version: Version,
+    by: Remover,
+) -> Result<Option<CatalogAnswer>> {
+    let found = read::bucket(connection, &path.bucket)?.zip(read::found(connection, path, Some(version))?);
+    let Some((bucket, Found { record, .. })) = found else { return Ok(None) };
+    let exists =
+        |sql| connection.prepare_cached(sql)?.exists(params![bucket.id, path.key.as_str(), row::version(version)?]);
+    let is_current = by == Remover::Lifecycle && !exists(LATER)?;
+    let facts = Facts {
+        is_locked: by.is_locked_out(path, &record, now),
+        is_tombstone: record.state == State::Tombstone,
+        bucket_has_locks: bucket.lock.is_some(),
+        may_lack_objects: connection.prepare_cached(MAY_LACK)?.exists(())?,
+        is_stale: by == Remover::Lifecycle && identity::is_stale(connection)?,
+        is_current,
+        has_objects: is_current && exists(OBJECTS)?,
+    };
+    Ok(by.refusal(facts))
 }
 
 fn change(
@@ -100,21 +122,9 @@ pub(super) fn forget(connection: &Connection, now: WallTime, blob: BlobId) -> Re
     Ok(())
 }
 
-/// Whether a version must stay, whatever the bucket keeps.
-pub(super) fn must_stay(connection: &Connection, now: WallTime, path: &ObjectPath, version: Version) -> Result<bool> {
-    let Some(found) = read::found(connection, path, Some(version))? else { return Ok(false) };
-    let is_locked = lock::kept_until(path, &found.record).is_some_and(|until| until > now);
-    Ok(is_locked || (found.record.state != State::Tombstone && of_path(connection, path)?))
-}
-
-fn of_path(connection: &Connection, path: &ObjectPath) -> Result<bool> {
-    read::bucket(connection, &path.bucket)?.map_or(Ok(false), |bucket| keeps_all(connection, bucket))
-}
-
 /// Whether the catalog may lack notes about locks in this bucket. Then nothing there is removed.
 pub(super) fn keeps_all(connection: &Connection, bucket: BucketRow) -> Result<bool> {
-    let may_lack = "SELECT 1 FROM catalog_state WHERE may_lack_objects";
-    Ok(bucket.lock.is_some() && connection.prepare_cached(may_lack)?.exists(())?)
+    Ok(bucket.lock.is_some() && connection.prepare_cached(MAY_LACK)?.exists(())?)
 }
 
 /// Whether a bucket may treat versions in this way: one with locks keeps them.

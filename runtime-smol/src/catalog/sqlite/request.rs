@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::changes::ChangeRequest;
-use lode_core::catalog::upkeep::UpkeepRequest;
-use lode_core::catalog::version_listing::WhichVersion;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME, UploadRequest, records};
+use lode_core::catalog::profile::{Effect, Profile};
+use lode_core::catalog::removal::Remover;
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, records};
 use rusqlite::Connection;
 
 use super::records::run;
@@ -29,148 +28,15 @@ pub(super) enum Way {
 /// Pages up to this length are read in the calling task.
 const SHORT_PAGE: usize = 100;
 
-pub(super) const fn way_of(request: &CatalogRequest) -> Way {
-    match request {
-        CatalogRequest::Read { .. } => Way::AtOnce,
-        CatalogRequest::ReadMany { keys, .. } => page_of(keys.len()),
-        CatalogRequest::Changes(ChangeRequest::List { .. }) | CatalogRequest::Upkeep(UpkeepRequest::Redundancy) => {
-            Way::Apart
-        }
-        CatalogRequest::Changes(
-            ChangeRequest::Logged(_) | ChangeRequest::Forget(_) | ChangeRequest::Adopt(_) | ChangeRequest::Unmarked(_),
-        ) => Way::InTurn,
-        CatalogRequest::Versions { limit, .. }
-        | CatalogRequest::Blobs { on: None, limit, .. }
-        | CatalogRequest::ListUploads { limit, .. }
-        | CatalogRequest::Garbage { limit, .. } => page_of(*limit),
-        // Skips the blobs of other servers, which may take a while.
-        CatalogRequest::Blobs { on: Some(_), .. } => Way::Apart,
-        // With a delimiter, the listing skips from one common prefix to the next with a query for each.
-        CatalogRequest::List(query) | CatalogRequest::ListTagged(query) if query.delimiter.is_some() => Way::Apart,
-        CatalogRequest::List(query) | CatalogRequest::ListTagged(query) => page_of(query.limit),
-        CatalogRequest::Upload(request) if request.writes() => Way::InTurn,
-        CatalogRequest::Upload(UploadRequest::Read { .. }) => Way::AtOnce,
-        CatalogRequest::Upload(_) => Way::Apart,
-        CatalogRequest::AccessKeys(request) if request.writes() => Way::InTurn,
-        CatalogRequest::DescribeBuckets { bucket: Some(_) }
-        | CatalogRequest::BucketSettings { .. }
-        | CatalogRequest::BucketConfiguration { .. }
-        | CatalogRequest::AccessKeys(_) => Way::AtOnce,
-        // Skips versions that S3 does not show.
-        CatalogRequest::ListVersions(_) => Way::Apart,
-        CatalogRequest::FindVersion { which: WhichVersion::Latest | WhichVersion::Number(_), .. } => Way::AtOnce,
-        CatalogRequest::FindVersion { which: WhichVersion::Null, .. } => Way::Apart,
-        CatalogRequest::Buckets | CatalogRequest::BucketSizes | CatalogRequest::DescribeBuckets { bucket: None } => {
-            Way::Apart
-        }
-        CatalogRequest::Commit(_)
-        | CatalogRequest::CommitMarker(_)
-        | CatalogRequest::ShareBlob { .. }
-        | CatalogRequest::ChangeProperty { .. }
-        | CatalogRequest::SetVersioning { .. }
-        | CatalogRequest::RestoreVersioning { .. }
-        | CatalogRequest::RemoveVersion { .. }
-        | CatalogRequest::Settle { .. }
-        | CatalogRequest::Register { .. }
-        | CatalogRequest::NoteHolders { .. }
-        | CatalogRequest::Retire { .. }
-        | CatalogRequest::NoteRemoved { .. }
-        | CatalogRequest::ForgetGarbage { .. }
-        | CatalogRequest::ClaimRepair { .. }
-        | CatalogRequest::ReleaseRepair { .. }
-        | CatalogRequest::Restore { .. }
-        | CatalogRequest::SetBucket { .. }
-        | CatalogRequest::SetRetention { .. }
-        | CatalogRequest::SetBucketSetting { .. }
-        | CatalogRequest::CreateBucket { .. }
-        | CatalogRequest::RestoreBucket { .. }
-        | CatalogRequest::DeleteBucket { .. }
-        | CatalogRequest::Compare { .. }
-        | CatalogRequest::CompareVersions { .. }
-        | CatalogRequest::NoteReading { .. }
-        | CatalogRequest::Reading
-        | CatalogRequest::FormerIds
-        | CatalogRequest::Uploaders
-        | CatalogRequest::Renumber { .. }
-        | CatalogRequest::Upkeep(_)
-        | CatalogRequest::ReportSick { .. }
-        | CatalogRequest::Renew { .. }
-        | CatalogRequest::Clear { .. }
-        | CatalogRequest::ClearLater { .. }
-        | CatalogRequest::Lifecycle(_)
-        | CatalogRequest::Lock(_)
-        | CatalogRequest::ExpireTombstones { .. }
-        | CatalogRequest::HoldPieces { .. } => Way::InTurn,
+pub(super) fn way_of(request: &CatalogRequest) -> Way {
+    // These belong to a comparison, and keep their order with it.
+    let is_about_catalog =
+        matches!(request, CatalogRequest::Reading | CatalogRequest::FormerIds | CatalogRequest::Uploaders);
+    match request.profile() {
+        Profile { effect, .. } if effect != Effect::Reads || is_about_catalog => Way::InTurn,
+        Profile { rows: ..=SHORT_PAGE, .. } => Way::AtOnce,
+        Profile { .. } => Way::Apart,
     }
-}
-
-/// Estimates how many rows a write touches, and so how long it delays the writes after it.
-pub(super) fn rows_of(write: &CatalogRequest) -> usize {
-    match write {
-        CatalogRequest::Settle { blobs, .. } | CatalogRequest::NoteRemoved { blobs, .. } => blobs.len().max(1),
-        CatalogRequest::Restore { versions } => versions.len().max(1),
-        CatalogRequest::Changes(ChangeRequest::Unmarked(write)) => rows_of(write),
-        CatalogRequest::Changes(ChangeRequest::List { .. }) => 1,
-        CatalogRequest::Changes(
-            ChangeRequest::Logged(changes) | ChangeRequest::Forget(changes) | ChangeRequest::Adopt(changes),
-        ) => changes.len().max(1),
-        CatalogRequest::ForgetGarbage { limit, .. }
-        | CatalogRequest::Clear { limit }
-        | CatalogRequest::ClearLater { limit, .. } => (*limit).max(1),
-        CatalogRequest::Upkeep(request) => super::upkeep::rows_of(request),
-        CatalogRequest::CompareVersions { versions } => versions.len().max(1),
-        CatalogRequest::ExpireTombstones { paths, .. } => paths.len().max(1),
-        CatalogRequest::DeleteBucket { .. } => KEYS_CLEARED_AT_A_TIME,
-        CatalogRequest::Commit(_)
-        | CatalogRequest::CommitMarker(_)
-        | CatalogRequest::ShareBlob { .. }
-        | CatalogRequest::ChangeProperty { .. }
-        | CatalogRequest::SetVersioning { .. }
-        | CatalogRequest::RestoreVersioning { .. }
-        | CatalogRequest::ListVersions(_)
-        | CatalogRequest::FindVersion { .. }
-        | CatalogRequest::RemoveVersion { .. }
-        | CatalogRequest::Register { .. }
-        | CatalogRequest::NoteHolders { .. }
-        | CatalogRequest::Retire { .. }
-        | CatalogRequest::ClaimRepair { .. }
-        | CatalogRequest::ReleaseRepair { .. }
-        | CatalogRequest::SetBucket { .. }
-        | CatalogRequest::SetRetention { .. }
-        | CatalogRequest::SetBucketSetting { .. }
-        | CatalogRequest::BucketSettings { .. }
-        | CatalogRequest::BucketConfiguration { .. }
-        | CatalogRequest::CreateBucket { .. }
-        | CatalogRequest::RestoreBucket { .. }
-        | CatalogRequest::Compare { .. }
-        | CatalogRequest::NoteReading { .. }
-        | CatalogRequest::Reading
-        | CatalogRequest::FormerIds
-        | CatalogRequest::Uploaders
-        | CatalogRequest::Renumber { .. }
-        | CatalogRequest::ReportSick { .. }
-        | CatalogRequest::Renew { .. }
-        | CatalogRequest::HoldPieces { .. }
-        | CatalogRequest::Lifecycle(_)
-        | CatalogRequest::Lock(_)
-        | CatalogRequest::BucketSizes
-        | CatalogRequest::Read { .. }
-        | CatalogRequest::ReadMany { .. }
-        | CatalogRequest::Versions { .. }
-        | CatalogRequest::List(_)
-        | CatalogRequest::ListTagged(_)
-        | CatalogRequest::ListUploads { .. }
-        | CatalogRequest::Upload(_)
-        | CatalogRequest::Blobs { .. }
-        | CatalogRequest::Garbage { .. }
-        | CatalogRequest::Buckets
-        | CatalogRequest::AccessKeys(_)
-        | CatalogRequest::DescribeBuckets { .. } => 1,
-    }
-}
-
-const fn page_of(limit: usize) -> Way {
-    if limit <= SHORT_PAGE { Way::AtOnce } else { Way::Apart }
 }
 
 /// Like [`change_log::carry_out`], but marks nothing.
@@ -183,7 +49,9 @@ pub(super) fn carry_out_unmarked(
         CatalogRequest::Commit(commit) => commit::commit(connection, now, commit, false),
         CatalogRequest::CommitMarker(commit) => commit::commit(connection, now, commit, true),
         CatalogRequest::ShareBlob { manifest, version } => share::share_blob(connection, manifest, *version),
-        CatalogRequest::RemoveVersion { path, version } => locks::remove(connection, now, path, *version, false),
+        CatalogRequest::RemoveVersion { path, version } => {
+            locks::remove(connection, now, path, *version, Remover::Client)
+        }
         CatalogRequest::Lock(request) => locks::answer(connection, now, request),
         CatalogRequest::Read { path, version } => read::found(connection, path, *version).map(CatalogAnswer::Found),
         CatalogRequest::ReadMany { bucket, keys } => read::many(connection, bucket, keys),

@@ -10,14 +10,6 @@ use rusqlite::Connection;
 use super::records::run;
 use super::{bucket, change_log, copies, garbage, read, settings};
 
-pub(super) const fn rows_of(request: &UpkeepRequest) -> usize {
-    match request {
-        UpkeepRequest::Repairs { steps, .. } => steps.len(),
-        UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(ranges))) => ranges.len(),
-        UpkeepRequest::Lease(_) | UpkeepRequest::Redundancy => 1,
-    }
-}
-
 pub(super) fn answer(
     connection: &Connection,
     now: WallTime,

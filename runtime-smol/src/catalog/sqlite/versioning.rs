@@ -1,6 +1,7 @@
 //! Versioning as S3 defines it: see [`lode_core::catalog::versioning`].
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::removal::Remover;
 use lode_core::catalog::version_listing::{
     ListedVersion, VersionListing, VersionQuery, VersionRange, VersionRow, VersionScan, WhichVersion,
 };
@@ -57,7 +58,7 @@ pub(super) fn replace_null(
     let of_key = versions(connection, bucket, &path.key, i64::MAX, usize::MAX)?;
     let mut garbage = Vec::new();
     for row in of_key.into_iter().filter(is_null) {
-        if !locks::must_stay(connection, now, path, row.version)? {
+        if locks::refusal(connection, now, path, row.version, Remover::Client)?.is_none() {
             garbage.extend(commit::becomes_garbage(connection, now, bucket, path, row.version)?);
         }
     }

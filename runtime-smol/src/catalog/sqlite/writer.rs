@@ -18,7 +18,6 @@ use super::failure::{lack_of_room, reason};
 use super::journal::has_surely_forgotten;
 use super::open::check_schema;
 use super::place::FileId;
-use super::request::rows_of;
 use super::room::Reserve;
 use crate::base::clock::time_of_day;
 
@@ -124,12 +123,12 @@ impl Writer {
             if last_writes >= BUSY_WRITES && 1 + orders.len() < last_writes {
                 thread::sleep(last_took.min(MAX_COMMIT_DELAY));
             }
-            let mut rows = rows_of(&first.request);
+            let mut rows = first.request.profile().rows;
             let mut together = vec![first];
             while rows < ROWS_TOGETHER
                 && let Ok(next) = orders.try_recv()
             {
-                rows = rows.saturating_add(rows_of(&next.request));
+                rows = rows.saturating_add(next.request.profile().rows);
                 together.push(next);
             }
             // Skip writes whose callers have gone away: they have not been started.

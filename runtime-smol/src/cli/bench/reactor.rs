@@ -23,7 +23,7 @@ use rustix::time::Timespec;
 const TICK: Duration = Duration::from_millis(10);
 const EVENTS_AT_ONCE: usize = 256;
 
-/// The maximum number of bytes per read. For measurements see MEASURED.md, "Speed".
+/// The maximum number of bytes per read.
 const PIECE_BYTES: usize = 256 * 1024;
 
 /// The state that all clients of one thread share.
