@@ -27,9 +27,11 @@ use lode_core::base::checksum::Checksum;
 use lode_core::base::id::Incarnation;
 use lode_core::base::machine::{Effects, Machine as _};
 use lode_core::base::time::{Instant, WallTime};
-use lode_core::catalog::stale::{CatalogId, CatalogStanding};
+use lode_core::catalog::stale::{CatalogId, CatalogStatus};
 use lode_core::catalog::upkeep::{UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Fate, HeldBlob, NotedCopies, State, Stored, VersionRecord};
+use lode_core::catalog::{
+    BlobOutcome, CatalogAnswer, CatalogRequest, HeldBlob, NotedCopies, State, Stored, VersionRecord,
+};
 use lode_core::cluster::bus::{BusEvent, BusMessage};
 use lode_core::cluster::config::{ApiConfig, UpkeepConfig};
 use lode_core::cluster::inventory::{FullPage, InventoryPage};
@@ -157,11 +159,11 @@ impl Cluster {
                 CatalogAnswer::Done
             }
             CatalogRequest::Register { uploader } => CatalogAnswer::Uploaders(vec![uploader]),
-            CatalogRequest::Settle { blobs, .. } => {
-                CatalogAnswer::Settled(blobs.into_iter().map(|blob| (blob, Fate::Kept(Version::FIRST))).collect())
-            }
+            CatalogRequest::Settle { blobs, .. } => CatalogAnswer::Settled(
+                blobs.into_iter().map(|blob| (blob, BlobOutcome::Kept(Version::FIRST))).collect(),
+            ),
             CatalogRequest::Compare { .. } => {
-                CatalogAnswer::Compared(CatalogStanding { id: CatalogId::new(1), is_stale: false })
+                CatalogAnswer::Compared(CatalogStatus { id: CatalogId::new(1), is_stale: false })
             }
             CatalogRequest::Reading => CatalogAnswer::Reading(None),
             CatalogRequest::ReportSick { .. } => CatalogAnswer::SickReports(Vec::new()),

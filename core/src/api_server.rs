@@ -52,7 +52,7 @@ use alloc::vec::Vec;
 
 use self::context::Context;
 pub use self::counters::ApiCounters;
-use self::deferred::{Generation, Held, WaitingWrites};
+use self::deferred::{Deferred, Generation, WaitingWrites};
 use self::delete::Delete;
 pub use self::findings::{ShardShortfall, Shortfall, Survival, Unhealthy};
 use self::gate::Gate;
@@ -74,7 +74,7 @@ use self::upkeep::{Tasks, Upkeep, UpkeepContext};
 use crate::base::id::{Incarnation, OperationId, OperationIds, RequestId};
 use crate::base::machine::{Effects, Machine};
 use crate::base::time::{Instant, earliest};
-use crate::catalog::stale::CatalogStanding;
+use crate::catalog::stale::CatalogStatus;
 use crate::catalog::{CatalogAnswer, CatalogFailure};
 use crate::cluster::config::{ApiConfig, ConfigError};
 use crate::cluster::membership::Membership;
@@ -98,7 +98,7 @@ pub struct ApiServer {
     pending: Pending,
     waiting_writes: WaitingWrites,
     second_tries: SecondTries,
-    held: Held,
+    deferred: Deferred,
     generation: Generation,
     /// When the catalog last had no room for a request.
     catalog_full: Option<Instant>,
@@ -131,7 +131,7 @@ impl ApiServer {
             pending: Pending::default(),
             waiting_writes: WaitingWrites::default(),
             second_tries: SecondTries::new(),
-            held: Held::default(),
+            deferred: Deferred::default(),
             generation: Generation::default(),
             deadline: upkeep.as_ref().and_then(|upkeep| upkeep.next_deadline()),
             upkeep,
@@ -196,9 +196,10 @@ impl ApiServer {
     /// Returns the reason why a PUT would fail now, judged by the known data servers and the state of the catalog.
     /// `None` if nothing stands in its way.
     #[must_use]
-    pub fn obstacle(&self, now: Instant) -> Option<Refusal> {
+    pub fn unready_reason(&self, now: Instant) -> Option<Refusal> {
         let of_catalog = self.upkeep.as_ref().and_then(|upkeep| upkeep.refusal());
-        let of_servers = || readiness::obstacle(now, &self.config, self.usually_wanted().copies, &self.membership);
+        let of_servers =
+            || readiness::unready_reason(now, &self.config, self.usually_wanted().copies, &self.membership);
         match of_catalog {
             Some(Refusal::StaleCatalog | Refusal::LostCatalog) => of_catalog,
             // Before data servers are known, the catalog cannot be compared with them either. So a lack of data servers
@@ -209,8 +210,8 @@ impl ApiServer {
 
     /// What the catalog last reported about itself; `None` without a catalog or before its first answer.
     #[must_use]
-    pub fn catalog_standing(&self) -> Option<CatalogStanding> {
-        self.upkeep.as_ref().and_then(|upkeep| upkeep.catalog_standing())
+    pub fn catalog_status(&self) -> Option<CatalogStatus> {
+        self.upkeep.as_ref().and_then(|upkeep| upkeep.catalog_status())
     }
 
     /// Whether the catalog was checked against the data servers, and is not known to lack anything.
@@ -229,9 +230,9 @@ impl ApiServer {
     #[must_use]
     pub fn requests_under_way(&self) -> usize {
         self.requests.len()
-            + self.held.clients()
+            + self.deferred.clients()
             + self.waiting_writes.len()
-            + self.upkeep.as_ref().map_or(0, |upkeep| upkeep.held_answers())
+            + self.upkeep.as_ref().map_or(0, |upkeep| upkeep.deferred_answers())
     }
 
     /// How many locate queries are running.
@@ -308,7 +309,7 @@ impl ApiServer {
         }
         let is_write = matches!(&operation, ApiOperation::Version(operation) if versions::is_write(operation));
         if self.upkeep.as_ref().is_some_and(|upkeep| upkeep.holds(now, is_write)) {
-            self.held.requests.push((request, operation));
+            self.deferred.requests.push((request, operation));
             return;
         }
         let Some(operation) = self.unless_it_waits_for_disks(now, request, operation) else { return };
@@ -359,7 +360,7 @@ impl ApiServer {
                 self.keep_up(now, effects, |tasks, context| tasks.server_answered(task, input, error, context));
             }
             (Some(Owner::Upkeep(task)), Completion::Catalogued(outcome)) => {
-                self.keep_up(now, effects, |upkeep, context| upkeep.catalogued(task, id, outcome, context));
+                self.keep_up(now, effects, |upkeep, context| upkeep.catalog_answered(task, id, outcome, context));
             }
             (Some(Owner::LateCopy(_) | Owner::Upkeep(_) | Owner::Other) | None, _) => {}
         }
@@ -401,7 +402,7 @@ impl ApiServer {
         }
     }
 
-    fn catalogued(
+    fn catalog_answered(
         &mut self,
         now: Instant,
         ask: OperationId,
@@ -420,7 +421,7 @@ impl ApiServer {
 
     fn request_gone(&mut self, now: Instant, request: RequestId, effects: &mut Effects<ApiEffect>) {
         self.requests.remove(&request);
-        self.held.forget(request);
+        self.deferred.forget(request);
         self.upkeep.iter_mut().for_each(|upkeep| upkeep.request_gone(now, request));
         self.waiting_writes.forget(request);
         for id in self.pending.of(request) {
@@ -437,7 +438,7 @@ impl ApiServer {
         }
         let first = effects.len();
         self.wake_parts(now, effects);
-        self.release_held(now, effects);
+        self.release_deferred(now, effects);
         self.note_work(now, first, effects);
         self.deadline = self.earliest_deadline();
     }
@@ -523,7 +524,7 @@ impl ApiServer {
             pending: &mut self.pending,
             second_tries: &mut self.second_tries,
             upkeep: self.upkeep.as_deref_mut(),
-            held: &mut self.held,
+            deferred: &mut self.deferred,
             answered: false,
             counters: &mut self.counters,
             effects,
@@ -562,7 +563,7 @@ impl Machine for ApiServer {
                 self.completed(now, upload, Completion::Uploaded(outcome), effects);
             }
             ApiInput::Version(input) => match *input {
-                VersionInput::Catalogued { ask, outcome } => self.catalogued(now, ask, outcome, effects),
+                VersionInput::Catalogued { ask, outcome } => self.catalog_answered(now, ask, outcome, effects),
                 VersionInput::Reconnected { ask, what, generation } => {
                     self.reconnected(now, (ask, what), generation, effects);
                 }
@@ -597,7 +598,7 @@ impl Machine for ApiServer {
             }
         }
         self.follow_owners(now, effects);
-        self.release_held(now, effects);
+        self.release_deferred(now, effects);
         self.note_work(now, first, effects);
         self.deadline = self.earliest_deadline();
         self.fire_timers(now, effects);

@@ -54,11 +54,11 @@ mod access_keys;
 mod answer;
 pub mod changes;
 pub mod clearing;
+pub mod extents;
 mod lifecycle;
 pub mod listing;
 pub mod lock;
 pub mod model;
-pub mod pieces;
 #[doc(hidden)]
 pub mod profile;
 pub mod query;
@@ -92,7 +92,7 @@ pub mod write;
 pub const CONDEMNED_FACTOR: u32 = 24;
 
 pub use access_keys::{KeyAnswer, KeyRequest};
-pub use answer::{CatalogAnswer, CatalogFailure, Fate, Garbage, NotedCopies, SickReport, Written};
+pub use answer::{BlobOutcome, CatalogAnswer, CatalogFailure, Garbage, NotedCopies, SickReport, Written};
 pub use lifecycle::{LifecycleRequest, LifecycleTurn};
 pub use lock::{BucketLock, Lock, LockChange, LockRequest};
 pub use quota::QUOTA;

@@ -5,7 +5,7 @@
 pub(crate) mod root {
     pub use crate::auth::fair_share;
     pub use crate::base::{address, checksum, id, machine, name, network, time};
-    pub use crate::cluster::{bus, cluster_key, config, inventory, locate, membership, wire};
+    pub use crate::cluster::{bus, cluster_key, config, inventory, locate};
     pub use crate::data_server::{disk_set, segments};
     pub use crate::http::{conditions, content_range, digest, range, refusal, select, transfer};
     pub use crate::object::etag;
@@ -27,6 +27,14 @@ pub(crate) mod root {
         pub use crate::cluster::heartbeat::*;
     }
 
+    pub mod membership {
+        pub use crate::cluster::membership::*;
+
+        pub mod former {
+            pub use crate::cluster::membership::former::{KnownPeers as Recollection, *};
+        }
+    }
+
     pub mod resource {
         pub use crate::auth::failed_logins;
         pub use crate::routes::{registry as routes, *};
@@ -36,15 +44,42 @@ pub(crate) mod root {
             pub use crate::routes::data::*;
         }
     }
+
+    pub mod wire {
+        pub use crate::cluster::wire::{DiskFault as DiskTrouble, *};
+    }
+}
+
+pub(crate) mod api_server_messages_versions {
+    pub use crate::api_server::messages::versions::ObjectInExtents as ObjectInPieces;
+}
+
+pub(crate) mod api_server_upkeep_report {
+    pub use crate::api_server::upkeep::report::CheckReport as Audited;
 }
 
 pub(crate) mod catalog {
+    pub use crate::catalog::BlobOutcome as Fate;
     pub use crate::object::{
         BlobId, Bucket, BucketError, BucketSize, ContentType, Described, Description, DescriptionError, Key, KeyError,
         MAX_BUCKET_BYTES, MAX_HEADER_PROPERTIES_BYTES, MAX_KEY_BYTES, MAX_METADATA_BYTES, MAX_PROPERTIES_BYTES,
         Metadata, MetadataError, OWN_PROPERTIES_BYTES, ObjectPath, ParseLabelError, ParseVersionError, Properties,
         PropertiesError, Retention, RetentionError, Version, VersionLabel,
     };
+
+    pub mod pieces {
+        pub use crate::catalog::extents::{
+            Extents as Pieces, ExtentsError as PiecesError, MAX_EXTENT_UPLOADS as MAX_PIECE_UPLOADS, *,
+        };
+    }
+}
+
+pub(crate) mod catalog_clearing {
+    pub use crate::catalog::clearing::Status as Standing;
+}
+
+pub(crate) mod catalog_stale {
+    pub use crate::catalog::stale::CatalogStatus as CatalogStanding;
 }
 
 pub(crate) mod s3 {
@@ -57,6 +92,41 @@ pub(crate) mod s3_access {
     pub use crate::auth::access_key::{AccessError, AccessKey, AccessKeyError, KeyId, MAX_KEY_NAME_CHARACTERS, Rights};
 }
 
+pub(crate) mod s3_encryption {
+
+    pub mod segments {
+        pub use crate::s3::encryption::frames::{
+            FRAME_BYTES as SEGMENT_BYTES, Frame as Segment, Frames as Segments, *,
+        };
+    }
+}
+
+pub(crate) mod s3_manifest {
+    pub use crate::s3::manifest::{Extent as Piece, MAX_EXTENTS as MAX_PIECES};
+}
+
 pub(crate) mod s3_signature {
     pub use crate::auth::access_key::SecretKey;
+}
+
+impl crate::api_server::ApiServer {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn obstacle(&self, now: crate::base::time::Instant) -> Option<crate::http::refusal::Refusal> {
+        self.unready_reason(now)
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn catalog_standing(&self) -> Option<crate::catalog::stale::CatalogStatus> {
+        self.catalog_status()
+    }
+}
+
+impl crate::data_server::DataServer {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn obstacle(&self) -> Option<alloc::string::String> {
+        self.unready_reason()
+    }
 }

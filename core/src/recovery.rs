@@ -51,7 +51,9 @@ use crate::catalog::query::{self, Query};
 use crate::catalog::rebuild::{FoundCopy, Rebuild};
 use crate::catalog::settings_copy::{self, FoundSettings, Series};
 pub use crate::catalog::stale::UNFINISHED;
-use crate::catalog::{BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, HeldBlob, VersionRecord};
+use crate::catalog::{
+    BlobOutcome, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob, VersionRecord,
+};
 use crate::object::{BlobId, Bucket, ObjectPath, Retention, Version, is_log};
 
 /// How many rows are read or written at a time.
@@ -226,7 +228,7 @@ impl<'a> Recovery<'a> {
     /// If the catalog fails.
     pub async fn is_lost(driver: &dyn Driver) -> Result<bool, RecoveryError> {
         let outside = Outside(driver);
-        Ok(outside.fetch(query::standing()).await?.id == UNFINISHED
+        Ok(outside.fetch(query::catalog_status()).await?.id == UNFINISHED
             || (outside.fetch(query::uploaders()).await?.is_empty()
                 && outside.fetch(query::blobs(None, None, 1)).await?.is_empty()))
     }
@@ -268,10 +270,10 @@ impl<'a> Recovery<'a> {
         let mut after = None;
         while let page @ [.., last] = &*self.outside.fetch(query::garbage(after, PAGE)).await? {
             after = Some(last.blob);
-            for (blob, fate) in
+            for (blob, outcome) in
                 self.outside.fetch(query::settle(page.iter().map(|garbage| garbage.blob).collect())).await?
             {
-                if matches!(fate, Fate::Gone(_)) {
+                if matches!(outcome, BlobOutcome::Gone(_)) {
                     self.outside.file(blob, "gone", &Clue::Gone)?;
                 }
             }

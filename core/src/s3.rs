@@ -3,7 +3,7 @@
 //! This floor uses those up to `catalog`. It knows nothing of the API server.
 //!
 //! Its modules can be used on their own: bytes and times come in, typed calls and response bodies come out. The
-//! [service](crate::s3_service) uses them as follows for each request:
+//! [S3 service](crate::s3_service) uses them as follows for each request:
 //!
 //! | step | with | result |
 //! |---|---|---|

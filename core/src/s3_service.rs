@@ -8,7 +8,7 @@
 //!
 //! The plain interface has a service, too. It uses it to [authenticate](Service::authenticate) and
 //! [authorize](Service::authorize) its clients, to [prepare a PUT](Service::prepare_plain_put), and to [send
-//! pieces](Service::send_pieces).
+//! extents](Service::send_pieces).
 
 mod acls;
 mod admission;
@@ -72,7 +72,7 @@ use crate::s3::body::MAX_XML_BYTES;
 use crate::s3::call::{BucketCall, BucketSetting, ObjectCall, Owner, S3Call, SettingAction, refuse_other_apis};
 use crate::s3::cors::CorsOrigins;
 use crate::s3::encryption::OperatorKeys;
-use crate::s3::encryption::segments::MAX_SINGLE_BYTES;
+use crate::s3::encryption::frames::MAX_SINGLE_BYTES;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::lifecycle::Calendar;
 use crate::s3::manifest::MAX_OTHER_UPLOADS;

@@ -7,6 +7,7 @@ mod ask;
 mod auth;
 mod bucket_figures;
 mod buckets;
+mod buffered;
 mod change_log;
 mod client;
 mod client_body;
@@ -19,14 +20,12 @@ mod figures;
 mod forget;
 mod health;
 mod heartbeats;
-mod held;
 mod host;
 mod keys;
 mod lifecycle;
 mod maintenance;
 mod members;
 pub(crate) mod node;
-mod places;
 mod readiness;
 mod redundancy;
 mod relay;
@@ -35,6 +34,7 @@ pub mod s3;
 mod s3_handler;
 mod serve;
 mod settings_copy;
+mod slots;
 mod uncatalogued;
 mod upkeep;
 mod upload;
@@ -66,14 +66,14 @@ pub use self::redundancy::json as redundancy_json;
 
 use self::auth::Auth;
 use self::bucket_figures::BucketFigures;
+use self::buffered::BufferMemory;
 use self::console::{Console, Traffic};
-use self::held::HeldMemory;
 use self::maintenance::CatalogScrub;
 use self::node::Node;
-use self::places::Places;
 use self::s3_handler::S3Handler;
 use self::serve::Service;
 use self::settings_copy::Copier;
+use self::slots::Slots;
 use crate::api::s3::S3Endpoint;
 use crate::base::clock::within;
 use crate::base::liveness::Liveness;
@@ -396,7 +396,7 @@ impl ApiServerBuilder {
         let open_connections =
             max_requests.saturating_mul(lode_core::redundancy::erasure::MAX_SHARDS + 1).max(MIN_CONNECTIONS);
         let mut machine = Machine::new(ApiConfig { upkeep, ..self.config }, fresh_incarnation())?
-            .with_headroom(places::headroom(max_requests, max_connections));
+            .with_headroom(slots::headroom(max_requests, max_connections));
         for (disk, folder) in self.expected_disks {
             machine = machine.expecting(disk, folder);
         }
@@ -442,9 +442,9 @@ impl ApiServerBuilder {
             catalog_scrub: self.catalog_scrub,
             replace_disk: self.replace_disk,
             catalog_reads: 0.into(),
-            held: HeldMemory::new(self.held_memory_bytes),
-            decoding: HeldMemory::new(held::decoding_bytes(self.held_memory_bytes)),
-            places: Places::new(max_requests, max_connections),
+            held: BufferMemory::new(self.held_memory_bytes),
+            decoding: BufferMemory::new(buffered::decoding_bytes(self.held_memory_bytes)),
+            slots: Slots::new(max_requests, max_connections),
             state: Mutex::default(),
             bucket_figures: BucketFigures::default(),
             traffic: Traffic::default(),
@@ -502,7 +502,7 @@ impl ApiServer {
             audit: None,
             proxies: TrustedProxies::default(),
             encryption: None,
-            held_memory_bytes: held::DEFAULT_BYTES,
+            held_memory_bytes: buffered::DEFAULT_BYTES,
             directory: Directory::default(),
             local: LocalDisks::default(),
             expected_disks: Vec::new(),
@@ -591,18 +591,18 @@ impl ApiServer {
                 tracing::info!(address = %endpoint.address(), "S3 is served");
                 let tls = endpoint.server_tls();
                 let threads = (Arc::clone(&executor), workers.clone());
-                let limits = (limits.clone(), Some(&engine.own.places.s3_connections));
+                let limits = (limits.clone(), Some(&engine.own.slots.s3_connections));
                 serve_fairly(listener, service, limits, threads, shutdown.clone(), tls).await;
             };
             let served_console = async {
                 let Some((listener, service, endpoint)) = own_console else { return };
                 tracing::info!(address = %endpoint.listen, "the console is served");
                 let threads = (Arc::clone(&executor), workers.clone());
-                let limits = (limits.clone(), Some(&engine.own.places.console_connections));
+                let limits = (limits.clone(), Some(&engine.own.slots.console_connections));
                 serve_fairly(listener, Arc::new(service), limits, threads, shutdown.clone(), endpoint.tls).await;
             };
             let threads = (Arc::clone(&executor), workers.clone());
-            let limits = (limits.clone(), Some(&engine.own.places.plain_connections));
+            let limits = (limits.clone(), Some(&engine.own.slots.plain_connections));
             let served = serve_fairly(listener, Arc::new(service), limits, threads, shutdown.clone(), tls);
             let served = async {
                 if !clients_wait.is_zero() {
@@ -615,7 +615,7 @@ impl ApiServer {
             let beside = smol::future::or(beside, health::log_changes(&engine));
             let beside = smol::future::or(beside, lifecycle::watch(&engine));
             let beside = smol::future::or(beside, auth.watch(address));
-            let beside = smol::future::or(beside, places::watch_keys(&engine.own));
+            let beside = smol::future::or(beside, slots::watch_keys(&engine.own));
             let recording =
                 async { if has_console { engine.own.traffic.record().await } else { std::future::pending().await } };
             let beside = smol::future::or(beside, recording);

@@ -2,6 +2,7 @@
 //!
 //! This floor uses no other.
 
+pub(crate) mod chunks;
 pub(crate) mod clock;
 pub(crate) mod codec;
 pub(crate) mod digesting;
@@ -10,7 +11,6 @@ pub(crate) mod encryption;
 pub(crate) mod flood_log;
 pub mod liveness;
 pub(crate) mod mailbox;
-pub(crate) mod pieces;
 pub mod shutdown;
 #[cfg(test)]
 pub(crate) mod small_disk;

@@ -4,11 +4,11 @@
 //! This floor uses those up to `node`.
 
 mod advertised;
+mod auth;
+mod background_jobs;
 mod batches;
 mod catalogs;
 mod disks;
-mod door;
-mod errands;
 mod figures;
 mod hardware;
 pub(crate) mod local;
@@ -31,8 +31,8 @@ use lode_core::redundancy::placement::hardware::HardwareName;
 use smol::{Async, Executor};
 
 use self::advertised::Advertised;
+use self::auth::Auth;
 pub use self::disks::{DISKS_TARGET, DiskBay, DiskWatch, Disks, DisksBuilder};
-use self::door::Door;
 pub use self::hardware::disk as disk_of;
 pub use self::local::LocalDisks;
 use self::node::Node;
@@ -197,7 +197,7 @@ impl DataServerBuilder {
             self.credentials.as_ref(),
             self.tls.as_ref().and(self.trust.as_ref()),
         );
-        let door = self.credentials.map(|credentials| Door::new(credentials, advertised.clone()));
+        let auth = self.credentials.map(|credentials| Auth::new(credentials, advertised.clone()));
         let folder = FolderName::new(self.root.as_os_str().as_encoded_bytes());
         let opening = Opening {
             root: self.root,
@@ -205,7 +205,7 @@ impl DataServerBuilder {
             whereabouts: None,
             machine: self.machine,
             disk: self.disk,
-            door,
+            auth,
             client,
             config: self.config,
             owner: self.owner,
@@ -271,7 +271,7 @@ impl DataServer {
         Arc::clone(&engine)
             .run(bus_work, Box::pin(smol::future::or(serving, node::log_troubles(&engine, &folder))))
             .await;
-        engine.own.errands.close();
+        engine.own.background_jobs.close();
         tracing::info!(%address, "the data server has stopped");
     }
 }

@@ -11,15 +11,22 @@ pub(crate) mod root {
     pub mod rebuild {
         pub use crate::recovery::stepwise::*;
         pub use crate::recovery::{
-            AskError, Lineage, PutBackError, ReadSettingsError, ReconcileError, accept, assert_new, declare_stale,
-            former_ids, hold_pieces, is_any_unread, known_servers, later_settings, lineage, memory, memory_of_some,
-            note_reading, read_settings, read_settings_with, recollection, standing, start_afresh, tell_former,
-            tell_successor,
+            AskError, Lineage, PutBackError, ReadSettingsError, ReconcileError, accept, assert_new,
+            catalog_status as standing, declare_stale, former_ids, is_any_unread, known_peers as recollection,
+            known_servers, later_settings, lineage, memory, memory_of_some, note_reading, read_settings,
+            read_settings_with, set_may_lack_objects as hold_pieces, start_afresh, tell_former, tell_successor,
         };
     }
 
     pub mod s3 {
         pub use crate::api::s3::*;
         pub use crate::catalog::root_key::{RootKey, RootKeyError};
+    }
+}
+
+impl crate::node::start::ReservedPort {
+    #[doc(hidden)]
+    pub async fn put_off(&self, reason: &'static str, tls: Option<crate::tls::ServerTls>) {
+        self.serve_unavailable(reason, tls).await;
     }
 }

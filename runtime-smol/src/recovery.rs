@@ -27,12 +27,12 @@ pub use self::error::{PutBackError, ReconcileError};
 pub use self::find::AskError;
 pub(crate) use self::find::{read_blob, read_copies};
 pub(crate) use self::former::tell_current;
-pub use self::former::{recollection, tell_former};
+pub use self::former::{known_peers, tell_former};
 pub use self::lineage::{Lineage, lineage, tell_successor};
 pub use self::settings::{ReadSettingsError, later_settings, read_settings, read_settings_with};
 pub use self::status::{
-    accept, assert_new, declare_stale, former_ids, hold_pieces, is_any_unread, known_servers, memory, memory_of_some,
-    note_reading, owner_of_new_disks, share_disks, standing, start_afresh,
+    accept, assert_new, catalog_status, declare_stale, former_ids, is_any_unread, known_servers, memory,
+    memory_of_some, note_reading, owner_of_new_disks, set_may_lack_objects, share_disks, start_afresh,
 };
 use crate::catalog::Catalog;
 use crate::catalog::root_key::RootKey;

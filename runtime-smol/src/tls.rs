@@ -9,12 +9,12 @@
 //! ([`TlsMode::Offer`]). Nothing about TLS is announced on the bus, where others could change it.
 
 mod certificate;
+mod error;
 mod loopback;
 pub(crate) mod pem;
 mod reread;
 mod session;
 mod stream;
-mod trouble;
 mod trust;
 mod validity;
 
@@ -23,11 +23,11 @@ use std::sync::Arc;
 use rustls::{Connection, ServerConnection};
 
 pub use self::certificate::{TlsError, TlsFiles};
+pub use self::error::explain;
+pub(crate) use self::error::{is_distrust, is_new};
 pub use self::reread::read_again;
 pub use self::session::Session;
 pub(crate) use self::stream::TlsStream;
-pub use self::trouble::explain;
-pub(crate) use self::trouble::{is_distrust, is_new};
 pub use self::trust::{Trust, TrustError};
 
 /// Whether a server that has a certificate also accepts connections without TLS.

@@ -25,7 +25,7 @@
 //!
 //! The same plan always gives the same run, byte for byte. For this the library uses no real clock, no threads and no
 //! unordered collections. Random numbers come only from streams that are keyed by the plan's seed, by the node that
-//! draws, and by the purpose ([`chance`]).
+//! draws, and by the purpose ([`base::chance`]).
 //!
 //! ```
 //! use lode_sim::{draw, run, trace::Keep};

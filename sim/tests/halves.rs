@@ -11,10 +11,10 @@ use lode_core::base::address::DiskId;
 use lode_core::base::id::Incarnation;
 use lode_core::base::machine::{Effects, Machine as _};
 use lode_core::base::time::Instant;
-use lode_core::catalog::stale::{CatalogId, CatalogStanding};
+use lode_core::catalog::stale::{CatalogId, CatalogStatus};
 use lode_core::cluster::bus::BusEvent;
 use lode_core::cluster::config::{ApiConfig, DataConfig};
-use lode_core::cluster::wire::{DiskTrouble, FolderName, Whereabouts};
+use lode_core::cluster::wire::{DiskFault, FolderName, Whereabouts};
 use lode_core::data_server::DataServer;
 use lode_core::data_server::disk_set::{
     Attendance, CatalogFile, CatalogStep, Content, DiskSet, Folder, Place, Plan, Role,
@@ -70,8 +70,8 @@ impl Store {
         attendance.unread = unread;
         let found = set.catalog.own().and_then(|own| self.disks[*used.get(&own.disk)?].catalog);
         let (held, known) = (used.values().map(|at| self.disks[*at].value).max()?, found.map_or(0, |(_, value)| value));
-        let file = found
-            .map_or(CatalogFile::Lost, |(id, _)| CatalogFile::Found(CatalogStanding { id, is_stale: known < held }));
+        let file =
+            found.map_or(CatalogFile::Lost, |(id, _)| CatalogFile::Found(CatalogStatus { id, is_stale: known < held }));
         let (step, id) = (set.next_step(file, self.copies, &attendance), CatalogId::new(self.random.u64(..)));
         match step {
             CatalogStep::Rebuild => set.rebuilt(*self.random.choice(used.keys())?, id, &attendance.working),
@@ -101,11 +101,11 @@ impl Store {
                 let mut heartbeat =
                     disk.found_at(Whereabouts::new("here:1".parse().unwrap(), FolderName::default())).heartbeat();
                 if !working.contains_key(id) {
-                    DiskTrouble::Broken.tell(&mut heartbeat);
+                    DiskFault::Broken.tell(&mut heartbeat);
                 }
                 server.handle(now, ApiInput::Bus(BusEvent::Heartbeat(heartbeat.into())), &mut Effects::new());
             }
-            if server.obstacle(now).is_none() {
+            if server.unready_reason(now).is_none() {
                 self.acknowledged += 1;
                 self.disks[used[&own.disk]].catalog = Some((own.id, self.acknowledged));
                 for at in self.random.choose_multiple(working.values(), self.copies.most()) {

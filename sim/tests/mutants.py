@@ -28,7 +28,7 @@ import threading
 TOP = pathlib.Path(__file__).resolve().parents[2]
 VERDICTS = TOP / "sim/tests/mutants.tsv"
 MACHINES = [
-    "core/src/{membership,locate,heartbeat,placement,select,api_server,data_server}.rs",
+    "core/src/{cluster/membership,cluster/locate,cluster/heartbeat,redundancy/placement,http/select,api_server,data_server}.rs",
     "core/src/api_server/*.rs",
     "core/src/data_server/*.rs",
     "core/src/api_server/{versions,upkeep,upkeep/repair}/*.rs",

@@ -107,7 +107,7 @@ class Cluster(Browsing):
         self.log_in()
         self.sees("Any 4 of these 6 shards")
         expect(self.page.locator(".shards li")).to_have_text(["data"] * 4 + ["parity"] * 2)
-        self.sees("1 piece with 2 spare")
+        self.sees("1 blob can lose 2 shards")
         self.check("overview-code")
 
     def test_a_server_that_lacks_its_parts_says_so(self):

@@ -20,7 +20,7 @@
 //! Three rules always hold:
 //!
 //! - Nothing outlives a test. Each process is killed when its owner is dropped, and also if the test program is killed.
-//! - Nothing collides. Tests claim their addresses and ports (see [`claim`]), so several test programs can run at once.
+//! - Nothing collides. Tests claim their addresses and ports (see [`base::claim`]), so several test programs can run at once.
 //! - Nothing is skipped silently. If a binary, a broker or a Python module is missing, the test fails and says what to
 //!   run.
 

@@ -15,7 +15,7 @@ use crate::base::machine::Effects;
 use crate::base::time::Instant;
 use crate::cluster::bus::BusMessage;
 use crate::cluster::cluster_key::ClusterGuard;
-use crate::cluster::wire::{DiskOwner, DiskTrouble, Heartbeat, OwnerId, Warnings};
+use crate::cluster::wire::{DiskFault, DiskOwner, Heartbeat, OwnerId, Warnings};
 
 impl ApiServer {
     /// Whether to use this heartbeat. If not, its sender is no member afterwards.
@@ -27,12 +27,12 @@ impl ApiServer {
         effects: &mut Effects<ApiEffect>,
     ) -> bool {
         let is_new = self.membership.member(server).is_none();
-        if is_new && self.membership.is_forgotten(server) && DiskTrouble::told_by(heartbeat).is_some() {
+        if is_new && self.membership.is_forgotten(server) && DiskFault::told_by(heartbeat).is_some() {
             return false;
         }
         let Some(upkeep) = self.upkeep.as_deref_mut() else { return true };
         // Another API server may claim the disks before our own question for the id is answered.
-        let checked = upkeep.catalog_standing().and_then(|standing| standing.id.as_owner());
+        let checked = upkeep.catalog_status().and_then(|status| status.id.as_owner());
         upkeep.state.ownership.counts(checked);
         if !upkeep.state.ownership.heard(now, server, heartbeat, self.config.max_members) {
             // Another store may hear the same heartbeat, and only one claim counts.

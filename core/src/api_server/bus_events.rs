@@ -13,7 +13,7 @@ use crate::base::time::Instant;
 use crate::cluster::bus::{BusCommand, BusEvent, BusMessage, ReplyRoute};
 use crate::cluster::membership::Heard;
 use crate::cluster::wire::seal::Sealed;
-use crate::cluster::wire::{DiskTrouble, Heartbeat, Hello, OwnerId, Warnings, Whereabouts};
+use crate::cluster::wire::{DiskFault, Heartbeat, Hello, OwnerId, Warnings, Whereabouts};
 use crate::http::transfer::TransferFailure;
 use crate::redundancy::placement::hardware::Hardware;
 
@@ -112,7 +112,7 @@ impl ApiServer {
         }
         let (was_draining, known_damaged, known_rotten) = self.to_be_moved(&address);
         let heard = self.membership.heard(now, heartbeat);
-        self.membership.disk_told(now, &address, DiskTrouble::told_by(message));
+        self.membership.disk_told(now, &address, DiskFault::told_by(message));
         self.membership.hardware_told(&address, Hardware::told_by(message));
         self.membership.warnings_told(&address, Warnings::told_by(message));
         self.membership.space_told(

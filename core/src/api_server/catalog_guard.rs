@@ -15,7 +15,7 @@ use alloc::string::ToString as _;
 
 use super::ApiServer;
 use super::context::Context;
-use super::deferred::{Generation, Held};
+use super::deferred::{Deferred, Generation};
 use super::messages::versions::VersionResponse;
 use super::messages::{ApiEffect, ApiResponse};
 use super::pending::Owner;
@@ -58,9 +58,9 @@ impl ApiServer {
     }
 
     /// Lets everything go on that has waited, unless the check still runs.
-    pub(super) fn release_held(&mut self, now: Instant, effects: &mut Effects<ApiEffect>) {
-        while !self.held.is_empty() && !self.upkeep.as_ref().is_some_and(|upkeep| upkeep.is_checking(now)) {
-            let Held { requests, writes, responses } = core::mem::take(&mut self.held);
+    pub(super) fn release_deferred(&mut self, now: Instant, effects: &mut Effects<ApiEffect>) {
+        while !self.deferred.is_empty() && !self.upkeep.as_ref().is_some_and(|upkeep| upkeep.is_checking(now)) {
+            let Deferred { requests, writes, responses } = core::mem::take(&mut self.deferred);
             for (request, response) in responses {
                 self.context(now, effects).respond(request, response);
             }
@@ -109,7 +109,7 @@ impl Context<'_> {
             return Some(response);
         }
         if self.upkeep.as_ref().is_some_and(|upkeep| upkeep.is_checking(self.now)) {
-            self.held.responses.push((request, response));
+            self.deferred.responses.push((request, response));
             return None;
         }
         Some(ApiResponse::Refused(refusal))

@@ -3,12 +3,12 @@
 use alloc::vec::Vec;
 
 use super::counters::ApiCounters;
-use super::deferred::Held;
+use super::deferred::Deferred;
 use super::halves::OwnDisks;
 use super::locate_queries::{LocateQueries, Wanted};
 use super::messages::{ApiEffect, ApiResponse};
 use super::pending::{Owner, Pending, SecondTries};
-use super::readiness::obstacle;
+use super::readiness::unready_reason;
 use super::upkeep::Upkeep;
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, OperationIds, RequestId};
@@ -31,7 +31,7 @@ pub(super) struct Context<'a> {
     pub(super) pending: &'a mut Pending,
     pub(super) second_tries: &'a mut SecondTries,
     pub(super) upkeep: Option<&'a mut Upkeep>,
-    pub(super) held: &'a mut Held,
+    pub(super) deferred: &'a mut Deferred,
     pub(super) answered: bool,
     pub(super) counters: &'a mut ApiCounters,
     pub(super) effects: &'a mut Effects<ApiEffect>,
@@ -84,7 +84,7 @@ impl Context<'_> {
         }
         // Without data servers the catalog is never compared with them, so waiting would not help.
         let copies = Upkeep::usually_wanted(self.upkeep.as_deref(), self.config.copies).copies;
-        let of_servers = obstacle(self.now, self.config, copies, self.membership);
+        let of_servers = unready_reason(self.now, self.config, copies, self.membership);
         Some(of_servers.filter(|refusal| matches!(refusal, Refusal::Distrusted { .. })).unwrap_or(of_catalog))
     }
 

@@ -9,7 +9,7 @@ use crate::catalog::CatalogRequest;
 
 /// What waits for the check of the catalog.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Held {
+pub(super) struct Deferred {
     /// Requests that have not begun.
     pub(super) requests: Vec<(RequestId, ApiOperation)>,
     /// Writes to the catalog. Their requests are running, and wait for the completion with this id.
@@ -18,7 +18,7 @@ pub(super) struct Held {
     pub(super) responses: Vec<(RequestId, ApiResponse)>,
 }
 
-impl Held {
+impl Deferred {
     /// How many clients wait here and have no running request.
     pub(super) const fn clients(&self) -> usize {
         self.requests.len() + self.responses.len()
@@ -26,8 +26,8 @@ impl Held {
 
     /// The client of this request is gone.
     pub(super) fn forget(&mut self, request: RequestId) {
-        self.requests.retain(|(held, _)| *held != request);
-        self.responses.retain(|(held, _)| *held != request);
+        self.requests.retain(|(deferred, _)| *deferred != request);
+        self.responses.retain(|(deferred, _)| *deferred != request);
     }
 
     pub(super) const fn is_empty(&self) -> bool {

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use super::context::Context;
 use super::locate_queries::Wanted;
 use super::messages::{ApiEffect, ApiResponse};
-use super::timeouts::{Search, dead, patience_with_the_only};
+use super::timeouts::{Search, dead, timeout_with_the_only};
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
 use crate::base::name::ObjectName;
@@ -92,7 +92,7 @@ impl Delete {
     fn remove(&mut self, server: ServerAddress, context: &mut Context<'_>) {
         let removal = context.await_for(self.request);
         self.removing.insert(removal, server.clone());
-        let (name, patience) = (self.name.clone(), patience_with_the_only(&server, context));
+        let (name, patience) = (self.name.clone(), timeout_with_the_only(&server, context));
         context.effects.push(ApiEffect::Remove { removal, server, name, patience });
     }
 

@@ -125,7 +125,7 @@ impl ApiServer {
     }
 
     /// Until when a write waits, if it cannot do without servers whose disks have just become stuck. A disk that has
-    /// been stuck for longer than the patience is not spinning up.
+    /// been stuck for longer than the timeout is not spinning up.
     fn disks_are_awaited_until(&self, now: Instant, has_copies: bool) -> Option<Instant> {
         let takes = |member: &Member| member.accepts_writes() && !(has_copies && member.is_of_the_seed());
         let members = || self.membership.members().map(|(_, member)| member);

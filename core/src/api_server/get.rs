@@ -16,7 +16,7 @@ use alloc::collections::BTreeSet;
 use super::context::Context;
 use super::locate_queries::Wanted;
 use super::messages::{ApiEffect, RelayBody, RelayFailure};
-use super::timeouts::{Search, dead, patience_with_the_only};
+use super::timeouts::{Search, dead, timeout_with_the_only};
 use crate::base::address::ServerAddress;
 use crate::base::id::RequestId;
 use crate::base::name::ObjectName;
@@ -133,7 +133,7 @@ impl Get {
         // headers.
         let knows_head = context.membership.member(&server).is_none_or(|member| !member.is_of_the_seed());
         self.holder = Some(server.clone());
-        let patience = patience_with_the_only(&server, context);
+        let patience = timeout_with_the_only(&server, context);
         context.effects.push(ApiEffect::Fetch {
             fetch,
             request: self.request,

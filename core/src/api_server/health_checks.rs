@@ -16,21 +16,21 @@ impl ApiServer {
     /// # Errors
     /// Why the check fails.
     pub fn health(&self, now: Instant, check: HealthCheck) -> Result<(), Unhealthy> {
-        let (trouble, is_for_maintenance) = match check {
+        let (error, is_for_maintenance) = match check {
             HealthCheck::Live => (None, false),
             HealthCheck::Ready => {
-                (self.obstacle_of_start(now).or_else(|| self.obstacle_to_reads()).map(Unhealthy::Refuses), false)
+                (self.unready_at_start(now).or_else(|| self.unready_for_reads()).map(Unhealthy::Refuses), false)
             }
             HealthCheck::Writes { is_for_maintenance } => {
-                (self.obstacle(now).map(Unhealthy::Refuses), is_for_maintenance)
+                (self.unready_reason(now).map(Unhealthy::Refuses), is_for_maintenance)
             }
             HealthCheck::Reads { is_for_maintenance } => {
-                (self.obstacle_to_reads().map(Unhealthy::Refuses).or_else(|| self.lack_of_copies()), is_for_maintenance)
+                (self.unready_for_reads().map(Unhealthy::Refuses).or_else(|| self.lack_of_copies()), is_for_maintenance)
             }
         };
         let can_spare_a_machine = || self.survival(now).is_some_and(|survival| survival.machines > 0);
-        match trouble {
-            Some(trouble) => Err(trouble),
+        match error {
+            Some(error) => Err(error),
             None if is_for_maintenance && !can_spare_a_machine() => Err(Unhealthy::NeedsEveryMachine),
             None => Ok(()),
         }
@@ -44,15 +44,15 @@ impl ApiServer {
 
     /// Why a PUT would fail, while that may only be because this server has just started. Scripts create buckets and
     /// objects as soon as it is ready.
-    pub(super) fn obstacle_of_start(&self, now: Instant) -> Option<Refusal> {
+    pub(super) fn unready_at_start(&self, now: Instant) -> Option<Refusal> {
         let all_were_heard = self.membership.longest_up(now) >= self.config.timing.introduction();
         let of_catalog = self.upkeep.as_ref().and_then(|upkeep| upkeep.refusal());
         let is_unchecked = matches!(of_catalog, Some(Refusal::CatalogUnavailable { .. }));
-        self.obstacle(now).filter(|_| !all_were_heard || is_unchecked)
+        self.unready_reason(now).filter(|_| !all_were_heard || is_unchecked)
     }
 
     /// Why no object can be read.
-    fn obstacle_to_reads(&self) -> Option<Refusal> {
+    fn unready_for_reads(&self) -> Option<Refusal> {
         if self.is_catalog_lost() {
             return Some(Refusal::LostCatalog);
         }

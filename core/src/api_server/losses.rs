@@ -11,7 +11,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::catalog::pieces::is_upload_id;
+use crate::catalog::extents::is_upload_id;
 use crate::catalog::uploads::OfUpload;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{HeldBlob, State};
@@ -79,8 +79,8 @@ impl Search {
 
     fn has_lost_parts(&self, held: &HeldBlob) -> bool {
         let State::Object(stored) = &held.record.state else { return false };
-        let pieces = stored.metadata.properties().pieces();
-        pieces.is_some_and(|pieces| pieces.uploads().iter().any(|upload| self.uploads.contains(upload)))
+        let extents = stored.metadata.properties().pieces();
+        extents.is_some_and(|extents| extents.uploads().iter().any(|upload| self.uploads.contains(upload)))
     }
 }
 

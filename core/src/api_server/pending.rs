@@ -321,8 +321,8 @@ impl Pending {
     pub(super) fn look(&mut self, now: Instant, membership: &Membership) -> Option<Look> {
         let due = self.next_look(membership).filter(|due| *due <= now)?;
         self.looked = now;
-        let patience = membership.impatient_after();
-        let late = self.timed.iter().take_while(|(since, _)| *since + patience <= now);
+        let timeout = membership.impatient_after();
+        let late = self.timed.iter().take_while(|(since, _)| *since + timeout <= now);
         let of_requests = late.filter_map(|(_, id)| match self.waiting.get(id)?.owner {
             Owner::Request(request) => Some((*id, request)),
             Owner::LateCopy(_) | Owner::Upkeep(_) | Owner::Other => None,

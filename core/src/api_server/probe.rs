@@ -18,6 +18,6 @@ pub(super) fn probe(
     let (ask, name) = (ids.fresh(), BlobId::of_upload(ids.fresh()).name());
     let is_of_the_seed = membership.member(&server).is_some_and(Member::is_of_the_seed);
     let probe = if is_of_the_seed { Probe::GetHeadOnly } else { Probe::Head };
-    let patience = config.short_patience.min(membership.probe_patience());
+    let patience = config.short_patience.min(membership.probe_timeout());
     ApiEffect::AskDirectly { ask, server, name, probe, patience }
 }

@@ -34,7 +34,12 @@ pub(super) fn copies_now(
 }
 
 /// Returns the reason why a PUT would fail now, if there is one.
-pub(super) fn obstacle(now: Instant, config: &ApiConfig, copies: Copies, membership: &Membership) -> Option<Refusal> {
+pub(super) fn unready_reason(
+    now: Instant,
+    config: &ApiConfig,
+    copies: Copies,
+    membership: &Membership,
+) -> Option<Refusal> {
     let lack = lack(now, config, copies, membership)?;
     let distrusted = membership.distrusted(now).map(|(server, failure)| (server.clone(), failure.clone()));
     let servers: Vec<_> = distrusted.collect();

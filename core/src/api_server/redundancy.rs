@@ -53,7 +53,7 @@ impl ApiServer {
         let works = |member: &Member| takes_versions(member) && self.membership.trust_in(now, member) != Trust::Sick;
         let servers = self.membership.members().filter(|(_, member)| works(member)).count();
         let makes_copies = servers < code.quorum() || is_too_full_for(code, 0, now, &self.membership);
-        (servers < code.total() && self.obstacle(now).is_none()).then_some(ShardShortfall {
+        (servers < code.total() && self.unready_reason(now).is_none()).then_some(ShardShortfall {
             code,
             servers,
             makes_copies,

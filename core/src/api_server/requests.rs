@@ -112,7 +112,7 @@ impl ActiveRequest {
     /// Handles a completion that this request waits for. Returns whether the request is now answered.
     pub(super) fn goes_on(&mut self, id: OperationId, completion: Completion, mut context: Context<'_>) -> bool {
         if let (Self::FindBucket(find), Completion::Catalogued(outcome)) = (&*self, &completion) {
-            if let Some(put) = find.catalogued(outcome.clone(), &mut context) {
+            if let Some(put) = find.catalog_answered(outcome.clone(), &mut context) {
                 *self = Self::PutVersion(put);
             }
             return context.answered;
@@ -130,9 +130,9 @@ impl ActiveRequest {
             (Self::Locate(locate), Completion::Located(outcome)) => locate.located(outcome, &mut context),
             (Self::PutVersion(put), Completion::Uploaded(outcome)) => put.uploaded(id, outcome, &mut context),
             (Self::PutVersion(put), Completion::ReadAhead(bytes)) => put.has_read_ahead(bytes, &mut context),
-            (Self::PutVersion(put), Completion::Catalogued(outcome)) => put.catalogued(outcome, &mut context),
+            (Self::PutVersion(put), Completion::Catalogued(outcome)) => put.catalog_answered(outcome, &mut context),
             (Self::PutVersion(put), Completion::Removed(outcome)) => put.removed(&outcome, &mut context),
-            (Self::GetVersion(get), Completion::Catalogued(outcome)) => get.catalogued(outcome, &mut context),
+            (Self::GetVersion(get), Completion::Catalogued(outcome)) => get.catalog_answered(outcome, &mut context),
             (Self::GetVersion(get), Completion::Located(outcome)) => get.located(id, outcome, &mut context),
             (Self::GetVersion(get), Completion::Fetched(outcome)) => get.fetched(id, outcome, &mut context),
             (Self::GetVersion(get), Completion::RelayedBlob(outcome)) => {
@@ -141,10 +141,14 @@ impl ActiveRequest {
             (Self::GetVersion(get), Completion::RelayedShards(outcome, failed)) => {
                 context.answered = get.relayed_shards(outcome, failed, &mut context) || context.answered;
             }
-            (Self::LocateVersion(locate), Completion::Catalogued(outcome)) => locate.catalogued(outcome, &mut context),
+            (Self::LocateVersion(locate), Completion::Catalogued(outcome)) => {
+                locate.catalog_answered(outcome, &mut context)
+            }
             (Self::LocateVersion(locate), Completion::Located(outcome)) => locate.located(id, outcome, &mut context),
-            (Self::RemoveVersion(remove), Completion::Catalogued(outcome)) => remove.catalogued(outcome, &mut context),
-            (Self::AskCatalog(ask), Completion::Catalogued(outcome)) => ask.catalogued(outcome, &mut context),
+            (Self::RemoveVersion(remove), Completion::Catalogued(outcome)) => {
+                remove.catalog_answered(outcome, &mut context)
+            }
+            (Self::AskCatalog(ask), Completion::Catalogued(outcome)) => ask.catalog_answered(outcome, &mut context),
             (
                 Self::Put(_)
                 | Self::Get(_)

@@ -13,7 +13,7 @@ use crate::base::time::Instant;
 use crate::cluster::config::ApiConfig;
 use crate::cluster::health::Symptom;
 use crate::cluster::membership::Member;
-use crate::cluster::wire::DiskTrouble;
+use crate::cluster::wire::DiskFault;
 use crate::http::transfer::TransferFailure;
 
 /// The search for an object in a cluster without a catalog. It is repeated while a server whose disk may be spinning up
@@ -58,9 +58,9 @@ pub(super) fn dead(mut silent: Vec<ServerAddress>, context: &Context<'_>) -> Vec
 /// silent for long is not waited for: each request for a name that does not exist would wait as well.
 fn may_wake(member: &Member, now: Instant, config: &ApiConfig) -> bool {
     let is_late = |symptom: &Symptom| match symptom {
-        Symptom::StandsStill | Symptom::Slow | Symptom::Says(DiskTrouble::Stuck) => true,
+        Symptom::StandsStill | Symptom::Slow | Symptom::Says(DiskFault::Stuck) => true,
         Symptom::Fails(failure) => *failure == TransferFailure::TimedOut,
-        Symptom::Says(DiskTrouble::Broken) => false,
+        Symptom::Says(DiskFault::Broken) => false,
     };
     let ailment = member.health().ailment(now);
     !member.is_of_the_seed()
@@ -68,7 +68,7 @@ fn may_wake(member: &Member, now: Instant, config: &ApiConfig) -> bool {
 }
 
 /// How long to wait for work that only this server can do.
-pub(super) fn patience_with_the_only(server: &ServerAddress, context: &Context<'_>) -> Duration {
+pub(super) fn timeout_with_the_only(server: &ServerAddress, context: &Context<'_>) -> Duration {
     let is_alive = context.membership.member(server).is_some();
     if is_alive { context.config.last_patience() } else { context.config.short_patience }
 }

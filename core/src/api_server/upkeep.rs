@@ -17,13 +17,13 @@
 
 pub mod absence;
 mod agreement;
-mod audit;
 mod backoff;
 mod batch;
 mod catalog_check;
 mod clearing;
 mod collection;
 mod context;
+mod copy_check;
 mod displaced;
 mod foreign;
 mod job;
@@ -58,7 +58,7 @@ mod writes;
 
 use self::catalog_check::Verdict;
 pub(super) use self::context::UpkeepContext;
-pub(super) use self::labels::HeldAnswer;
+pub(super) use self::labels::DeferredAnswer;
 use self::labels::Labels;
 use self::report::{Backlog, CodingReport, ForeignCopies, Rebalancing, UpkeepReport};
 use self::state::UpkeepState;
@@ -69,7 +69,7 @@ use super::pending::Pending;
 use crate::base::address::ServerAddress;
 use crate::base::id::RequestId;
 use crate::base::time::Instant;
-use crate::catalog::stale::CatalogStanding;
+use crate::catalog::stale::CatalogStatus;
 use crate::catalog::{CatalogRequest, Garbage};
 use crate::cluster::config::{ApiConfig, UpkeepConfig};
 use crate::cluster::inventory::CommittedBlob;
@@ -97,13 +97,13 @@ impl Upkeep {
 
     /// Reports the state of the upkeep.
     pub(super) fn report(&self, config: &ApiConfig) -> UpkeepReport {
-        let Tasks { audit, repairs, sweep, lifecycles, .. } = &self.tasks;
+        let Tasks { check, repairs, sweep, lifecycles, .. } = &self.tasks;
         let Backlog { blobs, bytes: bytes_to_copy, .. } = self.backlog();
         let at_their_speed = repairs.time_for(blobs, &self.state.config).unwrap_or_default();
         UpkeepReport {
             copies: Self::usually_wanted(Some(self), config.copies).copies.most(),
-            audited: audit.last(),
-            auditing: audit.checked_blobs(),
+            audited: check.last(),
+            auditing: check.checked_blobs(),
             under_repair: self.state.queue.under_way(),
             waiting: self.state.queue.waiting(),
             bytes_to_copy,
@@ -115,7 +115,7 @@ impl Upkeep {
     }
 
     pub(super) fn coding(&self) -> CodingReport {
-        self.tasks.audit.coding()
+        self.tasks.check.coding()
     }
 
     pub(super) fn rebalancing(&self) -> Option<Rebalancing> {
@@ -124,10 +124,10 @@ impl Upkeep {
 
     /// A client begins to read or write an object.
     pub(super) fn request_begins(&mut self, now: Instant, request: RequestId) {
-        let Tasks { audit, repairs, rebalance, sweep, collection, .. } = &self.tasks;
+        let Tasks { check, repairs, rebalance, sweep, collection, .. } = &self.tasks;
         self.state.throttle.request_begins(now, request, || {
             let is_collecting = sweep.is_working() || collection.is_working();
-            audit.is_working() || repairs.is_in_pass() || rebalance.is_working() || is_collecting
+            check.is_working() || repairs.is_in_pass() || rebalance.is_working() || is_collecting
         });
     }
 
@@ -137,11 +137,11 @@ impl Upkeep {
 
     /// What the repairs have yet to do.
     pub(super) fn backlog(&self) -> Backlog {
-        let Tasks { audit, repairs, .. } = &self.tasks;
+        let Tasks { check, repairs, .. } = &self.tasks;
         let queued =
             ((self.state.queue.under_way() + self.state.queue.waiting()) as u64, self.state.queue.bytes_to_copy());
-        let counted = audit.left_to_repair(self.state.queue.ended).filter(|(blobs, _)| *blobs > queued.0);
-        let is_all = counted.is_some() || !audit.may_find_more();
+        let counted = check.left_to_repair(self.state.queue.ended).filter(|(blobs, _)| *blobs > queued.0);
+        let is_all = counted.is_some() || !check.may_find_more();
         let (blobs, bytes) = counted.unwrap_or(queued);
         let time = repairs.time_for(blobs, &self.state.config).filter(|_| is_all);
         Backlog { blobs, bytes, time: time.map(|time| time.max(self.state.pace.time_for(bytes))) }
@@ -150,7 +150,7 @@ impl Upkeep {
     /// How many disks, machines or zones must fail at least for a blob to be lost. `None` before the first count, and
     /// `Some(None)` if that has found no copy.
     pub(super) fn least_spread(&self, now: Instant, membership: &Membership) -> Option<Option<Domains>> {
-        self.tasks.audit.least_spread(now, membership)
+        self.tasks.check.least_spread(now, membership)
     }
 
     /// Copies on the data servers that were stored with another catalog, if any were found.
@@ -178,7 +178,7 @@ impl Upkeep {
     /// The request that compares the catalog with the latest commits. `None` if it has never answered one: the catalog of a
     /// program that embeds Lode may not support it.
     pub(super) fn to_compare(&self) -> Option<CatalogRequest> {
-        self.catalog_standing().map(|_| self.state.last_commits.to_compare())
+        self.catalog_status().map(|_| self.state.last_commits.to_compare())
     }
 
     /// Schedules removing the copies of a version that a client has replaced or removed.
@@ -192,8 +192,8 @@ impl Upkeep {
     }
 
     /// What the catalog last reported about itself, if anything.
-    pub(super) const fn catalog_standing(&self) -> Option<CatalogStanding> {
-        self.tasks.staleness.standing()
+    pub(super) const fn catalog_status(&self) -> Option<CatalogStatus> {
+        self.tasks.staleness.status()
     }
 
     /// Why the catalog cannot be relied on: it has lost commits, is lost itself, or has not been checked yet.
@@ -214,7 +214,7 @@ impl Upkeep {
 
     /// Whether the catalog has yet to pass its check, or cannot take part in one.
     pub(super) fn is_unchecked(&self) -> bool {
-        self.tasks.catalog.verdict() != Verdict::Checked || self.catalog_standing().is_none()
+        self.tasks.catalog.verdict() != Verdict::Checked || self.catalog_status().is_none()
     }
 
     /// Whether something was stored with the catalog, and it can be relied on.
@@ -258,7 +258,7 @@ impl Upkeep {
 
     /// Schedules a check of this blob, because a copy may be missing.
     pub(super) fn look_at_blob(&mut self, blob: BlobId) {
-        self.tasks.audit.look_at_blob(blob, self.state.config.max_waiting);
+        self.tasks.check.look_at_blob(blob, self.state.config.max_waiting);
     }
 
     /// What the setting of the cluster wants for a large blob.

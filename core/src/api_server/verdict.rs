@@ -128,7 +128,7 @@ impl ApiServer {
     /// of data servers.
     #[must_use]
     pub fn verdict(&self, now: Instant, observed: &Observed) -> Vec<Finding> {
-        let mut judge = Judge { server: self, now, observed, obstacle: self.obstacle(now), findings: Vec::new() };
+        let mut judge = Judge { server: self, now, observed, obstacle: self.unready_reason(now), findings: Vec::new() };
         judge.catalog();
         judge.disks();
         judge.bus();
@@ -197,7 +197,7 @@ impl Judge<'_> {
     /// Whether writes are refused only because the disks have not had time to announce themselves.
     fn is_starting(&self) -> bool {
         self.now < Instant::START + self.server.config.timing.introduction()
-            && self.server.obstacle_of_start(self.now).is_some()
+            && self.server.unready_at_start(self.now).is_some()
     }
 
     /// The severity of something that takes a disk out of use.

@@ -1,4 +1,4 @@
-//! Shares the places of an API server among its clients when they run short.
+//! Shares the slots of an API server among its clients when they run short.
 //!
 //! As long as there is room, nobody is limited: one client alone can use nearly all of a server.
 //!
@@ -8,7 +8,7 @@
 //! | connections | [`ConnectionShares`] | the address with the most loses its oldest idle connection |
 //! | memory for bodies | [`MemoryShares`] | a client gets no more than it leaves to the others |
 //!
-//! `T` is whatever the driver needs to end a request or to close a connection. Taking and releasing a place cost a look-up
+//! `T` is whatever the driver needs to end a request or to close a connection. Taking and releasing a slot cost a look-up
 //! each. Only a shortage costs a walk over all clients.
 
 #[cfg(test)]
@@ -45,7 +45,7 @@ impl Client {
     }
 }
 
-/// The proof of a place. Give it back to the shares that it came from.
+/// The proof of a slot. Give it back to the shares that it came from.
 #[derive(Debug)]
 #[must_use = "the place stays taken until the ticket is given back"]
 pub struct Ticket {
@@ -53,7 +53,7 @@ pub struct Ticket {
     number: u64,
 }
 
-/// The places of each client that has any, from its oldest to its latest.
+/// The slots of each client that has any, from its oldest to its latest.
 #[derive(Debug)]
 struct Holdings<T> {
     clients: BTreeMap<Client, BTreeMap<u64, T>>,
@@ -65,41 +65,41 @@ impl<T> Holdings<T> {
         Self { clients: BTreeMap::new(), next: 0 }
     }
 
-    fn add(&mut self, client: Client, place: T) -> Ticket {
+    fn add(&mut self, client: Client, slot: T) -> Ticket {
         let number = self.next;
         self.next += 1;
-        self.clients.entry(client.clone()).or_default().insert(number, place);
+        self.clients.entry(client.clone()).or_default().insert(number, slot);
         Ticket { client, number }
     }
 
     fn remove(&mut self, ticket: &Ticket) -> Option<T> {
-        let places = self.clients.get_mut(&ticket.client)?;
-        let place = places.remove(&ticket.number);
-        if places.is_empty() {
+        let slots = self.clients.get_mut(&ticket.client)?;
+        let slot = slots.remove(&ticket.number);
+        if slots.is_empty() {
             self.clients.remove(&ticket.client);
         }
-        place
+        slot
     }
 }
 
-/// The places for requests. A sixteenth of them are spare: a client gets those only if it has no place yet, or at least two
+/// The slots for requests. A sixteenth of them are spare: a client gets those only if it has no slot yet, or at least two
 /// fewer than another client.
 ///
-/// | places in use | a client that may have spare places | any other client |
+/// | slots in use | a client that may have spare slots | any other client |
 /// |---|---|---|
-/// | fewer than all but the spare ones | gets a place | gets a place |
-/// | fewer than all but half of the spare ones | gets a place | is refused |
-/// | fewer than all | gets a place; a client with at least two more loses its latest | is refused |
-/// | all, with the requests that have lost their place and are still ending | is refused | is refused |
+/// | fewer than all but the spare ones | gets a slot | gets a slot |
+/// | fewer than all but half of the spare ones | gets a slot | is refused |
+/// | fewer than all | gets a slot; a client with at least two more loses its latest | is refused |
+/// | all, with the requests that have lost their slot and are still ending | is refused | is refused |
 ///
 /// So a few short requests of others cost a greedy client nothing, and clients that all want more end up with equal
-/// shares. The latest request has done the least work. Nobody loses its only place.
+/// shares. The latest request has done the least work. Nobody loses its only slot.
 #[derive(Debug)]
 pub struct RequestShares<T> {
     holdings: Holdings<T>,
     limit: usize,
     in_use: usize,
-    /// The requests that have lost their place, and whose tickets are not back yet.
+    /// The requests that have lost their slot, and whose tickets are not back yet.
     ending: usize,
 }
 
@@ -113,13 +113,13 @@ pub struct Admission<T> {
 }
 
 impl<T> RequestShares<T> {
-    /// Places for at most `limit` requests at a time.
+    /// Slots for at most `limit` requests at a time.
     #[must_use]
     pub const fn new(limit: usize) -> Self {
         Self { holdings: Holdings::new(), limit, in_use: 0, ending: 0 }
     }
 
-    /// Asks for a place. `None` if the request must be refused.
+    /// Asks for a slot. `None` if the request must be refused.
     pub fn take(&mut self, client: Client, request: T) -> Option<Admission<T>> {
         if self.taken() >= self.limit {
             return None;
@@ -128,7 +128,7 @@ impl<T> RequestShares<T> {
         let mut displaced = None;
         if free <= spare {
             let own = self.holdings.clients.get(&client).map_or(0, BTreeMap::len);
-            let most = self.holdings.clients.values_mut().max_by_key(|places| places.len());
+            let most = self.holdings.clients.values_mut().max_by_key(|slots| slots.len());
             match most.filter(|most| most.len() >= own + 2) {
                 Some(most) if free <= spare.div_ceil(2) => displaced = most.pop_last().map(|(_, request)| request),
                 None if own > 0 => return None,
@@ -159,7 +159,7 @@ impl<T> RequestShares<T> {
         self.in_use + self.ending
     }
 
-    /// The requests that have a place.
+    /// The requests that have a slot.
     pub fn requests(&self) -> impl Iterator<Item = &T> {
         self.holdings.clients.values().flat_map(BTreeMap::values)
     }
@@ -197,14 +197,14 @@ impl<T> ConnectionShares<T> {
     /// one. `None` if none is idle.
     pub fn to_close(&self, is_idle: impl Fn(&T) -> bool) -> Option<&T> {
         let mut best: Option<((usize, Reverse<u64>), &T)> = None;
-        for places in self.0.clients.values() {
-            if best.is_some_and(|((most, _), _)| places.len() < most) {
+        for slots in self.0.clients.values() {
+            if best.is_some_and(|((most, _), _)| slots.len() < most) {
                 continue;
             }
-            let Some((number, connection)) = places.iter().find(|(_, connection)| is_idle(connection)) else {
+            let Some((number, connection)) = slots.iter().find(|(_, connection)| is_idle(connection)) else {
                 continue;
             };
-            let rank = (places.len(), Reverse(*number));
+            let rank = (slots.len(), Reverse(*number));
             if best.is_none_or(|(best, _)| rank > best) {
                 best = Some((rank, connection));
             }

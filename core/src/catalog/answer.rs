@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use super::changes::ChangePage;
 use super::listing::{Page, TaggedPage};
-use super::stale::{CatalogId, CatalogStanding, Reading};
+use super::stale::{CatalogId, CatalogStatus, Reading};
 use super::upkeep::UpkeepAnswer;
 use super::version_listing::{ListedVersion, VersionPage};
 use super::{
@@ -43,7 +43,7 @@ pub enum CatalogAnswer {
     /// A page of a listing; `None` if there is no such bucket.
     Listed(Option<Page>),
     /// What has become of each blob, in the order of the request.
-    Settled(Vec<(BlobId, Fate)>),
+    Settled(Vec<(BlobId, BlobOutcome)>),
     /// All registered runs of API servers, in order. Their blobs belong to this catalog.
     Uploaders(Vec<Incarnation>),
     /// Blobs that belong to a version.
@@ -57,7 +57,7 @@ pub enum CatalogAnswer {
     /// Where copies are recorded, if the claim was granted.
     Claimed(Option<NotedCopies>),
     /// The catalog's id, and whether it is stale.
-    Compared(CatalogStanding),
+    Compared(CatalogStatus),
     /// The data servers from which the catalog was rebuilt or reconciled. `None` if it never was, or if it was accepted
     /// as it is since then.
     Reading(Option<Reading>),
@@ -158,7 +158,7 @@ pub struct NotedCopies {
 
 /// What has become of a blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum BlobOutcome {
     /// It belongs to this version of its key.
     Kept(Version),
     /// It belonged to this version of its key, which was removed.
@@ -194,7 +194,7 @@ pub enum CatalogFailure {
 
 impl CatalogFailure {
     /// The failure of a catalog whose answer does not fit the request.
-    pub(crate) fn of_nonsense(answer: &CatalogAnswer) -> Self {
+    pub(crate) fn of_invalid_response(answer: &CatalogAnswer) -> Self {
         Self::Unknown { reason: alloc::format!("it gave an unexpected answer: {answer:?}") }
     }
 

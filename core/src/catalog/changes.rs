@@ -40,7 +40,7 @@ pub use self::entry::{Batch, Entry, Fact, LoggedKey};
 pub(crate) use self::entry::{Source, entries_of, fetch};
 pub use self::field::{BucketField, VersionField};
 pub(crate) use self::text::{record_of, record_to_json};
-use super::pieces::Pieces;
+use super::extents::Extents;
 use super::runs::BlobRange;
 use super::{
     BucketRecord, CatalogAnswer, CatalogRequest, Commit, KeyAnswer, KeyRequest, LifecycleRequest, LockChange,
@@ -110,7 +110,7 @@ pub enum Subject {
         path: ObjectPath,
         version: Version,
         manifest: BlobId,
-        pieces: Pieces,
+        pieces: Extents,
     },
     /// These blobs are no versions, and never will be. A blob with a label is not judged by this.
     #[doc(hidden)]

@@ -16,6 +16,9 @@ use super::uploads::single::first_recent_id;
 use super::{CatalogAnswer, Upload, lock};
 use crate::base::time::WallTime;
 
+#[doc(hidden)]
+pub use crate::old_paths::catalog_clearing::*;
+
 /// How many keys one request looks at while it searches for old versions. Other writers may wait for that long.
 const KEYS_AT_A_TIME: usize = 1000;
 
@@ -33,7 +36,7 @@ pub enum Queue {
 
 /// What a catalog knows about an upload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Standing {
+pub struct Status {
     /// See [`NeededUpload::is_met`](super::uploads::NeededUpload::is_met).
     pub is_there: bool,
     /// Whether an object refers to its parts.
@@ -83,7 +86,7 @@ pub trait Tables {
     async fn first(&mut self, queue: &Queue) -> Result<Option<UploadId>, Self::Error>;
 
     /// Keeps other requests away from the upload until the step ends. `None` if one is using it.
-    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Standing>, Self::Error>;
+    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Status>, Self::Error>;
 
     /// Removes up to `limit` versions of the parts of a dead upload, and returns how many. If these are fewer, it forgets their keys.
     async fn remove_parts(&mut self, upload: &UploadId, limit: usize) -> Result<usize, Self::Error>;
@@ -175,8 +178,8 @@ async fn clear_upload<T: Tables>(
     budget: &mut Budget,
 ) -> Result<Step, T::Error> {
     let Some(upload) = tables.first(queue).await? else { return Ok(Step::Nothing) };
-    let standing = if budget.versions > 0 { tables.hold(&upload).await? } else { None };
-    let Some(Standing { is_there, is_referred_to }) = standing else { return Ok(Step::Later) };
+    let status = if budget.versions > 0 { tables.hold(&upload).await? } else { None };
+    let Some(Status { is_there, is_referred_to }) = status else { return Ok(Step::Later) };
     // An unfinished upload is there only through its place in the queue.
     let lives = is_referred_to || (is_there && !matches!(queue, Queue::Unfinished { .. }));
     match waits_until {

@@ -26,10 +26,10 @@ use self::changes::Changes;
 use self::clearing::Clearing;
 use self::locks::is_locked;
 use super::changes::Subject;
+use super::extents::ID_BYTES;
 use super::listing::{ListQuery, Listed, Listing, Scan, TaggedPage, TaggedRow};
-use super::pieces::ID_BYTES;
 use super::records::{access_keys, former_ids, note_former_id, note_reading, reading, report_sick};
-use super::stale::{CatalogId, CatalogStanding};
+use super::stale::{CatalogId, CatalogStatus};
 use super::uploads::table::Progress;
 use super::uploads::{NeededUpload, query_of_uploads};
 use super::write::{self, Before};
@@ -55,7 +55,7 @@ pub struct Catalog {
     uploaders: BTreeSet<Incarnation>,
     /// Tombstones that are the version `null` of their key.
     null_markers: BTreeSet<BlobId>,
-    standing: CatalogStanding,
+    status: CatalogStatus,
     /// The values by kind and key.
     records: BTreeMap<&'static str, BTreeMap<String, String>>,
     changes: Changes,
@@ -81,7 +81,7 @@ impl Catalog {
             uploads: BTreeMap::new(),
             uploaders: BTreeSet::new(),
             null_markers: BTreeSet::new(),
-            standing: CatalogStanding { id: CatalogId::new(0), is_stale: false },
+            status: CatalogStatus { id: CatalogId::new(0), is_stale: false },
             records: BTreeMap::new(),
             changes: Changes::default(),
         }
@@ -166,16 +166,16 @@ impl Catalog {
             }
             CatalogRequest::Compare { catalog, commits } => {
                 let knows = |blob: &BlobId| self.blobs.was_committed(*blob);
-                self.standing.is_stale |= *catalog == Some(self.standing.id) && !commits.iter().all(knows);
-                CatalogAnswer::Compared(self.standing)
+                self.status.is_stale |= *catalog == Some(self.status.id) && !commits.iter().all(knows);
+                CatalogAnswer::Compared(self.status)
             }
             CatalogRequest::Renew { id } => {
-                let former = core::mem::replace(&mut self.standing, CatalogStanding { id: *id, is_stale: false });
+                let former = core::mem::replace(&mut self.status, CatalogStatus { id: *id, is_stale: false });
                 self.run(now, note_former_id(former.id))
             }
             CatalogRequest::CompareVersions { versions } => {
-                self.standing.is_stale |= versions.iter().any(|held| self.lacks(held));
-                CatalogAnswer::Compared(self.standing)
+                self.status.is_stale |= versions.iter().any(|held| self.lacks(held));
+                CatalogAnswer::Compared(self.status)
             }
             CatalogRequest::NoteReading { servers } => self.run(now, note_reading(servers)),
             CatalogRequest::Reading => self.run(now, reading()),
@@ -192,7 +192,7 @@ impl Catalog {
             CatalogRequest::Upload(request) => self.upload(now, request),
             CatalogRequest::BucketSizes => self.sizes(),
             CatalogRequest::HoldPieces { hold } => {
-                self.clearing.holds_pieces = *hold;
+                self.clearing.may_lack_objects = *hold;
                 CatalogAnswer::Done
             }
             CatalogRequest::Lifecycle(request) => self.lifecycle(now, request),

@@ -18,11 +18,11 @@ use alloc::vec::Vec;
 
 use super::changes::{ChangePage, ChangeRequest, Subject};
 use super::listing::{ListQuery, Page, TaggedPage};
-use super::stale::{CatalogStanding, Reading};
+use super::stale::{CatalogStatus, Reading};
 use super::uploads::id::UploadId;
 use super::version_listing::{ListedVersion, VersionPage, VersionQuery, WhichVersion};
 use super::{
-    BucketRecord, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Fate, Found, Garbage, HeldBlob,
+    BlobOutcome, BucketRecord, BucketSettings, CatalogAnswer, CatalogFailure, CatalogRequest, Found, Garbage, HeldBlob,
     KeyAnswer, KeyRequest, LockChange, LockRequest, SettingName, SettingValue, Upload, UploadParts, UploadQuery,
     UploadRecord, UploadRequest, VersionRecord, Versioning,
 };
@@ -69,7 +69,7 @@ macro_rules! query {
                 $(if let $answer = answer {
                     return Ok($content);
                 })+
-                Err(CatalogFailure::of_nonsense(&answer))
+                Err(CatalogFailure::of_invalid_response(&answer))
             }),
         }
     };
@@ -111,8 +111,8 @@ pub fn garbage(after: Option<BlobId>, limit: usize) -> Query<Vec<Garbage>> {
 }
 
 /// [Settles](CatalogRequest::Settle) these blobs: one that belongs to no version becomes garbage.
-pub(crate) fn settle(blobs: Vec<BlobId>) -> Query<Vec<(BlobId, Fate)>> {
-    query!(CatalogRequest::Settle { blobs, held_on: None }, CatalogAnswer::Settled(fates) => fates)
+pub(crate) fn settle(blobs: Vec<BlobId>) -> Query<Vec<(BlobId, BlobOutcome)>> {
+    query!(CatalogRequest::Settle { blobs, held_on: None }, CatalogAnswer::Settled(outcomes) => outcomes)
 }
 
 /// All buckets, ordered by name.
@@ -180,8 +180,8 @@ pub fn changes(only_marked: bool, after: Option<Subject>, limit: usize) -> Query
 }
 
 /// The id of the catalog, and whether it is stale.
-pub(crate) fn standing() -> Query<CatalogStanding> {
-    query!(CatalogRequest::Compare { catalog: None, commits: Vec::new() }, CatalogAnswer::Compared(standing) => standing)
+pub(crate) fn catalog_status() -> Query<CatalogStatus> {
+    query!(CatalogRequest::Compare { catalog: None, commits: Vec::new() }, CatalogAnswer::Compared(status) => status)
 }
 
 /// The registered runs of API servers, in order.

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::pieces::of_manifest;
+use super::extents::of_manifest;
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
@@ -56,8 +56,8 @@ pub enum State {
 pub struct Stored {
     /// Length of the content; at most 2^63 - 1, which is the limit of databases and files.
     pub size_bytes: u64,
-    /// Checksum of the content. For an object that consists of pieces, see
-    /// [`exchanged`](super::pieces::Pieces::exchanged). For one that is encrypted, this is not the checksum of the content.
+    /// Checksum of the content. For an object that consists of extents, see
+    /// [`exchanged`](super::extents::Extents::exchanged). For one that is encrypted, this is not the checksum of the content.
     pub checksum: Checksum,
     /// The client's `Content-Type`.
     pub content_type: Option<ContentType>,
@@ -67,36 +67,36 @@ pub struct Stored {
 
 impl Stored {
     /// Describes the object that is stored in a blob of this size. If the blob is the manifest of an object with
-    /// [`Pieces`](super::pieces::Pieces), the size of the object is that of all its pieces, and the checksum is changed
-    /// as [`exchanged`](super::pieces::Pieces::exchanged) does it. The checksum is also changed if the blob is encrypted.
+    /// [`Extents`](super::extents::Extents), the size of the object is that of all its extents, and the checksum is changed
+    /// as [`exchanged`](super::extents::Extents::exchanged) does it. The checksum is also changed if the blob is encrypted.
     #[must_use]
     pub fn of_blob(blob_bytes: u64, checksum: Checksum, content_type: Option<ContentType>, metadata: Metadata) -> Self {
         if metadata.properties().has_encrypted_blob() {
             return Self { size_bytes: blob_bytes, checksum: of_manifest(checksum), content_type, metadata };
         }
-        let pieces = metadata.properties().pieces().filter(|pieces| pieces.manifest_bytes() == blob_bytes);
+        let extents = metadata.properties().pieces().filter(|extents| extents.manifest_bytes() == blob_bytes);
         let (size_bytes, checksum) =
-            pieces.map_or((blob_bytes, checksum), |pieces| (pieces.total_bytes(), pieces.exchanged(checksum)));
+            extents.map_or((blob_bytes, checksum), |extents| (extents.total_bytes(), extents.exchanged(checksum)));
         Self { size_bytes, checksum, content_type, metadata }
     }
 
     /// Length of the blob on the data servers. It differs from the size of the object if that consists of
-    /// [`Pieces`](super::pieces::Pieces).
+    /// [`Extents`](super::extents::Extents).
     #[must_use]
     pub fn blob_bytes(&self) -> u64 {
-        let pieces = self.metadata.properties().pieces().filter(|pieces| pieces.total_bytes() == self.size_bytes);
-        pieces.map_or(self.size_bytes, |pieces| pieces.manifest_bytes())
+        let extents = self.metadata.properties().pieces().filter(|extents| extents.total_bytes() == self.size_bytes);
+        extents.map_or(self.size_bytes, |extents| extents.manifest_bytes())
     }
 
     /// Checksum of the blob on the data servers. It differs from [`checksum`](Self::checksum) if the object consists of
-    /// [`Pieces`](super::pieces::Pieces), or is encrypted.
+    /// [`Extents`](super::extents::Extents), or is encrypted.
     #[must_use]
     pub fn blob_checksum(&self) -> Checksum {
         if self.metadata.properties().has_encrypted_blob() {
             return of_manifest(self.checksum);
         }
-        let pieces = self.metadata.properties().pieces().filter(|pieces| pieces.total_bytes() == self.size_bytes);
-        pieces.map_or(self.checksum, |pieces| pieces.exchanged(self.checksum))
+        let extents = self.metadata.properties().pieces().filter(|extents| extents.total_bytes() == self.size_bytes);
+        extents.map_or(self.checksum, |extents| extents.exchanged(self.checksum))
     }
 
     /// The entity tag of this object in the S3 interface. If none is stored, it is the checksum. That is longer than an

@@ -147,18 +147,14 @@ fn read_key(id: &str, value: &Value) -> Option<AccessKey> {
 /// Carries out [`ReportSick`](super::CatalogRequest::ReportSick). Two reports at the same time may miss each other; the next
 /// ones find both.
 #[must_use]
-pub fn report_sick(
-    by: Incarnation,
-    servers: &BTreeSet<ServerAddress>,
-    lasting: Duration,
-) -> Procedure<'_, CatalogAnswer> {
+pub fn report_sick(by: Incarnation, servers: &BTreeSet<ServerAddress>, ttl: Duration) -> Procedure<'_, CatalogAnswer> {
     Procedure::new("sick report", None, move |records| {
         let read = |run: &str, value: &Value| {
             Some((SickReport { by: run.parse().ok()?, servers: set(&value["servers"])? }, time(&value["until"])?))
         };
         let (now, mut reports) = (records.now, records.all(read)?);
         reports.retain(|(report, _)| report.by != by);
-        reports.push((SickReport { by, servers: servers.clone() }, now + lasting));
+        reports.push((SickReport { by, servers: servers.clone() }, now + ttl));
         for (expired, _) in reports.extract_if(.., |(_, until)| *until <= now) {
             records.write(&expired.by.to_string(), None);
         }
@@ -173,11 +169,11 @@ pub fn report_sick(
 /// Takes the [turn](super::LifecycleRequest::TakeTurn) at carrying out lifecycle rules. Answers with the catalog's time if it
 /// is granted.
 #[must_use]
-pub fn take_lifecycle_turn(by: Incarnation, lasting: Duration) -> Procedure<'static, Option<WallTime>> {
+pub fn take_lifecycle_turn(by: Incarnation, ttl: Duration) -> Procedure<'static, Option<WallTime>> {
     const TASK: &str = "lifecycle";
     Procedure::new("lease", Some(TASK), move |records| {
         let lease = records.all(|_, value| Some((text::<Incarnation>(&value["holder"])?, time(&value["until"])?)))?;
-        let (now, end) = (records.now, records.now + lasting);
+        let (now, end) = (records.now, records.now + ttl);
         // A lease that is too long was taken before the clock was set back.
         if lease.iter().any(|(holder, until)| *holder != by && now < *until && *until <= end) {
             return Some(None);

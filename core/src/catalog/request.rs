@@ -271,7 +271,7 @@ pub enum CatalogRequest {
     Changes(ChangeRequest),
     /// Reads or changes the access keys of S3 clients. Answered by `AccessKeys`.
     AccessKeys(KeyRequest),
-    /// Does some of the removals that are due: of the parts of dead [uploads](super::pieces), and of old versions that
+    /// Does some of the removals that are due: of the parts of dead [uploads](super::extents), and of old versions that
     /// a bucket no longer keeps. Their blobs become garbage. Uploads that ended a day ago are forgotten.
     /// A stale catalog removes nothing. Answered by `Cleared`.
     Clear {

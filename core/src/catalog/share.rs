@@ -7,12 +7,12 @@
 //!
 //! No byte moves, and clients see no difference. The blob keeps its id, its holders and its repair claim, and the part gets the
 //! number and the time of the version. So reads, repairs and labels that are under way stay right, and so does the
-//! [fate](super::Fate) of the blob. Its copies on the data servers go on describing it by the path of the version.
+//! [fate](super::BlobOutcome) of the blob. Its copies on the data servers go on describing it by the path of the version.
 
-use super::pieces::Pieces;
+use super::extents::Extents;
 use super::uploads::single::{is_single, part_path, upload_sharing};
 use super::write::NotWritten;
-use super::{Commit, Fate, State, Stored, VersionRecord};
+use super::{BlobOutcome, Commit, State, Stored, VersionRecord};
 use crate::http::conditions::Conditions;
 use crate::object::{BlobId, Metadata, ObjectPath, Properties};
 
@@ -24,7 +24,7 @@ pub(crate) const SHARES: &str = "shares";
 #[derive(Debug, Clone)]
 pub struct Before {
     /// What has become of the blob of the manifest, if the catalog knows it.
-    pub manifest: Option<Fate>,
+    pub manifest: Option<BlobOutcome>,
     /// The version to share, if it exists.
     pub source: Option<VersionRecord>,
     /// Whether the bucket of the [part](part_of) exists.
@@ -43,7 +43,7 @@ pub struct Shared {
     pub part: VersionRecord,
 }
 
-/// The part that the blob of the version becomes: usually the one that this manifest lists. `None` unless its pieces belong to
+/// The part that the blob of the version becomes: usually the one that this manifest lists. `None` unless its extents belong to
 /// one single upload.
 #[must_use]
 pub fn part_of(manifest: &Commit) -> Option<ObjectPath> {
@@ -69,8 +69,8 @@ pub(crate) fn place_of_exchanged(by: BlobId) -> Option<ObjectPath> {
     part_path(&upload_sharing(by)?)
 }
 
-pub(crate) fn part_in(pieces: &Pieces) -> Option<ObjectPath> {
-    match pieces.uploads() {
+pub(crate) fn part_in(extents: &Extents) -> Option<ObjectPath> {
+    match extents.uploads() {
         [upload] if is_single(upload) => part_path(upload),
         _ => None,
     }
@@ -88,8 +88,10 @@ pub(crate) fn can_be_shared(properties: &Properties) -> bool {
 pub fn decide(manifest: &Commit, before: Before) -> Result<Shared, NotWritten> {
     match before.manifest {
         None => {}
-        Some(Fate::Kept(version) | Fate::Gone(version)) => return Err(NotWritten::WrittenBefore(version)),
-        Some(Fate::Condemned | Fate::Forgotten) => return Err(NotWritten::Condemned),
+        Some(BlobOutcome::Kept(version) | BlobOutcome::Gone(version)) => {
+            return Err(NotWritten::WrittenBefore(version));
+        }
+        Some(BlobOutcome::Condemned | BlobOutcome::Forgotten) => return Err(NotWritten::Condemned),
     }
     let source = before.source.filter(|_| !before.has_part && !manifest.path.bucket.is_hidden());
     let shared = source.and_then(|source| shared(manifest, source)).ok_or(NotWritten::PreconditionFailed)?;
@@ -101,8 +103,8 @@ pub fn decide(manifest: &Commit, before: Before) -> Result<Shared, NotWritten> {
 fn shared(manifest: &Commit, source: VersionRecord) -> Option<Shared> {
     let (State::Object(old), State::Object(new)) = (&source.state, &manifest.state) else { return None };
     let properties = old.metadata.properties();
-    let pieces = new.metadata.properties().pieces().filter(|pieces| pieces.total_bytes() == old.size_bytes)?;
-    let metadata = old.metadata.clone().with_properties(properties.clone().with_pieces(&pieces).ok()?);
+    let extents = new.metadata.properties().pieces().filter(|extents| extents.total_bytes() == old.size_bytes)?;
+    let metadata = old.metadata.clone().with_properties(properties.clone().with_pieces(&extents).ok()?);
     let of_part = Metadata::default().with_properties(Properties::of_part_for(&manifest.path.bucket));
     let part = State::Object(Stored { content_type: None, metadata: of_part, ..*old });
     let is_possible = if exchanges(manifest) { new == old } else { can_be_shared(properties) };

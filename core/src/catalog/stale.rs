@@ -33,6 +33,9 @@ use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::cluster::wire::OwnerId;
 use crate::object::{BlobId, ObjectPath, Version};
 
+#[doc(hidden)]
+pub use crate::old_paths::catalog_stale::*;
+
 /// How many commits are remembered for one run of an API server. Commits that run at the same time may be answered in
 /// another order than the catalog carried them out; more than this many rarely run at once.
 pub const COMMITS_PER_RUN: usize = 16;
@@ -124,7 +127,7 @@ impl FromStr for CatalogId {
 
 /// The answer of a catalog when it is compared with what data servers remember.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CatalogStanding {
+pub struct CatalogStatus {
     pub id: CatalogId,
     /// Whether the catalog lacks something that was committed to it.
     pub is_stale: bool,
@@ -241,8 +244,8 @@ mod tests {
         let memory = Memory { commits: alloc::vec![blob(2, 1), blob(1, 1)], servers };
         assert_eq!(Memory::from_text(memory.to_text().as_bytes()), Ok(memory));
         assert_eq!(Memory::from_text(b""), Ok(Memory::default()));
-        let nonsense = b"0000000000000001-0000000000000001\nnobody\n";
-        assert_eq!(Memory::from_text(nonsense), Err(ParseMemoryError { line: 2 }));
+        let invalid_response = b"0000000000000001-0000000000000001\nnobody\n";
+        assert_eq!(Memory::from_text(invalid_response), Err(ParseMemoryError { line: 2 }));
     }
 
     #[test]

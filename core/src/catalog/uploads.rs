@@ -1,7 +1,7 @@
 //! Uploads in parts, as the catalog sees them.
 //!
 //! An upload is a row of a [table]. Its parts are objects in a hidden bucket. A finished object refers to them as its
-//! [pieces](super::pieces).
+//! [extents](super::extents).
 //!
 //! | an upload is | its row             | objects that refer to its parts | what the catalog does                  |
 //! |--------------|---------------------|---------------------------------|----------------------------------------|
@@ -32,8 +32,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::State;
+use super::extents::is_upload_id;
 use super::listing::ListQuery;
-use super::pieces::is_upload_id;
 use crate::catalog::uploads::id::UploadId;
 use crate::object::{Bucket, ObjectPath, Retention, s3_properties};
 
@@ -131,11 +131,11 @@ impl NeededUpload {
         }
         let properties = stored.metadata.properties();
         let made_by = s3_properties::upload(properties);
-        let pieces = properties.pieces();
+        let extents = properties.pieces();
         // The data of a small upload is copied. It must not be completed either after the upload has ended.
-        let copied = made_by.filter(|upload| pieces.is_none() && is_upload_id(upload));
+        let copied = made_by.filter(|upload| extents.is_none() && is_upload_id(upload));
         needed.extend(copied.and_then(UploadId::new).map(Self::Open));
-        for upload in pieces.into_iter().flat_map(|pieces| pieces.uploads().to_vec()) {
+        for upload in extents.into_iter().flat_map(|extents| extents.uploads().to_vec()) {
             let is_completed_now = made_by == Some(upload.as_str());
             needed.push(if is_completed_now { Self::Open(upload) } else { Self::Completed(upload) });
         }
@@ -178,7 +178,7 @@ mod tests {
     use alloc::string::ToString as _;
 
     use super::*;
-    use crate::catalog::pieces::Pieces;
+    use crate::catalog::extents::Extents;
     use crate::object::Properties;
 
     fn id(number: u8) -> UploadId {
@@ -211,8 +211,8 @@ mod tests {
                 metadata,
             ))
         };
-        let pieces = Pieces::new(10, 2, alloc::vec![id(1), id(2)]).unwrap();
-        let mut properties = Properties::default().with_pieces(&pieces).unwrap();
+        let extents = Extents::new(10, 2, alloc::vec![id(1), id(2)]).unwrap();
+        let mut properties = Properties::default().with_pieces(&extents).unwrap();
         let path = ObjectPath { bucket: Bucket::objects(), key: "a".parse().unwrap() };
         let completed = [1, 2].map(|number| NeededUpload::Completed(id(number)));
         assert_eq!(NeededUpload::of(&path, &object(properties.clone())), completed);

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{CatalogAnswer, Commit, Fate, State, VersionRecord, VersionRules, Written};
+use super::{BlobOutcome, CatalogAnswer, Commit, State, VersionRecord, VersionRules, Written};
 use crate::base::time::WallTime;
 use crate::http::conditions::{Access, Current, Evaluated};
 use crate::object::{Retention, Version};
@@ -18,7 +18,7 @@ pub struct Before<'a> {
     /// The current version of the key, if it has any.
     pub current: Option<&'a VersionRecord>,
     /// What has become of the blob, if the catalog knows it.
-    pub blob: Option<Fate>,
+    pub blob: Option<BlobOutcome>,
 }
 
 /// Why a commit writes nothing.
@@ -82,8 +82,10 @@ pub fn decide_marker(commit: &Commit, before: Before<'_>) -> Result<Version, Not
     // Check the blob first: the bucket may have been deleted since this blob was first committed.
     match before.blob {
         None => {}
-        Some(Fate::Kept(version) | Fate::Gone(version)) => return Err(NotWritten::WrittenBefore(version)),
-        Some(Fate::Condemned | Fate::Forgotten) => return Err(NotWritten::Condemned),
+        Some(BlobOutcome::Kept(version) | BlobOutcome::Gone(version)) => {
+            return Err(NotWritten::WrittenBefore(version));
+        }
+        Some(BlobOutcome::Condemned | BlobOutcome::Forgotten) => return Err(NotWritten::Condemned),
     }
     if before.bucket.is_none() {
         return Err(NotWritten::NoSuchBucket);

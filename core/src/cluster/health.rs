@@ -17,14 +17,14 @@
 //! One failure is enough if the two servers do not accept each other, because of TLS or the cluster key
 //! ([`TransferFailure::is_distrust`]): somebody has to change that first.
 //!
-//! In addition, the server itself reports the state of its disk ([`DiskTrouble`]). A server that reports a stuck disk
+//! In addition, the server itself reports the state of its disk ([`DiskFault`]). A server that reports a stuck disk
 //! counts as sick even if its work succeeds: it may still answer reads from memory.
 
 use core::fmt;
 use core::time::Duration;
 
 use crate::base::time::Instant;
-use crate::cluster::wire::DiskTrouble;
+use crate::cluster::wire::DiskFault;
 use crate::http::transfer::TransferFailure;
 use crate::redundancy::copies::Trust;
 
@@ -65,7 +65,7 @@ pub enum Symptom {
     /// It takes far longer than its peers.
     Slow,
     /// It reports a disk problem itself.
-    Says(DiskTrouble),
+    Says(DiskFault),
 }
 
 /// Since when a server cannot be relied on, and why.
@@ -228,15 +228,15 @@ impl Health {
     }
 
     /// Records the disk state that the server reports with each heartbeat.
-    pub fn says(&mut self, now: Instant, trouble: Option<DiskTrouble>) {
-        match (trouble, &mut self.own_word) {
+    pub fn says(&mut self, now: Instant, error: Option<DiskFault>) {
+        match (error, &mut self.own_word) {
             (None, word) => {
                 if word.take().is_some() {
                     self.probe.next = now;
                 }
             }
-            (Some(trouble), Some(word)) => word.symptom = Symptom::Says(trouble),
-            (Some(trouble), None) => self.own_word = Some(Ailment { since: now, symptom: Symptom::Says(trouble) }),
+            (Some(error), Some(word)) => word.symptom = Symptom::Says(error),
+            (Some(error), None) => self.own_word = Some(Ailment { since: now, symptom: Symptom::Says(error) }),
         }
     }
 
@@ -250,9 +250,9 @@ impl Health {
             Condition::Sick | Condition::Proving { .. } => Trust::Sick,
         };
         by_deed.max(match self.own_word.as_ref().map(|word| &word.symptom) {
-            Some(Symptom::Says(DiskTrouble::Stuck)) => Trust::Sick,
+            Some(Symptom::Says(DiskFault::Stuck)) => Trust::Sick,
             // A broken disk can still serve reads.
-            Some(Symptom::Says(DiskTrouble::Broken)) => Trust::Doubted,
+            Some(Symptom::Says(DiskFault::Broken)) => Trust::Doubted,
             Some(Symptom::Fails(_) | Symptom::StandsStill | Symptom::Slow) | None => Trust::Healthy,
         })
     }
@@ -272,7 +272,7 @@ impl Health {
     /// Whether the server reports that its disk does not respond. Unlike a broken disk, this may end at any moment.
     #[must_use]
     pub fn has_stuck_disk(&self) -> bool {
-        self.own_word.as_ref().is_some_and(|word| word.symptom == Symptom::Says(DiskTrouble::Stuck))
+        self.own_word.as_ref().is_some_and(|word| word.symptom == Symptom::Says(DiskFault::Stuck))
     }
 
     /// Since when it is sick by what it does, if it is.
@@ -413,7 +413,7 @@ impl fmt::Display for Symptom {
             Self::Fails(failure) => write!(f, "it {failure}"),
             Self::StandsStill => f.write_str("its work makes no progress"),
             Self::Slow => f.write_str("it is far slower than the others"),
-            Self::Says(trouble) => write!(f, "it reports that {trouble}"),
+            Self::Says(error) => write!(f, "it reports that {error}"),
         }
     }
 }

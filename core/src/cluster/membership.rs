@@ -27,7 +27,7 @@ pub use self::member::Member;
 use crate::base::address::ServerAddress;
 use crate::base::time::{Instant, earliest};
 use crate::cluster::health::{Health, Pace, Symptom, Work};
-use crate::cluster::wire::{DiskTrouble, Heartbeat, HeartbeatDetails, Warnings};
+use crate::cluster::wire::{DiskFault, Heartbeat, HeartbeatDetails, Warnings};
 use crate::http::transfer::TransferFailure;
 pub use crate::redundancy::copies::Trust;
 use crate::redundancy::placement::hardware::{Hardware, HardwareName};
@@ -256,8 +256,8 @@ impl Membership {
     }
 
     /// Records the disk state that a server reports with each heartbeat.
-    pub fn disk_told(&mut self, now: Instant, address: &ServerAddress, trouble: Option<DiskTrouble>) {
-        self.judge(address, |health, _| health.says(now, trouble));
+    pub fn disk_told(&mut self, now: Instant, address: &ServerAddress, error: Option<DiskFault>) {
+        self.judge(address, |health, _| health.says(now, error));
     }
 
     /// Records what a server reports about its space with each heartbeat.
@@ -371,7 +371,7 @@ impl Membership {
 
     /// How long to wait for the answer to a probe: as long as work may stall before its server counts as sick. With a
     /// shorter timeout, a server that is somewhat slow or far away would never recover.
-    pub(crate) fn probe_patience(&self) -> Duration {
+    pub(crate) fn probe_timeout(&self) -> Duration {
         self.pace.sick_after()
     }
 

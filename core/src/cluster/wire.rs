@@ -16,7 +16,7 @@
 //! | `lode-damaged-blobs` | heartbeat | damaged blobs that are not yet replaced, decimal; missing if there are none |
 //! | `lode-dead-bytes` | heartbeat | what compaction has yet to give back, decimal; missing if there is nothing |
 //! | `lode-kept-free-bytes` | heartbeat | the free space that no object may take, decimal; missing from earlier releases |
-//! | `lode-disk` | heartbeat | `stuck` or `broken` if the sender's disk is ([`DiskTrouble`]); otherwise missing |
+//! | `lode-disk` | heartbeat | `stuck` or `broken` if the sender's disk is ([`DiskFault`]); otherwise missing |
 //! | `lode-software` | heartbeat | the sender's [`SoftwareVersion`] |
 //! | `lode-negative-answers` | query | `yes` if the sender understands negative answers; otherwise `no` or missing |
 //! | `lode-wants-heartbeats` | hello | `yes`: asks every data server for a heartbeat, and locates nothing |
@@ -45,7 +45,7 @@ mod warnings;
 mod whereabouts;
 
 pub use error::WireError;
-pub use heartbeat::{DiskTrouble, Heartbeat, HeartbeatDetails, SoftwareVersion};
+pub use heartbeat::{DiskFault, Heartbeat, HeartbeatDetails, SoftwareVersion};
 pub use hello::Hello;
 pub use locate::{Answerer, Echo, Held, LocateAnswer, LocateQuery, ReceivedQuery};
 #[doc(hidden)]

@@ -85,8 +85,8 @@ impl DataServer {
         if let Some(whereabouts) = &self.whereabouts {
             whereabouts.tell(&mut message);
         }
-        if let Some(trouble) = self.disk_trouble() {
-            trouble.tell(&mut message);
+        if let Some(error) = self.disk_trouble() {
+            error.tell(&mut message);
         }
         if let Some(guard) = &self.guard {
             self.sealed.update(|sealed| sealed + 1);

@@ -27,7 +27,7 @@ use super::{DataServer, Disk, refuse};
 use crate::base::id::{OperationId, RequestId};
 use crate::base::machine::Effects;
 use crate::base::time::Instant;
-use crate::cluster::wire::DiskTrouble;
+use crate::cluster::wire::DiskFault;
 use crate::http::refusal::Refusal;
 use crate::object::BlobId;
 use crate::redundancy::space::Space;
@@ -35,7 +35,7 @@ use crate::redundancy::space::Space;
 impl DataServer {
     /// Why the server accepts no objects now, as a sentence for people; `None` if it accepts them.
     #[must_use]
-    pub fn obstacle(&self) -> Option<String> {
+    pub fn unready_reason(&self) -> Option<String> {
         if self.draining {
             return Some(Refusal::Draining.to_string());
         }
@@ -61,10 +61,10 @@ impl DataServer {
 
     /// What is wrong with the disk, if it is unusable.
     #[must_use]
-    pub fn disk_trouble(&self) -> Option<DiskTrouble> {
+    pub fn disk_trouble(&self) -> Option<DiskFault> {
         match self.disk {
-            _ if self.watchdog.stuck_since().is_some() => Some(DiskTrouble::Stuck),
-            Disk::Failing => Some(DiskTrouble::Broken),
+            _ if self.watchdog.stuck_since().is_some() => Some(DiskFault::Stuck),
+            Disk::Failing => Some(DiskFault::Broken),
             Disk::Healthy | Disk::Full => None,
         }
     }
@@ -78,7 +78,7 @@ impl DataServer {
     }
 
     fn told_trouble(&self) -> Option<String> {
-        self.trouble.as_ref().map(|trouble| format!("{trouble}; it accepts no new objects until it is restarted"))
+        self.trouble.as_ref().map(|error| format!("{error}; it accepts no new objects until it is restarted"))
     }
 
     pub(super) fn space_measured(

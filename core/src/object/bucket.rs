@@ -92,7 +92,7 @@ pub enum BucketError {
 pub struct BucketSize {
     pub objects: u64,
     /// The length of all contents together, at most 2^63 - 1. Each object counts with its full length, even if it shares
-    /// [pieces](crate::catalog::pieces) with others. The parts of open uploads count, too.
+    /// [extents](crate::catalog::extents) with others. The parts of open uploads count, too.
     pub bytes: u64,
     /// The most bytes that the bucket may hold, if it has a quota.
     pub quota_bytes: Option<u64>,

@@ -1,7 +1,7 @@
 //! Encrypted objects, as the catalog sees them. [`encryption`](crate::s3::encryption) describes the format.
 //!
 //! A small encrypted object is one blob, whose length is that of the content. API servers that know nothing of encryption
-//! must not send it to clients. So the catalog stores [another checksum](crate::catalog::pieces::of_manifest) for the object than the
+//! must not send it to clients. So the catalog stores [another checksum](crate::catalog::extents::of_manifest) for the object than the
 //! blob has: such a server asks for a blob with that checksum, and there is none.
 
 use super::Properties;

@@ -23,7 +23,7 @@ use crate::catalog::runs::RunRequest;
 use crate::catalog::stale::{CatalogId, UNFINISHED};
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{
-    BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, Fate, HeldBlob, KeyRequest, Lock, LockChange,
+    BlobOutcome, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, KeyRequest, Lock, LockChange,
     LockRequest, State, UploadRequest, VersionRecord, Versioning, query, tagging,
 };
 use crate::object::{BlobId, Bucket, ObjectPath, Properties, Retention, Version, is_log};
@@ -64,7 +64,7 @@ impl Survey<'_> {
         // A catalog is stale if it lacks a commit, and no run has uploaded this blob.
         let commits = alloc::vec![id.as_entry()];
         outside
-            .write(CatalogRequest::Compare { catalog: Some(outside.fetch(query::standing()).await?.id), commits })
+            .write(CatalogRequest::Compare { catalog: Some(outside.fetch(query::catalog_status()).await?.id), commits })
             .await?;
         // Otherwise it would remove nothing from buckets with locks.
         outside.write(CatalogRequest::HoldPieces { hold: false }).await?;
@@ -432,9 +432,11 @@ impl Outside<'_> {
     /// Returns the versions that the catalog neither has now, nor knows to be removed.
     async fn try_to_restore(self, versions: &[HeldBlob]) -> Result<Vec<HeldBlob>, RecoveryError> {
         self.write(CatalogRequest::Restore { versions: versions.to_vec() }).await?;
-        let fates = self.fetch(query::settle(versions.iter().map(|held| held.record.blob).collect())).await?;
-        let refused =
-            versions.iter().zip(fates).filter(|(_, (_, fate))| matches!(fate, Fate::Condemned | Fate::Forgotten));
+        let outcomes = self.fetch(query::settle(versions.iter().map(|held| held.record.blob).collect())).await?;
+        let refused = versions
+            .iter()
+            .zip(outcomes)
+            .filter(|(_, (_, outcome))| matches!(outcome, BlobOutcome::Condemned | BlobOutcome::Forgotten));
         Ok(refused.map(|(held, _)| held.clone()).collect())
     }
 

@@ -53,8 +53,8 @@ impl Survey<'_> {
             let is_lost = lost.contains(&held.record.version);
             // What a lost part refers to does not matter: it is removed, or listed itself.
             if let (State::Object(stored), false) = (&held.record.state, is_lost) {
-                let pieces = stored.metadata.properties().pieces();
-                let mut uploads = pieces.iter().flat_map(|pieces| pieces.uploads());
+                let extents = stored.metadata.properties().pieces();
+                let mut uploads = extents.iter().flat_map(|extents| extents.uploads());
                 uploads.try_for_each(|upload| keep(upload, REFERS, held.clone()))?;
             }
             if let Some(own) = own.as_ref().filter(|own| is_lost || is_single(own)) {

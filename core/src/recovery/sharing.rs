@@ -22,7 +22,7 @@ use super::finding::Clue;
 use super::{Outside, RecoveryError, Survey, garbled};
 use crate::base::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject};
-use crate::catalog::pieces::Pieces;
+use crate::catalog::extents::Extents;
 use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, HeldBlob, State, Stored, VersionRecord, query, share};
 use crate::http::conditions::Conditions;
 use crate::object::{BlobId, Bucket, ObjectPath, VersionLabel};
@@ -35,7 +35,7 @@ const CLUES: usize = 32;
 struct Sharing {
     path: ObjectPath,
     manifest: BlobId,
-    pieces: Pieces,
+    pieces: Extents,
     part: HeldBlob,
     revision: u64,
 }
@@ -150,7 +150,7 @@ impl Outside<'_> {
     }
 
     /// Gives the manifest the entries that were logged while its version had this other blob.
-    fn hand_over_entries(self, other: BlobId, manifest: BlobId, pieces: &Pieces) -> Result<(), RecoveryError> {
+    fn hand_over_entries(self, other: BlobId, manifest: BlobId, extents: &Extents) -> Result<(), RecoveryError> {
         // Only the log tells that a client has removed it. The garbage of the catalog may be from a recovery.
         if !self.clues(other, "gone by")?.is_empty() {
             self.file(manifest, "gone", &Clue::Gone)?;
@@ -159,7 +159,7 @@ impl Outside<'_> {
             let Some(Clue::Logged(Entry { change, fact: Fact::Version(record) })) = Clue::of_line(&line) else {
                 return Err(garbled());
             };
-            if let Some(fact) = with_manifest(&record, manifest, pieces).map(Fact::Version) {
+            if let Some(fact) = with_manifest(&record, manifest, extents).map(Fact::Version) {
                 self.file(manifest, &format!("logged {name}"), &Clue::Logged(Entry { change, fact }))?;
             }
         }
@@ -218,9 +218,9 @@ impl Outside<'_> {
 }
 
 /// A version after its blob was shared. `None` for a tombstone, or if its properties have no room.
-fn with_manifest(record: &VersionRecord, manifest: BlobId, pieces: &Pieces) -> Option<VersionRecord> {
+fn with_manifest(record: &VersionRecord, manifest: BlobId, extents: &Extents) -> Option<VersionRecord> {
     let State::Object(old) = record.state.clone() else { return None };
-    let properties = old.metadata.properties().clone().with_pieces(pieces).ok()?;
+    let properties = old.metadata.properties().clone().with_pieces(extents).ok()?;
     let state = State::Object(Stored { metadata: old.metadata.with_properties(properties), ..old });
     Some(VersionRecord { blob: manifest, state, ..*record })
 }

@@ -1,8 +1,6 @@
 //! Resources that only data servers offer. API servers and operators use them to ask about everything that a server
 //! holds.
 
-use core::fmt::Write as _;
-
 use crate::base::decimal;
 use crate::base::id::ParseIdError;
 use crate::cluster::inventory::{InventoryQuery, MAX_BLOBS_AT_A_TIME};

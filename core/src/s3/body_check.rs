@@ -63,7 +63,7 @@ impl BodyCheck {
         self.compute(algorithm);
     }
 
-    /// Adds the next piece of content.
+    /// Adds the next chunk of content.
     pub fn update(&mut self, content: &[u8]) {
         self.hashers.iter_mut().for_each(|(_, hasher)| hasher.update(content));
     }
@@ -129,7 +129,7 @@ mod tests {
         let key = SigningKey::derive(&SecretKey::new(SECRET_KEY.into()), claim.scope());
         let payload = claim.verify(&head, &key).unwrap();
         let mut check = BodyCheck::new(&head, &payload, true).map_err(|error| error.code())?;
-        body.chunks(2).for_each(|piece| check.update(piece));
+        body.chunks(2).for_each(|chunk| check.update(chunk));
         let trailing = trailing.map(|text| S3Checksum::read(ChecksumAlgorithm::Crc32, text).unwrap());
         check.finish(trailing).map_err(|error| error.code())
     }

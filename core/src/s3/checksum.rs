@@ -44,7 +44,7 @@ pub struct ObjectChecksum {
     pub parts: Option<u16>,
 }
 
-/// Computes the checksum of a body that arrives in pieces.
+/// Computes the checksum of a body that arrives in chunks.
 #[derive(Debug, Clone)]
 pub struct ChecksumHasher(State);
 
@@ -434,7 +434,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn pieces_make_no_difference(one: Vec<u8>, other: Vec<u8>) {
+        fn chunks_make_no_difference(one: Vec<u8>, other: Vec<u8>) {
             for algorithm in ChecksumAlgorithm::ALL {
                 let whole = checksum(algorithm, &[&one[..], &other].concat());
                 let mut hasher = ChecksumHasher::new(algorithm);

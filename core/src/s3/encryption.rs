@@ -8,22 +8,22 @@
 //! | [`ObjectKey`] | that key and a random salt of the object | nothing else |
 //! | [`BlobKey`] | the object's key, and the name of the part if it has parts | one blob |
 //!
-//! All keys have 32 bytes and are derived with HMAC-SHA256. A blob is encrypted with AES-256-GCM, in [segments].
+//! All keys have 32 bytes and are derived with HMAC-SHA256. A blob is encrypted with AES-256-GCM, in [frames].
 //!
 //! The property [`s3-encryption`](Properties::ENCRYPTION) of an object is its [`Encryption`]: `client:SALT:CHECK` or
 //! `operator:SALT:CHECK`, both in 32 hexadecimal digits. The check tells whether a key is the right one. It does not help to
 //! find the key.
 //!
-//! | object | its blob | tags of the segments |
+//! | object | its blob | tags of the frames |
 //! |---|---|---|
-//! | of up to [`MAX_SINGLE_BYTES`](segments::MAX_SINGLE_BYTES) | the encrypted content | in the property `s3-encryption-tags`, in Base64 |
-//! | others, and uploads in parts | a [manifest](super::manifest); each part is encrypted | behind each segment |
+//! | of up to [`MAX_SINGLE_BYTES`](frames::MAX_SINGLE_BYTES) | the encrypted content | in the property `s3-encryption-tags`, in Base64 |
+//! | others, and uploads in parts | a [manifest](super::manifest); each part is encrypted | behind each frame |
 
 mod bucket;
+pub mod frames;
 pub mod kept;
 mod operator;
 mod request;
-pub mod segments;
 
 use alloc::string::{String, ToString as _};
 use core::fmt;
@@ -40,6 +40,9 @@ pub use self::request::{CustomerKey, Requested};
 use super::error::{ErrorCode, S3Error};
 use crate::base::hex;
 use crate::object::{ObjectPath, Properties};
+
+#[doc(hidden)]
+pub use crate::old_paths::s3_encryption::*;
 
 /// The only method.
 const AES256: &str = "AES256";

@@ -29,7 +29,7 @@ use super::request::RequestHead;
 use super::tags::Tags;
 use super::upload::UploadHeaders;
 use crate::base::checksum::Checksum;
-use crate::catalog::pieces::Pieces;
+use crate::catalog::extents::Extents;
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
 use crate::object::etag::s3::S3ETag;
 pub(crate) use crate::object::s3_properties::ACL_IS_LOGGED;
@@ -127,7 +127,7 @@ pub fn of_upload(
     upload: &str,
     etag: &S3ETag,
     checksum: Option<&ObjectChecksum>,
-    pieces: Option<&Pieces>,
+    extents: Option<&Extents>,
 ) -> Result<Metadata, S3Error> {
     const OF_UPLOAD: [&str; 7] = [
         UPLOAD_CHECKSUM,
@@ -149,21 +149,21 @@ pub fn of_upload(
         properties.change(Properties::ENCRYPTION, Some(encryption)).map_err(too_much)?;
     }
     properties.extend(&of_body(Some(etag), checksum)?).map_err(too_much)?;
-    let Some(pieces) = pieces else { return with_more(begun.with_properties(properties), UPLOAD, upload) };
-    let properties = properties.with_pieces(pieces).map_err(too_much)?;
+    let Some(extents) = extents else { return with_more(begun.with_properties(properties), UPLOAD, upload) };
+    let properties = properties.with_pieces(extents).map_err(too_much)?;
     with_more(begun.with_properties(properties), COMPLETED, upload)
 }
 
-/// The metadata of a copy that refers to the same pieces as its source. The content is the same, so the copy has the
+/// The metadata of a copy that refers to the same extents as its source. The content is the same, so the copy has the
 /// entity tag, the checksum and the encryption of the source.
 ///
 /// # Errors
 /// If the metadata becomes too large.
-pub fn of_pieces(metadata: Metadata, source: &Properties, pieces: &Pieces) -> Result<Metadata, S3Error> {
+pub fn of_pieces(metadata: Metadata, source: &Properties, extents: &Extents) -> Result<Metadata, S3Error> {
     let mut properties = metadata.properties().clone();
     properties.extend(&of_body(source.s3_tag().as_ref(), checksum(source).as_ref())?).map_err(too_much)?;
     properties.change(Properties::ENCRYPTION, source.get(Properties::ENCRYPTION)).map_err(too_much)?;
-    let properties = properties.with_pieces(pieces).map_err(too_much)?;
+    let properties = properties.with_pieces(extents).map_err(too_much)?;
     Ok(metadata.with_properties(properties))
 }
 

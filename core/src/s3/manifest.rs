@@ -1,10 +1,10 @@
-//! Manifests: lists of the pieces that an object consists of.
+//! Manifests: lists of the extents that an object consists of.
 //!
 //! Completing a multipart upload or copying its result moves no data. The object's blob is then a manifest, and the
-//! parts of the upload stay where they are. [`Pieces`] describes this to the catalog.
+//! parts of the upload stay where they are. [`Extents`] describes this to the catalog.
 //!
-//! A manifest lists the parts of the object as the client has numbered them. A part is usually one piece. A part that
-//! was copied from another such object consists of pieces of that object, and refers to the uploads that they belong
+//! A manifest lists the parts of the object as the client has numbered them. A part is usually one extent. A part that
+//! was copied from another such object consists of extents of that object, and refers to the uploads that they belong
 //! to.
 //!
 //! *A stored part never changes.* Each upload of a part has a [name](PartName) of its own, also if it replaces a part
@@ -15,11 +15,11 @@
 //! | first line | `lode-pieces 1` |
 //! | an upload, and the length of its parts in bytes | `upload 3f…0c 16777216` |
 //! | a part, with its checksum if it has one | `part 1 CRC32:y/Q5Jg==` |
-//! | a piece: which upload, which stored part, first byte in it, length | `piece 0 00001/00a1b2c3d4e5f607 0 8388608` |
+//! | an extent: which upload, which stored part, first byte in it, length | `extent 0 00001/00a1b2c3d4e5f607 0 8388608` |
 //!
-//! Uploads come first and are counted from 0. The pieces of a part follow it. Each manifest has exactly one text.
+//! Uploads come first and are counted from 0. The extents of a part follow it. Each manifest has exactly one text.
 //!
-//! An object [lists](Pieces::uploads) at most 16 uploads. A manifest with uploads that it keeps through others begins with
+//! An object [lists](Extents::uploads) at most 16 uploads. A manifest with uploads that it keeps through others begins with
 //! `lode-pieces 2`, and has two more kinds of lines:
 //!
 //! | format 2 | example |
@@ -27,7 +27,7 @@
 //! | an upload that is not listed, and the earlier, listed one that keeps it | `upload 7a…91 16777216 0` |
 //! | a copied part of upload 0 that stays to keep others; these follow the uploads, in order | `keeper 00002/00a1b2c3d4e5f607` |
 //!
-//! If the parts are [encrypted](super::encryption), the first line is `lode-encrypted-pieces 1`. Each piece is then a whole
+//! If the parts are [encrypted](super::encryption), the first line is `lode-encrypted-pieces 1`. Each extent is then a whole
 //! stored part, and its length is that of the content.
 
 mod encrypted;
@@ -49,12 +49,15 @@ pub use self::plan::{PartContent, UploadedPart, parts_to_store};
 use super::call::{PartNumber, UploadId};
 use super::checksum::S3Checksum;
 use crate::base::hex;
-use crate::catalog::pieces::{MAX_PIECE_UPLOADS, Pieces, PiecesError, is_upload_id, parts_prefix};
+use crate::catalog::extents::{Extents, ExtentsError, MAX_EXTENT_UPLOADS, is_upload_id, parts_prefix};
 use crate::object::etag::s3::S3ETag;
 use crate::object::{Bucket, ObjectPath};
 
-/// The most pieces that an object can have.
-pub const MAX_PIECES: usize = 100_000;
+#[doc(hidden)]
+pub use crate::old_paths::s3_manifest::*;
+
+/// The most extents that an object can have.
+pub const MAX_EXTENTS: usize = 100_000;
 
 /// The maximum length of a manifest in bytes.
 pub const MAX_MANIFEST_BYTES: u64 = 16 << 20;
@@ -62,7 +65,7 @@ pub const MAX_MANIFEST_BYTES: u64 = 16 << 20;
 /// The maximum length of an object, which is the limit of databases.
 const MAX_OBJECT_BYTES: u64 = i64::MAX.cast_unsigned();
 
-/// The parts and pieces of an object. There is at least one piece.
+/// The parts and extents of an object. There is at least one extent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Manifest {
     uploads: Vec<ReferredUpload>,
@@ -86,12 +89,12 @@ pub struct Part {
     pub number: PartNumber,
     pub checksum: Option<S3Checksum>,
     /// Empty if the part is empty.
-    pub pieces: Vec<Piece>,
+    pub pieces: Vec<Extent>,
 }
 
 /// A range of a stored part.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Piece {
+pub struct Extent {
     /// The position of the upload in [`Manifest::uploads`].
     pub upload: usize,
     pub name: PartName,
@@ -121,26 +124,26 @@ pub struct StoredRange {
 
 impl Manifest {
     /// # Errors
-    /// If the uploads, parts or pieces are not as described for these types, or if there are too many of anything.
+    /// If the uploads, parts or extents are not as described for these types, or if there are too many of anything.
     pub fn new(uploads: Vec<ReferredUpload>, parts: Vec<Part>) -> Result<Self, ManifestError> {
         Self::with_keepers(uploads, Keepers::default(), parts)
     }
 
     fn with_keepers(uploads: Vec<ReferredUpload>, keepers: Keepers, parts: Vec<Part>) -> Result<Self, ManifestError> {
-        let mut pieces = 0_usize;
+        let mut extents = 0_usize;
         let mut total_bytes = 0_u64;
-        for piece in parts.iter().flat_map(|part| &part.pieces) {
-            pieces += 1;
-            let end = piece.first.checked_add(piece.length_bytes);
-            if piece.upload >= uploads.len() || piece.length_bytes == 0 || end.is_none() {
+        for extent in parts.iter().flat_map(|part| &part.pieces) {
+            extents += 1;
+            let end = extent.first.checked_add(extent.length_bytes);
+            if extent.upload >= uploads.len() || extent.length_bytes == 0 || end.is_none() {
                 return Err(ManifestError::Text);
             }
-            total_bytes = total_bytes.saturating_add(piece.length_bytes);
+            total_bytes = total_bytes.saturating_add(extent.length_bytes);
         }
-        if pieces > MAX_PIECES || total_bytes > MAX_OBJECT_BYTES {
+        if extents > MAX_EXTENTS || total_bytes > MAX_OBJECT_BYTES {
             return Err(ManifestError::TooLarge);
         }
-        if pieces == 0 || !parts.is_sorted_by(|one, next| one.number < next.number) {
+        if extents == 0 || !parts.is_sorted_by(|one, next| one.number < next.number) {
             return Err(ManifestError::Text);
         }
         let manifest = Self { uploads, keepers, parts, total_bytes, is_encrypted: false };
@@ -159,9 +162,9 @@ impl Manifest {
     ///
     /// # Errors
     /// Never for a manifest that exists.
-    pub fn described(&self, manifest_bytes: u64) -> Result<Pieces, ManifestError> {
+    pub fn described(&self, manifest_bytes: u64) -> Result<Extents, ManifestError> {
         let uploads = self.listed().map(|upload| upload.id.clone()).collect();
-        Ok(Pieces::new(self.total_bytes, manifest_bytes, uploads)?)
+        Ok(Extents::new(self.total_bytes, manifest_bytes, uploads)?)
     }
 
     /// The length of the object.
@@ -170,7 +173,7 @@ impl Manifest {
         self.total_bytes
     }
 
-    /// The uploads that the pieces belong to, and those that keep them.
+    /// The uploads that the extents belong to, and those that keep them.
     #[must_use]
     pub fn uploads(&self) -> &[ReferredUpload] {
         &self.uploads
@@ -186,9 +189,9 @@ impl Manifest {
     #[must_use]
     pub fn names_of(&self, upload: &UploadId) -> BTreeSet<PartName> {
         let at = self.uploads.iter().position(|referred| referred.id == *upload);
-        let pieces = self.parts.iter().flat_map(|part| &part.pieces);
+        let extents = self.parts.iter().flat_map(|part| &part.pieces);
         let keepers = self.keepers.parts.iter().copied().filter(|_| at == Some(0));
-        pieces.filter(|piece| Some(piece.upload) == at).map(|piece| piece.name).chain(keepers).collect()
+        extents.filter(|extent| Some(extent.upload) == at).map(|extent| extent.name).chain(keepers).collect()
     }
 
     /// The position and the length of the part with this number.
@@ -204,23 +207,23 @@ impl Manifest {
         None
     }
 
-    /// The pieces of a range of the object, cut to fit the range.
-    fn cut(&self, first: u64, length_bytes: u64) -> impl Iterator<Item = Piece> {
+    /// The extents of a range of the object, cut to fit the range.
+    fn cut(&self, first: u64, length_bytes: u64) -> impl Iterator<Item = Extent> {
         let end = first.saturating_add(length_bytes);
         let mut position = 0_u64;
-        self.parts.iter().flat_map(|part| &part.pieces).filter_map(move |piece| {
-            let (from, to) = (position.max(first), (position + piece.length_bytes).min(end));
+        self.parts.iter().flat_map(|part| &part.pieces).filter_map(move |extent| {
+            let (from, to) = (position.max(first), (position + extent.length_bytes).min(end));
             let skipped = from - position;
-            position += piece.length_bytes;
-            (from < to).then(|| Piece { first: piece.first + skipped, length_bytes: to - from, ..*piece })
+            position += extent.length_bytes;
+            (from < to).then(|| Extent { first: extent.first + skipped, length_bytes: to - from, ..*extent })
         })
     }
 
     /// Where to read a range of the object, in order. Nothing if the object is [encrypted](Self::encrypted_ranges).
     pub fn ranges(&self, first: u64, length_bytes: u64) -> impl Iterator<Item = StoredRange> {
-        self.cut(first, if self.is_encrypted { 0 } else { length_bytes }).filter_map(|piece| {
-            let path = piece.name.path(&self.uploads.get(piece.upload)?.id)?;
-            Some(StoredRange { path, first: piece.first, length_bytes: piece.length_bytes })
+        self.cut(first, if self.is_encrypted { 0 } else { length_bytes }).filter_map(|extent| {
+            let path = extent.name.path(&self.uploads.get(extent.upload)?.id)?;
+            Some(StoredRange { path, first: extent.first, length_bytes: extent.length_bytes })
         })
     }
 
@@ -229,10 +232,10 @@ impl Manifest {
     /// # Errors
     /// If the range is empty, or not within the object, or if the object is encrypted.
     pub fn of_copy(&self, number: PartNumber, first: u64, length_bytes: u64) -> Result<Self, ManifestError> {
-        self.of_copy_listing(number, (first, length_bytes), MAX_PIECE_UPLOADS)
+        self.of_copy_listing(number, (first, length_bytes), MAX_EXTENT_UPLOADS)
     }
 
-    /// The entity tag for a part with this manifest. The MD5 of the content is unknown, so this identifies the pieces.
+    /// The entity tag for a part with this manifest. The MD5 of the content is unknown, so this identifies the extents.
     #[must_use]
     pub fn tag_of_part(&self) -> S3ETag {
         let mut hash = Md5::new();
@@ -246,7 +249,7 @@ impl Manifest {
 impl Part {
     #[must_use]
     pub fn length_bytes(&self) -> u64 {
-        self.pieces.iter().map(|piece| piece.length_bytes).sum()
+        self.pieces.iter().map(|extent| extent.length_bytes).sum()
     }
 }
 
@@ -282,10 +285,10 @@ impl FromStr for PartName {
 pub enum ManifestError {
     #[error("this is not the manifest of an object")]
     Text,
-    #[error("an object can have {MAX_PIECES} pieces, which together have fewer than 2^63 bytes")]
+    #[error("an object can have {MAX_EXTENTS} extents, which together have fewer than 2^63 bytes")]
     TooLarge,
     #[error(transparent)]
-    Uploads(#[from] PiecesError),
+    Uploads(#[from] ExtentsError),
 }
 
 #[cfg(test)]

@@ -195,12 +195,12 @@ impl Service {
         if !key.is_enabled {
             return Err(S3Error::new(ErrorCode::InvalidAccessKeyId).with_message("The access key is disabled."));
         }
-        let place = (key.id.clone(), scope.clone());
+        let slot = (key.id.clone(), scope.clone());
         let cached = self.host.state(|state| {
             state
                 .keys
                 .signing
-                .get(&place)
+                .get(&slot)
                 .filter(|(secret, _)| *secret == key.secret)
                 .map(|(_, signing)| signing.clone())
         });
@@ -214,7 +214,7 @@ impl Service {
             if state.keys.signing.len() >= MAX_SIGNING_KEYS {
                 state.keys.signing.clear();
             }
-            state.keys.signing.insert(place, (key.secret.clone(), signing));
+            state.keys.signing.insert(slot, (key.secret.clone(), signing));
         });
         Ok(checked)
     }

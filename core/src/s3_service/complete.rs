@@ -22,7 +22,7 @@ use super::uploads::{AT_A_TIME, Layout};
 use super::{Context, ReceivedBody, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::base::time::WallTime;
-use crate::catalog::pieces::parts_prefix;
+use crate::catalog::extents::parts_prefix;
 use crate::catalog::{CompletedUpload, State, Upload, UploadParts, VersionRecord, query};
 use crate::http::conditions::{Access, Conditions, Current, Evaluated};
 use crate::object::etag::s3::S3ETag;
@@ -101,7 +101,7 @@ pub(super) async fn list_of_parts(cx: &mut Context<'_>) -> Result<PartList, S3Er
 /// A part that the client has listed.
 struct WantedPart {
     stored: StoredPart,
-    /// The pieces of other objects that the part refers to, if it does.
+    /// The extents of other objects that the part refers to, if it does.
     manifest: Option<Arc<Manifest>>,
 }
 
@@ -266,14 +266,14 @@ impl Service {
             None => parts.iter().flat_map(WantedPart::sources).collect(),
         };
         let blob_bytes = sources.iter().map(Source::length_bytes).sum();
-        let pieces = manifest.as_ref().map(|manifest| manifest.described(blob_bytes)).transpose();
-        let pieces = pieces.map_err(|_| answer::unexpected())?;
+        let extents = manifest.as_ref().map(|manifest| manifest.described(blob_bytes)).transpose();
+        let extents = extents.map_err(|_| answer::unexpected())?;
         let mut conditions = completion.conditions.clone();
         if let Some(manifest) = &manifest {
             let used = manifest.names_of(upload).into_iter().map(|name| Some(name.path(upload)?.key));
             conditions = conditions.keeping_parts(used.collect::<Option<_>>().ok_or_else(answer::unexpected)?);
         }
-        let metadata = kept::of_upload(begun.metadata, upload.as_str(), &etag, checksum.as_ref(), pieces.as_ref())?;
+        let metadata = kept::of_upload(begun.metadata, upload.as_str(), &etag, checksum.as_ref(), extents.as_ref())?;
         let (properties, content_type) = (metadata.properties().clone(), begun.content_type);
         let new =
             NewVersion { path: path.clone(), declared_bytes: Some(blob_bytes), conditions, content_type, metadata };

@@ -1,4 +1,4 @@
-//! Copies objects. The copy of an object that consists of pieces refers to the same pieces, whatever its size. Other large
+//! Copies objects. The copy of an object that consists of extents refers to the same extents, whatever its size. Other large
 //! objects are [shared](super::sharing) first. The data of small ones is read and stored again. So is the data of encrypted
 //! objects, unless the copy has the same key, and of those in a bucket with [another redundancy](super::borrowing).
 
@@ -99,7 +99,7 @@ impl Service {
                     if is_onto_itself
                         && error.code() == ErrorCode::PreconditionFailed
                         && self.current(&path).await? != before => {}
-                // The pieces are gone, because the source was replaced in the meantime.
+                // The extents are gone, because the source was replaced in the meantime.
                 Err(error) if error.code() == ErrorCode::NoSuchUpload => {}
                 Err(error) if need_an_object(&terms.conditions) => return Err(self.unless_missing(&path, error).await),
                 copied => return copied,
@@ -202,8 +202,8 @@ impl Service {
     ) -> Result<Document, S3Error> {
         let text = manifest.to_string().into_bytes();
         let properties = from.metadata.properties();
-        let pieces = properties.pieces().ok_or_else(answer::unexpected)?;
-        let metadata = kept::of_pieces(new.metadata, properties, &pieces)?;
+        let extents = properties.pieces().ok_or_else(answer::unexpected)?;
+        let metadata = kept::of_pieces(new.metadata, properties, &extents)?;
         let (path, declared_bytes) = (new.path.clone(), Some(text.len() as u64));
         let new = NewVersion { declared_bytes, metadata, ..new };
         let (written, _) = self.store(new, vec![Source::Bytes(text)], Vec::new()).await?;

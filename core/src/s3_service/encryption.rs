@@ -12,7 +12,7 @@ use crate::catalog::QUOTA;
 use crate::object::{Bucket, ObjectPath, Properties};
 use crate::s3::body_check::BodySums;
 use crate::s3::call::BucketSetting;
-use crate::s3::encryption::segments::{MAX_SINGLE_BYTES, content_bytes, stored_bytes};
+use crate::s3::encryption::frames::{MAX_SINGLE_BYTES, content_bytes, stored_bytes};
 use crate::s3::encryption::{
     BlobKey, CustomerKey, Encryption, Keeper, NewKey, ObjectKey, Requested, check_unencrypted,
     check_unencrypted_upload, kept, permit_client_keys,
@@ -33,11 +33,11 @@ pub struct Sealing {
     tag_key: Option<ObjectKey>,
 }
 
-/// Where the tags of the segments of an encrypted blob are.
+/// Where the tags of the frames of an encrypted blob are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Tags {
-    /// Behind each segment.
+    /// Behind each frame.
     Between,
     /// In a [property](describe_body) of the object.
     Apart,

@@ -24,7 +24,7 @@ const AT_A_TIME: usize = 64;
 /// What a request asks for in place of the content.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Wanted {
-    /// The holders of the object's own blob. That of an object of pieces only lists them.
+    /// The holders of the object's own blob. That of an object of extents only lists them.
     Blob(Collect),
     Parts,
 }
@@ -54,8 +54,8 @@ impl Service {
         let (head, _) = self.look_at_version(&path, None).await?;
         let parts: BTreeSet<ObjectPath> = match self.manifest(&path, &head).await? {
             Some(manifest) => {
-                let pieces = manifest.parts().iter().flat_map(|part| &part.pieces);
-                pieces.filter_map(|piece| piece.name.path(&manifest.uploads().get(piece.upload)?.id)).collect()
+                let extents = manifest.parts().iter().flat_map(|part| &part.pieces);
+                extents.filter_map(|extent| extent.name.path(&manifest.uploads().get(extent.upload)?.id)).collect()
             }
             None => [path].into(),
         };

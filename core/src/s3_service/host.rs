@@ -109,7 +109,7 @@ pub type HeadOf<'a> = &'a (dyn Fn(&VersionHead) -> Head + Sync);
 
 /// The connection to the client of one request.
 pub trait Exchange: RequestBody {
-    /// Gives the request one of the places for clients, until its response is sent.
+    /// Gives the request one of the slots for clients, until its response is sent.
     ///
     /// # Errors
     /// [`Refusal::Busy`] if there is none.

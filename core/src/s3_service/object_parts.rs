@@ -121,13 +121,13 @@ impl Service {
     /// part](super::single_part).
     async fn manifest_of_parts(&self, path: &ObjectPath, head: &VersionHead) -> Result<Option<Arc<Manifest>>, S3Error> {
         // Earlier releases have joined the parts in one blob, which may have been shared since.
-        let pieces = head.metadata.properties().pieces();
+        let extents = head.metadata.properties().pieces();
         let has_parts = matches!(etag(head), S3ETag::Parts { .. })
-            && !pieces.is_some_and(|pieces| pieces.uploads().first().is_some_and(is_single));
+            && !extents.is_some_and(|extents| extents.uploads().first().is_some_and(is_single));
         if has_parts { self.manifest(path, head).await } else { Ok(None) }
     }
 
-    /// The manifest of an object; `None` if the object does not consist of pieces.
+    /// The manifest of an object; `None` if the object does not consist of extents.
     ///
     /// # Errors
     /// `NoSuchUpload` if the object was replaced in the meantime.

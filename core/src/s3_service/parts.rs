@@ -11,7 +11,7 @@ use super::uploads::Layout;
 use super::{Context, Permit, Reply, Service, Source, answer};
 use crate::api_server::messages::versions::{NewVersion, VersionResponse};
 use crate::base::time::WallTime;
-use crate::catalog::pieces::parts_prefix;
+use crate::catalog::extents::parts_prefix;
 use crate::catalog::{State, Stored, Upload, UploadRecord, VersionRecord, query};
 use crate::http::conditions::Conditions;
 use crate::http::select::{Content, Selection};
@@ -133,7 +133,7 @@ impl Service {
         Ok(with_encryption_headers(reply, &encrypting.map(|encrypting| encrypting.headers).unwrap_or_default()))
     }
 
-    /// Copies an object, or a range of it, to a part. If the object consists of pieces, the part refers to them, unless one of
+    /// Copies an object, or a range of it, to a part. If the object consists of extents, the part refers to them, unless one of
     /// the two is encrypted.
     pub(super) async fn copy_part(
         &self,
@@ -149,7 +149,7 @@ impl Service {
             let to = self.new_place(&upload, &path, part)?;
             let chosen = kept::upload_checksum(begun.metadata.properties()).map(|chosen| chosen.algorithm);
             match self.try_to_copy_part(&path.bucket, (to, part), &source, &terms, chosen, encrypting.as_ref()).await {
-                // Either this upload has ended, which the next look shows, or the pieces of the source are gone.
+                // Either this upload has ended, which the next look shows, or the extents of the source are gone.
                 Err(error) if error.code() == ErrorCode::NoSuchUpload => {}
                 copied => {
                     let headers = encrypting.map(|encrypting| encrypting.headers).unwrap_or_default();
@@ -214,13 +214,13 @@ impl Service {
         Ok(copied(etag, sum.as_ref()))
     }
 
-    /// Stores a part that refers to the pieces of other uploads. Returns its entity tag.
+    /// Stores a part that refers to the extents of other uploads. Returns its entity tag.
     async fn refer_from_part(&self, to: ObjectPath, bucket: &Bucket, manifest: &Manifest) -> Result<S3ETag, S3Error> {
         let text = manifest.to_string().into_bytes();
         let etag = manifest.tag_of_part();
-        let pieces = manifest.described(text.len() as u64).map_err(|_| answer::unexpected())?;
+        let extents = manifest.described(text.len() as u64).map_err(|_| answer::unexpected())?;
         let mut properties =
-            kept::of_body(Some(&etag), None)?.with_pieces(&pieces).map_err(|_| answer::unexpected())?;
+            kept::of_body(Some(&etag), None)?.with_pieces(&extents).map_err(|_| answer::unexpected())?;
         let new = new_part(to, bucket, text.len() as u64);
         properties.extend(new.metadata.properties()).map_err(|_| answer::unexpected())?;
         let new = NewVersion { metadata: new.metadata.with_properties(properties), ..new };

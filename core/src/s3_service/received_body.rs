@@ -129,7 +129,7 @@ impl ReceivedBody {
         }
     }
 
-    /// Reads the next piece of content. Returns 0 at the end. If the length is known in advance, the last piece is
+    /// Reads the next chunk of content. Returns 0 at the end. If the length is known in advance, the last chunk is
     /// returned only after the whole body was checked against the request; otherwise, the end is.
     ///
     /// # Errors

@@ -42,7 +42,7 @@ impl Service {
             }
         }
         // Only the log tells where the data of the copy is. Another request may have shared it, and not written the log yet.
-        if from.metadata.properties().pieces().is_some_and(|pieces| part_in(&pieces).is_some()) {
+        if from.metadata.properties().pieces().is_some_and(|extents| part_in(&extents).is_some()) {
             self.log_changes().await?;
         }
         Ok(from)
@@ -69,9 +69,9 @@ impl Service {
     ) -> Option<(NewVersion, Vec<u8>)> {
         let manifest = part.manifest(size_of(&from.object.content))?;
         let text = manifest.to_string().into_bytes();
-        let pieces = manifest.described(text.len() as u64).ok()?;
-        let pieces = pieces.with_content(from.object.etag?.checksum(), self.host.blob_checksum(&text));
-        let properties = from.metadata.properties().clone().with_pieces(&pieces).ok()?;
+        let extents = manifest.described(text.len() as u64).ok()?;
+        let extents = extents.with_content(from.object.etag?.checksum(), self.host.blob_checksum(&text));
+        let properties = from.metadata.properties().clone().with_pieces(&extents).ok()?;
         let new = NewVersion {
             path: path.clone(),
             declared_bytes: Some(text.len() as u64),

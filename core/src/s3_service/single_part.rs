@@ -20,7 +20,7 @@ use crate::object::etag::s3::S3ETag;
 use crate::object::{Bucket, ObjectPath, Properties, Version};
 use crate::s3::body_check::BodySums;
 use crate::s3::call::{PartNumber, UploadId};
-use crate::s3::encryption::segments::content_bytes;
+use crate::s3::encryption::frames::content_bytes;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::kept;
 use crate::s3::manifest::{Manifest, PartContent, PartName, UploadedPart};
@@ -155,11 +155,11 @@ impl Service {
             manifest = manifest.encrypted().map_err(|_| answer::unexpected())?;
         }
         let text = manifest.to_string().into_bytes();
-        let mut pieces = manifest.described(text.len() as u64).map_err(|_| answer::unexpected())?;
+        let mut extents = manifest.described(text.len() as u64).map_err(|_| answer::unexpected())?;
         if !is_encrypted {
-            pieces = pieces.with_content(checksum, self.host.blob_checksum(&text));
+            extents = extents.with_content(checksum, self.host.blob_checksum(&text));
         }
-        let metadata = kept::of_upload(new.metadata, part.upload.as_str(), &etag, sum.as_ref(), Some(&pieces))?;
+        let metadata = kept::of_upload(new.metadata, part.upload.as_str(), &etag, sum.as_ref(), Some(&extents))?;
         let new = NewVersion { declared_bytes: Some(text.len() as u64), metadata, ..new };
         let (written, _) = writer.store(new, vec![Source::Bytes(text)], Vec::new()).await?;
         let VersionResponse::Written { version, .. } = written else { return Err(answer::unexpected()) };

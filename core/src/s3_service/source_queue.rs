@@ -125,7 +125,7 @@ impl SourceQueue {
     }
 }
 
-/// The key of the stored part that this source reads from, if it is a piece. Such a part never changes, so it does not matter
+/// The key of the stored part that this source reads from, if it is an extent. Such a part never changes, so it does not matter
 /// when it is looked up.
 fn part_of(source: &Source) -> Option<&Key> {
     let (path, version): (&ObjectPath, _) = match source {
@@ -148,7 +148,7 @@ mod tests {
     use crate::object::{BlobId, Version};
     use crate::s3::manifest::StoredRange;
 
-    fn piece(part: u16) -> Source {
+    fn extent(part: u16) -> Source {
         let path = ObjectPath { bucket: Bucket::uploads(), key: part.to_string().parse().unwrap() };
         StoredRange { path, first: 0, length_bytes: 1 }.into()
     }
@@ -161,9 +161,9 @@ mod tests {
         Found { record, holders: Vec::new() }
     }
 
-    /// Reads pieces of these parts, each in this many seconds. Returns the size of each request to the catalog.
+    /// Reads extents of these parts, each in this many seconds. Returns the size of each request to the catalog.
     fn read(parts: &[u16], seconds: u64) -> Vec<usize> {
-        let mut queue = SourceQueue::new(parts.iter().copied().map(piece).collect());
+        let mut queue = SourceQueue::new(parts.iter().copied().map(extent).collect());
         let mut requests = Vec::new();
         for (part, second) in parts.iter().zip((0..).map(|nth| nth * seconds)) {
             let now = Instant::START + Duration::from_secs(second);
@@ -198,7 +198,7 @@ mod tests {
 
     #[test]
     fn the_state_machine_looks_for_a_part_that_the_batch_lacks() {
-        let mut queue = SourceQueue::new(alloc::vec![piece(1), piece(2)]);
+        let mut queue = SourceQueue::new(alloc::vec![extent(1), extent(2)]);
         let keys = queue.next_batch(Instant::START).unwrap();
         queue.learn(Instant::START, keys, alloc::vec![None, None]);
         assert_eq!(queue.next_batch(Instant::START), None);
@@ -207,7 +207,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn each_piece_gets_its_own_part_with_recent_holders(
+        fn each_extent_gets_its_own_part_with_recent_holders(
             parts in proptest::collection::vec(0..60_u16, 1..200),
             seconds in 0..100_u64,
         ) {

@@ -1,4 +1,4 @@
-//! Where the content of objects is: finds the sources of a range, and sends objects that consist of pieces or are
+//! Where the content of objects is: finds the sources of a range, and sends objects that consist of extents or are
 //! encrypted. Both interfaces do that in the same way.
 
 use alloc::boxed::Box;
@@ -8,17 +8,17 @@ use alloc::vec::Vec;
 
 use super::{Exchange, HeadOf, Request, Service};
 use crate::api_server::messages::ApiResponse;
-use crate::api_server::messages::versions::{ObjectInPieces, VersionHead, VersionOperation, VersionResponse};
+use crate::api_server::messages::versions::{ObjectInExtents, VersionHead, VersionOperation, VersionResponse};
 use crate::base::checksum::Checksum;
 use crate::http::range::ByteRange;
 use crate::http::refusal::Refusal;
 use crate::object::{ObjectPath, Properties, Version};
-use crate::s3::encryption::segments::Segments;
+use crate::s3::encryption::frames::Frames;
 use crate::s3::encryption::{BlobKey, CustomerKey, ObjectKey, kept};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::manifest::{MAX_MANIFEST_BYTES, Manifest, StoredRange};
 
-/// How often a GET is repeated because the object's pieces were removed after its version was read.
+/// How often a GET is repeated because the object's extents were removed after its version was read.
 const REPETITIONS: usize = 3;
 
 /// The most memory for all kept manifests together, in bytes. An object with 10,000 parts takes about 1 MB.
@@ -33,7 +33,7 @@ const MAX_KEPT: usize = 128;
 pub enum Source {
     /// A stored version or a range of it, with this length. `None` is the current version.
     Version { path: ObjectPath, version: Option<Version>, range: Option<ByteRange>, length_bytes: u64 },
-    /// The manifest of a version that consists of pieces.
+    /// The manifest of a version that consists of extents.
     Manifest { path: ObjectPath, version: Version, length_bytes: u64 },
     /// A range of the content of an encrypted blob.
     Encrypted(Box<EncryptedSource>),
@@ -49,8 +49,8 @@ pub struct EncryptedSource {
     /// That of an object which is one blob. It is short, and read from its beginning. `None` for a stored part.
     pub(super) version: Option<Version>,
     pub key: BlobKey,
-    pub segments: Segments,
-    /// The tags of all segments of the blob. Empty if each follows its segment.
+    pub segments: Frames,
+    /// The tags of all frames of the blob. Empty if each follows its frame.
     pub tags: Vec<u8>,
 }
 
@@ -72,7 +72,7 @@ impl Source {
     }
 }
 
-/// A piece of an object.
+/// An extent of an object.
 impl From<StoredRange> for Source {
     fn from(StoredRange { path, first, length_bytes }: StoredRange) -> Self {
         Self::Version { path, version: None, range: range_of(first, length_bytes), length_bytes }
@@ -84,8 +84,8 @@ pub(super) fn range_of(first: u64, length_bytes: u64) -> Option<ByteRange> {
 }
 
 impl Service {
-    /// Sends an object that consists of pieces or is encrypted, and reads it again if it was replaced in the meantime.
-    /// `client` is the key that the client has sent. Returns what [`Exchange::get`] does, but never pieces.
+    /// Sends an object that consists of extents or is encrypted, and reads it again if it was replaced in the meantime.
+    /// `client` is the key that the client has sent. Returns what [`Exchange::get`] does, but never extents.
     ///
     /// # Errors
     /// If the key of the object is missing.
@@ -93,16 +93,16 @@ impl Service {
         &self,
         request: &Request<'_>,
         exchange: &mut dyn Exchange,
-        mut found: Box<ObjectInPieces>,
+        mut found: Box<ObjectInExtents>,
         client: Option<&CustomerKey>,
         head_of: HeadOf<'_>,
     ) -> Result<Option<ApiResponse>, S3Error> {
         let mut repetitions = 0;
         loop {
-            let ObjectInPieces { path, version, selection, head } = *found;
+            let ObjectInExtents { path, version, selection, head } = *found;
             let key = self.open_to_send(request, head.metadata.properties(), client)?;
             let Some(range) = head.object.content.body() else {
-                unreachable!("the state machine returns pieces only if there is a body");
+                unreachable!("the state machine returns extents only if there is a body");
             };
             let sent = match self.sources_of(&path, &head, range, key.as_ref()).await {
                 Ok(sources) => exchange.send(head_of(&head), sources).await,
@@ -121,7 +121,7 @@ impl Service {
         }
     }
 
-    /// Where to read a range of an object that consists of pieces, or is encrypted with this key.
+    /// Where to read a range of an object that consists of extents, or is encrypted with this key.
     ///
     /// # Errors
     /// The same as for [`read_manifest`](Self::read_manifest).
@@ -137,7 +137,7 @@ impl Service {
             Source::Encrypted(Box::new(EncryptedSource { path, version, key, segments, tags }))
         };
         if let Some(key) = key.filter(|_| properties.has_encrypted_blob()) {
-            let segments = Segments::of(head.object.content.size_bytes().unwrap_or(0), first, length_bytes);
+            let segments = Frames::of(head.object.content.size_bytes().unwrap_or(0), first, length_bytes);
             let source = segments.map(|segments| {
                 encrypted(path.clone(), Some(head.version), key.of_content(), segments, kept::tags(properties))
             });
@@ -155,7 +155,7 @@ impl Service {
     /// Reads the manifest of a version with these properties. `checksum` is the one that the catalog has for the version.
     ///
     /// # Errors
-    /// If the version does not consist of pieces, if it was removed in the meantime, or if no data server sends the
+    /// If the version does not consist of extents, if it was removed in the meantime, or if no data server sends the
     /// manifest.
     pub(super) async fn read_manifest(
         &self,
@@ -164,17 +164,17 @@ impl Service {
         checksum: Checksum,
         properties: &Properties,
     ) -> Result<Arc<Manifest>, Refusal> {
-        let pieces = properties.pieces().filter(|pieces| pieces.manifest_bytes() <= MAX_MANIFEST_BYTES);
-        let pieces = pieces.ok_or_else(no_copy)?;
-        let checksum = pieces.exchanged(checksum);
+        let extents = properties.pieces().filter(|extents| extents.manifest_bytes() <= MAX_MANIFEST_BYTES);
+        let extents = extents.ok_or_else(no_copy)?;
+        let checksum = extents.exchanged(checksum);
         if let Some(manifest) = self.host.state(|state| state.manifests.find(checksum)) {
             return Ok(manifest);
         }
-        let source = Source::Manifest { path: path.clone(), version, length_bytes: pieces.manifest_bytes() };
+        let source = Source::Manifest { path: path.clone(), version, length_bytes: extents.manifest_bytes() };
         let text = self.host.read(source).await?;
         let manifest = str::from_utf8(&text).ok().and_then(|text| text.parse::<Manifest>().ok());
         let manifest =
-            manifest.filter(|manifest| manifest.total_bytes() == pieces.total_bytes()).ok_or_else(no_copy)?;
+            manifest.filter(|manifest| manifest.total_bytes() == extents.total_bytes()).ok_or_else(no_copy)?;
         let kept = Kept::new(checksum, Arc::new(manifest));
         let manifest = Arc::clone(&kept.manifest);
         self.host.state(|state| state.manifests.keep(kept));
@@ -182,7 +182,7 @@ impl Service {
     }
 }
 
-/// Whether a manifest or a piece does not exist. Its object was probably replaced or deleted in the meantime.
+/// Whether a manifest or an extent does not exist. Its object was probably replaced or deleted in the meantime.
 const fn is_gone(refusal: &Refusal) -> bool {
     matches!(refusal, Refusal::NotFound | Refusal::NoSuchVersion | Refusal::NoSuchBucket)
 }
@@ -211,10 +211,10 @@ struct Kept {
 
 impl Kept {
     fn new(checksum: Checksum, manifest: Arc<Manifest>) -> Self {
-        let pieces: usize = manifest.parts().iter().map(|part| size_of_val(&*part.pieces)).sum();
+        let extents: usize = manifest.parts().iter().map(|part| size_of_val(&*part.pieces)).sum();
         let uploads: usize =
             manifest.uploads().iter().map(|upload| size_of_val(upload) + upload.id.as_str().len()).sum();
-        Self { checksum, bytes: size_of_val(manifest.parts()) + pieces + uploads, manifest }
+        Self { checksum, bytes: size_of_val(manifest.parts()) + extents + uploads, manifest }
     }
 }
 

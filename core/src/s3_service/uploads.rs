@@ -20,7 +20,7 @@ use super::encryption::with_encryption_headers;
 use super::{Reply, Service, answer};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
-use crate::catalog::pieces::is_upload_id;
+use crate::catalog::extents::is_upload_id;
 use crate::catalog::{Upload, UploadParts, UploadRecord, query};
 use crate::object::{Bucket, NOTES, ObjectPath, Version};
 use crate::s3::acl::Acl;

@@ -58,7 +58,7 @@ fn data_by_httparse(body: &[u8]) -> Option<Vec<u8>> {
 /// bytes that were received after it.
 fn read_body(body: &[u8], piece_bytes: usize, into_bytes: usize) -> Result<(Vec<u8>, Vec<u8>), BodyError> {
     let reading = async {
-        let mut stream = Pieces { rest: body, piece_bytes };
+        let mut stream = Extents { rest: body, piece_bytes };
         let mut buffer = ReadBuffer::new(512);
         buffer.fill(&mut stream).await?;
         let (mut reader, mut got, mut into) = (BodyReader::new(BodyFraming::Chunked), Vec::new(), vec![0; into_bytes]);
@@ -75,12 +75,12 @@ fn read_body(body: &[u8], piece_bytes: usize, into_bytes: usize) -> Result<(Vec<
     reading.now_or_never().expect("memory is always ready")
 }
 
-struct Pieces<'a> {
+struct Extents<'a> {
     rest: &'a [u8],
     piece_bytes: usize,
 }
 
-impl AsyncRead for Pieces<'_> {
+impl AsyncRead for Extents<'_> {
     fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, into: &mut [u8]) -> Poll<io::Result<usize>> {
         let count = self.piece_bytes.min(self.rest.len()).min(into.len());
         let (now, later) = self.rest.split_at(count);

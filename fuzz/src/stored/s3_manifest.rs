@@ -1,19 +1,19 @@
 //! Manifests of objects that consist of pieces, and what the catalog knows about such objects.
 
-use lode_core::catalog::pieces::Pieces;
-use lode_core::s3::manifest::{MAX_PIECES, Manifest, Part};
+use lode_core::catalog::extents::Extents;
+use lode_core::s3::manifest::{MAX_EXTENTS, Manifest, Part};
 
 /// An accepted text is written back byte for byte. The pieces of a range have the length of the range.
 pub fn s3_manifest(data: &[u8]) {
     let Ok(text) = str::from_utf8(data) else { return };
-    if let Ok(pieces) = text.parse::<Pieces>() {
+    if let Ok(pieces) = text.parse::<Extents>() {
         assert_eq!(pieces.to_string(), text);
     }
     let Ok(manifest) = text.parse::<Manifest>() else { return };
     assert_eq!(manifest.to_string(), text);
     let total_bytes = manifest.total_bytes();
     assert_eq!(manifest.parts().iter().map(Part::length_bytes).sum::<u64>(), total_bytes);
-    assert!(manifest.parts().iter().map(|part| part.pieces.len()).sum::<usize>() <= MAX_PIECES);
+    assert!(manifest.parts().iter().map(|part| part.pieces.len()).sum::<usize>() <= MAX_EXTENTS);
     let described = manifest.described(data.len() as u64).expect("a manifest can be described");
     assert_eq!(described.total_bytes(), total_bytes);
     assert_eq!(described.to_string().parse(), Ok(described));

@@ -43,7 +43,7 @@ export class Picture {
     const awaited = upkeep?.counted?.awaited;
     if (!left && !awaited) return rebalancing(upkeep);
     if (!upkeep || !left) {
-      const waiting = `${counted(awaited ?? 0, "piece lacks", "pieces lack")} a copy or a shard. The repair waits, because the disks may come back.`;
+      const waiting = `${counted(awaited ?? 0, "blob lacks", "blobs lack")} a copy or a shard. The repair waits, because the disks may come back.`;
       return h("div", { class: "repair" }, h("p", {}, h("strong", {}, "Repair"), h("span", { class: "muted" }, waiting)));
     }
     const { bytes_to_copy, time_left_ms, time_is_known } = upkeep.repair;
@@ -53,7 +53,7 @@ export class Picture {
     const ms = time_is_known ? time_left_ms : seenMs > 2000 && leftThen > left ? (left * seenMs) / (leftThen - left) : null;
     const time = ms === null ? "the time left is not known yet" : `about ${duration(Math.max(ms, 1000))} left`;
     const done = this.#mostToRepair - left;
-    const told = `${number(done)} of ${counted(this.#mostToRepair, "piece")} · ${size(bytes_to_copy)} to copy · ${time}`;
+    const told = `${number(done)} of ${counted(this.#mostToRepair, "blob")} · ${size(bytes_to_copy)} to copy · ${time}`;
     const line = h("p", {}, h("strong", {}, "Repair"), h("span", { class: "muted" }, told));
     return h("div", { class: "repair" }, line, bar(done / this.#mostToRepair, "Progress of the repair"));
   }

@@ -39,8 +39,10 @@ export function drawRedundancy(redundancy) {
   const meaning = `Any ${data} of these ${disks} shards give a large object back. Objects below ${size(coded_from_bytes)} have ${spare + 1} copies.`;
   const own = Object.entries(buckets).map(([bucket, setting]) => `${bucket} has ${formOf(setting).told}`);
   if (own.length > MOST_BUCKETS) own.splice(MOST_BUCKETS, Infinity, `${number(own.length - MOST_BUCKETS)} more`);
-  const counts = Object.entries(stored?.by_spare ?? {}).map(([left, blobs]) => `${counted(blobs, "piece")} with ${left} spare`);
-  if (stored?.unreadable) counts.unshift(`${counted(stored.unreadable, "piece")} with too few to read`);
+  const counts = Object.entries(stored?.by_spare ?? {}).map(
+    ([left, blobs]) => `${counted(blobs, "blob")} can lose ${counted(Number(left), "shard")}`,
+  );
+  if (stored?.unreadable) counts.unshift(`${counted(stored.unreadable, "blob")} cannot be read`);
   const parts = [
     data > 1 && h("ol", { class: "shards", "aria-label": "The shards of an object" }, shards),
     data > 1 && line(`Code ${effective}`, meaning),
@@ -56,7 +58,7 @@ function conversion({ conversion: progress }) {
   if (!progress?.left.blobs) return [];
   const { done, left } = progress;
   return [
-    line("Conversion", `${size(done.bytes)} done · ${size(left.bytes)} in ${counted(left.blobs, "piece")} to go`),
+    line("Conversion", `${size(done.bytes)} done · ${size(left.bytes)} in ${counted(left.blobs, "blob")} to go`),
     bar(done.bytes / (done.bytes + left.bytes || 1), "Progress of the conversion"),
   ];
 }

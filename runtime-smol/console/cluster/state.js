@@ -55,7 +55,7 @@ import { Failure, call, repeat } from "../lib/http.js";
 
 /**
  * @typedef {object} Condition
- * @property {"Healthy" | "Silent" | "Gone" | "Sick" | "Doubted" | "Draining" | "Drained" | "Full" | "Damaged"} state
+ * @property {"Healthy" | "Silent" | "Gone" | "Sick" | "Suspected" | "Draining" | "Drained" | "Full" | "Damaged"} state
  * @property {Tone} tone
  * @property {string} why Empty while it is healthy.
  */
@@ -117,7 +117,8 @@ function conditionOf(told, { api, bus }) {
   if (told.health === "sick") return { state: "Sick", tone: "bad", why: told.trouble ?? "Requests to it fail" };
   if (told.drained) return { state: "Drained", tone: "busy", why: "It is empty and can be removed" };
   if (told.draining) return { state: "Draining", tone: "busy", why: "Its copies move to the others" };
-  if (told.health === "doubted") return { state: "Doubted", tone: "warning", why: told.trouble ?? "Requests to it have failed" };
+  if (told.health === "doubted")
+    return { state: "Suspected", tone: "warning", why: told.trouble ?? "Requests to it have failed" };
   if (told.damaged_blobs) return { state: "Damaged", tone: "warning", why: `Damaged copies to replace: ${told.damaged_blobs}` };
   if (!told.accepts_writes) return { state: "Full", tone: "warning", why: "It takes no new objects" };
   return { state: "Healthy", tone: "good", why: "" };

@@ -211,7 +211,7 @@ async function forget({ address, label }) {
   };
   const loss = all.content_is_unknown
     ? "Nobody knows all that it holds, so data may be lost."
-    : `${number(all.without_copy)} of its ${counted(all.versions, "piece")} of data would be lost: the working disks have no copy and too few shards.`;
+    : `${number(all.without_copy)} of its ${counted(all.versions, "blob")} would be lost: the working disks have no copy and too few shards.`;
   const examples = h(
     "ul",
     {},
@@ -222,7 +222,7 @@ async function forget({ address, label }) {
       { submit: "Forget", action, isDangerous: true, beside: button("Cancel", close) },
       h("p", {}, "Do this only if the disk is lost for good. What the other disks have a copy of is then copied again at once."),
       isSafe
-        ? notice("good", `Nothing is lost: all it holds (${counted(all.versions, "piece")}) can be read without it.`)
+        ? notice("good", `Nothing is lost: all it holds (${counted(all.versions, "blob")}) can be read without it.`)
         : [notice("bad", loss, examples), checkbox("I accept the loss", false, { required: true }).shown],
     ),
   );

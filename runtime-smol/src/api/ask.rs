@@ -18,7 +18,7 @@ use crate::node::data_client::shard::{CHECKED_HEADER, is_shard, is_usable};
 pub(super) use crate::node::data_client::{finish, target_of};
 
 /// Time limit for looking at a blob that was just stored, and for removing it.
-const CHECK_PATIENCE: Duration = Duration::from_secs(10);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Asks whether the server has the object.
 pub(super) async fn ask_directly(
@@ -26,13 +26,13 @@ pub(super) async fn ask_directly(
     server: &ServerAddress,
     name: &ObjectName,
     probe: Probe,
-    patience: Duration,
+    timeout: Duration,
 ) -> DirectAnswer {
     let method = match probe {
         Probe::Head => Method::Head,
         Probe::GetHeadOnly => Method::Get,
     };
-    let response = match exchange(client, server, name, method, patience).await {
+    let response = match exchange(client, server, name, method, timeout).await {
         Ok(response) => response,
         Err(failure) => return DirectAnswer::Failed(failure),
     };
@@ -67,42 +67,37 @@ pub(super) async fn check_stored(
     }
     let reason = if stored != Some(sent) {
         "it has stored other bytes than were sent"
-    } else if is_unchecked && !is_usable(client, server, name, CHECK_PATIENCE).await? {
+    } else if is_unchecked && !is_usable(client, server, name, CHECK_TIMEOUT).await? {
         "it has not kept the properties of a shard: it is too old, or a proxy drops trailers"
     } else {
         return Ok(());
     };
     if stored.is_some() {
-        let removal = remove_over_http(client, server, name, CHECK_PATIENCE).await;
+        let removal = remove_over_http(client, server, name, CHECK_TIMEOUT).await;
         tracing::warn!(%server, %name, reason, ?removal, "a data server has stored a useless blob");
     }
     Err(broken_off(&reason))
 }
 
 /// Asks the server to delete its copy.
-pub(super) async fn remove(
-    node: &Node,
-    server: &ServerAddress,
-    name: &ObjectName,
-    patience: Duration,
-) -> RemoveOutcome {
+pub(super) async fn remove(node: &Node, server: &ServerAddress, name: &ObjectName, timeout: Duration) -> RemoveOutcome {
     if let Some(disk) = node.local.find(server) {
-        return match disk.ask(DataOperation::Delete { name: name.clone() }, patience).await {
+        return match disk.ask(DataOperation::Delete { name: name.clone() }, timeout).await {
             Ok(_) => RemoveOutcome::Removed,
             Err(TransferFailure::Refused { status: 404 }) => RemoveOutcome::NotHeld,
             Err(failure) => RemoveOutcome::Failed(failure),
         };
     }
-    Box::pin(remove_over_http(&node.client, server, name, patience)).await
+    Box::pin(remove_over_http(&node.client, server, name, timeout)).await
 }
 
 pub(super) async fn remove_over_http(
     client: &HttpClient,
     server: &ServerAddress,
     name: &ObjectName,
-    patience: Duration,
+    timeout: Duration,
 ) -> RemoveOutcome {
-    let response = match exchange(client, server, name, Method::Delete, patience).await {
+    let response = match exchange(client, server, name, Method::Delete, timeout).await {
         Ok(response) => response,
         Err(failure) => return RemoveOutcome::Failed(failure),
     };
@@ -121,11 +116,11 @@ async fn exchange(
     server: &ServerAddress,
     name: &ObjectName,
     method: Method,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Response, TransferFailure> {
     let target = target_of(name);
-    let request = Request::new(method, &target).head_limit(patience);
-    let answered = Deadline::new().within(patience, client.send(server, &request)).await;
+    let request = Request::new(method, &target).head_limit(timeout);
+    let answered = Deadline::new().within(timeout, client.send(server, &request)).await;
     match answered {
         Ok(Ok(response)) => Ok(response),
         Ok(Err(error)) => Err(transfer_failure(&error)),

@@ -15,7 +15,7 @@ use crate::node::metrics::{BucketMetrics, bucket_metrics};
 const KEPT_FOR: Duration = Duration::from_secs(10);
 
 /// How long a scrape waits for the catalog. Without an answer, it has no figures of buckets.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The figures that were collected last.
 #[derive(Default)]
@@ -32,7 +32,7 @@ pub(super) async fn of(engine: &Engine<Node>) -> Option<Arc<BucketMetrics>> {
         return Some(Arc::clone(metrics));
     }
     *known = None;
-    let sizes = within(PATIENCE, engine.own.query(query::bucket_sizes())).await?.ok()??;
+    let sizes = within(TIMEOUT, engine.own.query(query::bucket_sizes())).await?.ok()??;
     let metrics = Arc::new(bucket_metrics(sizes).ok()?);
     *known = Some((Instant::now(), Arc::clone(&metrics)));
     Some(metrics)

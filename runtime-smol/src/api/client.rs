@@ -16,8 +16,8 @@ use lode_core::s3_service::{
 
 use super::auth::note_login;
 use super::node::Node;
-use super::places::{Class, Place, client_of};
 use super::replies::reply_of;
+use super::slots::{Class, Slot, client_of};
 use super::versions::{CopiesBody, FirstBytes, carry_out};
 use crate::http::body::BodyError;
 use crate::http::server::{BodyWriter, ErrorSaid, Exchange, NamedObject, Outcome, RespondError, ResponseHead};
@@ -31,7 +31,7 @@ pub(super) struct Client<'a> {
     pub(super) waiting: Option<Box<Exchange>>,
     /// Set while a response of unknown length is sent.
     writer: Option<BodyWriter>,
-    place: Option<Place<'a>>,
+    place: Option<Slot<'a>>,
 }
 
 impl<'a> Client<'a> {
@@ -89,8 +89,8 @@ impl RequestBody for Client<'_> {
 
 impl s3_service::Exchange for Client<'_> {
     fn take_place(&mut self) -> Result<(), Refusal> {
-        let places = &self.engine.own.places;
-        self.place = self.waiting.as_deref().map(|exchange| places.take(Class::Client, exchange)).transpose()?;
+        let slots = &self.engine.own.slots;
+        self.place = self.waiting.as_deref().map(|exchange| slots.take(Class::Client, exchange)).transpose()?;
         Ok(())
     }
 

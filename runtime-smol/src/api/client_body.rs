@@ -6,7 +6,7 @@ use lode_core::s3::body_check::BodySums;
 use lode_core::s3::error::S3Error;
 use lode_core::s3_service::{ReceivedBody, Sealing};
 
-use super::held::HeldBody;
+use super::buffered::BufferedBody;
 use super::versions::StoredBody;
 use crate::base::digesting::Digesting;
 use crate::base::encryption::Sealer;
@@ -121,7 +121,7 @@ impl ClientBody {
     pub(super) async fn hold(
         &mut self,
         mut exchange: Option<&mut Exchange>,
-        held: &mut HeldBody,
+        held: &mut BufferedBody,
         limit_bytes: u64,
     ) -> Result<bool, BodyFault> {
         let limit = usize::try_from(limit_bytes).unwrap_or(usize::MAX);
@@ -139,7 +139,7 @@ impl ClientBody {
         Ok(false)
     }
 
-    /// Checks the bytes taken so far against the client's digests. Call this before passing on the last piece, so that
+    /// Checks the bytes taken so far against the client's digests. Call this before passing on the last chunk, so that
     /// no server receives a complete body with the wrong digests.
     ///
     /// # Errors

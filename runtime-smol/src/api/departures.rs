@@ -20,13 +20,13 @@ use super::maintenance::is_drained;
 use super::node::Node;
 use crate::node::engine::Engine;
 use crate::node::questions::exchange_former;
-use crate::recovery::{recollection, tell_current, tell_former};
+use crate::recovery::{known_peers, tell_current, tell_former};
 
 /// The pause between two rounds. In a cluster where no server is missing, drained or forgotten, a round sends nothing.
 const PERIOD: Duration = Duration::from_secs(3);
 
 /// Time limit for the first question about missing servers.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What the state machine knows at the start of a round.
 struct View {
@@ -132,9 +132,9 @@ async fn missing_but_former(engine: &Engine<Node>, view: &View) -> BTreeSet<Serv
     let servers: Vec<_> = view.working.keys().cloned().collect();
     // A server may be missing for weeks. So one data server is asked, and all only if there is a reason.
     let Some(any) = fastrand::choice(&servers).filter(|_| !view.missing.is_empty()) else { return BTreeSet::new() };
-    let former = exchange_former(client, any, &BTreeSet::new(), PATIENCE).await.unwrap_or_default();
+    let former = exchange_former(client, any, &BTreeSet::new(), TIMEOUT).await.unwrap_or_default();
     if former.is_disjoint(&view.missing) {
         return BTreeSet::new();
     }
-    recollection(client, &servers).await.0.former().intersection(&view.missing).cloned().collect()
+    known_peers(client, &servers).await.0.former().intersection(&view.missing).cloned().collect()
 }

@@ -30,18 +30,20 @@ impl Kind for Node {
         match effect {
             effect @ ApiEffect::Version(VersionEffect::AskCatalog { .. }) => return Some(effect),
             ApiEffect::Bus(command) => engine.tell_bus(command),
-            ApiEffect::AskDirectly { ask, server, name, probe, patience } => engine.spawn(move |engine| async move {
-                let answer = ask::ask_directly(&engine.own.client, &server, &name, probe, patience).await;
-                engine.feed(ApiInput::AnsweredDirectly { ask, answer });
-            }),
-            ApiEffect::Challenge { challenge, server, patience } => engine.spawn(move |engine| async move {
-                let outcome = fetch_heartbeat(&engine.own.client, &server, patience).await.map(Into::into);
+            ApiEffect::AskDirectly { ask, server, name, probe, patience: timeout } => {
+                engine.spawn(move |engine| async move {
+                    let answer = ask::ask_directly(&engine.own.client, &server, &name, probe, timeout).await;
+                    engine.feed(ApiInput::AnsweredDirectly { ask, answer });
+                })
+            }
+            ApiEffect::Challenge { challenge, server, patience: timeout } => engine.spawn(move |engine| async move {
+                let outcome = fetch_heartbeat(&engine.own.client, &server, timeout).await.map(Into::into);
                 engine.feed(ApiInput::Challenged { challenge, outcome });
             }),
-            ApiEffect::ChallengeDisk { challenge, disk, endpoint, patience } => {
+            ApiEffect::ChallengeDisk { challenge, disk, endpoint, patience: timeout } => {
                 engine.spawn(move |engine| async move {
                     let client = engine.own.client.trying(disk, endpoint);
-                    let outcome = fetch_heartbeat(&client, &disk.into(), patience).await.map(Into::into);
+                    let outcome = fetch_heartbeat(&client, &disk.into(), timeout).await.map(Into::into);
                     engine.feed(ApiInput::Challenged { challenge, outcome });
                 })
             }
@@ -50,12 +52,12 @@ impl Kind for Node {
                 engine.own.client.disks().insert(disk, endpoint);
             }
             ApiEffect::RouteDisk { disk, endpoint: None } => engine.own.client.disks().remove(disk),
-            ApiEffect::Remove { removal, server, name, patience } => engine.spawn(move |engine| async move {
-                let outcome = ask::remove(&engine.own, &server, &name, patience).await;
+            ApiEffect::Remove { removal, server, name, patience: timeout } => engine.spawn(move |engine| async move {
+                let outcome = ask::remove(&engine.own, &server, &name, timeout).await;
                 engine.feed(ApiInput::Removed { removal, outcome });
             }),
-            ApiEffect::Version(VersionEffect::StoreMarker { copies, blob, description, patience }) => {
-                store_marker(engine, copies, &blob.name(), description, patience);
+            ApiEffect::Version(VersionEffect::StoreMarker { copies, blob, description, patience: timeout }) => {
+                store_marker(engine, copies, &blob.name(), description, timeout);
             }
             ApiEffect::Upkeep(effect) => upkeep::carry_out(engine, effect),
             ApiEffect::Version(

@@ -30,11 +30,11 @@ pub(super) async fn fetch(
     server: &ServerAddress,
     name: &ObjectName,
     head_only: bool,
-    patience: Duration,
+    timeout: Duration,
 ) -> (FetchOutcome, Option<Response>) {
     let target = target_of(name);
     let method = if head_only { Method::Head } else { Method::Get };
-    let mut request = Request::new(method, &target).head_limit(patience);
+    let mut request = Request::new(method, &target).head_limit(timeout);
     let part = PART.iter().filter(|_| exchange.method() != Method::Head);
     for &name in CONDITIONS.iter().chain(part) {
         for value in exchange.headers().get(name).into_iter().flatten() {

@@ -8,7 +8,7 @@ use lode_core::base::address::ServerAddress;
 use lode_core::base::time::Instant;
 use lode_core::cluster::health::Symptom;
 use lode_core::cluster::membership::{Membership, Trust};
-use lode_core::cluster::wire::DiskTrouble;
+use lode_core::cluster::wire::DiskFault;
 use lode_core::http::refusal::Refusal;
 
 use super::health::{WRITES, observe};
@@ -31,12 +31,12 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
         let under_way = (machine.requests_under_way(), machine.queries_under_way());
         (machine.counters(), membership.len(), under_way.0, under_way.1, membership.is_bus_up())
     });
-    let troubles = engine.driver.look(|machine, now| troubles(machine.membership(), now));
-    let count = |health| troubles.iter().filter(|trouble| trouble.health == health).count();
+    let errors = engine.driver.look(|machine, now| troubles(machine.membership(), now));
+    let count = |health| errors.iter().filter(|error| error.health == health).count();
     let (doubted, sick) = (count(DOUBTED), count(SICK));
     let figures = Figures::default()
         .of_verdict(&engine.driver.look(|machine, now| machine.verdict(now, &observed)))
-        .of_troubles(troubles)
+        .of_troubles(errors)
         .of_disks(engine.driver.look(disks))
         .of_requests(engine.served.requests())
         .of_readiness(is_ready)
@@ -85,7 +85,7 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
         .counter(
             "lode_requests_busy",
             "Requests refused because the limit of requests was reached.",
-            counters.requests_busy + engine.own.places.refused(),
+            counters.requests_busy + engine.own.slots.refused(),
         )
         .counter(
             "lode_failed_logins",
@@ -94,9 +94,9 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
         )
         .counter("lode_bus_dropped_out", "Messages to the bus that were dropped.", dropped.outgoing)
         .counter("lode_bus_dropped_in", "Messages from the bus that were dropped.", dropped.incoming);
-    let mut figures = engine.own.places.add_to(figures);
+    let mut figures = engine.own.slots.add_to(figures);
     if let Some(catalog) = catalog {
-        let is_stale = engine.driver.look(|machine, now| machine.obstacle(now) == Some(Refusal::StaleCatalog));
+        let is_stale = engine.driver.look(|machine, now| machine.unready_reason(now) == Some(Refusal::StaleCatalog));
         let reads = engine.own.catalog_reads.load(Ordering::Relaxed);
         figures = figures
             .counter("lode_catalog_reads", "Requests to the catalog that look up versions.", reads)
@@ -153,7 +153,7 @@ fn disks(machine: &Machine, now: Instant) -> Vec<DiskState> {
 }
 
 fn troubles(membership: &Membership, now: Instant) -> Vec<Trouble> {
-    let troubles = membership.members().filter_map(|(server, member)| {
+    let errors = membership.members().filter_map(|(server, member)| {
         let health = match membership.trust_in(now, member) {
             Trust::Healthy => return None,
             Trust::Doubted => DOUBTED,
@@ -163,12 +163,12 @@ fn troubles(membership: &Membership, now: Instant) -> Vec<Trouble> {
             Some(Symptom::Fails(_)) | None => "fails",
             Some(Symptom::StandsStill) => "no_progress",
             Some(Symptom::Slow) => "slow",
-            Some(Symptom::Says(DiskTrouble::Stuck)) => "disk_hangs",
-            Some(Symptom::Says(DiskTrouble::Broken)) => "disk_broken",
+            Some(Symptom::Says(DiskFault::Stuck)) => "disk_hangs",
+            Some(Symptom::Says(DiskFault::Broken)) => "disk_broken",
         };
         Some(Trouble { server: server.clone(), health, cause })
     });
-    troubles.collect()
+    errors.collect()
 }
 
 fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {
@@ -195,11 +195,11 @@ fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {
         );
     let Some(audited) = &report.audited else { return figures };
     figures
-        .gauge("lode_blobs", "Blobs of versions, at the last audit.", audited.tally.blobs)
-        .gauge("lode_blobs_short", "Blobs with too few copies or shards, at the last audit.", audited.tally.short)
+        .gauge("lode_blobs", "Blobs of versions, at the last check.", audited.tally.blobs)
+        .gauge("lode_blobs_short", "Blobs with too few copies or shards, at the last check.", audited.tally.short)
         .gauge(
             "lode_blobs_without_copy",
-            "Blobs that the live servers cannot give back, at the last audit.",
+            "Blobs that the live servers cannot give back, at the last check.",
             audited.tally.without_copy,
         )
 }

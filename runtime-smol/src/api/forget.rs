@@ -28,10 +28,10 @@ use crate::node::engine::Engine;
 use crate::node::questions::ask_held;
 use crate::node::reply::Reply;
 use crate::node::request::CommandMethod;
-use crate::recovery::{recollection, tell_former};
+use crate::recovery::{known_peers, tell_former};
 
 /// Time limit for a data server's answer about a page.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Answers the request of an operator.
 pub(super) async fn answer(
@@ -143,7 +143,7 @@ async fn listed(engine: &Engine<Node>, server: &ServerAddress, search: &Search) 
     if engine.own.catalog.is_none() {
         return Ok(Vec::new());
     }
-    if engine.driver.look(|machine, _| machine.catalog_standing().is_some_and(|standing| standing.is_stale)) {
+    if engine.driver.look(|machine, _| machine.catalog_status().is_some_and(|status| status.is_stale)) {
         return Err(Refusal::StaleCatalog);
     }
     let on = (!search.reads_all).then(|| server.clone());
@@ -157,7 +157,7 @@ async fn is_known(engine: &Engine<Node>, server: &ServerAddress) -> bool {
         let is_known = membership.member(server).is_some() || membership.is_forgotten(server);
         (is_known || machine.missing_servers().contains(server), working(machine, now))
     });
-    is_known_here || recollection(&engine.own.client, &servers).await.0.mentions(server)
+    is_known_here || known_peers(&engine.own.client, &servers).await.0.mentions(server)
 }
 
 /// Whether the server may hold objects although the catalog lists none: there is no catalog, or it was recovered without
@@ -188,7 +188,7 @@ async fn readable_elsewhere(engine: &Engine<Node>, page: &[HeldBlob]) -> BTreeSe
     for (server, blobs) in &questions {
         // During a conversion, a server has several forms of a blob.
         for blobs in blobs.chunks(MAX_BLOBS_AT_A_TIME) {
-            answers.push(ask_held(&engine.own.client, server, blobs, PATIENCE));
+            answers.push(ask_held(&engine.own.client, server, blobs, TIMEOUT));
         }
     }
     let mut left: BTreeMap<_, Vec<_>> = BTreeMap::new();

@@ -21,7 +21,7 @@ use crate::node::request;
 use crate::node::request::CommandMethod;
 
 /// A data server counts its files before it answers. `lode` waits a little longer, so it gets the reason of a failure.
-const PATIENCE: Duration = Duration::from_secs(55);
+const TIMEOUT: Duration = Duration::from_secs(55);
 
 /// The largest accepted answer of a data server, in bytes.
 const ANSWER_BYTES: usize = 64 * 1024;
@@ -98,7 +98,7 @@ pub(super) async fn is_drained(client: &HttpClient, server: &ServerAddress) -> b
 
 /// Returns the report of the data server, or why there is none.
 async fn pass_on(client: &HttpClient, method: Method, resource: &MaintenanceResource) -> Result<Value, String> {
-    let request = Request::new(method, resource.work.path()).head_limit(PATIENCE);
+    let request = Request::new(method, resource.work.path()).head_limit(TIMEOUT);
     let response = client.send(&resource.server, &request).await.map_err(|error| error.to_string())?;
     let status = response.status();
     let body = response.read_whole(ANSWER_BYTES).await.map_err(|error| error.to_string())?;

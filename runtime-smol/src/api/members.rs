@@ -221,7 +221,7 @@ impl Change {
 
 #[cfg(test)]
 mod tests {
-    use lode_core::cluster::wire::{DiskTrouble, Heartbeat, HeartbeatDetails, SoftwareVersion};
+    use lode_core::cluster::wire::{DiskFault, Heartbeat, HeartbeatDetails, SoftwareVersion};
     use lode_core::http::transfer::TransferFailure;
     use lode_core::redundancy::space::Space;
 
@@ -265,7 +265,7 @@ mod tests {
         assert_eq!(told(&membership), []);
         membership.heard(Instant::START, heartbeat("a:1", 3, false));
         assert_eq!(told(&membership), [("a:1".to_owned(), Change::Restarted), ("a:1".to_owned(), Change::WellAgain)]);
-        membership.disk_told(Instant::START, &"a:1".parse().unwrap(), Some(DiskTrouble::Broken));
+        membership.disk_told(Instant::START, &"a:1".parse().unwrap(), Some(DiskFault::Broken));
         assert_eq!(told(&membership), [("a:1".to_owned(), Change::DiskBroken)]);
         assert_eq!(told(&membership), []);
         membership.expire(Instant::START + EXPIRY);

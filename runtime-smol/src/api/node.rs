@@ -12,10 +12,10 @@ use lode_core::s3::proxy::TrustedProxies;
 use lode_core::s3_service::State;
 
 use super::bucket_figures::BucketFigures;
+use super::buffered::BufferMemory;
 use super::console::Traffic;
-use super::held::HeldMemory;
 use super::maintenance::CatalogScrub;
-use super::places::Places;
+use super::slots::Slots;
 use crate::base::clock::within;
 use crate::catalog::Catalog;
 use crate::data::LocalDisks;
@@ -39,10 +39,10 @@ pub(crate) struct Node {
     /// How many requests to the catalog have looked up versions.
     pub(super) catalog_reads: AtomicU64,
     /// The memory budget for buffered bodies.
-    pub(super) held: Arc<HeldMemory>,
+    pub(super) held: Arc<BufferMemory>,
     /// The memory budget for reads that decode. It is apart, because an S3 copy needs both.
-    pub(super) decoding: Arc<HeldMemory>,
-    pub(super) places: Places,
+    pub(super) decoding: Arc<BufferMemory>,
+    pub(super) slots: Slots,
     /// What the rules of both interfaces remember between requests.
     pub(super) state: Mutex<State>,
     pub(super) bucket_figures: BucketFigures,

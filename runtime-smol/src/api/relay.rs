@@ -1,10 +1,10 @@
-//! Passes the body of a data server's response on to a client, one piece at a time.
+//! Passes the body of a data server's response on to a client, one chunk at a time.
 
 use lode_core::api_server::messages::RelayFailure;
 use lode_core::http::transfer::TransferFailure;
 
 use super::failure::transfer_failure;
-use crate::base::pieces::{Buffer, PieceRoom};
+use crate::base::chunks::{Buffer, ChunkRoom};
 use crate::http::client::{ClientError, Response};
 use crate::http::server::BodyWriter;
 
@@ -14,17 +14,17 @@ use crate::http::server::BodyWriter;
 /// eighth and made the transfer 4 % faster. Most of the work is in the sockets.
 pub(super) struct Relay {
     /// Allocated when data must first be read into it.
-    piece: Buffer,
-    room: PieceRoom,
+    chunk: Buffer,
+    room: ChunkRoom,
 }
 
 impl Relay {
     /// Creates the buffer for the body of this response, including any part to be skipped.
     pub(super) fn of(response: &Response) -> Self {
-        Self { piece: Buffer::default(), room: PieceRoom::of_answer(response.body_bytes()) }
+        Self { chunk: Buffer::default(), room: ChunkRoom::of_answer(response.body_bytes()) }
     }
 
-    /// Passes on the next piece, up to `most_bytes`, and returns its length. Returns 0 at the end of the body.
+    /// Passes on the next chunk, up to `most_bytes`, and returns its length. Returns 0 at the end of the body.
     ///
     /// # Errors
     /// If the body breaks off, or if the client disconnects.
@@ -43,9 +43,9 @@ impl Relay {
             response.consume(count);
             return Ok(count as u64);
         }
-        let piece = self.read(response, most).await?;
-        writer.write_all(piece).await.map_err(|_| RelayFailure::Client)?;
-        Ok(piece.len() as u64)
+        let chunk = self.read(response, most).await?;
+        writer.write_all(chunk).await.map_err(|_| RelayFailure::Client)?;
+        Ok(chunk.len() as u64)
     }
 
     /// Discards this many bytes of the body.
@@ -63,13 +63,13 @@ impl Relay {
     }
 
     async fn read(&mut self, response: &mut Response, most: usize) -> Result<&[u8], RelayFailure> {
-        if self.piece.is_empty() {
-            self.piece = self.room.buffer();
+        if self.chunk.is_empty() {
+            self.chunk = self.room.buffer();
         }
-        let room = most.min(self.piece.len());
-        let into = self.piece.get_mut(..room).unwrap_or_default();
+        let room = most.min(self.chunk.len());
+        let into = self.chunk.get_mut(..room).unwrap_or_default();
         let count = response.read_body(into).await.map_err(|error| server_failed(&error))?;
-        Ok(self.piece.get(..count).unwrap_or_default())
+        Ok(self.chunk.get(..count).unwrap_or_default())
     }
 }
 

@@ -16,8 +16,8 @@ use super::auth::Auth;
 use super::cluster::{Cluster, usage};
 use super::console::{self, Console};
 use super::node::Node;
-use super::places::Class;
 use super::s3_handler::S3Handler;
+use super::slots::Class;
 use super::{bucket_figures, buckets, figures, keys, maintenance, redundancy, uncatalogued, versions};
 use crate::http::server::{Answered, Exchange, Handler, Noted, REQUEST_ID, ResponseHead};
 use crate::node::audit::Interface;
@@ -69,21 +69,21 @@ impl Handler for Service {
             Ok(admitted) => admitted,
             Err(reply) => return request::respond(exchange, *reply).await,
         };
-        let _place = match class_of(routed).map(|class| self.engine.own.places.take(class, &exchange)).transpose() {
-            Ok(place) => place,
+        let _slot = match class_of(routed).map(|class| self.engine.own.slots.take(class, &exchange)).transpose() {
+            Ok(slot) => slot,
             Err(refusal) => return request::respond(exchange, Reply::refusal(&refusal)).await,
         };
         if admitted.is_sandboxed {
             exchange.add_header_to_answer(SANDBOX.0, SANDBOX.1);
         }
-        let understood = match routed.handler() {
-            Some(Routing::Objects) => self.understand(&exchange).map(Box::new).map(Asked::Operation),
+        let parsed = match routed.handler() {
+            Some(Routing::Objects) => self.parse(&exchange).map(Box::new).map(Asked::Operation),
             Some(handler) => Box::pin(self.answer(&mut exchange, handler)).await.map(Asked::Page),
             None => {
                 Err(routed.methods().map_or(Misunderstood::Path, |all| request::not_served(exchange.method(), &all)))
             }
         };
-        let Some((exchange, operation)) = request::for_the_machine(exchange, understood).await else { return };
+        let Some((exchange, operation)) = request::for_the_machine(exchange, parsed).await else { return };
         if let ApiOperation::Version(_) = &*operation {
             versions::serve(&self.engine, &self.auth.service, exchange, operation, admitted).await;
         } else {
@@ -113,7 +113,7 @@ impl Handler for Service {
 /// The names of the routes for clients.
 const OF_CLIENTS: [&str; 4] = ["objects", "list", "locate", "versions"];
 
-/// Whose places a request uses. What needs no key takes none, so that strangers cannot keep operators out.
+/// Whose slots a request uses. What needs no key takes none, so that strangers cannot keep operators out.
 fn class_of(routed: Routed) -> Option<Class> {
     if matches!(routed.right(), Right::Anybody | Right::OwnPage) {
         return None;
@@ -159,9 +159,9 @@ impl Service {
     }
 
     /// Parses a request about objects.
-    fn understand(&self, exchange: &Exchange) -> Result<ApiOperation, Misunderstood> {
+    fn parse(&self, exchange: &Exchange) -> Result<ApiOperation, Misunderstood> {
         if self.engine.own.catalog.is_some() {
-            return versions::understand(exchange).map(Into::into);
+            return versions::parse(exchange).map(Into::into);
         }
         match Resource::parse(exchange.target().as_bytes())? {
             Resource::Object(name) => object_operation(exchange, name),

@@ -12,7 +12,7 @@ use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::NewVersion;
 use lode_core::base::checksum::Checksum;
 use lode_core::catalog::settings_copy::{self, Series};
-use lode_core::catalog::stale::{CatalogStanding, Reading};
+use lode_core::catalog::stale::{CatalogStatus, Reading};
 use lode_core::catalog::{CatalogRequest, VersionRecord, query};
 use lode_core::http::refusal::Refusal;
 use lode_core::s3::completion::unchanged;
@@ -55,7 +55,7 @@ pub(super) struct Copier<'a> {
     /// When the copy was last found to be up to date; `None` after one was written.
     up_to_date_at: Option<Instant>,
     /// Changes when a restored catalog is reconciled or accepted.
-    standing: Option<CatalogStanding>,
+    standing: Option<CatalogStatus>,
     reading_took: Duration,
 }
 
@@ -122,8 +122,8 @@ impl<'a> Copier<'a> {
 
     async fn catch_up(&mut self) -> Result<(), CopyError> {
         self.owes_copy |= self.engine.own.settings_have_changed.swap(false, Ordering::AcqRel);
-        let standing = self.engine.driver.look(|machine, _| machine.catalog_standing());
-        if std::mem::replace(&mut self.standing, standing) != standing {
+        let status = self.engine.driver.look(|machine, _| machine.catalog_status());
+        if std::mem::replace(&mut self.standing, status) != status {
             self.up_to_date_at = None;
         }
         if self.owes_copy || self.up_to_date_at.is_none_or(|at| at.elapsed() >= PERIOD) {
@@ -149,7 +149,7 @@ impl<'a> Copier<'a> {
                 .await
                 .map_err(SettingsError::from)?;
         }
-        let id = self.engine.driver.look(|machine, _| machine.catalog_standing()).map(|standing| standing.id);
+        let id = self.engine.driver.look(|machine, _| machine.catalog_status()).map(|status| status.id);
         // `reconcile` records what it has read before it changes the id, so the id is looked up first.
         let reading = if id.is_some() { self.reading().await? } else { None };
         let (series, key) = self.key_of(known.as_ref().and_then(Series::of_version)).await;

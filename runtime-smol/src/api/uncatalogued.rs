@@ -8,12 +8,12 @@ use lode_core::http::select::ObjectHead;
 use lode_core::http::transfer::{FetchOutcome, TransferFailure};
 
 use super::auth::Admitted;
+use super::buffered::BufferedBody;
 use super::client_body::ClientBody;
 use super::fetch;
-use super::held::HeldBody;
 use super::node::Node;
-use super::places::client_of;
 use super::replies::reply_of;
+use super::slots::client_of;
 use super::upload::UploadBody;
 use crate::base::mailbox::Mailbox;
 use crate::http::client::Response;
@@ -26,7 +26,7 @@ use crate::node::request;
 pub(super) async fn serve(engine: &Engine<Node>, exchange: Exchange, operation: Box<ApiOperation>, admitted: Admitted) {
     let upload = match (&*operation, request::digests(&exchange).and_then(|digests| admitted.add_to(digests))) {
         (ApiOperation::Put { declared_bytes, .. }, Ok(digests)) => {
-            let held = HeldBody::new(Arc::clone(&engine.own.held), Some(client_of(&exchange)));
+            let held = BufferedBody::new(Arc::clone(&engine.own.held), Some(client_of(&exchange)));
             Some(UploadBody::new(ClientBody::new(*declared_bytes, digests), held))
         }
         (ApiOperation::Put { .. }, Err(error)) => {
@@ -68,9 +68,9 @@ impl RequestTask<'_> {
                     let outcome = Box::pin(sent).await;
                     self.engine.feed(ApiInput::Uploaded { upload, outcome });
                 }
-                ApiEffect::Fetch { fetch, server, name, head_only, patience, .. } => {
+                ApiEffect::Fetch { fetch, server, name, head_only, patience: timeout, .. } => {
                     let client = &self.engine.own.client;
-                    let fetched = fetch::fetch(&exchange, client, &server, &name, head_only, patience);
+                    let fetched = fetch::fetch(&exchange, client, &server, &name, head_only, timeout);
                     let fetched = super::members::while_alive(self.engine, &server, fetched).await;
                     let (outcome, response) =
                         fetched.unwrap_or((FetchOutcome::Failed(TransferFailure::TimedOut), None));

@@ -26,50 +26,52 @@ pub(super) fn carry_out(engine: &Engine<Node>, effect: UpkeepEffect) {
         let client = &engine.own.client;
         let mut bytes = 0;
         let done = match effect {
-            UpkeepEffect::AskHeld { ask, server, blobs, patience } => {
+            UpkeepEffect::AskHeld { ask, server, blobs, patience: timeout } => {
                 let outcome = match engine.own.local.find(&server) {
-                    Some(disk) => disk.held(blobs, patience).await,
-                    None => ask_held(client, &server, &blobs, patience).await,
+                    Some(disk) => disk.held(blobs, timeout).await,
+                    None => ask_held(client, &server, &blobs, timeout).await,
                 };
                 UpkeepInput::Held { ask, outcome }
             }
-            UpkeepEffect::ListBlobs { ask, server, after, limit, patience } => {
-                UpkeepInput::Listed { ask, outcome: list_blobs(client, &server, after, limit, patience).await }
+            UpkeepEffect::ListBlobs { ask, server, after, limit, patience: timeout } => {
+                UpkeepInput::Listed { ask, outcome: list_blobs(client, &server, after, limit, timeout).await }
             }
-            UpkeepEffect::Copy { copy, blob, from, to, patience } => {
-                let outcome = Transfer { client, from: &from, to: &to, patience }.one(blob, &mut bytes).await;
+            UpkeepEffect::Copy { copy, blob, from, to, patience: timeout } => {
+                let outcome = Transfer { client, from: &from, to: &to, timeout }.one(blob, &mut bytes).await;
                 if outcome != CopyOutcome::Copied {
                     engine.feed(UpkeepInput::Transferred { transfer: copy, bytes }.into());
                 }
                 UpkeepInput::Copied { copy, outcome }
             }
-            UpkeepEffect::CopyMany { copy, blobs, from, to, patience } => {
-                let outcomes = Transfer { client, from: &from, to: &to, patience }.many(&blobs).await;
+            UpkeepEffect::CopyMany { copy, blobs, from, to, patience: timeout } => {
+                let outcomes = Transfer { client, from: &from, to: &to, timeout }.many(&blobs).await;
                 UpkeepInput::CopiedMany { copy, outcomes }
             }
-            UpkeepEffect::RemoveMany { removal, server, blobs, patience } => {
-                UpkeepInput::RemovedMany { removal, outcomes: remove_many(client, &server, &blobs, patience).await }
+            UpkeepEffect::RemoveMany { removal, server, blobs, patience: timeout } => {
+                UpkeepInput::RemovedMany { removal, outcomes: remove_many(client, &server, &blobs, timeout).await }
             }
-            UpkeepEffect::Recode { recode, blob, size_bytes, checksum, description, from, to, patience } => {
+            UpkeepEffect::Recode { recode, blob, size_bytes, checksum, description, from, to, patience: timeout } => {
                 let (client, local) = (client.clone(), engine.own.local.clone());
-                let work = Recode { client, local, blob, size_bytes, checksum, description, from, to, patience };
+                let work = Recode { client, local, blob, size_bytes, checksum, description, from, to, timeout };
                 let (outcome, bytes) = work.run().await;
                 if outcome != RecodeOutcome::Done {
                     engine.feed(UpkeepInput::Transferred { transfer: recode, bytes }.into());
                 }
                 UpkeepInput::Recoded { recode, outcome: outcome.into() }
             }
-            UpkeepEffect::Verify { verify, blob, server, patience } => {
-                let outcome = verify_blob(client, &blob, &server, patience, &mut bytes).await;
+            UpkeepEffect::Verify { verify, blob, server, patience: timeout } => {
+                let outcome = verify_blob(client, &blob, &server, timeout, &mut bytes).await;
                 if outcome != Ok(true) {
                     engine.feed(UpkeepInput::Transferred { transfer: verify, bytes }.into());
                 }
                 UpkeepInput::Verified { verify, outcome }
             }
-            UpkeepEffect::ListVersions { ask, server, after, limit, patience } => UpkeepInput::ListedVersions {
-                ask,
-                outcome: list_versions(client, &server, after, limit, patience).await,
-            },
+            UpkeepEffect::ListVersions { ask, server, after, limit, patience: timeout } => {
+                UpkeepInput::ListedVersions {
+                    ask,
+                    outcome: list_versions(client, &server, after, limit, timeout).await,
+                }
+            }
             UpkeepEffect::Request { ask, operation } => {
                 let response = versions::ask(&engine, *operation).await;
                 UpkeepInput::Answered { ask, response: response.into() }
@@ -78,9 +80,9 @@ pub(super) fn carry_out(engine: &Engine<Node>, effect: UpkeepEffect) {
                 let target = uploads::target_of(engine.clone(), path, version, size_bytes).await;
                 UpkeepInput::UploadRead { read, target }
             }
-            UpkeepEffect::ExchangeCommits { exchange, server, catalog, commits, servers, patience } => {
+            UpkeepEffect::ExchangeCommits { exchange, server, catalog, commits, servers, patience: timeout } => {
                 let told = Memory { commits, servers: servers.into_iter().collect() };
-                let outcome = exchange_memory(client, &server, catalog, &told, patience).await;
+                let outcome = exchange_memory(client, &server, catalog, &told, timeout).await;
                 UpkeepInput::Commits { exchange, outcome: outcome.map(|memory| memory.commits) }
             }
         };

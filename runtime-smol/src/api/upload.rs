@@ -11,12 +11,12 @@ use lode_core::base::name::ObjectName;
 use lode_core::http::transfer::{BodyFault, TransferFailure, UploadOutcome};
 
 use super::ask::{finish, target_of};
+use super::buffered::BufferedBody;
 use super::client_body::ClientBody;
 use super::failure::{etag_of, failure_of_status, transfer_failure};
-use super::held::HeldBody;
 use super::members::while_alive;
 use super::node::Node;
-use crate::base::pieces::PieceRoom;
+use crate::base::chunks::ChunkRoom;
 use crate::http::client::{ClientError, Request, Response, Upload, UploadState};
 use crate::http::server::Exchange;
 use crate::node::engine::Engine;
@@ -24,7 +24,7 @@ use crate::node::engine::Engine;
 /// The body of one PUT, and the part of it that is buffered.
 pub(super) struct UploadBody {
     body: ClientBody,
-    held: HeldBody,
+    held: BufferedBody,
     progress: Progress,
 }
 
@@ -46,7 +46,7 @@ enum Broken {
 }
 
 impl UploadBody {
-    pub(super) const fn new(body: ClientBody, held: HeldBody) -> Self {
+    pub(super) const fn new(body: ClientBody, held: BufferedBody) -> Self {
         Self { body, held, progress: Progress::Held }
     }
 
@@ -100,13 +100,13 @@ impl UploadBody {
         engine: &Engine<Node>,
         server: &ServerAddress,
         request: Request<'_>,
-        consent_patience: Duration,
+        consent_timeout: Duration,
     ) -> UploadOutcome {
         let mut upload = match engine.own.client.upload(server, &request, self.body.declared_bytes()).await {
             Ok(upload) => upload,
             Err(error) => return self.failed(transfer_failure(&error)),
         };
-        match while_alive(engine, server, upload.await_consent(consent_patience)).await {
+        match while_alive(engine, server, upload.await_consent(consent_timeout)).await {
             Some(Ok(UploadState::Open)) => {}
             Some(Ok(UploadState::Answered)) => return self.conclude(upload.finish().await).await,
             Some(Err(error)) => return self.failed(transfer_failure(&error)),
@@ -122,10 +122,10 @@ impl UploadBody {
     async fn pass_on(&mut self, exchange: &mut Exchange, upload: &mut Upload) -> Result<(), Broken> {
         // If this write fails, everything taken so far is still in the buffer, so the body can go to another server.
         write(upload, self.held.bytes()).await?;
-        let room = PieceRoom::of_body(self.body.declared_bytes());
-        let mut piece = room.first_buffer();
+        let room = ChunkRoom::of_body(self.body.declared_bytes());
+        let mut chunk = room.first_buffer();
         while !self.body.is_all() {
-            let count = self.body.take(Some(exchange), &mut piece).await.map_err(Broken::Client)?;
+            let count = self.body.take(Some(exchange), &mut chunk).await.map_err(Broken::Client)?;
             if count == 0 {
                 break;
             }
@@ -136,8 +136,8 @@ impl UploadBody {
             if self.body.is_all() {
                 self.body.verify().map_err(Broken::Client)?;
             }
-            write(upload, piece.get(..count).unwrap_or_default()).await?;
-            room.grow(&mut piece, count);
+            write(upload, chunk.get(..count).unwrap_or_default()).await?;
+            room.grow(&mut chunk, count);
         }
         self.body.verify().map_err(Broken::Client)
     }
@@ -163,8 +163,8 @@ impl UploadBody {
     }
 }
 
-async fn write(upload: &mut Upload, piece: &[u8]) -> Result<(), Broken> {
-    match upload.write(piece).await {
+async fn write(upload: &mut Upload, chunk: &[u8]) -> Result<(), Broken> {
+    match upload.write(chunk).await {
         Ok(UploadState::Open) => Ok(()),
         Ok(UploadState::Answered) => Err(Broken::Answered),
         Err(error) => Err(Broken::Server(transfer_failure(&error))),

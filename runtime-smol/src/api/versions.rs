@@ -3,13 +3,14 @@
 mod copies;
 mod copy;
 mod decoding_room;
+mod extents;
 mod fetch;
 mod fetch_shard;
 mod fetches;
 mod incoming;
 mod joining;
 mod paced;
-mod pieces;
+mod parse;
 mod reading;
 mod relaying;
 mod sink;
@@ -18,7 +19,6 @@ mod stored_body;
 mod streams;
 mod striping;
 mod traffic;
-mod understand;
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -36,16 +36,16 @@ pub(crate) use self::copies::CopiesBody;
 use self::copies::CopiesWanted;
 pub(super) use self::copies::store_marker;
 use self::decoding_room::DecodingRoom;
+pub(super) use self::extents::FirstBytes;
 use self::fetches::Fetches;
-pub(super) use self::pieces::FirstBytes;
+pub(super) use self::parse::parse;
 use self::relaying::Relaying;
 use self::sink::Sink;
 pub(super) use self::stored_body::StoredBody;
-pub(super) use self::understand::understand;
 use super::auth::Admitted;
 use super::node::Node;
-use super::places::client_of;
 use super::replies;
+use super::slots::client_of;
 use crate::base::mailbox::Mailbox;
 use crate::http::server::{BodyWriter, Exchange, ResponseHead};
 use crate::node::engine::Engine;
@@ -71,7 +71,7 @@ struct VersionTask<'a> {
 enum Answer {
     /// Nothing.
     Waiting(Box<Exchange>),
-    /// The head was sent, or waits for the first piece of the body.
+    /// The head was sent, or waits for the first chunk of the body.
     Begun { writer: BodyWriter, left_bytes: u64 },
     /// The response is complete, or there is no client.
     Over,
@@ -119,7 +119,7 @@ pub(super) async fn serve(
     match waiting.zip(response) {
         // Boxed, so that the future for other objects stays small.
         Some((exchange, ApiResponse::Version(VersionResponse::Pieces(found)))) => {
-            Box::pin(pieces::send_plainly(engine, service, exchange, found)).await;
+            Box::pin(extents::send_plainly(engine, service, exchange, found)).await;
         }
         Some((exchange, response)) => replies::respond(*exchange, response).await,
         None => {}

@@ -5,7 +5,7 @@ use lode_core::redundancy::erasure::{Code, Shard};
 use reed_solomon_simd::ReedSolomonEncoder;
 use reed_solomon_simd::engine::{DefaultEngine, Engine as _, GF_MODULUS, GfElement, tables, utils};
 
-use crate::base::pieces::Buffer;
+use crate::base::chunks::Buffer;
 
 /// 32 numbers of the field: first their low bytes, then their high bytes.
 type Column = [u8; 64];

@@ -21,13 +21,13 @@ impl Digesting {
         }
     }
 
-    /// Adds the next piece of the body.
-    pub(crate) fn update(&mut self, piece: &[u8]) {
+    /// Adds the next chunk of the body.
+    pub(crate) fn update(&mut self, chunk: &[u8]) {
         if let Some(sha256) = &mut self.sha256 {
-            sha256.update(piece);
+            sha256.update(chunk);
         }
         if let Some(md5) = &mut self.md5 {
-            md5.update(piece);
+            md5.update(chunk);
         }
     }
 
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_digests_asked_for_are_computed_piece_by_piece() {
+    fn the_digests_asked_for_are_computed_chunk_by_chunk() {
         let requested = RequestedDigests { sha256: Some([0; 32]), md5: None };
         let mut digesting = Digesting::new(requested);
         digesting.update(b"a");

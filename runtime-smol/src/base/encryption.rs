@@ -13,7 +13,7 @@ pub(crate) use self::sealer::Sealer;
 /// The length of a tag in bytes.
 const TAG_BYTES: usize = 16;
 
-/// The tag of a segment.
+/// The tag of a frame.
 type Tag = [u8; TAG_BYTES];
 
 /// The key of one blob, ready for use.
@@ -28,17 +28,17 @@ impl Cipher {
         }
     }
 
-    /// Encrypts a segment and returns its tag. Each number may be used once.
-    fn seal(&self, number: u64, is_last: bool, segment: &mut [u8]) -> Tag {
-        match self.0.seal_in_place_separate_tag(nonce(number, is_last), Aad::empty(), segment) {
+    /// Encrypts a frame and returns its tag. Each number may be used once.
+    fn seal(&self, number: u64, is_last: bool, frame: &mut [u8]) -> Tag {
+        match self.0.seal_in_place_separate_tag(nonce(number, is_last), Aad::empty(), frame) {
             Ok(tag) => tag.as_ref().try_into().unwrap_or_else(|_| unreachable!("a tag has 16 bytes")),
             Err(_) => unreachable!("a segment is short enough"),
         }
     }
 
-    /// Decrypts a segment, which its tag follows. Returns whether it is as it was encrypted.
-    fn open(&self, number: u64, is_last: bool, segment_and_tag: &mut [u8]) -> bool {
-        self.0.open_in_place(nonce(number, is_last), Aad::empty(), segment_and_tag).is_ok()
+    /// Decrypts a frame, which its tag follows. Returns whether it is as it was encrypted.
+    fn open(&self, number: u64, is_last: bool, frame_and_tag: &mut [u8]) -> bool {
+        self.0.open_in_place(nonce(number, is_last), Aad::empty(), frame_and_tag).is_ok()
     }
 }
 
@@ -57,7 +57,7 @@ pub(crate) fn random_salt() -> Option<Salt> {
 
 #[cfg(test)]
 mod tests {
-    use lode_core::s3::encryption::segments::{SEGMENT_BYTES, Segments, stored_bytes};
+    use lode_core::s3::encryption::frames::{FRAME_BYTES, Frames, stored_bytes};
     use lode_core::s3::encryption::{NewKey, OperatorKeys};
     use lode_core::s3_service::{Sealing, Tags};
     use proptest::prelude::*;
@@ -69,10 +69,10 @@ mod tests {
         NewKey::Operator(&keys).lock([1; 16]).1.of_content()
     }
 
-    /// Encrypts content that comes in pieces of `piece` bytes. Returns the stored bytes, and the tags if they are apart.
-    fn seal(content: &[u8], tags: Tags, piece: usize) -> (Vec<u8>, Vec<u8>) {
+    /// Encrypts content that comes in chunks of `chunk` bytes. Returns the stored bytes, and the tags if they are apart.
+    fn seal(content: &[u8], tags: Tags, chunk: usize) -> (Vec<u8>, Vec<u8>) {
         let mut sealing = Sealer::new(Sealing::new(key(), tags));
-        let (mut rest, mut stored, mut taken) = (content, Vec::new(), vec![0; piece]);
+        let (mut rest, mut stored, mut taken) = (content, Vec::new(), vec![0; chunk]);
         loop {
             let count = sealing.take(&mut taken);
             stored.extend(&taken[..count]);
@@ -83,7 +83,7 @@ mod tests {
                 return (stored, sealing.tags().to_vec());
             }
             while let Some(room) = sealing.room() {
-                let count = room.len().min(rest.len()).min(piece);
+                let count = room.len().min(rest.len()).min(chunk);
                 room[..count].copy_from_slice(&rest[..count]);
                 rest = &rest[count..];
                 sealing.received(count);
@@ -92,16 +92,16 @@ mod tests {
         }
     }
 
-    fn open(stored: &[u8], tags: Vec<u8>, segments: Segments, piece: usize) -> Result<Vec<u8>, Damaged> {
-        let first = if tags.is_empty() { segments.stored().0 } else { 0 };
+    fn open(stored: &[u8], tags: Vec<u8>, frames: Frames, chunk: usize) -> Result<Vec<u8>, Damaged> {
+        let first = if tags.is_empty() { frames.stored().0 } else { 0 };
         let mut rest = stored.get(usize::try_from(first).unwrap()..).unwrap_or_default();
-        let (mut opening, mut content) = (Opening::new(&key(), segments, tags), Vec::new());
+        let (mut opening, mut content) = (Opening::new(&key(), frames, tags), Vec::new());
         loop {
             while opening.is_ready() {
-                content.extend(opening.take(piece));
+                content.extend(opening.take(chunk));
             }
             let Some(room) = opening.room() else { return Ok(content) };
-            let count = room.len().min(rest.len()).min(piece);
+            let count = room.len().min(rest.len()).min(chunk);
             if count == 0 {
                 return Err(Damaged);
             }
@@ -137,42 +137,42 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(40))]
 
         #[test]
-        fn any_range_is_read_again(length in 1_usize..200_000, first: u64, count: u64, piece in 1_000_usize..100_000) {
+        fn any_range_is_read_again(length in 1_usize..200_000, first: u64, count: u64, chunk in 1_000_usize..100_000) {
             let content = content(length);
             let bytes = length as u64;
             let first = first % bytes;
             let count = count % (bytes - first) + 1;
             let range = usize::try_from(first).unwrap()..usize::try_from(first + count).unwrap();
             for tags in [Tags::Between, Tags::Apart] {
-                let (stored, tags) = seal(&content, tags, piece);
+                let (stored, tags) = seal(&content, tags, chunk);
                 let expected = if tags.is_empty() { stored_bytes(bytes) } else { bytes };
                 prop_assert_eq!(stored.len() as u64, expected);
                 prop_assert_ne!(stored.get(..length), Some(&content[..]));
-                let segments = Segments::of(bytes, first, count).unwrap();
-                let read = open(&stored, tags, segments, piece).unwrap();
+                let segments = Frames::of(bytes, first, count).unwrap();
+                let read = open(&stored, tags, segments, chunk).unwrap();
                 prop_assert!(read == content[range.clone()]);
             }
         }
 
         #[test]
-        fn a_change_is_noticed(length in 1_usize..200_000, at: usize, piece in 1_000_usize..100_000) {
-            let (mut stored, _) = seal(&content(length), Tags::Between, piece);
-            let segments = Segments::of(length as u64, 0, length as u64).unwrap();
+        fn a_change_is_noticed(length in 1_usize..200_000, at: usize, chunk in 1_000_usize..100_000) {
+            let (mut stored, _) = seal(&content(length), Tags::Between, chunk);
+            let segments = Frames::of(length as u64, 0, length as u64).unwrap();
             let at = at % stored.len();
             stored[at] ^= 1;
-            prop_assert_eq!(open(&stored, Vec::new(), segments, piece), Err(Damaged));
+            prop_assert_eq!(open(&stored, Vec::new(), segments, chunk), Err(Damaged));
         }
     }
 
     /// The rest is as if the object had been shorter from the beginning.
     #[test]
-    fn a_cut_between_segments_is_noticed() {
-        let segment = usize::try_from(SEGMENT_BYTES).unwrap();
-        let (stored, _) = seal(&content(2 * segment), Tags::Between, 9_999);
-        let shorter = Segments::of(SEGMENT_BYTES, 0, SEGMENT_BYTES).unwrap();
-        assert_eq!(open(&stored[..segment + TAG_BYTES], Vec::new(), shorter, 9_999), Err(Damaged));
-        let whole = Segments::of(2 * SEGMENT_BYTES, 0, 2 * SEGMENT_BYTES).unwrap();
-        let swapped = [&stored[segment + TAG_BYTES..], &stored[..segment + TAG_BYTES]].concat();
+    fn a_cut_between_frames_is_noticed() {
+        let frame = usize::try_from(FRAME_BYTES).unwrap();
+        let (stored, _) = seal(&content(2 * frame), Tags::Between, 9_999);
+        let shorter = Frames::of(FRAME_BYTES, 0, FRAME_BYTES).unwrap();
+        assert_eq!(open(&stored[..frame + TAG_BYTES], Vec::new(), shorter, 9_999), Err(Damaged));
+        let whole = Frames::of(2 * FRAME_BYTES, 0, 2 * FRAME_BYTES).unwrap();
+        let swapped = [&stored[frame + TAG_BYTES..], &stored[..frame + TAG_BYTES]].concat();
         assert_eq!(open(&swapped, Vec::new(), whole, 9_999), Err(Damaged));
         assert!(open(&stored, Vec::new(), whole, 9_999).is_ok());
     }

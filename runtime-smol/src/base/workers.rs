@@ -13,10 +13,10 @@
 
 mod alarm;
 pub(crate) mod lane;
-mod patience;
 mod reactor;
 mod socket;
 mod time_slice;
+mod yielding;
 
 use std::cell::RefCell;
 use std::num::NonZeroUsize;
@@ -30,10 +30,10 @@ use smol::Executor;
 use smol::channel::{Receiver, Sender};
 
 pub(crate) use self::alarm::Alarm;
-pub(crate) use self::patience::let_others_go_first;
 use self::reactor::Reactor;
 pub use self::socket::Socket;
 use self::time_slice::{SmallRequests, TimeSlice};
+pub(crate) use self::yielding::let_others_go_first;
 
 /// How many tasks run before we check the sockets again, and before a task that moves a large body gets its turn. Such
 /// a turn takes up to a millisecond.
@@ -210,7 +210,7 @@ impl Worker {
                 // `HERE`.
                 Poll::Ready(()) => return drop(HERE.take()),
                 Poll::Pending => {
-                    patience::wake_next(&waker);
+                    yielding::wake_next(&waker);
                     let mut wait = || self.here.reactor.turn(&mut events);
                     match self.lane {
                         Lane::Small => {

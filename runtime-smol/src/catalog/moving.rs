@@ -59,7 +59,7 @@ pub async fn move_to_postgres(
     mut progress: impl FnMut(MoveProgress),
 ) -> Result<u64, MoveError> {
     let both = Both { from: Export::open(from)?, to };
-    let standing = CatalogRequest::Compare { catalog: None, commits: Vec::new() };
+    let status = CatalogRequest::Compare { catalog: None, commits: Vec::new() };
     if let Some(mut import) = Import::begin(to).await? {
         let mut copied = 0;
         let add = async |table, rows, count| {
@@ -69,10 +69,10 @@ pub async fn move_to_postgres(
         };
         both.from.rows(add).await?;
         import.commit().await?;
-    } else if both.from.ask(&standing)? != to.ask(standing.clone()).await? {
+    } else if both.from.ask(&status)? != to.ask(status.clone()).await? {
         return Err(MoveError::InUse { to: to.place() });
     }
-    both.agree("states of the catalog", standing).await?;
+    both.agree("states of the catalog", status).await?;
     both.compare_the_rest().await?;
     let versions = both.compare_versions(|versions| progress(MoveProgress::Compared(versions))).await?;
     both.from.finish(&to.place())?;

@@ -33,6 +33,7 @@ mod change_log;
 mod clearing;
 mod commit;
 mod copies;
+mod error;
 mod garbage;
 mod identity;
 mod import;
@@ -57,7 +58,6 @@ mod share;
 mod sizes;
 mod tls;
 mod tombstones;
-mod trouble;
 mod turns;
 mod upkeep;
 mod upload_table;
@@ -74,9 +74,9 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 
+use self::error::DbError;
 use self::pool::Pool;
-use self::schema::{Opener, SchemaTrouble};
-use self::trouble::Trouble;
+use self::schema::{Opener, SchemaError};
 use super::{Asked, Catalog};
 
 pub(super) use self::import::Import;
@@ -126,7 +126,7 @@ impl PostgresCatalog {
     }
 
     async fn open_as(&self, opener: Opener) -> Result<(), PostgresError> {
-        let mut lease = self.pool.lease_for_opening().await.map_err(|trouble| self.not_opened(trouble))?;
+        let mut lease = self.pool.lease_for_opening().await.map_err(|error| self.not_opened(error))?;
         if !lease.session.survives_power_cuts() {
             tracing::warn!(catalog = %self.url, "fsync or full_page_writes is off in PostgreSQL: a power failure can \
                                                  destroy the catalog");
@@ -136,17 +136,17 @@ impl PostgresCatalog {
                 self.pool.admission.found_whole(lease.session.run());
                 lease.give_back();
             }
-            Err(SchemaTrouble::Newer { found, known }) => {
+            Err(SchemaError::Newer { found, known }) => {
                 return Err(PostgresError::Newer { url: self.url.clone(), found, known });
             }
-            Err(SchemaTrouble::Foreign) => return Err(PostgresError::Foreign { url: self.url.clone() }),
-            Err(SchemaTrouble::Awaited(reason)) => {
+            Err(SchemaError::Foreign) => return Err(PostgresError::Foreign { url: self.url.clone() }),
+            Err(SchemaError::Awaited(reason)) => {
                 if opener == Opener::Server {
                     self.pool.admission.hindered(&reason);
                 }
                 return Err(PostgresError::Unreachable { url: self.url.clone(), reason });
             }
-            Err(SchemaTrouble::Trouble(trouble)) => return Err(self.not_opened(trouble)),
+            Err(SchemaError::DbError(error)) => return Err(self.not_opened(error)),
         }
         self.is_open.store(true, Ordering::Release);
         Ok(())
@@ -190,14 +190,14 @@ impl PostgresCatalog {
         ask::ask(&self.pool, request, only_in).await
     }
 
-    fn not_opened(&self, trouble: Trouble) -> PostgresError {
+    fn not_opened(&self, error: DbError) -> PostgresError {
         let url = self.url.clone();
-        match trouble {
-            Trouble::Refused(reason) | Trouble::Full(reason) => PostgresError::Refused { url, reason },
-            Trouble::Overtaken(reason)
-            | Trouble::Lost(reason)
-            | Trouble::Unreachable(reason)
-            | Trouble::Unanswered(reason) => PostgresError::Unreachable { url, reason },
+        match error {
+            DbError::Refused(reason) | DbError::Full(reason) => PostgresError::Refused { url, reason },
+            DbError::Overtaken(reason)
+            | DbError::Lost(reason)
+            | DbError::Unreachable(reason)
+            | DbError::Unanswered(reason) => PostgresError::Unreachable { url, reason },
         }
     }
 }

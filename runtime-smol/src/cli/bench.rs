@@ -3,6 +3,7 @@
 mod answer;
 mod client;
 mod content;
+mod error;
 mod latency;
 mod objects;
 mod page;
@@ -14,7 +15,6 @@ mod s3;
 mod socket;
 mod store;
 mod tally;
-mod trouble;
 mod units;
 mod work;
 
@@ -102,8 +102,8 @@ impl Bench<'_> {
         if self.shutdown.is_requested() {
             return Err(Failure::NotMeasured("interrupted before the measurement began".to_owned()));
         }
-        stored.failures().next().map_or(Ok(()), |(trouble, count)| {
-            let sentence = format!("the objects for the measurement cannot be stored: {trouble}: {}", count.first);
+        stored.failures().next().map_or(Ok(()), |(error, count)| {
+            let sentence = format!("the objects for the measurement cannot be stored: {error}: {}", count.first);
             Err(Failure::NotMeasured(sentence))
         })
     }
@@ -154,9 +154,9 @@ impl Bench<'_> {
         }
         let is_there = |presence| presence != Presence::Absent;
         let removed = self.each("removing", Operation::Delete, is_there, End::default())?;
-        removed.failures().next().map_or(Ok(()), |(trouble, count)| {
+        removed.failures().next().map_or(Ok(()), |(error, count)| {
             let (prefix, first) = (self.objects.prefix(), &count.first);
-            Err(Failure::NotMeasured(format!("the objects {prefix}… cannot be deleted: {trouble}: {first}")))
+            Err(Failure::NotMeasured(format!("the objects {prefix}… cannot be deleted: {error}: {first}")))
         })
     }
 

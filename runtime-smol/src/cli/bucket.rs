@@ -63,10 +63,10 @@ async fn delete(OneBucketArgs { name, cluster, .. }: &OneBucketArgs, output: Out
 async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
     let response = ApiServers::new(cluster).read(&Request::new(Method::Get, "/buckets")).await?;
     let body = small_body(response).await.map_err(without_catalog)?;
-    let nonsense = |error: serde_json::Error| Failure::Nonsense(error.to_string());
-    let buckets: Buckets = serde_json::from_slice(&body).map_err(nonsense)?;
+    let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
+    let buckets: Buckets = serde_json::from_slice(&body).map_err(invalid_response)?;
     let sizes = Sizes::read(&ApiServers::new(cluster)).await?;
-    let mut json = serde_json::from_slice(&body).map_err(nonsense)?;
+    let mut json = serde_json::from_slice(&body).map_err(invalid_response)?;
     sizes.add_to(&mut json);
     output.answer(&table(&buckets, &sizes), &json)
 }

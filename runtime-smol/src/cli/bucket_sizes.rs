@@ -35,7 +35,8 @@ impl Sizes {
     /// If none answers, or if the answer cannot be read.
     pub(super) async fn read(servers: &ApiServers) -> Result<Self, Failure> {
         let response = servers.read(&Request::new(Method::Get, "/buckets?sizes")).await?;
-        serde_json::from_slice(&small_body(response).await?).map_err(|error| Failure::Nonsense(error.to_string()))
+        serde_json::from_slice(&small_body(response).await?)
+            .map_err(|error| Failure::InvalidResponse(error.to_string()))
     }
 
     /// The number of objects and bytes in this bucket, and its quota, as cells of a table.

@@ -125,7 +125,7 @@ pub(super) async fn ask_data_server<T: DeserializeOwned>(
         answered => answered?,
     };
     let body = small_body(response).await?;
-    serde_json::from_slice(&body).map_err(|error| Failure::Nonsense(error.to_string()))
+    serde_json::from_slice(&body).map_err(|error| Failure::InvalidResponse(error.to_string()))
 }
 
 /// Keeps an error after which the next server can be tried, because this one has received nothing.

@@ -11,7 +11,7 @@ use lode_core::routes::maintenance::{Maintenance, MaintenanceResource};
 use lode_smol::data::DISKS_TARGET;
 use lode_smol::http::client::{HttpClient, Request};
 use lode_smol::http::cluster_key::Credentials;
-use lode_smol::recovery::{recollection, tell_former};
+use lode_smol::recovery::{known_peers, tell_former};
 use serde::de::DeserializeOwned;
 
 use super::api_servers::ApiServers;
@@ -23,7 +23,7 @@ use crate::startup::cluster_key;
 use crate::startup::failure::Failure;
 
 /// How long a data server may take to say whether it serves a command.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The largest list of the disks of one machine, in bytes.
 const DISKS_BYTES: usize = 1024 * 1024;
@@ -40,7 +40,7 @@ pub(super) async fn with_disks(client: &HttpClient, named: &[ServerAddress]) -> 
 }
 
 async fn disks_at(client: &HttpClient, address: &ServerAddress) -> Option<Vec<DiskId>> {
-    let response = client.send(address, &Request::new(Method::Get, DISKS_TARGET).head_limit(PATIENCE)).await.ok()?;
+    let response = client.send(address, &Request::new(Method::Get, DISKS_TARGET).head_limit(TIMEOUT)).await.ok()?;
     let body = Some(response).filter(|response| response.status() == 200)?.read_whole(DISKS_BYTES).await.ok()?;
     serde_json::from_slice::<Vec<String>>(&body).ok()?.iter().map(|id| id.parse().ok()).collect()
 }
@@ -53,7 +53,7 @@ async fn disks_at(client: &HttpClient, address: &ServerAddress) -> Option<Vec<Di
 /// error contains what the server says.
 pub(super) async fn assert_admitted(client: &HttpClient, servers: &[ServerAddress]) -> Result<(), Failure> {
     for server in servers {
-        let request = Request::new(Method::Get, "/scrub").head_limit(PATIENCE);
+        let request = Request::new(Method::Get, "/scrub").head_limit(TIMEOUT);
         if let Ok(response) = client.send(server, &request).await
             && response.headers().get("www-authenticate") == Some("Lode-Cluster-Key")
         {
@@ -129,7 +129,8 @@ impl DataServer<'_> {
         let target = MaintenanceResource { server: self.address.clone(), work }.target();
         let request = Request::new(method, &target);
         let response = if method == Method::Get { servers.read(&request).await } else { servers.send(&request).await };
-        serde_json::from_slice(&small_body(response?).await?).map_err(|error| Failure::Nonsense(error.to_string()))
+        serde_json::from_slice(&small_body(response?).await?)
+            .map_err(|error| Failure::InvalidResponse(error.to_string()))
     }
 
     /// Tells the other data servers that this one, which is drained, has left. Returns those that could not be told. API
@@ -143,11 +144,11 @@ impl DataServer<'_> {
         };
         // The others know it by the address that it advertises.
         let advertised: String = ask_data_server(cluster, Method::Get, HEARTBEAT_TARGET).await?;
-        let advertised: ServerAddress = advertised.parse().map_err(|_| Failure::Nonsense(advertised.clone()))?;
+        let advertised: ServerAddress = advertised.parse().map_err(|_| Failure::InvalidResponse(advertised.clone()))?;
         // It may not have heard of all the others, but those it knows have.
         let mut servers = vec![self.address.clone()];
         for _ in 0..2 {
-            let (known, _) = recollection(cluster.client(), &servers).await;
+            let (known, _) = known_peers(cluster.client(), &servers).await;
             let others = known.current().iter().filter(|other| ![&advertised, &self.address].contains(other));
             servers = others.chain([&self.address]).cloned().collect();
         }

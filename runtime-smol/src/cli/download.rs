@@ -16,7 +16,7 @@ use crate::startup::failure::Failure;
 use crate::startup::progress::Progress;
 
 /// Bytes received and written at a time.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 
 /// Pause before a broken transfer is resumed. It doubles after each attempt that brings nothing.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);
@@ -168,10 +168,10 @@ impl<'a> Download<'a> {
         };
         let range = header(&response, "content-range").and_then(|range| range.parse().ok());
         let Some(ContentRange::Part { first, size_bytes, .. }) = range else {
-            return Err(nonsense("it sent a part without its position"));
+            return Err(invalid_response("it sent a part without its position"));
         };
         let Some(skip_bytes) = self.position.checked_sub(first) else {
-            return Err(nonsense("it sent a different part than requested"));
+            return Err(invalid_response("it sent a different part than requested"));
         };
         self.version = Version::Told { etag, mixed };
         self.progress.set_total(size_bytes);
@@ -179,16 +179,16 @@ impl<'a> Download<'a> {
     }
 
     async fn receive(&mut self, mut response: Response, mut skip_bytes: u64) -> Result<(), Stop> {
-        let mut piece = vec![0; PIECE_BYTES];
+        let mut chunk = vec![0; CHUNK_BYTES];
         loop {
-            let received = response.read_body(&mut piece).await;
+            let received = response.read_body(&mut chunk).await;
             let count = received.map_err(|error| Stop::Broken(Failure::Broken(error)))?;
             if count == 0 {
                 return Ok(());
             }
             let skipped = usize::try_from(skip_bytes).unwrap_or(usize::MAX).min(count);
             skip_bytes -= skipped as u64;
-            self.take(piece.get(skipped..count).unwrap_or_default()).map_err(Stop::Failed)?;
+            self.take(chunk.get(skipped..count).unwrap_or_default()).map_err(Stop::Failed)?;
         }
     }
 
@@ -243,8 +243,8 @@ fn strong_etag(response: &Response) -> Option<String> {
     header(response, "etag").filter(|etag| etag.starts_with('"')).map(str::to_owned)
 }
 
-fn nonsense(what: &str) -> Stop {
-    Stop::Failed(Failure::Nonsense(what.to_owned()))
+fn invalid_response(what: &str) -> Stop {
+    Stop::Failed(Failure::InvalidResponse(what.to_owned()))
 }
 
 #[cfg(test)]

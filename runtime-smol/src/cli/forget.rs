@@ -108,7 +108,7 @@ pub(super) fn remark_on_untold(server: &ServerAddress, not_told: &[String]) {
 }
 
 async fn read<T: DeserializeOwned>(response: lode_smol::http::client::Response) -> Result<T, Failure> {
-    serde_json::from_slice(&small_body(response).await?).map_err(|error| Failure::Nonsense(error.to_string()))
+    serde_json::from_slice(&small_body(response).await?).map_err(|error| Failure::InvalidResponse(error.to_string()))
 }
 
 impl Losses {

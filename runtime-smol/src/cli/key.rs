@@ -117,9 +117,9 @@ async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
         200..=299 => response.read_whole(LIST_BYTES_MAX).await.map_err(Failure::Broken)?,
         _ => return Err(without_keys(refusal(response).await)),
     };
-    let nonsense = |error: serde_json::Error| Failure::Nonsense(error.to_string());
-    let keys: Keys = serde_json::from_slice(&body).map_err(nonsense)?;
-    output.answer(&table(&keys), &serde_json::from_slice(&body).map_err(nonsense)?)
+    let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
+    let keys: Keys = serde_json::from_slice(&body).map_err(invalid_response)?;
+    output.answer(&table(&keys), &serde_json::from_slice(&body).map_err(invalid_response)?)
 }
 
 async fn change(
@@ -159,7 +159,8 @@ async fn require(args: &RequireKeyArgs, output: Output) -> Result<(), Failure> {
 /// Whether the plain interface requires a key.
 async fn is_required(servers: &ApiServers) -> Result<bool, Failure> {
     let body = small_body(servers.read(&Request::new(Method::Get, "/access")).await?).await?;
-    let access: PlainAccess = serde_json::from_slice(&body).map_err(|error| Failure::Nonsense(error.to_string()))?;
+    let access: PlainAccess =
+        serde_json::from_slice(&body).map_err(|error| Failure::InvalidResponse(error.to_string()))?;
     Ok(access.key != "none")
 }
 
@@ -167,7 +168,7 @@ async fn is_required(servers: &ApiServers) -> Result<bool, Failure> {
 async fn has_cluster_key(servers: &ApiServers) -> Result<bool, Failure> {
     let body = small_body(servers.read(&Request::new(Method::Get, "/cluster")).await?).await?;
     let cluster: serde_json::Value =
-        serde_json::from_slice(&body).map_err(|error| Failure::Nonsense(error.to_string()))?;
+        serde_json::from_slice(&body).map_err(|error| Failure::InvalidResponse(error.to_string()))?;
     Ok(cluster.get("strangers").is_some_and(serde_json::Value::is_object))
 }
 

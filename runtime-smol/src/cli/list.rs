@@ -179,7 +179,7 @@ fn without_catalog(failure: Failure) -> Failure {
 }
 
 fn not_understood(error: serde_json::Error) -> Failure {
-    Failure::Nonsense(error.to_string())
+    Failure::InvalidResponse(error.to_string())
 }
 
 #[cfg(test)]

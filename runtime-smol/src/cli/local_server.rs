@@ -17,7 +17,7 @@ const CONSOLE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 900
 const CONSOLE_VARIABLES: [&str; 2] = ["LODE_CONSOLE_ADDRESS", "MINIO_CONSOLE_ADDRESS"];
 
 /// Longest time to connect to this machine.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A server that a command uses.
 #[derive(Debug)]
@@ -69,7 +69,7 @@ fn console(set: Option<&str>) -> String {
 
 fn listens(server: &ServerAddress) -> bool {
     let mut found = server.as_str().to_socket_addrs().into_iter().flatten();
-    found.any(|address| TcpStream::connect_timeout(&address, PATIENCE).is_ok())
+    found.any(|address| TcpStream::connect_timeout(&address, TIMEOUT).is_ok())
 }
 
 #[cfg(test)]

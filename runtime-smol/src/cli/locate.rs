@@ -51,12 +51,12 @@ pub(super) async fn run(args: &LocateArgs, output: Output) -> Result<(), Failure
     let response = servers.read(&Request::new(Method::Get, &target)).await?;
     let silent = header(&response, "lode-unanswered").map(str::to_owned);
     let body = small_body(response).await?;
-    let nonsense = |error: serde_json::Error| Failure::Nonsense(error.to_string());
+    let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
     if !args.all {
-        let holder: String = serde_json::from_slice(&body).map_err(nonsense)?;
+        let holder: String = serde_json::from_slice(&body).map_err(invalid_response)?;
         return output.answer(&format!("{holder}\n"), &json!({ "name": name.told(), "holder": holder }));
     }
-    let holders: Vec<Holder> = serde_json::from_slice(&body).map_err(nonsense)?;
+    let holders: Vec<Holder> = serde_json::from_slice(&body).map_err(invalid_response)?;
     if let Some(silent) = silent.as_deref().filter(|_| !output.is_json()) {
         remark(&format!("these data servers did not answer and may also hold it: {silent}"));
     }

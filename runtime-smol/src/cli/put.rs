@@ -22,7 +22,7 @@ use crate::startup::output::Output;
 use crate::startup::progress::Progress;
 
 /// Bytes read and sent at a time.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 
 /// Carries out the command.
 pub(super) async fn run(args: &PutArgs, output: Output) -> Result<(), Failure> {
@@ -107,15 +107,15 @@ async fn send(
     progress: &Progress,
     sums: &mut Sums,
 ) -> Result<Upload, Failure> {
-    let mut piece = vec![0; PIECE_BYTES];
+    let mut chunk = vec![0; CHUNK_BYTES];
     loop {
-        let count = source.read(&mut piece)?;
-        let piece = piece.get(..count).unwrap_or_default();
-        if piece.is_empty() {
+        let count = source.read(&mut chunk)?;
+        let chunk = chunk.get(..count).unwrap_or_default();
+        if chunk.is_empty() {
             break;
         }
-        sums.update(piece);
-        match upload.write(piece).await.map_err(|error| source.blame(error))? {
+        sums.update(chunk);
+        match upload.write(chunk).await.map_err(|error| source.blame(error))? {
             UploadState::Open => progress.advance(count),
             UploadState::Answered => break,
         }

@@ -40,7 +40,7 @@ async fn read(response: Response) -> Result<(Redundancy, Value), Failure> {
     }
     let body = response.read_whole(VIEW_BYTES).await.map_err(Failure::Broken)?;
     let both = serde_json::from_slice(&body).and_then(|json: Value| Ok((Redundancy::deserialize(&json)?, json)));
-    both.map_err(|error| Failure::Nonsense(error.to_string()))
+    both.map_err(|error| Failure::InvalidResponse(error.to_string()))
 }
 
 fn with_advice(mut failure: Failure) -> Failure {

@@ -18,7 +18,7 @@ pub(super) struct Element<'a>(Node<'a, 'a>);
 /// If it is no XML; or those of `take`.
 pub(super) fn read<T>(body: &[u8], take: impl FnOnce(Element<'_>) -> Result<T, Failure>) -> Result<T, Failure> {
     let text = String::from_utf8_lossy(body);
-    let document = Document::parse(&text).map_err(|error| Failure::Nonsense(error.to_string()))?;
+    let document = Document::parse(&text).map_err(|error| Failure::InvalidResponse(error.to_string()))?;
     take(Element(document.root_element()))
 }
 
@@ -36,7 +36,7 @@ impl<'a> Element<'a> {
     /// The value of a child that must be there.
     pub(super) fn value<T: std::str::FromStr>(self, name: &str) -> Result<T, Failure> {
         let value = self.optional(name).and_then(|text| text.parse().ok());
-        value.ok_or_else(|| Failure::Nonsense(format!("it has no valid {name}")))
+        value.ok_or_else(|| Failure::InvalidResponse(format!("it has no valid {name}")))
     }
 
     /// A name in a listing with `encoding-type=url`.

@@ -18,7 +18,7 @@ use crate::startup::output::stdout_failed;
 const PRIVATE: u32 = 0o600;
 
 /// Bytes read from a file at a time.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 
 /// The destination of an object's bytes.
 pub(super) enum Sink {
@@ -186,14 +186,14 @@ impl PartFile {
     }
 
     fn hash(&mut self, sums: &mut Sums) -> Result<u64, Failure> {
-        let mut piece = vec![0; PIECE_BYTES];
+        let mut chunk = vec![0; CHUNK_BYTES];
         self.length_bytes = 0;
         loop {
-            let count = self.file.read(&mut piece).map_err(|error| self.failed("read", error))?;
+            let count = self.file.read(&mut chunk).map_err(|error| self.failed("read", error))?;
             if count == 0 {
                 return Ok(self.length_bytes);
             }
-            sums.update(piece.get(..count).unwrap_or_default());
+            sums.update(chunk.get(..count).unwrap_or_default());
             self.length_bytes += count as u64;
         }
     }

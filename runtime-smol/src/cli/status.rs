@@ -39,16 +39,18 @@ pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure
         return Err(refusal(response).await);
     }
     let body = response.read_whole(VIEW_BYTES).await.map_err(Failure::Broken)?;
-    let nonsense = |error: serde_json::Error| Failure::Nonsense(error.to_string());
+    let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
     if args.tasks && !output.is_json() {
-        return print(&serde_json::from_slice::<tasks::Tasks>(&body).map_err(nonsense)?.render(colours(&io::stdout())));
+        return print(
+            &serde_json::from_slice::<tasks::Tasks>(&body).map_err(invalid_response)?.render(colours(&io::stdout())),
+        );
     }
     if output.is_json() {
         // Print the answer unchanged: a newer server may send fields that this version does not know.
-        let raw: Box<RawValue> = serde_json::from_slice(&body).map_err(nonsense)?;
+        let raw: Box<RawValue> = serde_json::from_slice(&body).map_err(invalid_response)?;
         return print(&format!("{raw}\n"));
     }
-    let view: View = serde_json::from_slice(&body).map_err(nonsense)?;
+    let view: View = serde_json::from_slice(&body).map_err(invalid_response)?;
     let colours = colours(&io::stdout());
     print(&(view.verdict.as_ref().map(|verdict| verdict.render(colours)).unwrap_or_default() + &view.render(colours)))
 }
@@ -189,7 +191,7 @@ impl View {
         );
         text += &bus.render(colours);
         text += &strangers.as_ref().map(|strangers| strangers.render(colours)).unwrap_or_default();
-        text += &api.render_obstacle(colours);
+        text += &api.render_unready_reason(colours);
         match catalog {
             None => text += "catalog      none: objects have one copy and are found by asking all data servers\n",
             Some(catalog) if self.used_redundancy().is_some() => text += &catalog.render_state(colours),
@@ -266,8 +268,8 @@ impl View {
     }
 
     fn render_troubles(&self, colours: bool) -> String {
-        let troubles: String = self.data_servers.iter().filter_map(|server| server.told_trouble(colours)).collect();
-        if troubles.is_empty() { troubles } else { format!("\n{troubles}") }
+        let errors: String = self.data_servers.iter().filter_map(|server| server.told_trouble(colours)).collect();
+        if errors.is_empty() { errors } else { format!("\n{errors}") }
     }
 }
 
@@ -279,8 +281,8 @@ impl Bus {
 }
 
 impl Api {
-    fn render_obstacle(&self, colours: bool) -> String {
-        let line = |obstacle| format!("writes       {}\n", Tone::Bad.paint(&format!("refused: {obstacle}"), colours));
+    fn render_unready_reason(&self, colours: bool) -> String {
+        let line = |reason| format!("writes       {}\n", Tone::Bad.paint(&format!("refused: {reason}"), colours));
         self.obstacle.as_ref().map(line).unwrap_or_default()
     }
 }
@@ -311,7 +313,7 @@ impl Catalog {
     fn render_state(&self, colours: bool) -> String {
         let state = match &self.trouble {
             None => Tone::Good.paint("up", colours),
-            Some(trouble) => Tone::Bad.paint(&format!("down: {trouble}"), colours),
+            Some(error) => Tone::Bad.paint(&format!("down: {error}"), colours),
         };
         let warning = self.warning.as_ref().map(|warning| Tone::Doubtful.paint(warning, colours));
         let warning = warning.map(|warning| format!("warning      {warning}\n")).unwrap_or_default();
@@ -339,11 +341,11 @@ fn row_of_gone(address: &str, last_heard_ms: Option<u64>) -> Vec<Cell> {
 impl DataServer {
     /// Describes why and since when the cluster does not rely on this data server. `None` if it does.
     fn told_trouble(&self, colours: bool) -> Option<String> {
-        let (health, trouble) = (self.health.as_ref()?, self.trouble.as_ref()?);
+        let (health, error) = (self.health.as_ref()?, self.trouble.as_ref()?);
         let tone = if health == "sick" { Tone::Bad } else { Tone::Doubtful };
         let since = duration(self.trouble_ms.unwrap_or(0));
         let folder = self.folder.as_deref().map(|folder| format!(" in {}", for_people(folder))).unwrap_or_default();
-        Some(format!("{}{folder} is {} for {since}: {trouble}\n", self.address, tone.paint(health, colours)))
+        Some(format!("{}{folder} is {} for {since}: {error}\n", self.address, tone.paint(health, colours)))
     }
 
     fn state(&self) -> Cell {

@@ -123,8 +123,8 @@ impl Verdict {
 mod tests {
     use super::*;
 
-    fn judged(mut sums: Sums, pieces: &[&str], etag: S3ETag) -> Verdict {
-        pieces.iter().for_each(|piece| sums.update(piece.as_bytes()));
+    fn judged(mut sums: Sums, chunks: &[&str], etag: S3ETag) -> Verdict {
+        chunks.iter().for_each(|chunk| sums.update(chunk.as_bytes()));
         sums.judge(Some(&etag.to_string()))
     }
 

@@ -37,7 +37,7 @@ use crate::tls::Trust;
 /// How many blobs of one request are stored or removed at a time.
 const PARALLEL: usize = 64;
 /// How long the source of a pull may stall. Its disk may have to spin up.
-const SOURCE_PATIENCE: Duration = Duration::from_secs(30);
+const SOURCE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often a pull tells its progress, and after how many such times without any it fails.
 const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 const MOST_IDLE_PERIODS: u32 = 12;
@@ -223,12 +223,12 @@ impl<'a> Pull<'a> {
     /// Returns the lines of the outcomes, or the one outcome of all blobs.
     async fn fetch(&self, engine: &Engine<Node>, read_bytes: &AtomicU64) -> Result<String, CopyOutcome> {
         if let [blob] = &self.blobs[..] {
-            let mut source = Source::open(self.client, blob, &self.from, SOURCE_PATIENCE).await?;
+            let mut source = Source::open(self.client, blob, &self.from, SOURCE_TIMEOUT).await?;
             return Err(
                 blob::store(engine, blob.blob, source.notes.clone(), Content::Remote(&mut source, read_bytes)).await
             );
         }
-        let read = read_bundle(self.client, &self.from, &self.blobs, SOURCE_PATIENCE).await;
+        let read = read_bundle(self.client, &self.from, &self.blobs, SOURCE_TIMEOUT).await;
         Ok(store(engine, &read.map_err(CopyOutcome::SourceFailed)?).await.unwrap_or_default())
     }
 }

@@ -13,7 +13,7 @@ use futures::StreamExt as _;
 use futures::future::join;
 use lode_core::base::address::{DiskId, ServerAddress};
 use lode_core::cluster::config::DataConfig;
-use lode_core::cluster::wire::{DiskOwner, DiskTrouble};
+use lode_core::cluster::wire::{DiskFault, DiskOwner};
 use lode_core::redundancy::placement::hardware::HardwareName;
 use lode_core::redundancy::space::Space;
 use smol::Async;
@@ -239,7 +239,7 @@ pub struct DiskWatch {
 impl DiskWatch {
     /// What is wrong with the disk, if it is unusable. `None` also after its data server has stopped.
     #[must_use]
-    pub fn trouble(&self) -> Option<DiskTrouble> {
+    pub fn trouble(&self) -> Option<DiskFault> {
         self.engine.upgrade()?.driver.look(|machine, _| machine.disk_trouble())
     }
 

@@ -12,7 +12,7 @@ pub(super) fn of(engine: &Engine<Node>) -> Figures {
     });
     let (draining, damaged, scrub) =
         engine.driver.look(|machine, _| (machine.is_draining(), machine.damaged_blobs(), machine.scrub().clone()));
-    let is_ready = !engine.driver.has_failed() && engine.driver.look(|machine, _| machine.obstacle().is_none());
+    let is_ready = !engine.driver.has_failed() && engine.driver.look(|machine, _| machine.unready_reason().is_none());
     Figures::default()
         .of_readiness(is_ready)
         .of_requests(engine.served.requests())

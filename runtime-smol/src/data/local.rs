@@ -33,7 +33,7 @@ pub(crate) use self::body::LocalBody;
 use super::node::Node;
 use super::receive::{client, describe, disk};
 use super::serve::{Caller, Service, serve};
-use crate::base::pieces::PIECE_BYTES;
+use crate::base::chunks::CHUNK_BYTES;
 use crate::base::workers::{Lane, Workers, lane, let_others_go_first};
 use crate::disk::{BlobReader, BlobWriter, MAX_PACKED_BYTES, Written};
 use crate::http::deadline::within;
@@ -71,7 +71,7 @@ pub(crate) enum Body {
 
 /// A part of a streamed body.
 pub(crate) enum Chunk {
-    /// The disk may keep them until more follow. Whole pages of a [`Buffer`](crate::base::pieces::Buffer) need no copy.
+    /// The disk may keep them until more follow. Whole pages of a [`Buffer`](crate::base::chunks::Buffer) need no copy.
     Bytes(Bytes),
     /// The body is complete, and has this checksum. The properties are added to the description of its blob.
     End(Checksum, Properties),
@@ -300,12 +300,12 @@ impl Caller for Local<'_> {
 }
 
 async fn write(writer: &mut BlobWriter, bytes: &[u8], owner: Option<&Bytes>) -> Result<(), ReceiveFailure> {
-    for piece in bytes.chunks(PIECE_BYTES) {
-        if piece.len() as u64 > MAX_PACKED_BYTES {
+    for chunk in bytes.chunks(CHUNK_BYTES) {
+        if chunk.len() as u64 > MAX_PACKED_BYTES {
             lane::go_to(Lane::Large).await;
             let_others_go_first().await;
         }
-        writer.write_part(piece, owner).await.map_err(disk)?;
+        writer.write_part(chunk, owner).await.map_err(disk)?;
     }
     Ok(())
 }

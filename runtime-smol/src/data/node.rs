@@ -7,14 +7,14 @@ use std::time::Duration;
 use async_io::Timer;
 use lode_core::cluster::bus::BusEvent;
 use lode_core::cluster::inventory::CommittedBlob;
-use lode_core::cluster::wire::{DiskTrouble, FolderName};
+use lode_core::cluster::wire::{DiskFault, FolderName};
 use lode_core::data_server::DataServer as Machine;
 use lode_core::data_server::messages::{BlobInfo, DataEffect, DataInput, DiskFailure};
 use lode_core::data_server::scrub::SCRUB_PAGE;
 
+use super::auth::Auth;
+use super::background_jobs::BackgroundJobs;
 use super::batches::Batches;
-use super::door::Door;
-use super::errands::Errands;
 use crate::bus::Role;
 use crate::disk::{self, BlobStore, StoreError};
 use crate::node::engine::{Engine, Kind};
@@ -22,12 +22,12 @@ use crate::node::engine::{Engine, Kind};
 /// What a data server needs beside its machine: its disk, and who may use it.
 pub(super) struct Node {
     pub(super) store: BlobStore,
-    pub(super) errands: Errands,
+    pub(super) background_jobs: BackgroundJobs,
     pub(super) batches: Batches,
     /// Whether the disk has the name of its owner, or is getting it.
     pub(super) has_owner: AtomicBool,
     /// `None` without a cluster key.
-    pub(super) door: Option<Door>,
+    pub(super) auth: Option<Auth>,
 }
 
 impl Kind for Node {
@@ -42,23 +42,23 @@ impl Kind for Node {
     fn carry_out(engine: &Engine<Self>, effect: DataEffect) -> Option<DataEffect> {
         match effect {
             DataEffect::Bus(command) => engine.tell_bus(command),
-            DataEffect::LookUp { lookup, name } => engine.run_errand(move |engine| async move {
+            DataEffect::LookUp { lookup, name } => engine.run_in_background(move |engine| async move {
                 let found = engine.own.store.look_up(&name).await.map_err(|error| DiskFailure::from(&error));
                 let outcome = found.map(|found| found.as_ref().map(described));
                 engine.feed(DataInput::LookedUp { lookup, outcome });
             }),
-            DataEffect::Label { blobs } => engine.run_errand(move |engine| async move {
+            DataEffect::Label { blobs } => engine.run_in_background(move |engine| async move {
                 // Damage that is found here is also found by the next read or scrub.
                 if let Ok((_, unlabeled)) = engine.own.store.check_and_label(blobs).await {
                     report_unlabeled(&engine, unlabeled);
                 }
             }),
-            DataEffect::FindFiles { find, after } => engine.run_errand(move |engine| async move {
+            DataEffect::FindFiles { find, after } => engine.run_in_background(move |engine| async move {
                 let found = engine.own.store.find_files(after, SCRUB_PAGE).await;
                 let outcome = found.map_err(|error| DiskFailure::from(&error));
                 engine.feed(DataInput::FilesFound { find, outcome });
             }),
-            DataEffect::ReadPart { read, place, from } => engine.run_errand(move |engine| async move {
+            DataEffect::ReadPart { read, place, from } => engine.run_in_background(move |engine| async move {
                 let outcome = engine.own.store.check_part(&place, from).await.map_err(|error| {
                     // A broken disk is reported once, and not for each file.
                     if !matches!(error, StoreError::Unreadable { .. }) {
@@ -68,10 +68,10 @@ impl Kind for Node {
                 });
                 engine.feed(DataInput::PartRead { read, outcome });
             }),
-            DataEffect::KeepScrub { record } => engine.run_errand(move |engine| async move {
+            DataEffect::KeepScrub { record } => engine.run_in_background(move |engine| async move {
                 engine.own.store.keep_scrub(&record);
             }),
-            DataEffect::MeasureSpace { measurement } => engine.run_errand(move |engine| async move {
+            DataEffect::MeasureSpace { measurement } => engine.run_in_background(move |engine| async move {
                 let measured =
                     engine.own.store.unblock(|store| Ok((store.writable_space()?, store.lacks_inodes()))).await;
                 engine.driver.note(|machine| machine.note_inodes(matches!(measured, Ok((_, true)))));
@@ -110,10 +110,10 @@ impl Engine<Node> {
         }
     }
 
-    /// Starts disk work on the thread for [`Errands`].
-    fn run_errand<F: Future<Output = ()> + Send + 'static>(&self, errand: impl FnOnce(Arc<Self>) -> F) {
+    /// Starts disk work on the thread for [`BackgroundJobs`].
+    fn run_in_background<F: Future<Output = ()> + Send + 'static>(&self, job: impl FnOnce(Arc<Self>) -> F) {
         if let Some(engine) = self.shared() {
-            self.own.errands.add(self.liveness().task(errand(engine)));
+            self.own.background_jobs.add(self.liveness().task(job(engine)));
         }
     }
 }
@@ -127,7 +127,7 @@ pub(super) async fn log_troubles(engine: &Engine<Node>, folder: &FolderName) {
         if !std::mem::replace(&mut was_rotten, blobs > 0) && blobs > 0 {
             tracing::warn!(%folder, blobs, "the disk has returned damaged data");
         }
-        let is_stuck = engine.driver.look(|machine, _| machine.disk_trouble()) == Some(DiskTrouble::Stuck);
+        let is_stuck = engine.driver.look(|machine, _| machine.disk_trouble()) == Some(DiskFault::Stuck);
         match (std::mem::replace(&mut was_stuck, is_stuck), is_stuck) {
             (false, true) => tracing::error!(
                 %folder,

@@ -11,9 +11,9 @@ use lode_core::data_server::DataServer as Machine;
 use lode_core::redundancy::placement::hardware::{Hardware, HardwareName};
 use smol::Executor;
 
+use super::auth::Auth;
+use super::background_jobs::BackgroundJobs;
 use super::batches::Batches;
-use super::door::Door;
-use super::errands::Errands;
 use super::hardware;
 use super::node::Node;
 use crate::bus::Bus;
@@ -33,7 +33,7 @@ pub(super) struct Opening {
     pub(super) machine: Option<HardwareName>,
     pub(super) disk: Option<HardwareName>,
     /// `None` without a cluster key.
-    pub(super) door: Option<Door>,
+    pub(super) auth: Option<Auth>,
     /// For fetching copies from other data servers, if this one may.
     pub(super) client: Option<HttpClient>,
     pub(super) config: DataConfig,
@@ -75,16 +75,17 @@ impl Opening {
         if let Some(whereabouts) = self.whereabouts {
             machine = machine.found_at(whereabouts);
         }
-        if let Some(door) = &self.door {
-            machine = machine.guarded(door.guard().clone());
+        if let Some(auth) = &self.auth {
+            machine = machine.guarded(auth.guard().clone());
         }
         let saved = store.owner().filter(|_| self.owner != DiskOwner::Untold);
         let (machine, has_owner) =
             (machine.owned_by(saved.map_or(self.owner, DiskOwner::Store)), saved.is_some().into());
-        let errands = Errands::start().map_err(|error| StoreError::from_io(Doing::Opening, &self.root, &error))?;
+        let background_jobs =
+            BackgroundJobs::start().map_err(|error| StoreError::from_io(Doing::Opening, &self.root, &error))?;
         Ok(Engine::new(
             machine,
-            Node { store, errands, batches, has_owner, door: self.door },
+            Node { store, background_jobs, batches, has_owner, auth: self.auth },
             Arc::clone(executor),
             bus,
         ))

@@ -6,7 +6,7 @@ use lode_core::http::transfer::BodyFault;
 use lode_core::object::Properties;
 use lode_core::redundancy::erasure::ShardNote;
 
-use crate::base::pieces::PieceRoom;
+use crate::base::chunks::ChunkRoom;
 use crate::disk::{BlobWriter, StoreError, Written};
 use crate::http::server::Exchange;
 
@@ -19,15 +19,15 @@ pub(super) async fn receive(
     mut writer: Box<BlobWriter>,
     declared_bytes: Option<u64>,
 ) -> Result<Written, ReceiveFailure> {
-    let room = PieceRoom::of_body(declared_bytes);
-    let mut piece = room.first_buffer();
+    let room = ChunkRoom::of_body(declared_bytes);
+    let mut chunk = room.first_buffer();
     loop {
-        let count = exchange.read_body(&mut piece).await.map_err(client)?;
+        let count = exchange.read_body(&mut chunk).await.map_err(client)?;
         if count == 0 {
             break;
         }
-        writer.write(piece.get(..count).unwrap_or_default()).await.map_err(disk)?;
-        room.grow(&mut piece, count);
+        writer.write(chunk.get(..count).unwrap_or_default()).await.map_err(disk)?;
+        room.grow(&mut chunk, count);
     }
     match exchange.trailer(Notes::PROPERTIES) {
         Some(properties) => describe(writer.finish(), &properties.parse().map_err(client)?),

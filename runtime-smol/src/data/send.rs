@@ -28,10 +28,10 @@ pub(super) async fn send(
     let Some((first, length_bytes)) = head.content.body().filter(|_| !head_only) else {
         return request::respond_without_object(exchange, answer, &head.content).await.map_err(|_| SendFailure::Client);
     };
-    let mut pieces = blob.stream(first..first + length_bytes);
-    // Read the first piece before the head is sent. If it is damaged, we can still send a proper error message.
-    let mut piece = match next_piece(&mut pieces).await {
-        Ok(piece) => piece,
+    let mut chunks = blob.stream(first..first + length_bytes);
+    // Read the first chunk before the head is sent. If it is damaged, we can still send a proper error message.
+    let mut chunk = match next_chunk(&mut chunks).await {
+        Ok(chunk) => chunk,
         Err(failure) => {
             request::respond(exchange, Reply::refusal(&refusal_of(&failure))).await;
             return Err(SendFailure::Disk(failure));
@@ -39,9 +39,9 @@ pub(super) async fn send(
     };
     let started = exchange.start(answer, Some(length_bytes));
     let mut writer = started.map_err(|_| SendFailure::Client)?;
-    while let Some(bytes) = piece {
+    while let Some(bytes) = chunk {
         writer.write_all(bytes).await.map_err(|_| SendFailure::Client)?;
-        piece = next_piece(&mut pieces).await.map_err(SendFailure::Disk)?;
+        chunk = next_chunk(&mut chunks).await.map_err(SendFailure::Disk)?;
     }
     writer.finish().await.map_err(|_| SendFailure::Client)
 }
@@ -51,8 +51,8 @@ fn answer_head(blob: &BlobReader, head: &ObjectHead) -> ResponseHead {
     blob.notes().to_headers().fold(answer, |answer, (name, value)| answer.header(name, &value))
 }
 
-async fn next_piece(pieces: &mut BlobStream) -> Result<Option<&[u8]>, DiskFailure> {
-    pieces.next().await.map_err(|error| disk_failure(&error))
+async fn next_chunk(chunks: &mut BlobStream) -> Result<Option<&[u8]>, DiskFailure> {
+    chunks.next().await.map_err(|error| disk_failure(&error))
 }
 
 /// Also logs the error. A broken disk is logged elsewhere, once, and not for each blob.

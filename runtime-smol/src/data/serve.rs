@@ -8,7 +8,7 @@ use lode_core::catalog::stale::CatalogId;
 use lode_core::cluster::heartbeat::HEARTBEAT_TARGET;
 use lode_core::cluster::inventory::Notes;
 use lode_core::cluster::inventory::text::held_to_text;
-use lode_core::cluster::wire::DiskTrouble;
+use lode_core::cluster::wire::DiskFault;
 use lode_core::data_server::messages::{
     DataEffect, DataInput, DataOperation, DataResponse, DiskFailure, ReceiveFailure, ReceivedBody, SendFailure,
 };
@@ -47,7 +47,7 @@ pub(super) struct Service {
 
 impl Handler for Service {
     async fn handle(&self, mut exchange: Exchange) {
-        if let Some(reply) = self.engine.own.door.as_ref().and_then(|door| door.answer(&mut exchange)) {
+        if let Some(reply) = self.engine.own.auth.as_ref().and_then(|auth| auth.answer(&mut exchange)) {
             return request::respond(exchange, reply).await;
         }
         let counted = Arc::clone(&self.in_progress);
@@ -55,7 +55,7 @@ impl Handler for Service {
         if let Some(workers) = &self.workers
             && exchange.target().path() != HEARTBEAT_TARGET.as_bytes()
         {
-            let is_stuck = || self.engine.driver.look(|machine, _| machine.disk_trouble()) == Some(DiskTrouble::Stuck);
+            let is_stuck = || self.engine.driver.look(|machine, _| machine.disk_trouble()) == Some(DiskFault::Stuck);
             if Arc::strong_count(&counted) > MOST_WHILE_STUCK && is_stuck() {
                 return request::respond(exchange, Reply::refusal(&Refusal::Busy)).await;
             }
@@ -65,8 +65,8 @@ impl Handler for Service {
             // Boxed, so that other requests do not reserve its memory.
             return Box::pin(batch.serve(&self.engine, exchange)).await;
         }
-        let understood = self.understand(&mut exchange).await;
-        if let Some((exchange, operation)) = request::for_the_machine(exchange, understood).await {
+        let parsed = self.parse(&mut exchange).await;
+        if let Some((exchange, operation)) = request::for_the_machine(exchange, parsed).await {
             serve(&self.engine, exchange, operation).await;
         }
     }
@@ -77,7 +77,7 @@ impl Handler for Service {
 }
 
 impl Service {
-    async fn understand(&self, exchange: &mut Exchange) -> Result<Asked<DataOperation>, Misunderstood> {
+    async fn parse(&self, exchange: &mut Exchange) -> Result<Asked<DataOperation>, Misunderstood> {
         if exchange.target().path() == HEARTBEAT_TARGET.as_bytes() {
             request::only_get(exchange)?;
             return Ok(Asked::Page(maintenance::heartbeat(&self.engine.driver.look(|machine, _| machine.heartbeat()))));
@@ -106,8 +106,8 @@ impl Service {
         match page {
             Resource::Healthz | Resource::Readyz if self.engine.driver.has_failed() => request::failed_machine(),
             Resource::Readyz => {
-                let obstacle = self.engine.driver.look(|machine, _| machine.obstacle());
-                request::readyz(obstacle.as_deref())
+                let reason = self.engine.driver.look(|machine, _| machine.unready_reason());
+                request::readyz(reason.as_deref())
             }
             Resource::Metrics => request::metrics(exchange, figures::of(&self.engine)),
             Resource::Healthz

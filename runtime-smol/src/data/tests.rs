@@ -1,7 +1,7 @@
 //! Runs real data servers in this process, and sends them the requests of operators.
 
+mod auth;
 pub(crate) mod disks;
-mod door;
 mod local;
 
 use std::io::{Read as _, Write as _};

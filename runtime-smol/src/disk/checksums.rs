@@ -170,13 +170,13 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(32))]
         #[test]
-        fn the_pieces_it_comes_in_make_no_difference(
+        fn the_chunks_it_comes_in_make_no_difference(
             size in prop_oneof![0_usize..10, 65_530_usize..65_545, 131_060_usize..131_080],
             step in 1_usize..70_000,
         ) {
             let body: Vec<u8> = (0..size).map(|at| u8::try_from(at * 31 % 251).unwrap()).collect();
             let mut running = RunningChecksums::new(WantedDigests::default());
-            body.chunks(step).for_each(|piece| running.update(piece));
+            body.chunks(step).for_each(|chunk| running.update(chunk));
             let sums = running.finish(None);
             let table: Vec<u8> = body.chunks(65_536).flat_map(|block| crc32c::crc32c(block).to_le_bytes()).collect();
             prop_assert_eq!(&sums.table, &table);

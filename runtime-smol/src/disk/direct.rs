@@ -14,7 +14,7 @@ use rustix::io::Errno;
 
 use super::file_system::writes_in_place;
 use super::pool::Pool;
-use crate::base::pieces::{Buffer, PAGE_BYTES, PIECE_BYTES};
+use crate::base::chunks::{Buffer, CHUNK_BYTES, PAGE_BYTES};
 
 /// Shorter bodies go through the page cache. They gain little, and are often read soon.
 pub(super) const DIRECT_FROM_BYTES: u64 = 2 << 20;
@@ -22,7 +22,7 @@ pub(super) const DIRECT_FROM_BYTES: u64 = 2 << 20;
 /// Batches of 256 KiB take half as much processor time again.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Shorter pieces are copied, because each may keep a much larger buffer alive.
+/// Shorter chunks are copied, because each may keep a much larger buffer alive.
 const SHARED_FROM_BYTES: usize = 64 * 1024;
 
 /// While a disk has this many large uploads, new ones go through the page cache. That bounds the memory for batches, and lets
@@ -74,11 +74,11 @@ impl DirectWriter {
             bytes = rest;
         }
         while !bytes.is_empty() {
-            let (mut buffer, filled) = self.copied.take().unwrap_or_else(|| (Buffer::new(PIECE_BYTES), 0));
-            let (now, rest) = bytes.split_at(bytes.len().min(PIECE_BYTES - filled));
+            let (mut buffer, filled) = self.copied.take().unwrap_or_else(|| (Buffer::new(CHUNK_BYTES), 0));
+            let (now, rest) = bytes.split_at(bytes.len().min(CHUNK_BYTES - filled));
             buffer[filled..][..now.len()].copy_from_slice(now);
             match filled + now.len() {
-                PIECE_BYTES => self.add(buffer.freeze(PIECE_BYTES)).await?,
+                CHUNK_BYTES => self.add(buffer.freeze(CHUNK_BYTES)).await?,
                 filled => self.copied = Some((buffer, filled)),
             }
             bytes = rest;

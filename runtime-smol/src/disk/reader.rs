@@ -23,7 +23,7 @@ use super::packed::{Descriptor, Whole};
 use super::pool::DroppedOnPool;
 use super::positioned::{read_at, write_at};
 use super::{BlobInfo, Shared};
-use crate::base::pieces::{Buffer, PieceRoom};
+use crate::base::chunks::{Buffer, ChunkRoom};
 use crate::http::server::ResponseHead;
 
 /// How much of the end of a file we read first. This is enough for the description, and for the block table of bodies
@@ -74,7 +74,7 @@ pub(super) struct Described {
     held_body: OnceLock<Vec<u8>>,
 }
 
-/// A range of the body of a blob, read in order and in verified pieces.
+/// A range of the body of a blob, read in order and in verified chunks.
 pub struct BlobStream(Form<SmallStream, FileStream>);
 
 struct SmallStream {
@@ -87,7 +87,7 @@ struct FileStream {
     blob: Arc<Described>,
     /// The part of the block table that was needed last, unless that was the first part.
     later_table: Option<TablePart>,
-    room: PieceRoom,
+    room: ChunkRoom,
     held: Bytes,
     /// Where `held` starts in the body. This is always the start of a block.
     held_from: u64,
@@ -268,7 +268,7 @@ impl FileReader {
     fn stream(self, range: Range<u64>) -> FileStream {
         let Self { blob, body } = self;
         let end = range.end.min(blob.info.size_bytes);
-        let room = PieceRoom::of_answer(Some(end.saturating_sub(range.start)));
+        let room = ChunkRoom::of_answer(Some(end.saturating_sub(range.start)));
         FileStream { blob, later_table: None, room, held: body.into(), held_from: 0, position: range.start, end }
     }
 }
@@ -361,25 +361,25 @@ impl Described {
 }
 
 impl BlobStream {
-    /// Returns the next piece, or `None` after the last one. A piece is never empty. It is up to 512 KiB long, or
+    /// Returns the next chunk, or `None` after the last one. A chunk is never empty. It is up to 512 KiB long, or
     /// shorter while many bodies are being read.
     ///
     /// # Errors
     /// [`StoreError::Corrupt`] if a block does not match its checksum. No byte of that block has been handed out. But
-    /// earlier pieces have, so the caller must make sure that they do not look like the whole body. Other errors if the
+    /// earlier chunks have, so the caller must make sure that they do not look like the whole body. Other errors if the
     /// disk fails. Calling this again returns the error again.
     pub async fn next(&mut self) -> Result<Option<&[u8]>, StoreError> {
         match &mut self.0 {
             Form::Small(SmallStream { body, left, .. }) => {
                 let [from, to] = [left.start, left.end].map(|at| usize::try_from(at).unwrap_or(usize::MAX));
                 left.start = left.end;
-                Ok(body.get(from..to).filter(|piece| !piece.is_empty()))
+                Ok(body.get(from..to).filter(|chunk| !chunk.is_empty()))
             }
             Form::File(stream) => stream.next().await,
         }
     }
 
-    /// Like [`next`](Self::next), but gives the piece away.
+    /// Like [`next`](Self::next), but gives the chunk away.
     pub(crate) async fn next_owned(&mut self) -> Result<Option<Bytes>, StoreError> {
         match &mut self.0 {
             Form::Small(small) if small.left == (0..small.body.len() as u64) && !small.left.is_empty() => {

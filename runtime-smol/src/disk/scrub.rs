@@ -61,10 +61,10 @@ impl BlobStore {
         let (Some(path), Ok(name)) = (path, ObjectName::from_message(&place.file)) else { return Ok(None) };
         let Some(opened) = reader::open_at(&self.shared, &path, name).await? else { return Ok(None) };
         let size_bytes = opened.info().size_bytes;
-        let mut pieces = opened.stream(from..from + PART_BYTES);
+        let mut chunks = opened.stream(from..from + PART_BYTES);
         let mut bytes = 0;
-        while let Some(piece) = pieces.next().await? {
-            bytes += piece.len() as u64;
+        while let Some(chunk) = chunks.next().await? {
+            bytes += chunk.len() as u64;
         }
         Ok(Some(ScrubPart { bytes, more: from + bytes < size_bytes }))
     }

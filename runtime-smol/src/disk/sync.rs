@@ -257,8 +257,8 @@ mod tests {
 
         fn sync_folder(&self, _folder: BorrowedFd<'_>) -> Result<(), Errno> {
             self.entered.send(()).unwrap();
-            let patience = std::time::Duration::from_secs(20);
-            self.outcomes.lock().unwrap().recv_timeout(patience).unwrap_or(Err(Errno::TIMEDOUT))
+            let timeout = std::time::Duration::from_secs(20);
+            self.outcomes.lock().unwrap().recv_timeout(timeout).unwrap_or(Err(Errno::TIMEDOUT))
         }
     }
 

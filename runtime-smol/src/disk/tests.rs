@@ -74,8 +74,8 @@ fn body(size: usize) -> Vec<u8> {
 async fn put(store: &BlobStore, name: &ObjectName, body: &[u8]) -> Result<BlobInfo, StoreError> {
     let declared_bytes = u64::try_from(body.len()).unwrap();
     let mut writer = store.begin(name, Some(declared_bytes), WantedDigests::default()).await?;
-    for piece in body.chunks(100_000) {
-        writer.write(piece).await?;
+    for chunk in body.chunks(100_000) {
+        writer.write(chunk).await?;
     }
     writer.finish().commit().await
 }
@@ -90,9 +90,9 @@ async fn read(store: &BlobStore, name: &ObjectName, range: std::ops::Range<u64>)
     };
     loop {
         match stream.next().await {
-            Ok(Some(piece)) => {
-                assert!(!piece.is_empty() && piece.len() <= 512 * 1024);
-                bytes.extend_from_slice(piece);
+            Ok(Some(chunk)) => {
+                assert!(!chunk.is_empty() && chunk.len() <= 512 * 1024);
+                bytes.extend_from_slice(chunk);
             }
             Ok(None) => return (bytes, None),
             Err(error) => return (bytes, Some(error)),
@@ -118,8 +118,8 @@ fn committed(number: u128) -> CommittedBlob {
 async fn put_blob(store: &BlobStore, blob: BlobId, body: &[u8]) -> Result<BlobInfo, StoreError> {
     let notes = Notes { description: "object objects a/b =text/plain".parse().ok(), label: None };
     let mut writer = store.begin_noted(&blob.name(), None, WantedDigests::default(), notes).await?;
-    for piece in body.chunks(30_000) {
-        writer.write(piece).await?;
+    for chunk in body.chunks(30_000) {
+        writer.write(chunk).await?;
     }
     writer.finish().commit().await
 }

@@ -32,9 +32,9 @@ use super::packed::{MAX_BODY_BYTES, new_blob};
 use super::positioned::write_at;
 use super::sync::sync_outcome;
 use super::{BlobInfo, BlobStore, Shared};
-use crate::base::pieces::PieceRoom;
+use crate::base::chunks::ChunkRoom;
 
-/// Pieces of at least this many bytes are written as they come.
+/// Chunks of at least this many bytes are written as they come.
 const UNGATHERED_BYTES: usize = 64 * 1024;
 /// If the declared length of a body is at least this many bytes, we reserve its space before we receive it.
 const PREALLOCATE_BYTES: u64 = 1024 * 1024;
@@ -51,7 +51,7 @@ pub struct BlobWriter {
     notes: Notes,
     target: Target,
     checksums: RunningChecksums,
-    room: PieceRoom,
+    room: ChunkRoom,
     gathered: Vec<u8>,
     behind: SyncBehind,
 }
@@ -101,13 +101,13 @@ impl BlobWriter {
             notes,
             target,
             checksums: RunningChecksums::new(wanted),
-            room: PieceRoom::of_body(declared_bytes),
+            room: ChunkRoom::of_body(declared_bytes),
             gathered: Vec::with_capacity(capacity),
             behind: SyncBehind::default(),
         })
     }
 
-    /// Writes the next bytes of the body. Pass at most 256 KiB at a time, because a piece is hashed and written without
+    /// Writes the next bytes of the body. Pass at most 256 KiB at a time, because a chunk is hashed and written without
     /// yielding to other tasks.
     ///
     /// # Errors
@@ -137,7 +137,7 @@ impl BlobWriter {
             temp.length_bytes = sent_bytes.map_err(|error| temp.error(Doing::Writing, error))?;
             return self.behind.keep_up(temp).await;
         }
-        // Measured: writing more than one piece at a time is slower, and so is writing on the blocking pool.
+        // Measured: writing more than one chunk at a time is slower, and so is writing on the blocking pool.
         let most = self.room.step_bytes();
         if !self.gathered.is_empty() && self.gathered.len() + bytes.len() > most {
             temp.append(&self.gathered)?;

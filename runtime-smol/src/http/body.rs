@@ -255,18 +255,18 @@ fn first_bytes(into: &mut [u8], bytes: u64) -> &mut [u8] {
 mod tests {
     use super::*;
 
-    /// Reads a body from a stream that returns at most `piece` bytes per read. The first piece is already in the
+    /// Reads a body from a stream that returns at most `chunk` bytes per read. The first chunk is already in the
     /// buffer.
     fn read_all(
         framing: BodyFraming,
         bytes: &[u8],
-        piece: usize,
+        chunk: usize,
         into: usize,
     ) -> Result<(Vec<u8>, Vec<u8>), BodyError> {
         smol::block_on(async {
             let mut buffer = ReadBuffer::new(4096);
             let mut stream = Box::pin(futures::TryStreamExt::into_async_read(futures::stream::iter(
-                bytes.chunks(piece).map(Ok::<_, io::Error>),
+                bytes.chunks(chunk).map(Ok::<_, io::Error>),
             )));
             buffer.fill(&mut stream).await?;
             let (mut reader, mut body) = (BodyReader::new(framing), Vec::new());
@@ -294,9 +294,9 @@ mod tests {
             (BodyFraming::Chunked, b"3\r\nbod\r\n1\r\ny\r\n0\r\n\r\nnext", b"body", b"next"),
             (BodyFraming::UntilClose, b"bodynext", b"bodynext", b""),
         ] {
-            for (piece, into) in [(1, 1), (1, 100), (3, 2), (7, 3), (100, 1), (100, 100)] {
-                let got = read_all(framing, bytes, piece, into).unwrap();
-                assert_eq!(got, (body.to_vec(), rest.to_vec()), "{framing:?} in pieces of {piece}");
+            for (chunk, into) in [(1, 1), (1, 100), (3, 2), (7, 3), (100, 1), (100, 100)] {
+                let got = read_all(framing, bytes, chunk, into).unwrap();
+                assert_eq!(got, (body.to_vec(), rest.to_vec()), "{framing:?} in pieces of {chunk}");
             }
         }
     }

@@ -164,7 +164,7 @@ impl HttpClient {
         self.send_over(connection, server, request, &head).await
     }
 
-    /// Starts a request whose body the caller sends piece by piece. `bytes` is the length of the body; if it is `None`,
+    /// Starts a request whose body the caller sends chunk by chunk. `bytes` is the length of the body; if it is `None`,
     /// the body is sent in chunks. Such a request is never retried.
     ///
     /// # Errors

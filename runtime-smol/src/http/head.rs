@@ -67,8 +67,8 @@ pub enum HeadError {
     },
 }
 
-/// Searches for the end of a head in bytes that arrive in pieces. It inspects each byte only once, however small the
-/// pieces are.
+/// Searches for the end of a head in bytes that arrive in chunks. It inspects each byte only once, however small the
+/// chunks are.
 #[derive(Debug, Clone)]
 pub struct HeadScanner {
     limits: HeadLimits,
@@ -363,9 +363,9 @@ mod tests {
             let sent: Vec<u8> = (0..=255).cycle().take(20_000).collect();
             let (mut stream, mut buffer, mut got) = (&sent[..], ReadBuffer::new(8192), Vec::new());
             while buffer.fill(&mut stream).await.unwrap() > 0 {
-                let mut piece = [0; 3000];
-                let count = buffer.take_into(&mut piece);
-                got.extend_from_slice(&piece[..count]);
+                let mut chunk = [0; 3000];
+                let count = buffer.take_into(&mut chunk);
+                got.extend_from_slice(&chunk[..count]);
             }
             got.extend_from_slice(buffer.unread());
             assert_eq!(got, sent);

@@ -14,7 +14,7 @@ use lode_core::cluster::inventory::text::committed_to_text;
 use lode_core::cluster::inventory::{CommittedBlob, bundle};
 use lode_core::http::transfer::TransferFailure;
 
-use self::failure::{failure_of_status, nonsense, transfer_failure};
+use self::failure::{failure_of_status, invalid_response, transfer_failure};
 pub(crate) use self::heartbeat::fetch_heartbeat;
 use crate::http::client::{HttpClient, Request, Response};
 use crate::http::deadline::Deadline;
@@ -42,17 +42,17 @@ pub(crate) async fn ask_for(
     client: &HttpClient,
     server: &ServerAddress,
     question: Request<'_>,
-    patience: Duration,
+    timeout: Duration,
     most_bytes: usize,
 ) -> Result<Vec<u8>, TransferFailure> {
-    let question = question.head_limit(patience);
+    let question = question.head_limit(timeout);
     let answered = async {
         let response = client.send(server, &question).await.map_err(|error| transfer_failure(&error))?;
         let status = response.status();
         let body = response.read_whole(most_bytes).await.map_err(|error| transfer_failure(&error))?;
         if status == 200 { Ok(body) } else { Err(failure_of_status(status)) }
     };
-    Deadline::new().within(patience, answered).await.unwrap_or(Err(TransferFailure::TimedOut))
+    Deadline::new().within(timeout, answered).await.unwrap_or(Err(TransferFailure::TimedOut))
 }
 
 /// Reads a bundle that has one entry for each of these blobs.
@@ -60,14 +60,14 @@ pub(crate) async fn read_bundle(
     client: &HttpClient,
     from: &ServerAddress,
     blobs: &[CommittedBlob],
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Vec<u8>, TransferFailure> {
     let text = committed_to_text(blobs);
     let read =
-        ask_for(client, from, post(bundle::READ_TARGET, text.as_bytes()), patience, bundle::MAX_BUNDLE_BYTES).await?;
+        ask_for(client, from, post(bundle::READ_TARGET, text.as_bytes()), timeout, bundle::MAX_BUNDLE_BYTES).await?;
     let fits = bundle::parse(&read).is_some_and(|entries| {
         let mut pairs = entries.iter().zip(blobs);
         entries.len() == blobs.len() && pairs.all(|(entry, wanted)| entry.iter().all(|entry| entry.blob == wanted.blob))
     });
-    if fits { Ok(read) } else { Err(nonsense(&"it is no bundle of the blobs that were asked for")) }
+    if fits { Ok(read) } else { Err(invalid_response(&"it is no bundle of the blobs that were asked for")) }
 }

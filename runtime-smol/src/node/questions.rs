@@ -14,7 +14,7 @@ use lode_core::routes::maintenance::Maintenance;
 
 use crate::http::client::{HttpClient, Request};
 use crate::node::data_client::ask_for;
-use crate::node::data_client::failure::nonsense;
+use crate::node::data_client::failure::invalid_response;
 
 /// The longest accepted response, in bytes. It has up to 1,000 lines, one per blob, of less than 100 bytes each.
 pub(crate) const ANSWER_BYTES: usize = 128 * 1024;
@@ -35,12 +35,12 @@ pub(crate) async fn ask_held(
     client: &HttpClient,
     server: &ServerAddress,
     blobs: &[CommittedBlob],
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Vec<BlobId>, TransferFailure> {
     let text = committed_to_text(blobs);
     let question = Request::new(Method::Post, HELD_TARGET).body(text.as_bytes()).repeatable();
-    let answer = ask(client, server, question, patience).await?;
-    held_from_text(&answer).map_err(|error| nonsense(&error))
+    let answer = ask(client, server, question, timeout).await?;
+    held_from_text(&answer).map_err(|error| invalid_response(&error))
 }
 
 /// Lists the blobs after `after` that the data server holds, in the server's own order.
@@ -52,11 +52,11 @@ pub(crate) async fn list_blobs(
     server: &ServerAddress,
     after: Option<BlobId>,
     limit: usize,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<InventoryPage, TransferFailure> {
     let target = InventoryQuery { after, limit }.target();
-    let answer = ask(client, server, Request::new(Method::Get, &target), patience).await?;
-    InventoryPage::from_text(&answer).map_err(|error| nonsense(&error))
+    let answer = ask(client, server, Request::new(Method::Get, &target), timeout).await?;
+    InventoryPage::from_text(&answer).map_err(|error| invalid_response(&error))
 }
 
 /// Like [`list_blobs`], with the version that each blob belongs to.
@@ -68,12 +68,12 @@ pub(crate) async fn list_versions(
     server: &ServerAddress,
     after: Option<BlobId>,
     limit: usize,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<FullPage, TransferFailure> {
     let target = InventoryQuery { after, limit }.full_target();
     let question = Request::new(Method::Get, &target);
-    let answer = ask_for(client, server, question, patience, FULL_PAGE_BYTES).await?;
-    FullPage::from_text(&answer).map_err(|error| nonsense(&error))
+    let answer = ask_for(client, server, question, timeout, FULL_PAGE_BYTES).await?;
+    FullPage::from_text(&answer).map_err(|error| invalid_response(&error))
 }
 
 /// Sends the last commits to this catalog and the addresses of other data servers to a data server. Returns everything
@@ -86,7 +86,7 @@ pub(crate) async fn exchange_memory(
     server: &ServerAddress,
     catalog: CatalogId,
     told: &Memory,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Memory, TransferFailure> {
     let (target, text) = (catalog.target(), told.to_text());
     let question = if text.is_empty() {
@@ -94,8 +94,8 @@ pub(crate) async fn exchange_memory(
     } else {
         Request::new(Method::Post, &target).body(text.as_bytes()).repeatable()
     };
-    match ask_for(client, server, question, patience, MEMORY_BYTES).await {
-        Ok(answer) => Memory::from_text(&answer).map_err(|error| nonsense(&error)),
+    match ask_for(client, server, question, timeout, MEMORY_BYTES).await {
+        Ok(answer) => Memory::from_text(&answer).map_err(|error| invalid_response(&error)),
         Err(TransferFailure::Refused { status: 404 }) => Ok(Memory::default()),
         Err(failure) => Err(failure),
     }
@@ -109,7 +109,7 @@ pub(crate) async fn exchange_former(
     client: &HttpClient,
     server: &ServerAddress,
     told: &BTreeSet<ServerAddress>,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<BTreeSet<ServerAddress>, TransferFailure> {
     let (target, text) = (Maintenance::Forget.path(), Memory { servers: told.clone(), ..Memory::default() }.to_text());
     let question = if text.is_empty() {
@@ -117,8 +117,8 @@ pub(crate) async fn exchange_former(
     } else {
         Request::new(Method::Post, target).body(text.as_bytes()).repeatable()
     };
-    let answer = ask_for(client, server, question, patience, MEMORY_BYTES).await?;
-    Ok(Memory::from_text(&answer).map_err(|error| nonsense(&error))?.servers)
+    let answer = ask_for(client, server, question, timeout, MEMORY_BYTES).await?;
+    Ok(Memory::from_text(&answer).map_err(|error| invalid_response(&error))?.servers)
 }
 
 /// Sends the request and returns the body of the response. The time limit applies to both together.
@@ -126,7 +126,7 @@ pub(crate) async fn ask(
     client: &HttpClient,
     server: &ServerAddress,
     question: Request<'_>,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Vec<u8>, TransferFailure> {
-    ask_for(client, server, question, patience, ANSWER_BYTES).await
+    ask_for(client, server, question, timeout, ANSWER_BYTES).await
 }

@@ -169,9 +169,9 @@ pub(crate) fn digests(exchange: &Exchange) -> Result<RequestedDigests, Misunders
 /// Answers the request if that is possible at once. Otherwise returns the operation for the state machine.
 pub(crate) async fn for_the_machine<Operation>(
     exchange: Exchange,
-    understood: Result<Asked<Operation>, Misunderstood>,
+    parsed: Result<Asked<Operation>, Misunderstood>,
 ) -> Option<(Exchange, Box<Operation>)> {
-    let reply = match understood {
+    let reply = match parsed {
         Ok(Asked::Operation(operation)) => return Some((exchange, operation)),
         Ok(Asked::Page(reply)) => reply,
         Err(error) => Reply::misunderstood(&error),

@@ -25,7 +25,7 @@ pub enum ReconcileError {
 }
 
 /// The error for an answer that does not belong to the request.
-pub(super) fn nonsense(answer: &CatalogAnswer) -> ReconcileError {
+pub(super) fn invalid_response(answer: &CatalogAnswer) -> ReconcileError {
     ReconcileError::Nonsense(format!("{answer:?}"))
 }
 

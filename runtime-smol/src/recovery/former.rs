@@ -6,14 +6,14 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use lode_core::base::address::ServerAddress;
 use lode_core::catalog::stale::{CatalogId, Memory};
-use lode_core::cluster::membership::former::Recollection;
+use lode_core::cluster::membership::former::KnownPeers;
 use lode_core::http::transfer::TransferFailure;
 
 use crate::http::client::HttpClient;
 use crate::node::questions::{exchange_former, exchange_memory};
 
 /// Time limit for a data server's answer. It may have to wait for its disk to spin up.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How many data servers are asked concurrently.
 const AT_A_TIME: usize = 64;
@@ -22,16 +22,16 @@ const AT_A_TIME: usize = 64;
 const ANY_CATALOG: CatalogId = CatalogId::new(0);
 
 /// Reads what these data servers remember about the others. Also returns those that have not answered.
-pub async fn recollection(client: &HttpClient, servers: &[ServerAddress]) -> (Recollection, BTreeSet<ServerAddress>) {
+pub async fn known_peers(client: &HttpClient, servers: &[ServerAddress]) -> (KnownPeers, BTreeSet<ServerAddress>) {
     let lists = async |server: &ServerAddress| {
-        let current = exchange_memory(client, server, ANY_CATALOG, &Memory::default(), PATIENCE).await?.servers;
-        let former = exchange_former(client, server, &BTreeSet::new(), PATIENCE).await;
+        let current = exchange_memory(client, server, ANY_CATALOG, &Memory::default(), TIMEOUT).await?.servers;
+        let former = exchange_former(client, server, &BTreeSet::new(), TIMEOUT).await;
         // An earlier release has no second list.
         Ok::<_, TransferFailure>((current, former.unwrap_or_default()))
     };
     let answers: Vec<_> = servers.iter().map(lists).collect();
     let answers: Vec<_> = futures::stream::iter(answers).buffered(AT_A_TIME).collect().await;
-    let (mut all, mut silent) = (Recollection::default(), BTreeSet::new());
+    let (mut all, mut silent) = (KnownPeers::default(), BTreeSet::new());
     for (server, answer) in servers.iter().zip(answers) {
         match answer {
             Ok((current, former)) => all.add(current, former),
@@ -48,7 +48,7 @@ pub async fn tell_former(
     servers: &[ServerAddress],
     former: &BTreeSet<ServerAddress>,
 ) -> Vec<(ServerAddress, TransferFailure)> {
-    let answers: Vec<_> = servers.iter().map(|server| exchange_former(client, server, former, PATIENCE)).collect();
+    let answers: Vec<_> = servers.iter().map(|server| exchange_former(client, server, former, TIMEOUT)).collect();
     let answers: Vec<_> = futures::stream::iter(answers).buffered(AT_A_TIME).collect().await;
     servers.iter().zip(answers).filter_map(|(server, answer)| Some((server.clone(), answer.err()?))).collect()
 }
@@ -59,5 +59,5 @@ pub(crate) async fn tell_current(
     server: &ServerAddress,
     servers: BTreeSet<ServerAddress>,
 ) -> Result<(), TransferFailure> {
-    exchange_memory(client, server, ANY_CATALOG, &Memory { servers, ..Memory::default() }, PATIENCE).await.map(drop)
+    exchange_memory(client, server, ANY_CATALOG, &Memory { servers, ..Memory::default() }, TIMEOUT).await.map(drop)
 }

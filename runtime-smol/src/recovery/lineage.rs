@@ -11,7 +11,7 @@ use lode_core::catalog::stale::{CatalogId, Memory, UNFINISHED};
 use lode_core::object::BlobId;
 
 use super::error::ReconcileError;
-use super::status::{PATIENCE, former_ids, memory, standing};
+use super::status::{TIMEOUT, catalog_status, former_ids, memory};
 use crate::catalog::Catalog;
 use crate::http::client::HttpClient;
 use crate::node::questions::exchange_memory;
@@ -65,7 +65,7 @@ pub async fn tell_successor(
     client: &HttpClient,
     servers: &[ServerAddress],
 ) -> Result<bool, ReconcileError> {
-    let entry = standing(catalog, None, &[]).await?.id.as_entry();
+    let entry = catalog_status(catalog, None, &[]).await?.id.as_entry();
     let told = Memory { commits: vec![entry], ..Memory::default() };
     let mut is_recorded = false;
     for server in servers {
@@ -73,7 +73,7 @@ pub async fn tell_successor(
         for id in &lineage.ids {
             // A data server of the previous release answers, but remembers nothing.
             has_all = has_all
-                && exchange_memory(client, server, id.successors(), &told, PATIENCE)
+                && exchange_memory(client, server, id.successors(), &told, TIMEOUT)
                     .await
                     .is_ok_and(|remembered| remembered.commits.contains(&entry));
         }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::{Incarnation, OperationIds};
-use lode_core::catalog::stale::{CatalogId, CatalogStanding, Memory};
+use lode_core::catalog::stale::{CatalogId, CatalogStatus, Memory};
 use lode_core::catalog::upkeep::{LeaseRequest, Owners, UpkeepAnswer};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob};
 use lode_core::cluster::wire::OwnerId;
 use lode_core::object::BlobId;
 use lode_core::redundancy::erasure::Holder;
 
-use super::error::{PutBackError, ReconcileError, nonsense};
+use super::error::{PutBackError, ReconcileError, invalid_response};
 
 use crate::catalog::Catalog;
 use crate::http::client::HttpClient;
@@ -20,19 +20,19 @@ use crate::node::questions::exchange_memory;
 use crate::node::start::fresh_incarnation;
 
 /// Time limit for a data server's answer.
-pub(super) const PATIENCE: Duration = Duration::from_secs(10);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Compares the catalog with these commits, which were made to the catalog `id`, and returns whether it is stale.
 ///
 /// # Errors
 /// If the catalog fails.
-pub async fn standing(
+pub async fn catalog_status(
     catalog: &dyn Catalog,
     id: Option<CatalogId>,
     last_commits: &[BlobId],
-) -> Result<CatalogStanding, ReconcileError> {
+) -> Result<CatalogStatus, ReconcileError> {
     let answer = catalog.ask(CatalogRequest::Compare { catalog: id, commits: last_commits.to_vec() }).await?;
-    if let CatalogAnswer::Compared(standing) = answer { Ok(standing) } else { Err(nonsense(&answer)) }
+    if let CatalogAnswer::Compared(status) = answer { Ok(status) } else { Err(invalid_response(&answer)) }
 }
 
 /// Marks a catalog as stale, whatever it contains. API servers then refuse writes until it is reconciled or accepted.
@@ -42,7 +42,7 @@ pub async fn standing(
 pub async fn declare_stale(catalog: &dyn Catalog, id: CatalogId) -> Result<(), ReconcileError> {
     // A catalog becomes stale if it lacks a commit, and no catalog knows a blob that was never uploaded.
     let of_nobody = BlobId::of_upload(OperationIds::new(fresh_incarnation()).fresh());
-    standing(catalog, Some(id), &[of_nobody]).await.map(drop)
+    catalog_status(catalog, Some(id), &[of_nobody]).await.map(drop)
 }
 
 /// Reads what data servers remember: the last commits to a catalog, and the addresses of other data servers.
@@ -66,7 +66,7 @@ pub async fn memory_of_some(
 ) -> (Memory, Vec<String>) {
     let (mut commits, mut others, mut missed) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     for server in servers {
-        match exchange_memory(client, server, catalog, &Memory::default(), PATIENCE).await {
+        match exchange_memory(client, server, catalog, &Memory::default(), TIMEOUT).await {
             Ok(told) => {
                 commits.extend(told.commits);
                 others.extend(told.servers);
@@ -93,7 +93,7 @@ pub async fn known_servers(catalog: &dyn Catalog, memory: &Memory) -> Result<BTr
 /// If the catalog fails.
 pub async fn former_ids(catalog: &dyn Catalog) -> Result<Vec<CatalogId>, ReconcileError> {
     let answer = catalog.ask(CatalogRequest::FormerIds).await?;
-    if let CatalogAnswer::FormerIds(ids) = answer { Ok(ids) } else { Err(nonsense(&answer)) }
+    if let CatalogAnswer::FormerIds(ids) = answer { Ok(ids) } else { Err(invalid_response(&answer)) }
 }
 
 /// Whether the catalog was rebuilt or reconciled without reading one of these data servers, and so may lack versions
@@ -103,7 +103,7 @@ pub async fn former_ids(catalog: &dyn Catalog) -> Result<Vec<CatalogId>, Reconci
 /// If the catalog fails.
 pub async fn is_any_unread(catalog: &dyn Catalog, servers: &[ServerAddress]) -> Result<bool, ReconcileError> {
     let answer = catalog.ask(CatalogRequest::Reading).await?;
-    let CatalogAnswer::Reading(reading) = answer else { return Err(nonsense(&answer)) };
+    let CatalogAnswer::Reading(reading) = answer else { return Err(invalid_response(&answer)) };
     Ok(reading.is_some_and(|reading| servers.iter().any(|server| !reading.servers.contains(server))))
 }
 
@@ -117,11 +117,11 @@ pub async fn note_reading(catalog: &dyn Catalog, servers: &[ServerAddress]) -> R
 }
 
 /// Says whether the catalog may lack objects after it is reconciled, because some data servers are not read. While it
-/// may, the parts of finished uploads stay, since a missing object may need them. Do this before [`reconcile`].
+/// may, the parts of finished uploads stay, since a missing object may need them. Do this before a recovery.
 ///
 /// # Errors
 /// If the catalog fails.
-pub async fn hold_pieces(catalog: &dyn Catalog, hold: bool) -> Result<(), ReconcileError> {
+pub async fn set_may_lack_objects(catalog: &dyn Catalog, hold: bool) -> Result<(), ReconcileError> {
     do_it(catalog, CatalogRequest::HoldPieces { hold }).await
 }
 
@@ -133,7 +133,7 @@ pub async fn hold_pieces(catalog: &dyn Catalog, hold: bool) -> Result<(), Reconc
 /// If the catalog fails.
 pub async fn accept(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Result<(), ReconcileError> {
     note_reading(catalog, &[]).await?;
-    hold_pieces(catalog, false).await?;
+    set_may_lack_objects(catalog, false).await?;
     renew(catalog, last_commits).await
 }
 
@@ -163,7 +163,7 @@ pub async fn share_disks(catalog: &dyn Catalog) -> Result<(), ReconcileError> {
 /// The owner that new disks of this store get. `None` if the catalog cannot tell now.
 #[doc(hidden)]
 pub async fn owner_of_new_disks(catalog: &dyn Catalog) -> Option<OwnerId> {
-    let id = standing(catalog, None, &[]).await.ok()?.id;
+    let id = catalog_status(catalog, None, &[]).await.ok()?.id;
     let known = catalog.ask(LeaseRequest::AddOwners(Owners::default()).into()).await;
     let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Owners(known))) = known else { return None };
     known.for_new_disks.or(id.as_owner())
@@ -180,7 +180,7 @@ pub(super) async fn renew(catalog: &dyn Catalog, last_commits: &[BlobId]) -> Res
 
 pub(super) async fn do_it(catalog: &dyn Catalog, request: CatalogRequest) -> Result<(), ReconcileError> {
     let answer = catalog.ask(request).await?;
-    if answer == CatalogAnswer::Done { Ok(()) } else { Err(nonsense(&answer)) }
+    if answer == CatalogAnswer::Done { Ok(()) } else { Err(invalid_response(&answer)) }
 }
 
 /// Number of versions that are restored in one transaction.
@@ -212,7 +212,7 @@ pub(super) async fn for_each_version(
     let mut after = None;
     loop {
         let answer = catalog.ask(CatalogRequest::Blobs { on: None, after, limit: PAGE }).await?;
-        let CatalogAnswer::Blobs(page) = answer else { return Err(nonsense(&answer)) };
+        let CatalogAnswer::Blobs(page) = answer else { return Err(invalid_response(&answer)) };
         let Some(last) = page.last() else { return Ok(()) };
         after = Some(last.record.blob);
         page.into_iter().for_each(&mut told);

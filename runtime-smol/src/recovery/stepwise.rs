@@ -6,7 +6,7 @@
 //! There are three steps, which can also be used separately. [`find`] reads what all data servers hold. The core turns
 //! that into versions ([`Rebuild::finish`](lode_core::catalog::rebuild::Rebuild::finish)). [`put_back`] writes the
 //! versions to a new catalog. Nothing may be written to the cluster in the meantime, so stop its API servers first.
-//! Everything found is kept in memory, which takes some 500 bytes per blob. [`read_settings`] reads the access keys and the
+//! Everything found is kept in memory, which takes some 500 bytes per blob. [`read_settings`](super::read_settings) reads the access keys and the
 //! settings of buckets, which can then be [imported](crate::catalog::settings::import).
 //!
 //! If a catalog exists but is stale, because it was restored from a backup, it is brought up to date instead:
@@ -16,7 +16,7 @@
 //! uploader, and registering the uploaders is the very last step.
 //!
 //! If a data server was left out or forgotten, nothing on it is lost. The catalog records which servers were read
-//! ([`note_reading`]). The contents of the others are kept, and API servers check whether the catalog lacks any of
+//! ([`note_reading`](super::note_reading)). The contents of the others are kept, and API servers check whether the catalog lacks any of
 //! them.
 
 #![allow(deprecated, reason = "this module offers and tests the older way")]

@@ -58,7 +58,7 @@ use crate::startup::open_catalog::Opened;
 use crate::startup::serve::{Process, start_failed};
 
 /// How long the start message waits for a server that takes objects. One that is full, or alone in its cluster, never does.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Scripts begin as soon as a health check answers, so none may answer before requests succeed.
 const CLIENTS_WAIT: Duration = Duration::from_secs(10);
@@ -115,7 +115,7 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
         .shared();
         let announce = async {
             let ready = buckets.clone().then(|()| until_ready(&readiness, dirs.len()));
-            or(ready, Timer::after(PATIENCE).map(drop)).await;
+            or(ready, Timer::after(TIMEOUT).map(drop)).await;
             announcement.make();
         };
         let peers =

@@ -32,7 +32,7 @@ use crate::startup::{encryption_key, open_catalog};
 
 /// Longest time that data servers wait for all API servers to be on the bus, and that `ready` waits for all API servers
 /// to know all data servers. On the bus inside the process both take a few milliseconds.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Pause between two looks at the servers. It doubles each time, from the first of these to the last.
 const FIRST_LOOK: Duration = Duration::from_millis(2);
@@ -141,7 +141,7 @@ impl Cluster {
         };
         let rest = async {
             // Otherwise an API server could miss the first heartbeats, and the next ones come five seconds later.
-            or(until(&readiness, Some(PATIENCE), Readiness::bus_is_up), shutdown.requested()).await;
+            or(until(&readiness, Some(TIMEOUT), Readiness::bus_is_up), shutdown.requested()).await;
             let datas = join_all(datas.into_iter().map(|data| data.run(apis_have_stopped.clone())));
             let announced = or(announce(&readiness, count), async {
                 shutdown.requested().await;
@@ -155,16 +155,16 @@ impl Cluster {
 
 /// Prints `ready` as soon as a PUT would succeed.
 async fn announce(readiness: &[Readiness], data_servers: usize) -> Result<(), Failure> {
-    until(readiness, Some(PATIENCE), |api| api.is_ready() && api.data_servers() >= data_servers).await;
+    until(readiness, Some(TIMEOUT), |api| api.is_ready() && api.data_servers() >= data_servers).await;
     until(readiness, None, Readiness::is_ready).await;
     print("ready\n")
 }
 
-/// Waits until `holds` is true for all API servers, at most for `patience`.
-async fn until(readiness: &[Readiness], patience: Option<Duration>, holds: impl Fn(&Readiness) -> bool) {
+/// Waits until `holds` is true for all API servers, at most for `timeout`.
+async fn until(readiness: &[Readiness], timeout: Option<Duration>, holds: impl Fn(&Readiness) -> bool) {
     let began = Instant::now();
     let mut pause = FIRST_LOOK;
-    while !readiness.iter().all(&holds) && patience.is_none_or(|patience| began.elapsed() < patience) {
+    while !readiness.iter().all(&holds) && timeout.is_none_or(|timeout| began.elapsed() < timeout) {
         Timer::after(pause).await;
         pause = (pause * 2).min(LAST_LOOK);
     }

@@ -44,7 +44,7 @@ pub(crate) enum Failure {
     #[error("{0}")]
     Broken(#[source] ClientError),
     #[error("the answer of the server is invalid; is it a server of Lode? {0}")]
-    Nonsense(String),
+    InvalidResponse(String),
     /// The server has refused the request.
     #[error("{message}")]
     Refused { status: u16, code: String, message: String },
@@ -132,7 +132,7 @@ impl Failure {
             Self::IsNoDataServer { .. } => "is_no_data_server",
             Self::Unreachable(_) | Self::DataServerUnreachable(_) => "unreachable",
             Self::Broken(_) => "connection_lost",
-            Self::Nonsense(_) => "bad_answer",
+            Self::InvalidResponse(_) => "bad_answer",
             Self::Refused { code, .. } => code,
             Self::Corrupt { .. } => "checksum_mismatch",
             Self::Changed { .. } => "changed",
@@ -171,7 +171,7 @@ impl Failure {
             | Self::Reconcile(
                 ReconcileError::Failed(_) | ReconcileError::Missed(_) | ReconcileError::NotBroughtBack(_),
             ) => Exit::Unavailable,
-            Self::Nonsense(_)
+            Self::InvalidResponse(_)
             | Self::Local { .. }
             | Self::ObjectsLeft { .. }
             | Self::WouldLose(_)

@@ -10,10 +10,9 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{Error as RustlsError, ServerConfig};
 
-use super::pem;
+use super::error::date;
 use super::reread::Reread;
-use super::trouble::date;
-use super::validity;
+use super::{pem, validity};
 
 /// How often the log reminds of a certificate that expires soon.
 const REMIND_EVERY: Duration = Duration::from_secs(24 * 3600);

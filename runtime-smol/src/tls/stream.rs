@@ -16,14 +16,14 @@ use super::session::Session;
 use crate::base::workers::Socket;
 
 /// How many bytes are received, or read from a file, at a time.
-const PIECE_BYTES: usize = 64 * 1024;
+const CHUNK_BYTES: usize = 64 * 1024;
 
 /// Each record has at most this much beside its 16 KiB of data. Receiving a little more than asked for does no harm.
 const EXTRA_BYTES: usize = 1024;
 
 thread_local! {
     /// Memory for encrypted bytes on their way, so that idle connections need none. Empty while it is in use.
-    static PIECE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+    static CHUNK: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
 /// An encrypted connection.
@@ -62,12 +62,12 @@ impl TlsStream {
 
     fn poll_negotiate(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.unread.is_empty() {
-            let mut piece = take_piece();
-            let received = Pin::new(&mut self.socket).poll_read(cx, &mut piece);
+            let mut chunk = take_chunk();
+            let received = Pin::new(&mut self.socket).poll_read(cx, &mut chunk);
             if let Poll::Ready(Ok(count)) = received {
-                self.unread = piece.get(..count).unwrap_or_default().to_vec();
+                self.unread = chunk.get(..count).unwrap_or_default().to_vec();
             }
-            PIECE.set(piece);
+            CHUNK.set(chunk);
             if ready!(received)? == 0 {
                 return Poll::Ready(Err(io::ErrorKind::UnexpectedEof.into()));
             }
@@ -109,12 +109,12 @@ impl TlsStream {
     /// Encrypts and sends bytes of a file, as many as there is room for. Returns zero at the end of the file.
     pub(crate) async fn send_file(&mut self, file: BorrowedFd<'_>, range: &Range<u64>) -> io::Result<usize> {
         let left = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(usize::MAX);
-        let mut piece = take_piece();
-        let room = piece.get_mut(..left.min(PIECE_BYTES)).unwrap_or_default();
+        let mut chunk = take_chunk();
+        let room = chunk.get_mut(..left.min(CHUNK_BYTES)).unwrap_or_default();
         let count = rustix::io::pread(file, room, range.start)?;
-        let read = piece.get(..count).unwrap_or_default();
+        let read = chunk.get(..count).unwrap_or_default();
         let sent = poll_fn(|cx| self.poll_write_parts(cx, &[IoSlice::new(read)])).await;
-        PIECE.set(piece);
+        CHUNK.set(chunk);
         sent
     }
 
@@ -147,8 +147,8 @@ impl TlsStream {
             let unread = mem::take(&mut self.unread);
             return Poll::Ready(self.decrypt(cx, &unread, into));
         }
-        let mut piece = take_piece();
-        let room = piece.get_mut(..into.len().saturating_add(into.len() / 128 + EXTRA_BYTES).min(PIECE_BYTES));
+        let mut chunk = take_chunk();
+        let room = chunk.get_mut(..into.len().saturating_add(into.len() / 128 + EXTRA_BYTES).min(CHUNK_BYTES));
         let received = Pin::new(&mut self.socket).poll_read(cx, room.unwrap_or_default());
         let decrypted = received.map(|received| match received? {
             0 => {
@@ -157,9 +157,9 @@ impl TlsStream {
                 let ended = self.session.decrypt(&mut &[][..], into)?;
                 Ok(Some(ended.unwrap_or_default()))
             }
-            count => self.decrypt(cx, piece.get(..count).unwrap_or_default(), into),
+            count => self.decrypt(cx, chunk.get(..count).unwrap_or_default(), into),
         });
-        PIECE.set(piece);
+        CHUNK.set(chunk);
         decrypted
     }
 
@@ -177,9 +177,9 @@ impl TlsStream {
     }
 }
 
-fn take_piece() -> Vec<u8> {
-    let piece = PIECE.take();
-    if piece.is_empty() { vec![0; PIECE_BYTES] } else { piece }
+fn take_chunk() -> Vec<u8> {
+    let chunk = CHUNK.take();
+    if chunk.is_empty() { vec![0; CHUNK_BYTES] } else { chunk }
 }
 
 impl AsyncRead for TlsStream {

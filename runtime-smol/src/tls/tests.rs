@@ -130,13 +130,13 @@ fn a_file_without_certificates_is_trusted_by_nobody() {
     assert!(matches!(Trust::of_file(&file), Err(TrustError::Unusable { .. })));
 }
 
-/// Moves what one side has to send to the other side, in pieces of this size, and decrypts it.
-fn pass(from: &mut Session, to: &mut Session, piece: usize, into: &mut [u8]) -> Vec<u8> {
+/// Moves what one side has to send to the other side, in chunks of this size, and decrypts it.
+fn pass(from: &mut Session, to: &mut Session, chunk: usize, into: &mut [u8]) -> Vec<u8> {
     let (mut sent, mut got) = (Vec::new(), Vec::new());
     while from.wants_write() {
         from.send(&mut sent).unwrap();
     }
-    for mut received in sent.chunks(piece) {
+    for mut received in sent.chunks(chunk) {
         to.negotiate(&mut received).unwrap();
         while let Some(count) = if to.is_handshaking() { None } else { to.decrypt(&mut received, into).unwrap() } {
             got.extend_from_slice(&into[..count]);
@@ -146,12 +146,12 @@ fn pass(from: &mut Session, to: &mut Session, piece: usize, into: &mut [u8]) -> 
     got
 }
 
-fn opened(piece: usize) -> [Session; 2] {
+fn opened(chunk: usize) -> [Session; 2] {
     let mut client = trust().session("127.0.0.1").unwrap();
     let mut server = server_with("node.pem", TlsMode::Require).session().unwrap();
     for _ in 0..2 {
-        assert!(pass(&mut client, &mut server, piece, &mut [0; 1]).is_empty());
-        assert!(pass(&mut server, &mut client, piece, &mut [0; 1]).is_empty());
+        assert!(pass(&mut client, &mut server, chunk, &mut [0; 1]).is_empty());
+        assert!(pass(&mut server, &mut client, chunk, &mut [0; 1]).is_empty());
     }
     assert!(!client.is_handshaking() && !server.is_handshaking());
     [client, server]
@@ -183,16 +183,16 @@ proptest! {
     #[test]
     fn what_is_encrypted_comes_out_as_it_was(
         sizes in proptest::collection::vec(0_usize..40_000, 1..4),
-        piece in prop_oneof![1_usize..50, 50_usize..70_000],
+        chunk in prop_oneof![1_usize..50, 50_usize..70_000],
         room in prop_oneof![1_usize..50, 50_usize..70_000],
     ) {
-        let [mut client, mut server] = opened(piece);
+        let [mut client, mut server] = opened(chunk);
         for size in sizes {
             let message: Vec<u8> = (0..=250).cycle().take(size).collect();
             let (first, second) = message.split_at(size / 3);
             let taken = client.encrypt(&[std::io::IoSlice::new(first), std::io::IoSlice::new(second)]).unwrap();
             prop_assert_eq!(taken, size);
-            let got = pass(&mut client, &mut server, piece, &mut vec![0; room]);
+            let got = pass(&mut client, &mut server, chunk, &mut vec![0; room]);
             prop_assert!(got == message);
         }
     }

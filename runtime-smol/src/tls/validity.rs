@@ -7,7 +7,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, Error, RootCertStore};
 
-use super::trouble::{date, names};
+use super::error::{date, names};
 
 /// Why clients refuse this certificate now, if they do. `host` is the name or IP address that they call, if it is known.
 /// Whether they trust its CA is for them to say.

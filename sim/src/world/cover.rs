@@ -3,7 +3,7 @@
 use lode_core::api_server::messages::upkeep::{RecodeOutcome, UpkeepEffect, UpkeepInput};
 use lode_core::api_server::messages::versions::{VersionEffect, VersionInput, VersionOperation};
 use lode_core::api_server::messages::{ApiEffect, ApiInput, ApiOperation, RelayBody, RelayFailure};
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate};
+use lode_core::catalog::{BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::cluster::bus::{BusCommand, BusEvent, ReplyRoute};
 use lode_core::cluster::wire::Hello;
 use lode_core::data_server::messages::{DataEffect, DataInput, DataOperation, ReceiveFailure, SendFailure};
@@ -328,9 +328,9 @@ fn catalog_outcome(outcome: &Result<CatalogAnswer, CatalogFailure>) -> Point {
         Ok(CatalogAnswer::Versions(_)) => Point::CatalogVersions,
         Ok(CatalogAnswer::Listed(_) | CatalogAnswer::ListedTagged(_)) => Point::CatalogListed,
         Ok(CatalogAnswer::Settled(fates)) => match fates.first() {
-            Some((_, Fate::Kept(_) | Fate::Gone(_))) => Point::CatalogSettledKept,
-            Some((_, Fate::Condemned)) | None => Point::CatalogSettledCondemned,
-            Some((_, Fate::Forgotten)) => Point::CatalogSettledForgotten,
+            Some((_, BlobOutcome::Kept(_) | BlobOutcome::Gone(_))) => Point::CatalogSettledKept,
+            Some((_, BlobOutcome::Condemned)) | None => Point::CatalogSettledCondemned,
+            Some((_, BlobOutcome::Forgotten)) => Point::CatalogSettledForgotten,
         },
         Ok(CatalogAnswer::Blobs(_)) => Point::CatalogBlobs,
         Ok(CatalogAnswer::Garbage(_)) => Point::CatalogGarbage,

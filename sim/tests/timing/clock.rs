@@ -6,11 +6,11 @@ use lode_sim::plan::{FaultKind, Plan};
 
 /// The clock of one run of a process.
 pub(crate) struct Clock {
-    pieces: Vec<Piece>,
+    pieces: Vec<Extent>,
 }
 
 /// The clock has this speed from here on.
-struct Piece {
+struct Extent {
     world_ns: u64,
     shown_ns: u64,
     speed: u64,
@@ -31,7 +31,7 @@ impl Clock {
         let mut clock = Self { pieces: Vec::new() };
         for world_ns in changes_ns {
             let shown_ns = if world_ns == started_ns { 0 } else { clock.shows(world_ns) };
-            clock.pieces.push(Piece { world_ns, shown_ns, speed: speed_at(plan, node, world_ns) });
+            clock.pieces.push(Extent { world_ns, shown_ns, speed: speed_at(plan, node, world_ns) });
         }
         clock
     }

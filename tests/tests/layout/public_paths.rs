@@ -486,3 +486,11 @@ use lode_smol::tls::{
     ServerTls as _, Session as _, TlsError as _, TlsFiles as _, TlsMode as _, Trust as _, TrustError as _, explain as _,
 };
 use lode_smol::workers::{Socket as _, Workers as _};
+
+/// The methods that have other names by now.
+const _: () = {
+    let _ = lode_core::api_server::ApiServer::obstacle;
+    let _ = lode_core::api_server::ApiServer::catalog_standing;
+    let _ = lode_core::data_server::DataServer::obstacle;
+    let _ = lode_smol::start::ReservedPort::put_off;
+};

@@ -27,6 +27,9 @@ use crate::object::etag::s3::S3ETag;
 use crate::object::{BlobId, Bucket, ContentType, Description, Metadata, ObjectPath, Properties, Retention, Version};
 use crate::redundancy::erasure::{Layout, Shard, ShardNote};
 
+#[doc(hidden)]
+pub use crate::old_paths::api_server_messages_versions::*;
+
 /// An event that concerns versions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VersionInput {
@@ -95,7 +98,7 @@ pub enum VersionOperation {
         /// The range and conditions of the request.
         selection: Selection,
     },
-    /// Send the manifest of a version that consists of [pieces](crate::catalog::pieces). If the version is an encrypted
+    /// Send the manifest of a version that consists of [extents](crate::catalog::extents). If the version is an encrypted
     /// blob, this sends the blob as it is.
     GetManifest { path: ObjectPath, version: Version },
     /// Like [`Get`](Self::Get) of the current version, which the caller has [read](CatalogRequest::ReadMany) already. The
@@ -153,10 +156,10 @@ pub struct NewVersion {
 
 impl NewVersion {
     /// The length of the object, if it is known. If the body is the manifest of an object with
-    /// [pieces](crate::catalog::pieces), this is the length of all pieces together.
+    /// [extents](crate::catalog::extents), this is the length of all extents together.
     #[must_use]
     pub fn object_bytes(&self) -> Option<u64> {
-        self.metadata.properties().pieces().map(|pieces| pieces.total_bytes()).or(self.declared_bytes)
+        self.metadata.properties().pieces().map(|extents| extents.total_bytes()).or(self.declared_bytes)
     }
 }
 
@@ -364,17 +367,17 @@ pub enum VersionResponse {
     Head(VersionHead),
     /// The answer of the catalog (200).
     Catalog(CatalogAnswer),
-    /// The object to send consists of pieces, or is encrypted (200 or 206).
-    Pieces(Box<ObjectInPieces>),
+    /// The object to send consists of extents, or is encrypted (200 or 206).
+    Pieces(Box<ObjectInExtents>),
 }
 
-/// An object to send that consists of [pieces](crate::catalog::pieces). The driver reads its
-/// [manifest](VersionOperation::GetManifest), and then the pieces of the requested range. If a piece is missing, the
+/// An object to send that consists of [extents](crate::catalog::extents). The driver reads its
+/// [manifest](VersionOperation::GetManifest), and then the extents of the requested range. If an extent is missing, the
 /// object may have been replaced in the meantime, and the driver repeats the client's request.
 ///
 /// An [encrypted](crate::s3::encryption) object is sent in the same way, if the driver has its key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ObjectInPieces {
+pub struct ObjectInExtents {
     pub path: ObjectPath,
     /// The version that the client has requested.
     pub version: Option<Version>,

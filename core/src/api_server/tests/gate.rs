@@ -84,7 +84,7 @@ fn a_stranger_is_never_chosen_nor_asked() {
     for heartbeat in &strangers {
         assert_eq!(hear(&mut bench, heartbeat), []);
     }
-    assert_eq!(bench.server.obstacle(bench.now), Some(Refusal::NoDataServer));
+    assert_eq!(bench.server.unready_reason(bench.now), Some(Refusal::NoDataServer));
     let effects = bench.request(ApiOperation::Put { name: name(), declared_bytes: Some(3) });
     let refused = ApiResponse::Refused(Refusal::NoDataServer);
     assert!(matches!(effects.as_slice(), [ApiEffect::Respond { response, .. }] if *response == refused), "{effects:?}");
@@ -139,11 +139,11 @@ fn a_server_that_is_not_accepted_does_not_disappear() {
     bench.feed(ApiInput::Challenged { challenge: *ask, outcome: Err(failure.clone()) });
     assert!(bench.server.membership().is_empty());
     let servers = vec![(address(1), failure)];
-    assert_eq!(bench.server.obstacle(bench.now), Some(Refusal::Distrusted { servers }));
+    assert_eq!(bench.server.unready_reason(bench.now), Some(Refusal::Distrusted { servers }));
     assert_eq!(bench.server.membership().turned_away(bench.now + Duration::from_secs(10)).count(), 0);
     join(&mut bench, 1, 2);
     assert_eq!(bench.server.membership().turned_away(bench.now).count(), 0);
-    assert_eq!(bench.server.obstacle(bench.now), None);
+    assert_eq!(bench.server.unready_reason(bench.now), None);
 }
 
 #[test]

@@ -14,9 +14,9 @@ use crate::http::transfer::{DirectAnswer, TransferFailure};
 #[test]
 fn it_is_ready_once_a_data_server_has_been_heard_of() {
     let mut bench = Bench::with(0, 0);
-    assert_eq!(bench.server.obstacle(bench.now), Some(Refusal::NoDataServer));
+    assert_eq!(bench.server.unready_reason(bench.now), Some(Refusal::NoDataServer));
     bench.hear(&of_ours(1));
-    assert_eq!(bench.server.obstacle(bench.now), None);
+    assert_eq!(bench.server.unready_reason(bench.now), None);
 }
 
 #[test]
@@ -47,10 +47,10 @@ fn it_is_not_ready_if_no_data_server_accepts_it() {
     let mut bench = Bench::with(2, 0);
     let failure = TransferFailure::Distrusted { reason: "its certificate has expired".into() };
     bench.server.membership.fails(bench.now, &address(1), Work::Write, &failure);
-    assert_eq!(bench.server.obstacle(bench.now), None);
+    assert_eq!(bench.server.unready_reason(bench.now), None);
     bench.server.membership.fails(bench.now, &address(2), Work::Write, &failure);
     let servers = [1, 2].map(|number| (address(number), failure.clone())).to_vec();
-    assert_eq!(bench.server.obstacle(bench.now), Some(Refusal::Distrusted { servers }));
+    assert_eq!(bench.server.unready_reason(bench.now), Some(Refusal::Distrusted { servers }));
 }
 
 /// A distant server, or one with a busy disk, answers its probes late and must still become healthy again.

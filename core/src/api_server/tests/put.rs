@@ -91,7 +91,7 @@ fn full_servers_are_passed_over_and_all_full_is_507() {
     let effects = bench.feed(ApiInput::Uploaded { upload: second.id, outcome: failed(TransferFailure::Full, true) });
     assert_eq!(refusal(&effects), &Refusal::NoSpace);
     assert_eq!(refusal(&bench.request(put(Some(3)))), &Refusal::NoSpace);
-    assert_eq!(bench.server.obstacle(bench.now), Some(Refusal::NoSpace));
+    assert_eq!(bench.server.unready_reason(bench.now), Some(Refusal::NoSpace));
 }
 
 #[test]

@@ -9,7 +9,7 @@ mod rebalancing;
 mod redundancy;
 mod scaling;
 mod scheduling;
-mod shard_audit;
+mod shard_check;
 mod shards;
 mod staleness;
 mod stories;

@@ -127,14 +127,14 @@ impl Batch {
     ) {
         match answer {
             Answer::Catalogued(Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Repairs(answers)))) => {
-                self.step(&blobs, ended, |repair, at| repair.catalogued(Ok(answers[at].clone()), context));
+                self.step(&blobs, ended, |repair, at| repair.catalog_answered(Ok(answers[at].clone()), context));
             }
             Answer::Catalogued(Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings)))) => {
                 context.note_settings(settings);
                 self.step(&blobs, ended, |repair, _| repair.settings_read(context));
             }
             Answer::Catalogued(outcome) => {
-                self.step(&blobs, ended, |repair, _| repair.catalogued(outcome.clone(), context))
+                self.step(&blobs, ended, |repair, _| repair.catalog_answered(outcome.clone(), context))
             }
             Answer::Held(outcome) => {
                 let Some(server) = server else { unreachable!("a completion matches its effect") };

@@ -154,16 +154,16 @@ impl Task for CatalogCheck {
         }
     }
 
-    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let Some((_, question)) = self.round.question.take_if(|(asked, _)| *asked == ask) else { return };
         let round = &mut self.round;
         round.catalog_fails = false;
         match (question, outcome) {
-            (Question::Compare { own, told }, Ok(CatalogAnswer::Compared(standing))) => {
+            (Question::Compare { own, told }, Ok(CatalogAnswer::Compared(status))) => {
                 if round.catalog.is_none() {
                     context.state.settings.hurry(context.now);
                 }
-                round.catalog.get_or_insert(standing.id);
+                round.catalog.get_or_insert(status.id);
                 round.own_compared = own;
                 told.iter().for_each(|blob| _ = round.told.remove(blob));
             }

@@ -47,7 +47,7 @@ impl Task for Clearing {
         }
     }
 
-    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let config = &context.state.config;
         let has_more = matches!(outcome, Ok(CatalogAnswer::Cleared(true)));
         self.at = Some(context.now + if has_more { config.page_pause } else { config.garbage_every });

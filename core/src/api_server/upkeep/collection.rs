@@ -39,7 +39,7 @@ use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Fate, Garbage};
+use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, Garbage};
 use crate::cluster::inventory::MAX_BLOBS_AT_A_TIME;
 use crate::http::transfer::RemoveOutcome;
 use crate::object::BlobId;
@@ -115,7 +115,7 @@ impl Task for Collection {
         }
     }
 
-    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         match outcome {
             Ok(CatalogAnswer::Garbage(page)) if page.is_empty() => self.forget(context),
             Ok(CatalogAnswer::Garbage(page)) => {
@@ -126,8 +126,8 @@ impl Task for Collection {
                 context.ask_catalog(Self::ID, CatalogRequest::Settle { blobs, held_on: None });
                 self.step = Step::Checking { page };
             }
-            Ok(CatalogAnswer::Settled(fates)) => self.checked(&fates, context),
-            Ok(CatalogAnswer::Compared(standing)) if !standing.is_stale => {
+            Ok(CatalogAnswer::Settled(outcomes)) => self.checked(&outcomes, context),
+            Ok(CatalogAnswer::Compared(status)) if !status.is_stale => {
                 if let Step::Confirming { page } = &mut self.step {
                     let page = core::mem::take(page);
                     self.remove(page, context);
@@ -191,9 +191,9 @@ impl Collection {
         self.note_when_all_are_removed(context);
     }
 
-    fn checked(&mut self, fates: &[(BlobId, Fate)], context: &mut UpkeepContext<'_>) {
+    fn checked(&mut self, outcomes: &[(BlobId, BlobOutcome)], context: &mut UpkeepContext<'_>) {
         let Step::Checking { page } = &mut self.step else { return };
-        let kept = fates.iter().find(|(_, fate)| matches!(fate, Fate::Kept(_))).map(|(blob, _)| *blob);
+        let kept = outcomes.iter().find(|(_, outcome)| matches!(outcome, BlobOutcome::Kept(_))).map(|(blob, _)| *blob);
         match (kept, core::mem::replace(&mut self.suspect, kept)) {
             (None, _) => {
                 let what = context.state.last_commits.to_compare();

@@ -52,10 +52,10 @@ impl<'a> UpkeepContext<'a> {
         self.now + rest.clamp(SHORTEST_REST, self.state.config.page_pause)
     }
 
-    /// Sends a write of the audit to the catalog. If it fails, the next audit repeats it.
-    pub(super) fn write_for_audit(&mut self, task: TaskId, what: CatalogRequest) {
+    /// Sends a write of the check to the catalog. If it fails, the next check repeats it.
+    pub(super) fn write_for_check(&mut self, task: TaskId, what: CatalogRequest) {
         let ask = self.ask_catalog(task, what);
-        self.state.audit_writes.insert(ask);
+        self.state.check_writes.insert(ask);
     }
 
     pub(super) fn tell(&mut self, news: News) {

@@ -49,9 +49,9 @@ impl Task for Displaced {
         }
     }
 
-    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let garbage = core::mem::take(&mut self.confirming);
-        if !matches!(outcome, Ok(CatalogAnswer::Compared(standing)) if !standing.is_stale) {
+        if !matches!(outcome, Ok(CatalogAnswer::Compared(status)) if !status.is_stale) {
             return;
         }
         for Garbage { blob, holders } in garbage {

@@ -28,7 +28,7 @@ pub(super) struct RepairJob {
     pub(super) checksum: Option<Checksum>,
     /// According to the catalog. It says which setting applies.
     pub(super) description: Description,
-    /// How many copies the confirmed pieces are worth.
+    /// How many copies the confirmed fragments are worth.
     pub(super) copies: usize,
     /// Whether the blob has shards, or is to get some.
     pub(super) is_planned: bool,
@@ -145,7 +145,7 @@ pub(super) struct Outbox {
     pub(super) removals: BTreeMap<ServerAddress, Vec<BlobId>>,
 }
 
-/// Pieces to make from others. The length and the checksum are those of the whole blob.
+/// Fragments to make from others. The length and the checksum are those of the whole blob.
 #[derive(Debug, Clone)]
 pub(super) struct Recode {
     pub(super) blob: CommittedBlob,

@@ -1,17 +1,17 @@
 //! Tells the holders of a blob which version it became, so that a lost catalog can be rebuilt.
 //!
 //! The messages are sent some seconds after the commit, many blobs at a time. Sent one by one, they would double the
-//! number of requests per PUT. Only a client that gets a version id waits for them (`held_answers`). If a message is lost, the next
-//! audit repeats it.
+//! number of requests per PUT. Only a client that gets a version id waits for them (`deferred_answers`). If a message is lost, the next
+//! check repeats it.
 
-mod held_answers;
+mod deferred_answers;
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-pub(in crate::api_server) use self::held_answers::HeldAnswer;
-use self::held_answers::HeldAnswers;
+pub(in crate::api_server) use self::deferred_answers::DeferredAnswer;
+use self::deferred_answers::DeferredAnswers;
 use super::context::UpkeepContext;
 use super::state::{News, UpkeepState};
 use super::task::Task;
@@ -37,21 +37,21 @@ pub(super) struct Labels {
     to_tell: BTreeMap<ServerAddress, Vec<CommittedBlob>>,
     at: Option<Instant>,
     sent: BTreeMap<OperationId, Vec<BlobId>>,
-    pub(super) held_answers: HeldAnswers,
+    pub(super) deferred_answers: DeferredAnswers,
     /// Whether the server is about to stop, so that nothing may wait.
     is_ending: bool,
 }
 
 impl Task for Labels {
-    const ID: TaskId = held_answers::TASK;
+    const ID: TaskId = deferred_answers::TASK;
 
     fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
-        earliest(self.at, self.held_answers.next_deadline())
+        earliest(self.at, self.deferred_answers.next_deadline())
     }
 
     /// Sends all pending labels if they are due.
     fn wake(&mut self, context: &mut UpkeepContext<'_>) {
-        self.held_answers.wake(context);
+        self.deferred_answers.wake(context);
         if self.at.take_if(|at| *at <= context.now).is_none() {
             return;
         }
@@ -71,7 +71,7 @@ impl Task for Labels {
         let UpkeepInput::Held { ask, outcome } = input else { return };
         let unconfirmed = match self.sent.remove(&ask) {
             Some(blobs) => blobs,
-            None => self.held_answers.answered(ask, &outcome.iter().flatten().copied().collect(), context),
+            None => self.deferred_answers.answered(ask, &outcome.iter().flatten().copied().collect(), context),
         };
         if outcome.is_err() {
             context.tell(News::Unlabelled(unconfirmed));
@@ -107,7 +107,7 @@ impl Labels {
     /// The oldest blob of this run whose label is still to be confirmed.
     pub(super) fn oldest(&self, run: Incarnation) -> Option<BlobId> {
         let waiting = self.to_tell.values().flatten().map(|label| label.blob);
-        let all = waiting.chain(self.sent.values().flatten().copied()).chain(self.held_answers.blobs());
+        let all = waiting.chain(self.sent.values().flatten().copied()).chain(self.deferred_answers.blobs());
         all.map(|blob| blob.split_shard().0).filter(|blob| blob.uploader() == run).min()
     }
 

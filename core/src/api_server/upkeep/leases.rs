@@ -16,7 +16,6 @@
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
-use core::hash::Hasher as _;
 use core::time::Duration;
 
 use serde_json::Value;
@@ -28,8 +27,8 @@ use crate::base::time::Instant;
 /// A pass that one API server can do for all.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Duty {
-    /// The audit of the blobs on one server, or of all.
-    Audit(Option<ServerAddress>),
+    /// The check of the blobs on one server, or of all.
+    CopyCheck(Option<ServerAddress>),
     Sweep(ServerAddress),
     Collection,
 }
@@ -70,8 +69,8 @@ pub(super) struct Pass {
 impl Duty {
     pub(super) fn name(&self) -> String {
         match self {
-            Self::Audit(None) => "audit".into(),
-            Self::Audit(Some(server)) => format!("audit {server}"),
+            Self::CopyCheck(None) => "audit".into(),
+            Self::CopyCheck(Some(server)) => format!("audit {server}"),
             Self::Sweep(server) => format!("sweep {server}"),
             Self::Collection => "collection".into(),
         }

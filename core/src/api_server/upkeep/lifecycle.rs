@@ -32,7 +32,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use self::visit::{Candidate, Standing, Visit};
+use self::visit::{Candidate, Status, Visit};
 use super::context::UpkeepContext;
 use super::report::LifecyclePass;
 use super::state::UpkeepState;
@@ -135,7 +135,7 @@ impl Task for Lifecycles {
         }
     }
 
-    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         if self.question.take_if(|question| *question == ask).is_some() {
             return self.answered_question(outcome, context);
         }
@@ -394,7 +394,7 @@ impl Pass {
                 let (path, version) = (path.clone(), Some(*version));
                 context.ask_catalog(Lifecycles::ID, CatalogRequest::Read { path, version })
             }
-            Job::Remove(Candidate { path, written, content: Some(content), standing: Standing::Current, .. }) => {
+            Job::Remove(Candidate { path, written, content: Some(content), status: Status::Current, .. }) => {
                 let conditions = Conditions::only_for(*written, &content.s3_tag);
                 context.request(Lifecycles::ID, VersionOperation::MarkDeleted { path: path.clone(), conditions })
             }

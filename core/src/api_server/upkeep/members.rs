@@ -17,8 +17,8 @@ impl Tasks {
         let mut takers =
             context.membership.members().filter(|(_, member)| member.accepts_writes() && !member.is_of_the_seed());
         match takers.nth(context.most_holders().saturating_sub(1)) {
-            Some(_) => self.audit.misses(server.clone(), context.now, context.now + context.config.timing.expiry()),
-            None => self.audit.figures_change(context.now),
+            Some(_) => self.check.misses(server.clone(), context.now, context.now + context.config.timing.expiry()),
+            None => self.check.figures_change(context.now),
         }
         self.telling.forget(&server);
         if context.state.sick.forget(&server) {
@@ -39,16 +39,16 @@ impl Tasks {
         let details = context.membership.member(server).and_then(|member| member.details());
         let process = details.map(|details| details.incarnation);
         let is_the_same = process.is_some() && context.state.processes.get(server).copied() == process && !was_given_up;
-        let is_unnoticed = is_the_same && self.audit.is_back_in_time(server);
-        if !is_unnoticed && (somebody_was_missed || self.audit.last().is_some_and(|last| last.tally.short > 0)) {
-            self.audit.figures_change(context.now);
+        let is_unnoticed = is_the_same && self.check.is_back_in_time(server);
+        if !is_unnoticed && (somebody_was_missed || self.check.last().is_some_and(|last| last.tally.short > 0)) {
+            self.check.figures_change(context.now);
         }
         if is_the_same {
             // It is the same process, so only its heartbeats were lost for a while. It still holds the same blobs.
             return;
         }
-        if self.audit.has_met_codes() || self.has_other_places(context) {
-            self.audit.figures_change(context.now);
+        if self.check.has_met_codes() || self.has_other_places(context) {
+            self.check.figures_change(context.now);
         }
         if let Some(process) = process {
             if context.state.processes.len() >= context.config.max_members {
@@ -57,13 +57,13 @@ impl Tasks {
             context.state.processes.insert(server.clone(), process);
         }
         self.telling.forget(server);
-        self.audit.look_at(server.clone());
+        self.check.look_at(server.clone());
         self.sweep.look_at(server.clone());
     }
 
     /// Whether copies can be spread differently than they were counted, for example because there is a new machine.
     fn has_other_places(&self, context: &UpkeepContext<'_>) -> bool {
-        self.audit.least_spread(context.now, context.membership).flatten().is_some_and(|counted| {
+        self.check.least_spread(context.now, context.membership).flatten().is_some_and(|counted| {
             let best: Vec<_> = context.membership.sampler().furthest_apart().take(context.most_holders()).collect();
             Domains::at_least(&best) != counted
         })
@@ -73,13 +73,13 @@ impl Tasks {
     pub(in crate::api_server) fn forgotten(&mut self, server: ServerAddress, context: &mut UpkeepContext<'_>) {
         context.state.absences.heard(&server);
         context.state.absent_holders.remove(&server);
-        self.audit.look_at(server);
-        self.audit.figures_change(context.now);
+        self.check.look_at(server);
+        self.check.figures_change(context.now);
     }
 
     /// Copies on this server must be replaced elsewhere, because it is being drained or has found damage.
     pub(in crate::api_server) fn is_to_be_moved(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
-        self.audit.look_at(server.clone());
+        self.check.look_at(server.clone());
         // At its end, `lode drain` asks this server whom to tell. It may not have heard of those that joined after it.
         let leaves = context.is_asked(server) && !context.stays(server);
         if let Some(catalog) = context.state.last_commits.catalog().filter(|_| leaves) {
@@ -99,28 +99,28 @@ impl Tasks {
     /// Treats a member that has been sick for long enough as gone, until it recovers. Each of its heartbeats calls this.
     pub(in crate::api_server) fn review(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
         if context.membership.trust(context.now, server) == Trust::Healthy {
-            self.audit.works(server, context.now);
+            self.check.works(server, context.now);
         }
         let found_since = context.membership.found_sick_since(server);
         context.state.agreement.finds(server, found_since.is_some());
         let Some((gone_at, word)) = context.gone_at(server, found_since) else {
             if context.state.sick.forget(server) {
                 self.catalog.joined(server, context);
-                self.audit.look_at(server.clone());
+                self.check.look_at(server.clone());
                 self.sweep.look_at(server.clone());
-                self.audit.figures_change(context.now);
+                self.check.figures_change(context.now);
             }
             return;
         };
         if gone_at > context.now {
             return;
         }
-        if !context.state.queue.has_repairs() && self.audit.has_checked_servers() {
+        if !context.state.queue.has_repairs() && self.check.has_checked_servers() {
             context.state.sick.all_are_replaced();
         }
         if context.state.sick.gives_up(server, context.membership.len(), word) {
-            self.audit.look_at(server.clone());
-            self.audit.figures_change(context.now);
+            self.check.look_at(server.clone());
+            self.check.figures_change(context.now);
         }
     }
 }

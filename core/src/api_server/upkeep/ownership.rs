@@ -170,10 +170,10 @@ impl Ownership {
     }
 
     /// Takes the catalog's answer, which is `None` if it has failed. Returns the next question of the round.
-    pub(super) fn catalogued(&mut self, now: Instant, answer: Option<CatalogAnswer>) -> Option<CatalogRequest> {
+    pub(super) fn catalog_answered(&mut self, now: Instant, answer: Option<CatalogAnswer>) -> Option<CatalogRequest> {
         let next = match (self.question.take()?, answer) {
-            (Question::Id, Some(CatalogAnswer::Compared(standing))) => {
-                self.current = standing.id.as_owner();
+            (Question::Id, Some(CatalogAnswer::Compared(status))) => {
+                self.current = status.id.as_owner();
                 self.own.ids.extend(self.current);
                 Some(Question::Uploaders)
             }

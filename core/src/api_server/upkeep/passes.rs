@@ -50,7 +50,7 @@ impl Task for Passes {
         }
     }
 
-    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         if let Some((duty, turn)) = context.leased(ask, outcome) {
             context.tell(News::Turn(duty, turn));
         }

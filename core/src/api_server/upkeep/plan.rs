@@ -1,19 +1,19 @@
 //! Decides the next step for a blob that has shards, or is to get some. Other blobs only have a [`need`](super::need).
 //!
 //! The *goal* is the wanted form, if that can be completed now. Otherwise it is the best form that the blob has, so a blob that
-//! cannot be converted is still repaired. A *piece* is a copy or a shard. The first line that fits decides:
+//! cannot be converted is still repaired. A *fragment* is a copy or a shard. The first line that fits decides:
 //!
 //! | the blob                                                     | step                                       |
 //! |--------------------------------------------------------------|--------------------------------------------|
 //! | cannot be read                                               | wait, or it is lost                        |
-//! | has pieces that did not give its checksum                    | check other sets, then distrust some       |
-//! | has an old form, and the goal passes the [`guards`]          | retire a piece of the old form             |
-//! | lacks pieces of the goal, each on its own server that stays  | recode; copy a piece that is intact        |
-//! | has a retired piece                                          | remove it                                  |
-//! | has a damaged or a superfluous piece                         | retire it                                  |
-//! | could be spread better                                       | copy a piece, which makes one superfluous  |
+//! | has fragments that did not give its checksum                    | check other sets, then distrust some       |
+//! | has an old form, and the goal passes the [`guards`]          | retire a fragment of the old form             |
+//! | lacks fragments of the goal, each on its own server that stays  | recode; copy a fragment that is intact        |
+//! | has a retired fragment                                          | remove it                                  |
+//! | has a damaged or a superfluous fragment                         | retire it                                  |
+//! | could be spread better                                       | copy a fragment, which makes one superfluous  |
 //! | has an old form                                              | check the goal                             |
-//! | is to move                                                   | copy a piece, which makes one superfluous  |
+//! | is to move                                                   | copy a fragment, which makes one superfluous  |
 //!
 //! Nothing is retired until the goal is complete without it. So a shard stays on a drained server while each other server has one.
 
@@ -37,7 +37,7 @@ use crate::redundancy::placement::balance::Move;
 use crate::redundancy::placement::position::Position;
 use crate::redundancy::placement::spread::Spot;
 
-/// What is known about the pieces of one blob, and about the cluster.
+/// What is known about the fragments of one blob, and about the cluster.
 #[derive(Debug, Clone)]
 pub(super) struct Situation<'a> {
     pub(super) wanted: Wanted,
@@ -54,9 +54,9 @@ pub(super) struct Situation<'a> {
     pub(super) wanted_move: Option<&'a Move>,
     /// All members, best place first.
     pub(super) sites: Vec<Site<'a>>,
-    /// How many other servers may come back soon, with or without a piece.
+    /// How many other servers may come back soon, with or without a fragment.
     pub(super) away_servers: usize,
-    /// How many members were given up as sick, but may take pieces again.
+    /// How many members were given up as sick, but may take fragments again.
     pub(super) sick_servers: usize,
 }
 
@@ -64,17 +64,17 @@ pub(super) struct Situation<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Plan {
     Rest(Rest),
-    /// Make these pieces. Without any, this checks the sources.
+    /// Make these fragments. Without any, this checks the sources.
     Recode {
         from: Vec<Holder>,
         to: Vec<Holder>,
     },
-    /// Copy a piece as it is.
+    /// Copy a fragment as it is.
     Copy {
         from: Holder,
         to: Holder,
     },
-    /// Treat these pieces as damaged, whatever their servers say.
+    /// Treat these fragments as damaged, whatever their servers say.
     Distrust(Vec<Holder>),
     Retire {
         holder: Holder,
@@ -87,13 +87,13 @@ pub(super) enum Plan {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Rest {
     Done,
-    /// Some pieces are on servers that may come back.
+    /// Some fragments are on servers that may come back.
     Patience,
     /// There are too few servers, or they have too little room.
     Room,
-    /// Too few pieces are left.
+    /// Too few fragments are left.
     Lost,
-    /// There are enough pieces, but no set of them was found that gives the blob.
+    /// There are enough fragments, but no set of them was found that gives the blob.
     Undecodable,
 }
 
@@ -165,7 +165,7 @@ impl Situation<'_> {
         form.worth(&[&self.held[..], &self.awaited].concat())
     }
 
-    /// How many pieces make a form complete. A small cluster has fewer copies, but never so few that shards were safer.
+    /// How many fragments make a form complete. A small cluster has fewer copies, but never so few that shards were safer.
     fn total(&self, form: Form) -> usize {
         let Form(None) = form else { return form.most(self.wanted.copies) };
         let of_codes = Form::all_of(&self.held).filter(|other| *other != form).map(|code| self.worth(code));
@@ -173,7 +173,7 @@ impl Situation<'_> {
         self.wanted.copies.among(of_codes.fold(servers, usize::max))
     }
 
-    /// The pieces of other forms that the goal replaces, in the order in which they go. If it is only a fallback, what is better
+    /// The fragments of other forms that the goal replaces, in the order in which they go. If it is only a fallback, what is better
     /// than it stays.
     fn old(&self, goal: Form) -> Vec<Holder> {
         let wanted = self.wanted_form();
@@ -198,9 +198,9 @@ impl Situation<'_> {
         may_go.then_some(Plan::Retire { holder, keep })
     }
 
-    /// Pieces on sick servers are not counted, but may be sound. So a goal that is weaker than the setting replaces only a code
-    /// that is no better even when it is complete. A piece on a leaving server also goes, unless the drain waits. Without a
-    /// setting, any other piece may go.
+    /// Fragments on sick servers are not counted, but may be sound. So a goal that is weaker than the setting replaces only a code
+    /// that is no better even when it is complete. A fragment on a leaving server also goes, unless the drain waits. Without a
+    /// setting, any other fragment may go.
     fn makes_up_for(&self, goal: Form, kept: &[Holder], old: &Holder) -> bool {
         let complete_worth = old.shard.map_or(usize::MAX, |shard| shard.code().parity() + 1);
         let is_as_good = goal.worth(kept) >= complete_worth.min(self.wanted.copies.most());
@@ -216,7 +216,7 @@ impl Situation<'_> {
         goal.0.is_none() && self.sick_servers > 0 && kept.len() < self.wanted.copies.most()
     }
 
-    /// The pieces to make. Shards that exist nowhere come first. `None` stands for a copy.
+    /// The fragments to make. Shards that exist nowhere come first. `None` stands for a copy.
     fn missing(&self, form: Form, keep: &[Holder]) -> Vec<Option<Shard>> {
         let there = || keep.iter().chain(form.among(&self.awaited));
         let Form(Some(code)) = form else { return (there().count()..self.total(form)).map(|_| None).collect() };
@@ -237,7 +237,7 @@ impl Situation<'_> {
             places = self.new_places(goal, keep, missing.len(), |_| true);
         }
         let new = places.iter().zip(missing).map(|(place, shard)| Holder { server: place.address().clone(), shard });
-        // The removal of a retired piece may be on its way, and would hit a new one with the same name.
+        // The removal of a retired fragment may be on its way, and would hit a new one with the same name.
         let (in_the_way, mut to): (Vec<_>, Vec<_>) = new.partition(|holder| self.retired.contains(holder));
         let Some(first) = to.first().cloned() else {
             return in_the_way.first().map_or(Plan::Rest(Rest::Room), |holder| self.clear(holder));
@@ -252,7 +252,7 @@ impl Situation<'_> {
         self.evidence.untried(&sources).map_or(Plan::Rest(Rest::Undecodable), |from| Plan::Recode { from, to })
     }
 
-    /// Removes a retired piece from a blob that is not complete, once the others have shown that they are enough.
+    /// Removes a retired fragment from a blob that is not complete, once the others have shown that they are enough.
     fn clear(&self, retired: &Holder) -> Plan {
         if self.evidence.proves_readable(&self.held) {
             return Plan::Remove(retired.clone());
@@ -260,7 +260,7 @@ impl Situation<'_> {
         self.evidence.untried(&self.held).map_or(Plan::Rest(Rest::Room), Plan::check)
     }
 
-    /// Gives up what the complete goal does not need. The only piece of its kind that stays may have damage that nobody has
+    /// Gives up what the complete goal does not need. The only fragment of its kind that stays may have damage that nobody has
     /// found, so it is read first.
     fn tidy(&self, goal: Form, keep: &[Holder]) -> Option<Plan> {
         let surplus = goal.among(&self.held).filter(|holder| !keep.contains(holder) && !self.drain_waits(goal, keep));
@@ -281,16 +281,16 @@ impl Situation<'_> {
         })
     }
 
-    /// Whether a spoilt piece is of a form that would be better than the goal, which does not make up for it. The piece may be
+    /// Whether a spoilt fragment is of a form that would be better than the goal, which does not make up for it. The fragment may be
     /// sound after all: the process that gets its removal need not be the one that has denied it.
     fn may_be_missed(&self, goal: Form, keep: &[Holder], spoilt: &Holder) -> bool {
         let worth = || Form::of(spoilt).worth(&[&self.held[..], &self.awaited, &self.spoilt].concat());
         !goal.has(spoilt) && !self.makes_up_for(goal, keep, spoilt) && worth() > goal.worth(keep)
     }
 
-    /// The next check, unless all these pieces are proven. Parity comes first.
-    fn prove(&self, pieces: &[Holder], keep: &[Holder]) -> Option<Plan> {
-        let is_open = |holder: &Holder| pieces.contains(holder) && !self.evidence.is_proven(holder);
+    /// The next check, unless all these fragments are proven. Parity comes first.
+    fn prove(&self, fragments: &[Holder], keep: &[Holder]) -> Option<Plan> {
+        let is_open = |holder: &Holder| fragments.contains(holder) && !self.evidence.is_proven(holder);
         let mut others = keep.to_vec();
         others.sort_by_key(|holder| (!is_open(holder), holder.shard.is_some_and(Shard::is_data)));
         let first = others.first().filter(|holder| is_open(holder))?;
@@ -309,7 +309,7 @@ impl Situation<'_> {
         compare_move(goal, &positions, at, to).is_ge().then(|| self.relocate(keep, at, to))
     }
 
-    /// Begins to move the piece with this index.
+    /// Begins to move the fragment with this index.
     fn relocate(&self, keep: &[Holder], at: usize, to: Position<'_>) -> Plan {
         let from = keep[at].clone();
         let check = if self.evidence.may_copy(&from) { None } else { self.prove(&keep[at..=at], keep) };

@@ -51,8 +51,8 @@ impl Task for OwnerPoll {
         }
     }
 
-    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
-        if let Some(question) = context.state.ownership.catalogued(context.now, outcome.ok()) {
+    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        if let Some(question) = context.state.ownership.catalog_answered(context.now, outcome.ok()) {
             context.ask_catalog(Self::ID, question);
         }
     }
@@ -84,7 +84,7 @@ impl Task for SickReports {
     }
 
     /// The catalog has returned the reports of all API servers. If it has failed, what was known stays.
-    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let (now, own) = (context.now, context.ids.incarnation());
         let agreement = &mut context.state.agreement;
         agreement.next_at = Some(now + agreement.pause());
@@ -134,7 +134,7 @@ impl Task for SettingsPoll {
         }
     }
 
-    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let settings = match outcome {
             Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings))) => Some(settings),
             Ok(_) | Err(_) => None,

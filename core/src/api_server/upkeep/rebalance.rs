@@ -18,7 +18,7 @@
 //! may fill a disk goes only half of the way. The next one measures what is really left.
 //!
 //! If a pass over all blobs moves next to nothing, the next one has the other [`Aim`]. If that does no better, the disks are as
-//! even as they can be. Then nothing is tried until they change, or until the next audit is due. A round whose space
+//! even as they can be. Then nothing is tried until they change, or until the next check is due. A round whose space
 //! does not come back, as under snapshots, is followed by a longer rest of this kind.
 
 use alloc::collections::BTreeMap;
@@ -51,8 +51,8 @@ const ROUND: Duration = Duration::from_secs(900);
 const SETTLING: Duration = Duration::from_secs(75);
 /// A heartbeat tells what was measured after the one before it, and stays the latest for another period.
 const PERIODS_TO_SHOW: u32 = 3;
-/// For how many periods of the audit nothing moves after a round that has freed no space.
-const AUDITS_TO_AWAIT_SPACE: u32 = 4;
+/// For how many periods of the check nothing moves after a round that has freed no space.
+const CHECKS_TO_AWAIT_SPACE: u32 = 4;
 
 #[derive(Debug, Clone)]
 pub(super) struct Rebalance {
@@ -178,7 +178,7 @@ impl Task for Rebalance {
         (!self.is_listing && state.queue.waiting_moves() < state.config.page).then_some(page_at)
     }
 
-    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         if self.poll == Some(ask) { self.polled(&outcome, context) } else { self.listed(outcome, context) }
     }
 
@@ -272,7 +272,7 @@ impl Rebalance {
                 if let Some((before, own_bytes)) = self.before_round.take()
                     && measured.has_freed_nothing(&before, self.own_bytes - own_bytes)
                 {
-                    let pause = context.state.config.audit_every.saturating_mul(AUDITS_TO_AWAIT_SPACE);
+                    let pause = context.state.config.audit_every.saturating_mul(CHECKS_TO_AWAIT_SPACE);
                     self.stuck = Some((measured.clone(), context.now + pause));
                 }
             }
@@ -385,7 +385,7 @@ fn measure(context: &UpkeepContext<'_>) -> Balance {
     }))
 }
 
-/// Chooses a move for this blob. One with too few or too many copies or shards is left to the audit.
+/// Chooses a move for this blob. One with too few or too many copies or shards is left to the check.
 fn choose(balance: &mut Balance, aim: Aim, held: &HeldBlob, context: &UpkeepContext<'_>) -> Option<RepairJob> {
     let blob = movable(held, context)?;
     let chosen = balance.choose(aim, &blob.servers, blob.bytes, |from, to| blob.allows(from, to, context))?;

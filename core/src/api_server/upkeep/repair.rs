@@ -9,7 +9,7 @@
 //! | noting    | the catalog has updated its notes | depends on the need, see below |
 //! | reading   | the catalog has told the settings | depends on the need            |
 //! | pacing    | its turn for bandwidth has come   | copying, recoding or verifying |
-//! | recoding  | the pieces were made, or it fails | noting                         |
+//! | recoding  | the fragments were made, or it fails | noting                         |
 //! | copying   | the copy was made, or failed      | noting                         |
 //! | verifying | the copy was read, or failed      | noting                         |
 //! | retiring  | the catalog has retired the copy  | removing                       |
@@ -246,7 +246,7 @@ impl Repair {
     }
 
     /// The catalog has answered.
-    pub(super) fn catalogued(
+    pub(super) fn catalog_answered(
         &mut self,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut UpkeepContext<'_>,
@@ -556,9 +556,9 @@ impl Repair {
         let others = context.membership.members().filter(|(_, member)| !member.is_of_the_seed());
         let listed = self.known.worth_asking().into_iter().filter_map(|entry| Holder::of(&entry).shard);
         let codes: BTreeSet<_> = listed.map(Shard::code).chain(self.wanted(context).code).collect();
-        let pieces: Vec<_> = codes.into_iter().flat_map(Code::shards).map(Some).chain([None]).collect();
-        let entries =
-            others.flat_map(|(server, _)| pieces.iter().map(|&shard| Holder { server: server.clone(), shard }.entry()));
+        let fragments: Vec<_> = codes.into_iter().flat_map(Code::shards).map(Some).chain([None]).collect();
+        let entries = others
+            .flat_map(|(server, _)| fragments.iter().map(|&shard| Holder { server: server.clone(), shard }.entry()));
         self.ask(entries.filter(|entry| !self.known.has_answered(entry)).collect(), context)
     }
 

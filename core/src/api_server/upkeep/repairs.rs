@@ -81,7 +81,7 @@ impl Task for Repairs {
         }
     }
 
-    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         self.answer(context.now, ask, Answer::Catalogued(outcome));
     }
 

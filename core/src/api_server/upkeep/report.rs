@@ -10,6 +10,9 @@ use crate::base::time::Instant;
 use crate::catalog::upkeep::MoveProgress;
 use crate::redundancy::erasure::Code;
 
+#[doc(hidden)]
+pub use crate::old_paths::api_server_upkeep_report::*;
+
 /// The copies of the blobs of all versions.
 ///
 /// A coded blob counts as the copies that survive as many faults: one more than its spare shards. If it has too few shards
@@ -32,7 +35,7 @@ pub struct Tally {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CodingReport {
-    /// The result of the last full audit; `None` before the first one has ended.
+    /// The result of the last full check; `None` before the first one has ended.
     pub tally: Option<CodingTally>,
     /// `None` until all blobs were counted under the present settings.
     pub conversion: Option<Conversion>,
@@ -85,16 +88,16 @@ impl Amount {
     }
 }
 
-/// The last completed audit of all blobs.
+/// The last completed check of all blobs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Audited {
+pub struct CheckReport {
     /// When it ended.
     pub at: Instant,
     /// How long it took.
     pub took: Duration,
     /// What it found.
     pub tally: Tally,
-    /// Whether data servers came or copies were made or removed since it began. If so, the next audit starts soon.
+    /// Whether data servers came or copies were made or removed since it began. If so, the next check starts soon.
     pub is_outdated: bool,
 }
 
@@ -103,9 +106,9 @@ pub struct Audited {
 pub struct UpkeepReport {
     /// How many copies each blob should have, if there are enough servers.
     pub copies: usize,
-    /// The result of the last full audit; `None` before the first one has ended.
-    pub audited: Option<Audited>,
-    /// How many blobs the running audit has checked, if there is one.
+    /// The result of the last full check; `None` before the first one has ended.
+    pub audited: Option<CheckReport>,
+    /// How many blobs the running check has reached, if there is one.
     pub auditing: Option<u64>,
     /// Blobs being repaired now.
     pub under_repair: usize,

@@ -64,7 +64,7 @@ impl Task for Run {
     }
 
     /// Finds the runs that have ended.
-    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let takes_lease = self.asking.take() == Some(true);
         self.has_read = true;
         let Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Runs(leases))) = outcome else {

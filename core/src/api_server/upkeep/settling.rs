@@ -28,7 +28,7 @@ use crate::base::time::Instant;
 use crate::catalog::rebuild::LATE;
 use crate::catalog::runs::{BlobRange, Lease, RunRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Fate, HeldBlob};
+use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, HeldBlob};
 use crate::http::transfer::RemoveOutcome;
 use crate::object::BlobId;
 
@@ -77,12 +77,13 @@ impl Task for Settling {
         }
     }
 
-    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         use CatalogAnswer::{Blobs, Compared, Settled, Upkeep};
         match (core::mem::take(&mut self.step), context.if_checked(outcome)) {
-            (Step::Confirming, Ok(Compared(standing))) if !standing.is_stale => self.begin(context),
-            (Step::Judging(doubts), Ok(Settled(fates))) => {
-                let (kept, void): (Vec<_>, _) = fates.into_iter().partition(|(_, fate)| matches!(fate, Fate::Kept(_)));
+            (Step::Confirming, Ok(Compared(status))) if !status.is_stale => self.begin(context),
+            (Step::Judging(doubts), Ok(Settled(outcomes))) => {
+                let (kept, void): (Vec<_>, _) =
+                    outcomes.into_iter().partition(|(_, fate)| matches!(fate, BlobOutcome::Kept(_)));
                 let void = BlobRange::merged(void.into_iter().map(|(blob, _)| BlobRange::of(blob)).collect());
                 self.ask(Step::VoidingDoubts(doubts), RunRequest::Void(void).into(), context);
                 kept.into_iter().for_each(|(blob, _)| context.tell(News::Kept(blob)));

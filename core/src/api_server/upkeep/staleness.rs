@@ -39,7 +39,7 @@ use crate::api_server::pending::TaskId;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::base::time::{Instant, earliest};
-use crate::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
+use crate::catalog::stale::{CatalogId, CatalogStatus, HeldVersion};
 use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::cluster::inventory::FullPage;
 use crate::http::transfer::TransferFailure;
@@ -60,10 +60,10 @@ pub(super) const MOST_TOLD: usize = 64;
 #[derive(Debug, Clone)]
 pub(super) struct Staleness {
     step: Step,
-    standing: Option<CatalogStanding>,
+    status: Option<CatalogStatus>,
     /// The catalog that has already reported which data servers it was rebuilt or reconciled from.
     learned: Option<CatalogId>,
-    /// Requests with lower ids were sent before `standing` last changed.
+    /// Requests with lower ids were sent before `status` last changed.
     changed_at: Option<OperationId>,
     compare_at: Instant,
     /// The data server that was asked last. The next one by address follows.
@@ -96,10 +96,10 @@ impl Task for Staleness {
         if self.work_at(&context.state.last_commits).is_none_or(|at| at > context.now) {
             return;
         }
-        let Some(standing) = self.standing else { return self.compare(None, context) };
-        if self.learned != Some(standing.id) {
+        let Some(status) = self.status else { return self.compare(None, context) };
+        if self.learned != Some(status.id) {
             context.ask_catalog(Self::ID, CatalogRequest::Reading);
-            self.step = Step::Learning { catalog: standing.id };
+            self.step = Step::Learning { catalog: status.id };
             return;
         }
         let Some(server) = self.next_to_ask(context) else { return self.compare(None, context) };
@@ -113,13 +113,13 @@ impl Task for Staleness {
                 Step::Listing { server }
             }
             None => {
-                context.tell_of_servers(Self::ID, server.clone(), standing.id);
-                Step::Asking { server, catalog: standing.id }
+                context.tell_of_servers(Self::ID, server.clone(), status.id);
+                Step::Asking { server, catalog: status.id }
             }
         };
     }
 
-    fn catalogued(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         match (self.step.clone(), outcome) {
             (Step::Comparing { server }, Ok(CatalogAnswer::Compared(_))) => {
                 if let Some(server) = server {
@@ -129,9 +129,9 @@ impl Task for Staleness {
                 self.step = Step::Resting { until: context.now };
             }
             (Step::Learning { catalog }, Ok(answer)) => self.learn(catalog, answer, context),
-            (Step::Checking { server, next }, Ok(CatalogAnswer::Compared(standing))) => {
+            (Step::Checking { server, next }, Ok(CatalogAnswer::Compared(status))) => {
                 // If the catalog is stale, the rest of the list is not needed until it was reconciled.
-                self.is_checked(&server, next.filter(|_| !standing.is_stale), context);
+                self.is_checked(&server, next.filter(|_| !status.is_stale), context);
             }
             (Step::Comparing { server }, Ok(_) | Err(_)) => self.ask_again(server, context),
             (Step::Checking { server, .. }, Ok(_) | Err(_)) => self.ask_again(Some(server), context),
@@ -161,7 +161,7 @@ impl Staleness {
     pub(super) const fn new(first_at: Instant) -> Self {
         Self {
             step: Step::Resting { until: Instant::START },
-            standing: None,
+            status: None,
             learned: None,
             changed_at: None,
             compare_at: first_at,
@@ -170,13 +170,13 @@ impl Staleness {
     }
 
     /// The latest report of the catalog about itself.
-    pub(super) const fn standing(&self) -> Option<CatalogStanding> {
-        self.standing
+    pub(super) const fn status(&self) -> Option<CatalogStatus> {
+        self.status
     }
 
     /// Whether the catalog is known to have lost commits.
     pub(super) fn is_stale(&self) -> bool {
-        self.standing.is_some_and(|standing| standing.is_stale)
+        self.status.is_some_and(|status| status.is_stale)
     }
 
     /// The driver has connected to the catalog again.
@@ -192,12 +192,12 @@ impl Staleness {
 
     /// Whether garbage may be collected: the catalog has answered, and knows all commits it was asked about.
     pub(super) fn allows_collection(&self) -> bool {
-        self.standing.is_some_and(|standing| !standing.is_stale && self.learned == Some(standing.id))
+        self.status.is_some_and(|status| !status.is_stale && self.learned == Some(status.id))
     }
 
     /// When the next question to the catalog or a data server is due.
     fn work_at(&self, commits: &LastCommits) -> Option<Instant> {
-        let is_to_learn = self.standing.is_some_and(|standing| self.learned != Some(standing.id));
+        let is_to_learn = self.status.is_some_and(|status| self.learned != Some(status.id));
         let ask_at = if is_to_learn { Some(Instant::START) } else { commits.unheard.next().map(|(at, _)| *at) };
         earliest(Some(self.compare_at), ask_at)
     }
@@ -326,21 +326,21 @@ impl Staleness {
     }
 
     /// The catalog has reported its state, to this task or another one.
-    pub(super) fn stands(&mut self, ask: OperationId, standing: CatalogStanding, context: &mut UpkeepContext<'_>) {
+    pub(super) fn stands(&mut self, ask: OperationId, status: CatalogStatus, context: &mut UpkeepContext<'_>) {
         // The answers to several tasks can overtake each other. An older one must not undo what a newer one has told.
         let may_be_older = self.changed_at.is_some_and(|changed| ask < changed);
-        let finds_stale = standing.is_stale && self.standing.is_some_and(|known| known.id == standing.id);
-        if self.standing == Some(standing) || (may_be_older && !finds_stale) {
+        let finds_stale = status.is_stale && self.status.is_some_and(|known| known.id == status.id);
+        if self.status == Some(status) || (may_be_older && !finds_stale) {
             return;
         }
         self.changed_at = Some(context.ids.fresh());
-        let before = context.state.last_commits.catalog.replace(standing.id);
-        if before.is_some_and(|before| before != standing.id) {
+        let before = context.state.last_commits.catalog.replace(status.id);
+        if before.is_some_and(|before| before != status.id) {
             // A stale catalog was accepted in its current state, so commits made before that no longer count.
             context.state.last_commits.own.clear();
             context.state.last_commits.told.clear();
         }
-        self.standing = Some(standing);
+        self.status = Some(status);
     }
 
     /// The commits known to this data server were compared. If the server is new and was not read for the catalog, it is
@@ -393,6 +393,6 @@ impl Staleness {
             context.state.last_commits.postpone(&server, later);
         }
         self.compare_at = self.compare_at.max(later);
-        self.step = Step::Resting { until: if self.standing.is_some() { context.now } else { later } };
+        self.step = Step::Resting { until: if self.status.is_some() { context.now } else { later } };
     }
 }

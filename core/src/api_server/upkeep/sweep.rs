@@ -59,7 +59,7 @@ use crate::base::address::ServerAddress;
 use crate::base::id::{Incarnation, OperationId};
 use crate::base::time::Instant;
 use crate::catalog::stale::CatalogId;
-use crate::catalog::{CatalogAnswer, CatalogRequest, Fate};
+use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest};
 use crate::cluster::inventory::{FullPage, InventoryEntry, InventoryPage};
 use crate::http::transfer::TransferFailure;
 use crate::object::BlobId;
@@ -185,21 +185,23 @@ impl Task for Sweep {
     }
 
     /// The catalog has registered this server, or answered about the blobs of a page.
-    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
         let outcome = context.if_checked(outcome);
         if let Step::Inquiring { inquiry, .. } = &mut self.step {
-            let verdict = inquiry.catalogued(ask, outcome, context);
+            let verdict = inquiry.catalog_answered(ask, outcome, context);
             return self.inquired(verdict, context);
         }
         match (core::mem::replace(&mut self.step, Step::Resting { until: context.rested(true) }), outcome) {
             (Step::Settling { server, rest }, Ok(_)) => self.settle(server, rest, context),
-            (Step::Judging { server, blobs, after, next }, Ok(CatalogAnswer::Settled(fates))) => {
-                let (fates, mut known, mut unknown) = (BTreeMap::from_iter(fates), Found::new(), BTreeMap::new());
+            (Step::Judging { server, blobs, after, next }, Ok(CatalogAnswer::Settled(outcomes))) => {
+                let (outcomes, mut known, mut unknown) = (BTreeMap::from_iter(outcomes), Found::new(), BTreeMap::new());
                 for entry in blobs {
                     let (blob, shard) = entry.blob.split_shard();
-                    match fates.get(&blob) {
-                        Some(Fate::Kept(_) | Fate::Gone(_)) => _ = known.entry(shard).or_default().insert(blob),
-                        Some(Fate::Condemned | Fate::Forgotten) => {
+                    match outcomes.get(&blob) {
+                        Some(BlobOutcome::Kept(_) | BlobOutcome::Gone(_)) => {
+                            _ = known.entry(shard).or_default().insert(blob)
+                        }
+                        Some(BlobOutcome::Condemned | BlobOutcome::Forgotten) => {
                             _ = unknown.insert(entry.blob, Unknown::new(entry.age))
                         }
                         None => {}

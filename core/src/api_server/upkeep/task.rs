@@ -36,7 +36,7 @@ pub(super) trait Task {
     /// Like [`wake`](Self::wake), for a page or a batch. Such work yields to clients: the `throttle` delays it.
     fn step(&mut self, _: &mut UpkeepContext<'_>) {}
 
-    fn catalogued(&mut self, _: OperationId, _: CatalogOutcome, _: &mut UpkeepContext<'_>) {}
+    fn catalog_answered(&mut self, _: OperationId, _: CatalogOutcome, _: &mut UpkeepContext<'_>) {}
 
     fn server_answered(&mut self, _: UpkeepInput, _: &mut UpkeepContext<'_>) {}
 

@@ -3,11 +3,11 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::audit::Audit;
 use super::catalog_check::{CatalogCheck, Verdict};
 use super::clearing::Clearing;
 use super::collection::Collection;
 use super::context::UpkeepContext;
+use super::copy_check::CopyCheck;
 use super::displaced::Displaced;
 use super::job::{Ended, committed};
 use super::labels::Labels;
@@ -60,7 +60,7 @@ macro_rules! tasks {
             }
 
             fn of_catalog(&mut self, task: TaskId, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
-                $(if task == <$task>::ID { self.$field.catalogued(ask, outcome, context) })else*
+                $(if task == <$task>::ID { self.$field.catalog_answered(ask, outcome, context) })else*
             }
 
             fn of_server(&mut self, task: TaskId, input: UpkeepInput, context: &mut UpkeepContext<'_>) {
@@ -95,7 +95,7 @@ tasks! { |first_at, config|
     // Batches come before pages, because they make room for what pages find.
     repairs:    Repairs      = Repairs::default(),        needs None;
     rebalance:  Rebalance    = Rebalance::new(first_at),  needs None;
-    audit:      Audit        = Audit::new(first_at),      needs None;
+    check:      CopyCheck        = CopyCheck::new(first_at),      needs None;
     sweep:      Sweep        = Sweep::new(first_at + config.page_pause), needs Full;
     collection: Collection   = Collection::new(first_at), needs Full;
 }
@@ -114,25 +114,25 @@ impl Tasks {
     }
 
     /// Passes an answer of the catalog to the task that waits for it.
-    pub(in crate::api_server) fn catalogued(
+    pub(in crate::api_server) fn catalog_answered(
         &mut self,
         task: TaskId,
         ask: OperationId,
         outcome: CatalogOutcome,
         context: &mut UpkeepContext<'_>,
     ) {
-        let (before, was_lost) = (self.staleness.standing(), self.catalog.verdict() == Verdict::Lost);
+        let (before, was_lost) = (self.staleness.status(), self.catalog.verdict() == Verdict::Lost);
         match &outcome {
-            Ok(CatalogAnswer::Compared(standing)) => self.staleness.stands(ask, *standing, context),
+            Ok(CatalogAnswer::Compared(status)) => self.staleness.stands(ask, *status, context),
             Ok(_) => {}
             Err(failure) => context.note_error(task, alloc::format!("{failure}")),
         }
         self.call(CatalogTrust::None, context, |tasks, context| tasks.of_catalog(task, ask, outcome, context));
         // Any task may have learned that the catalog has another id.
         self.catalog.wake(context);
-        let is_renewed = before.zip(self.staleness.standing()).is_some_and(|(before, now)| before.id != now.id);
+        let is_renewed = before.zip(self.staleness.status()).is_some_and(|(before, now)| before.id != now.id);
         if is_renewed || (was_lost && self.catalog.verdict() != Verdict::Lost) {
-            self.audit.start_over(context.now);
+            self.check.start_over(context.now);
         }
         self.follow_settings(context);
     }
@@ -169,7 +169,7 @@ impl Tasks {
         context: &mut UpkeepContext<'_>,
         task: impl FnOnce(&mut Self, &mut UpkeepContext<'_>),
     ) {
-        (context.state.trust, context.state.calm_since) = (self.trust(context.state), self.audit.calm_since());
+        (context.state.trust, context.state.calm_since) = (self.trust(context.state), self.check.calm_since());
         if context.state.trust >= needs {
             task(self, context);
             core::mem::take(&mut context.state.news).into_iter().for_each(|news| self.hear(news, context));
@@ -191,22 +191,22 @@ impl Tasks {
     fn hear(&mut self, news: News, context: &mut UpkeepContext<'_>) {
         let now = context.now;
         match news {
-            News::GivenUp(server) => self.audit.look_at(server),
-            News::SettingsChanged => self.audit.start_over(now),
-            News::NewCode => self.audit.code_was_found(now),
+            News::GivenUp(server) => self.check.look_at(server),
+            News::SettingsChanged => self.check.start_over(now),
+            News::NewCode => self.check.code_was_found(now),
             News::Tombstones(paths, blobs) => self.tombstones = Tombstones { paths, blobs },
             News::Repaired { ended, has_changed_copies } => {
                 if has_changed_copies {
-                    self.audit.figures_change(now);
+                    self.check.figures_change(now);
                 }
                 for Ended { blob, next, moved_bytes } in ended {
                     moved_bytes.into_iter().for_each(|bytes| self.rebalance.moved(bytes));
-                    self.audit.repair_has_ended(blob, next, now, &context.state.config);
+                    self.check.repair_has_ended(blob, next, now, &context.state.config);
                 }
                 // A repair may have read other settings.
                 self.follow_settings(context);
             }
-            News::Turn(Duty::Audit(on), turn) => self.audit.turn(on, turn),
+            News::Turn(Duty::CopyCheck(on), turn) => self.check.turn(on, turn),
             News::Turn(Duty::Sweep(server), turn) => self.sweep.turn(server, turn),
             News::Turn(Duty::Collection, _) => self.collection.give_way(),
             News::LeaseIsDue => {
@@ -218,7 +218,7 @@ impl Tasks {
                 versions.iter().for_each(|held| self.labels.add(now, committed(&held.record), &held.holders));
                 self.labels.hurry(now);
             }
-            News::Kept(blob) => self.audit.look_at_blob(blob, context.state.config.max_waiting),
+            News::Kept(blob) => self.check.look_at_blob(blob, context.state.config.max_waiting),
             News::Unlabelled(stored) => self.settling.doubt_unlabelled(&stored, context),
             News::LabelsAnswered => self.run.has_less_doubt(),
         }

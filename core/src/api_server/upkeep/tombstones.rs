@@ -29,11 +29,11 @@ impl Task for Tombstones {
             let (config, copies) = (&context.state.config, self.blobs.saturating_mul(context.most_holders() as u64));
             let delay = least_period(copies).saturating_sub(config.garbage_age).saturating_mul(2);
             let (paths, age) = (core::mem::take(&mut self.paths), config.tombstone_age().saturating_add(delay));
-            context.write_for_audit(Self::ID, CatalogRequest::ExpireTombstones { paths, age });
+            context.write_for_check(Self::ID, CatalogRequest::ExpireTombstones { paths, age });
         }
     }
 
-    fn catalogued(&mut self, ask: OperationId, _: CatalogOutcome, context: &mut UpkeepContext<'_>) {
-        context.state.audit_writes.remove(&ask);
+    fn catalog_answered(&mut self, ask: OperationId, _: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        context.state.check_writes.remove(&ask);
     }
 }

@@ -3,7 +3,7 @@
 use super::settling::Settling;
 use super::state::CatalogTrust;
 use super::task::Task;
-use super::{HeldAnswer, Tasks, Upkeep, UpkeepContext};
+use super::{DeferredAnswer, Tasks, Upkeep, UpkeepContext};
 use crate::api_server::context::Context;
 use crate::api_server::pending::Owner;
 use crate::base::address::ServerAddress;
@@ -59,7 +59,7 @@ impl Context<'_> {
     /// Ends a request, and sends its answer when these holders have the label, or at `until`.
     pub(in crate::api_server) fn respond_when_labelled(
         &mut self,
-        (request, answer): (RequestId, HeldAnswer),
+        (request, answer): (RequestId, DeferredAnswer),
         (label, holders): (CommittedBlob, &[ServerAddress]),
         until: Instant,
     ) {
@@ -68,7 +68,7 @@ impl Context<'_> {
         }
         self.ends(request);
         self.keep_up(|tasks, context| {
-            tasks.labels.held_answers.hold((request, answer), (label, holders), until, context)
+            tasks.labels.deferred_answers.hold((request, answer), (label, holders), until, context)
         });
     }
 
@@ -88,15 +88,15 @@ impl Upkeep {
 
     /// The client of this request is gone. Nobody waits for its copies or its commit any more.
     pub(in crate::api_server) fn request_gone(&mut self, now: Instant, request: RequestId) {
-        self.tasks.labels.held_answers.forget(request);
+        self.tasks.labels.deferred_answers.forget(request);
         if let Some(blob) = self.tasks.run.request_ends(request) {
             self.tasks.settling.doubt(now, blob);
         }
     }
 
     /// How many answers wait for labels.
-    pub(in crate::api_server) fn held_answers(&self) -> usize {
-        self.tasks.labels.held_answers.len()
+    pub(in crate::api_server) fn deferred_answers(&self) -> usize {
+        self.tasks.labels.deferred_answers.len()
     }
 
     pub(in crate::api_server) const fn be_alone(&mut self) {

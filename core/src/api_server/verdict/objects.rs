@@ -106,7 +106,7 @@ impl Judge<'_> {
             Some(_) if self.findings.iter().any(|finding| finding.severity == Critical) => {
                 "The cause is named above.".into()
             }
-            Some(obstacle) => sentence(obstacle),
+            Some(reason) => sentence(reason),
         };
         self.find(Cause::WritesRefused, Critical, "New objects are refused.", &remedy);
     }

@@ -74,7 +74,7 @@ impl AskCatalog {
     }
 
     /// The catalog has answered.
-    pub(in super::super) fn catalogued(
+    pub(in super::super) fn catalog_answered(
         &self,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut Context<'_>,

@@ -86,10 +86,14 @@ impl Clearing {
     }
 
     /// The catalog has answered.
-    pub(super) fn catalogued(&mut self, outcome: Result<CatalogAnswer, CatalogFailure>, context: &mut Context<'_>) {
+    pub(super) fn catalog_answered(
+        &mut self,
+        outcome: Result<CatalogAnswer, CatalogFailure>,
+        context: &mut Context<'_>,
+    ) {
         match outcome {
             Ok(CatalogAnswer::Versions(older)) => self.is_needed |= !older.is_empty(),
-            Ok(CatalogAnswer::Compared(standing)) if !standing.is_stale => self.remove(context),
+            Ok(CatalogAnswer::Compared(status)) if !status.is_stale => self.remove(context),
             Ok(CatalogAnswer::Removed(garbage)) => {
                 if let Some(Garbage { blob, holders }) = garbage {
                     holders.into_iter().for_each(|server| context.remove_copy(blob, server));

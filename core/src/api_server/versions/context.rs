@@ -16,7 +16,7 @@ use crate::object::BlobId;
 use crate::redundancy::erasure::Holder;
 
 /// How long a data server may stall if others can do the same work.
-pub(super) fn patience_with_others(config: &ApiConfig) -> Duration {
+pub(super) fn timeout_with_others(config: &ApiConfig) -> Duration {
     config.short_patience * 2 / 5
 }
 
@@ -45,7 +45,7 @@ impl Context<'_> {
         let is_stopped = self.catalog_refusal().is_some_and(|refusal| stops(&refusal, &what));
         let may_be_lost = || self.upkeep.as_ref().is_some_and(|upkeep| upkeep.holds(self.now, false));
         if is_stopped || (may_be_lost() && stops(&Refusal::LostCatalog, &what)) {
-            self.held.writes.push((ask, what));
+            self.deferred.writes.push((ask, what));
         } else {
             self.effects.push(VersionEffect::AskCatalog { ask, what }.into());
         }
@@ -81,7 +81,7 @@ impl Context<'_> {
 
     /// Removes the copies of a version that was replaced or removed, once the catalog is confirmed to be current.
     pub(super) fn remove_garbage(&mut self, garbage: Garbage) {
-        match self.upkeep.as_mut().filter(|upkeep| upkeep.catalog_standing().is_some()) {
+        match self.upkeep.as_mut().filter(|upkeep| upkeep.catalog_status().is_some()) {
             Some(upkeep) => upkeep.displace(garbage),
             None => garbage.holders.into_iter().for_each(|entry| self.remove_copy(garbage.blob, entry)),
         }

@@ -125,7 +125,7 @@ impl FindBucket {
     }
 
     /// The catalog has answered. Returns the started write, unless the request is refused.
-    pub(in super::super) fn catalogued(
+    pub(in super::super) fn catalog_answered(
         &self,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut Context<'_>,

@@ -4,7 +4,7 @@
 //! | step        | event                                          | next                                           |
 //! |-------------|------------------------------------------------|------------------------------------------------|
 //! | reading     | the version is found                           | fetching; done, if only the headers are needed |
-//! | (re)reading | it consists of pieces, or is encrypted         | done: the driver sends it                      |
+//! | (re)reading | it consists of extents, or is encrypted         | done: the driver sends it                      |
 //! | fetching    | a server sends the blob                        | relaying                                       |
 //! | fetching    | the last server being asked has failed         | fetching elsewhere; rereading, if none is left |
 //! | fetching    | a server takes too long                        | another one is asked as well                   |
@@ -47,8 +47,8 @@ use core::time::Duration;
 
 use super::super::context::Context;
 use super::super::messages::RelayFailure;
-use super::super::messages::versions::{BrokenRelay, ObjectInPieces, VersionEffect, VersionHead, VersionResponse};
-use super::context::{patience_with_others, refusal_of_read};
+use super::super::messages::versions::{BrokenRelay, ObjectInExtents, VersionEffect, VersionHead, VersionResponse};
+use super::context::{refusal_of_read, timeout_with_others};
 use crate::base::address::ServerAddress;
 use crate::base::checksum::Checksum;
 use crate::base::id::{OperationId, RequestId};
@@ -71,7 +71,7 @@ pub(in super::super) struct GetVersion {
     path: ObjectPath,
     version: Option<Version>,
     selection: Selection,
-    /// Whether to send the blob of a version that consists of pieces, which is its manifest, or that is encrypted.
+    /// Whether to send the blob of a version that consists of extents, which is its manifest, or that is encrypted.
     wants_manifest: bool,
     /// How many versions this request has tried to fetch.
     versions_tried: usize,
@@ -139,7 +139,7 @@ impl GetVersion {
         get
     }
 
-    /// Starts reading the manifest of a version that consists of pieces.
+    /// Starts reading the manifest of a version that consists of extents.
     pub(in super::super) fn begin_manifest(
         request: RequestId,
         path: ObjectPath,
@@ -170,7 +170,7 @@ impl GetVersion {
     }
 
     /// The catalog has answered.
-    pub(in super::super) fn catalogued(
+    pub(in super::super) fn catalog_answered(
         &mut self,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut Context<'_>,
@@ -356,7 +356,7 @@ impl GetVersion {
         if !self.wants_manifest && (properties.get(Properties::PIECES).is_some() || properties.is_encrypted()) {
             self.withdraw_fetches(context);
             let (path, version, selection) = (self.path.clone(), self.version, self.selection.clone());
-            let found = ObjectInPieces { path, version, selection, head };
+            let found = ObjectInExtents { path, version, selection, head };
             return context.respond(self.request, VersionResponse::Pieces(Box::new(found)));
         }
         if self.versions_tried >= context.config.max_attempts {
@@ -418,9 +418,8 @@ impl GetVersion {
             let has_others = self.sending.as_ref().is_some_and(|sending| {
                 sending.read.knows_more() || sending.shards.can_do_with(|other| *other != server)
             });
-            let patience =
-                if has_others { patience_with_others(context.config) } else { context.config.short_patience };
-            self.fetch(server, patience, context);
+            let timeout = if has_others { timeout_with_others(context.config) } else { context.config.short_patience };
+            self.fetch(server, timeout, context);
             next = self.sending.as_mut().filter(|_| is_sick).and_then(|sending| sending.read.next_known());
         }
     }

@@ -76,7 +76,7 @@ impl LocateVersion {
     }
 
     /// The catalog has answered.
-    pub(in super::super) fn catalogued(
+    pub(in super::super) fn catalog_answered(
         &mut self,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut Context<'_>,

@@ -53,14 +53,14 @@ use alloc::vec::Vec;
 use super::super::context::Context;
 use super::super::messages::versions::{NewVersion, VersionResponse};
 use super::super::pending::{Committed, LateCopy};
-use super::super::upkeep::HeldAnswer;
+use super::super::upkeep::DeferredAnswer;
 use super::clearing::Clearing;
-use super::context::{patience_with_others, refusal_of, refusal_of_read};
+use super::context::{refusal_of, refusal_of_read, timeout_with_others};
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
 use crate::catalog::share::SHARES;
 use crate::catalog::{
-    CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Fate, Found, State, Stored, Versioning, Written,
+    BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, Commit, Found, State, Stored, Versioning, Written,
 };
 use crate::cluster::inventory::CommittedBlob;
 use crate::http::conditions::{Access, Conditions, Current, Evaluated};
@@ -203,13 +203,13 @@ impl PutVersion {
     }
 
     /// The catalog has answered.
-    pub(in super::super) fn catalogued(
+    pub(in super::super) fn catalog_answered(
         &mut self,
         outcome: Result<CatalogAnswer, CatalogFailure>,
         context: &mut Context<'_>,
     ) {
         if let Progress::Clearing(clearing) = &mut self.state {
-            return clearing.catalogued(outcome, context);
+            return clearing.catalog_answered(outcome, context);
         }
         match (&self.state, outcome) {
             (Progress::Judging, Ok(CatalogAnswer::Found(found))) => self.judge(found, context),
@@ -252,20 +252,20 @@ impl PutVersion {
                 context
                     .ask_catalog(self.request, CatalogRequest::Settle { blobs: alloc::vec![self.blob], held_on: None });
             }
-            (Progress::Settling(durable), Ok(CatalogAnswer::Settled(fates))) => {
+            (Progress::Settling(durable), Ok(CatalogAnswer::Settled(outcomes))) => {
                 let durable = durable.clone();
-                match fates.first() {
-                    Some((_, Fate::Kept(version) | Fate::Gone(version))) => {
+                match outcomes.first() {
+                    Some((_, BlobOutcome::Kept(version) | BlobOutcome::Gone(version))) => {
                         let written = Written { version: *version, written: None, garbage: Vec::new() };
                         self.written(&durable, written, context);
                     }
-                    Some((_, Fate::Forgotten)) => {
+                    Some((_, BlobOutcome::Forgotten)) => {
                         context.doubt(self.blob);
                         let reason =
                             "the second question came so late that the catalog no longer knows the request".into();
                         context.refuse(self.request, Refusal::OutcomeUnknown { reason });
                     }
-                    Some((_, Fate::Condemned)) | None => {
+                    Some((_, BlobOutcome::Condemned)) | None => {
                         let reason = "the connection broke while the new version was being written".into();
                         self.not_written(Refusal::CatalogUnavailable { reason }, context);
                     }
@@ -359,7 +359,7 @@ impl PutVersion {
                 wanted.code.is_some()
             }
         };
-        // The audit makes the label that a lost answer of the catalog has left out.
+        // The check makes the label that a lost answer of the catalog has left out.
         if note.is_none() || is_wrong_form || self.write.is_short() || self.targets().are_too_close(context) {
             context.look_at_blob(blob);
         }
@@ -373,8 +373,8 @@ impl PutVersion {
         // Every set of copies or shards that a recovery can read must contain a label.
         let needed =
             self.write.code().map_or(self.write.quorum(), |code| (holders.len() + 1).saturating_sub(code.data()));
-        let answer = HeldAnswer { response: response.into(), needed: needed.max(1), awaited: entries.len() };
-        let until = context.now + patience_with_others(context.config);
+        let answer = DeferredAnswer { response: response.into(), needed: needed.max(1), awaited: entries.len() };
+        let until = context.now + timeout_with_others(context.config);
         context.respond_when_labelled((self.request, answer), (label, &entries), until);
     }
 

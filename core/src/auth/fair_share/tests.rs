@@ -94,7 +94,7 @@ proptest! {
             prop_assert!(bench.shares.taken() <= limit);
             prop_assert!(bench.shares.requests().eq(bench.running.keys()));
         }
-        // Whatever has happened, a newcomer is served, unless everybody has just one place.
+        // Whatever has happened, a newcomer is served, unless everybody has just one slot.
         bench.let_displaced_end();
         prop_assert!(limit <= 9 || bench.ask(200));
         bench.let_displaced_end();

@@ -28,7 +28,7 @@ use core::time::Duration;
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
-use crate::catalog::{CONDEMNED_FACTOR, CatalogAnswer, Fate, Garbage, NotedCopies};
+use crate::catalog::{BlobOutcome, CONDEMNED_FACTOR, CatalogAnswer, Garbage, NotedCopies};
 use crate::object::{BlobId, ObjectPath, Version};
 use crate::redundancy::erasure::Holder;
 
@@ -68,14 +68,16 @@ impl Blobs {
     /// Whether the blob belongs or belonged to a version, as far as the catalog remembers.
     pub(super) fn was_committed(&self, blob: BlobId) -> bool {
         match self.by_id.get(&blob).map(|blob| blob.state.fate()) {
-            Some(Fate::Kept(_) | Fate::Gone(_)) => true,
-            Some(Fate::Condemned | Fate::Forgotten) | None => is_up_to_the_last(&self.forgotten_versions, blob),
+            Some(BlobOutcome::Kept(_) | BlobOutcome::Gone(_)) => true,
+            Some(BlobOutcome::Condemned | BlobOutcome::Forgotten) | None => {
+                is_up_to_the_last(&self.forgotten_versions, blob)
+            }
         }
     }
 
     /// What has become of a blob that is about to be committed.
-    pub(super) fn fate(&self, blob: BlobId) -> Option<Fate> {
-        let was_condemned = || is_up_to_the_last(&self.forgotten, blob).then_some(Fate::Condemned);
+    pub(super) fn fate(&self, blob: BlobId) -> Option<BlobOutcome> {
+        let was_condemned = || is_up_to_the_last(&self.forgotten, blob).then_some(BlobOutcome::Condemned);
         self.by_id.get(&blob).map(|blob| blob.state.fate()).or_else(was_condemned)
     }
 
@@ -84,13 +86,16 @@ impl Blobs {
         *last = blob.max(*last);
     }
 
-    pub(super) fn settle(&mut self, now: WallTime, blob: BlobId, held_on: Option<&ServerAddress>) -> Fate {
+    pub(super) fn settle(&mut self, now: WallTime, blob: BlobId, held_on: Option<&ServerAddress>) -> BlobOutcome {
         let condemned = || Blob::new(BlobState::Garbage { was: None, since: now });
         let entry = self.by_id.entry(blob).or_insert_with(condemned);
         entry.note_held(held_on);
         match entry.state.fate() {
-            Fate::Condemned if is_up_to_the_last(&self.forgotten_versions, blob) => Fate::Forgotten,
-            fate @ (Fate::Kept(_) | Fate::Gone(_) | Fate::Condemned | Fate::Forgotten) => fate,
+            BlobOutcome::Condemned if is_up_to_the_last(&self.forgotten_versions, blob) => BlobOutcome::Forgotten,
+            outcome @ (BlobOutcome::Kept(_)
+            | BlobOutcome::Gone(_)
+            | BlobOutcome::Condemned
+            | BlobOutcome::Forgotten) => outcome,
         }
     }
 
@@ -163,7 +168,7 @@ impl Blobs {
         let oldest_first: BTreeSet<_> = forgettable.collect();
         let forgotten: Vec<_> = oldest_first.into_iter().take(limit).collect();
         for (_, blob) in &forgotten {
-            let was_condemned = self.by_id.remove(blob).is_some_and(|blob| blob.state.fate() == Fate::Condemned);
+            let was_condemned = self.by_id.remove(blob).is_some_and(|blob| blob.state.fate() == BlobOutcome::Condemned);
             let noted = if was_condemned { &mut self.forgotten } else { &mut self.forgotten_versions };
             let last = noted.entry(blob.uploader()).or_insert(*blob);
             *last = (*last).max(*blob);
@@ -171,14 +176,14 @@ impl Blobs {
         CatalogAnswer::Forgotten(forgotten.len())
     }
 
-    pub(super) fn claim(&mut self, now: WallTime, blob: BlobId, by: Incarnation, lasting: Duration) -> CatalogAnswer {
+    pub(super) fn claim(&mut self, now: WallTime, blob: BlobId, by: Incarnation, ttl: Duration) -> CatalogAnswer {
         let Some(blob @ Blob { state: BlobState::Kept { .. }, .. }) = self.by_id.get_mut(&blob) else {
             return CatalogAnswer::Claimed(None);
         };
         if blob.claim.is_some_and(|held| held.by != by && held.until > now) {
             return CatalogAnswer::Claimed(None);
         }
-        blob.claim = Some(Claim { by, until: now + lasting });
+        blob.claim = Some(Claim { by, until: now + ttl });
         let (holders, retired) = (blob.holders(), blob.retired.iter().cloned().collect());
         CatalogAnswer::Claimed(Some(NotedCopies { holders, retired }))
     }
@@ -216,11 +221,11 @@ impl Blob {
 }
 
 impl BlobState {
-    const fn fate(&self) -> Fate {
+    const fn fate(&self) -> BlobOutcome {
         match self {
-            Self::Kept { version, .. } => Fate::Kept(*version),
-            Self::Garbage { was: Some(version), .. } => Fate::Gone(*version),
-            Self::Garbage { was: None, .. } => Fate::Condemned,
+            Self::Kept { version, .. } => BlobOutcome::Kept(*version),
+            Self::Garbage { was: Some(version), .. } => BlobOutcome::Gone(*version),
+            Self::Garbage { was: None, .. } => BlobOutcome::Condemned,
         }
     }
 }

@@ -52,7 +52,7 @@ impl Catalog {
                 let rows = self.changes.0.range((from, Bound::Unbounded)).map(|(_, row)| row);
                 let wanted = rows.filter(|(_, is_marked)| *is_marked || !only_marked);
                 let changes = wanted.take(*limit).map(|(change, _)| change.clone()).collect();
-                let is_partial = self.standing.is_stale || self.clearing.holds_pieces;
+                let is_partial = self.status.is_stale || self.clearing.may_lack_objects;
                 return CatalogAnswer::Changes(ChangePage { changes, is_partial });
             }
             ChangeRequest::Logged(changes) => {

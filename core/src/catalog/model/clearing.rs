@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use super::{Catalog, Versions};
 use crate::base::time::WallTime;
-use crate::catalog::clearing::{Budget, Queue, Standing, Step, Tables, clear_at_once};
+use crate::catalog::clearing::{Budget, Queue, Status, Step, Tables, clear_at_once};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::is_single;
 use crate::catalog::uploads::{NeededUpload, OfUpload, parts_prefix, upload_path};
@@ -30,7 +30,7 @@ pub(super) struct Clearing {
     /// On which day the buckets with locks were last added to them.
     day_of_locks: Option<u64>,
     /// Whether the catalog may lack objects that refer to parts.
-    pub(super) holds_pieces: bool,
+    pub(super) may_lack_objects: bool,
 }
 
 impl Clearing {
@@ -91,7 +91,7 @@ impl Clearing {
 
 fn uploads_of(state: &State) -> Vec<UploadId> {
     let State::Object(stored) = state else { return Vec::new() };
-    stored.metadata.properties().pieces().map(|pieces| pieces.uploads().to_vec()).unwrap_or_default()
+    stored.metadata.properties().pieces().map(|extents| extents.uploads().to_vec()).unwrap_or_default()
 }
 
 impl Catalog {
@@ -184,7 +184,7 @@ impl Tables for At<'_> {
     type Error = Infallible;
 
     async fn begin(&mut self) -> Result<bool, Infallible> {
-        Ok(self.catalog.standing.is_stale)
+        Ok(self.catalog.status.is_stale)
     }
 
     async fn forget_uploads(&mut self, before: WallTime, limit: usize) -> Result<usize, Infallible> {
@@ -212,12 +212,12 @@ impl Tables for At<'_> {
             Queue::Suspect => clearing.uploads.first(),
             Queue::Unfinished { before } => clearing.unfinished.first().filter(|upload| *upload.as_str() < **before),
         };
-        Ok(first.filter(|_| !clearing.holds_pieces).cloned())
+        Ok(first.filter(|_| !clearing.may_lack_objects).cloned())
     }
 
-    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Standing>, Infallible> {
+    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Status>, Infallible> {
         let is_referred_to = self.catalog.clearing.is_referred_to(upload);
-        Ok(Some(Standing { is_there: self.catalog.is_there(upload), is_referred_to }))
+        Ok(Some(Status { is_there: self.catalog.is_there(upload), is_referred_to }))
     }
 
     async fn remove_parts(&mut self, upload: &UploadId, limit: usize) -> Result<usize, Infallible> {

@@ -52,8 +52,8 @@ impl Catalog {
             is_locked: by.is_locked_out(path, record, now),
             is_tombstone: record.state == State::Tombstone,
             bucket_has_locks: self.buckets.lock_of(&path.bucket).is_some(),
-            may_lack_objects: self.clearing.holds_pieces,
-            is_stale: self.standing.is_stale,
+            may_lack_objects: self.clearing.may_lack_objects,
+            is_stale: self.status.is_stale,
             is_current: all.keys().next_back() == Some(&version),
             has_objects: all.values().any(|record| record.state != State::Tombstone),
         };
@@ -62,7 +62,7 @@ impl Catalog {
 
     /// Whether the catalog may lack notes about locks in this bucket.
     fn keeps_all(&self, path: &ObjectPath) -> bool {
-        self.clearing.holds_pieces && self.buckets.lock_of(&path.bucket).is_some()
+        self.clearing.may_lack_objects && self.buckets.lock_of(&path.bucket).is_some()
     }
 
     /// How many old versions of this object are kept, in a bucket with this retention.

@@ -5,7 +5,7 @@ mod share;
 use super::*;
 use crate::base::checksum::Checksum;
 use crate::base::id::OperationIds;
-use crate::catalog::{Fate, NotedCopies, Stored};
+use crate::catalog::{BlobOutcome, NotedCopies, Stored};
 use crate::http::conditions::Conditions;
 use crate::object::etag::ETag;
 use crate::object::etag::s3::S3ETag;
@@ -156,12 +156,12 @@ fn a_blob_is_committed_once_and_never_after_it_was_settled() {
     assert_eq!(catalog.answer(NOW, &commit("a", 0, object(1), &[])), written(1, &[]));
     assert_eq!(catalog.answer(NOW, &commit("a", 0, object(1), &[("If-None-Match", "*")])), written_before(1));
     let settle = CatalogRequest::Settle { blobs: vec![blob(0), blob(1)], held_on: None };
-    let fates = vec![(blob(0), Fate::Kept(Version::FIRST)), (blob(1), Fate::Condemned)];
-    assert_eq!(catalog.answer(NOW, &settle), CatalogAnswer::Settled(fates));
+    let outcomes = vec![(blob(0), BlobOutcome::Kept(Version::FIRST)), (blob(1), BlobOutcome::Condemned)];
+    assert_eq!(catalog.answer(NOW, &settle), CatalogAnswer::Settled(outcomes));
     assert_eq!(catalog.answer(NOW, &commit("a", 1, object(2), &[])), CatalogAnswer::Condemned);
     assert_eq!(catalog.answer(NOW, &commit("a", 2, object(2), &[])), written(2, &[0]));
     assert_eq!(catalog.answer(NOW, &commit("a", 0, object(1), &[])), written_before(1));
-    let settled = CatalogAnswer::Settled(vec![(blob(0), Fate::Gone(Version::FIRST))]);
+    let settled = CatalogAnswer::Settled(vec![(blob(0), BlobOutcome::Gone(Version::FIRST))]);
     assert_eq!(catalog.answer(NOW, &CatalogRequest::Settle { blobs: vec![blob(0)], held_on: None }), settled);
 }
 
@@ -226,8 +226,13 @@ fn of_what_was_a_version_and_is_forgotten_nobody_is_told_that_it_never_was_one()
     let forget = CatalogRequest::ForgetGarbage { garbage_age: Duration::ZERO, limit: 10 };
     assert_eq!(catalog.answer(NOW, &forget), CatalogAnswer::Forgotten(1));
     let settle = CatalogRequest::Settle { blobs: vec![blob(1), blob(2), blob(3), blob(4)], held_on: None };
-    let fates = [Fate::Forgotten, Fate::Forgotten, Fate::Condemned, Fate::Kept(Version::new(2).unwrap())];
-    let settled = CatalogAnswer::Settled((1..).map(blob).zip(fates).collect());
+    let outcomes = [
+        BlobOutcome::Forgotten,
+        BlobOutcome::Forgotten,
+        BlobOutcome::Condemned,
+        BlobOutcome::Kept(Version::new(2).unwrap()),
+    ];
+    let settled = CatalogAnswer::Settled((1..).map(blob).zip(outcomes).collect());
     assert_eq!(catalog.answer(NOW, &settle), settled);
     assert_eq!(catalog.answer(NOW, &settle), settled, "it is garbage now, and no better known");
     assert_eq!(catalog.answer(NOW, &commit("b", 0, object(1), &[])), written(1, &[]), "a long upload is not refused");
@@ -246,12 +251,12 @@ fn the_oldest_garbage_is_forgotten_first() {
 }
 
 #[test]
-fn what_a_server_is_found_to_hold_is_noted_with_its_fate() {
+fn what_a_server_is_found_to_hold_is_noted_with_its_outcome() {
     let mut catalog = Catalog::new();
     catalog.answer(NOW, &commit("a", 0, object(1), &[]));
     let settle = CatalogRequest::Settle { blobs: vec![blob(0), blob(1)], held_on: Some(server(2)) };
-    let fates = vec![(blob(0), Fate::Kept(Version::FIRST)), (blob(1), Fate::Condemned)];
-    assert_eq!(catalog.answer(NOW, &settle), CatalogAnswer::Settled(fates));
+    let outcomes = vec![(blob(0), BlobOutcome::Kept(Version::FIRST)), (blob(1), BlobOutcome::Condemned)];
+    assert_eq!(catalog.answer(NOW, &settle), CatalogAnswer::Settled(outcomes));
     assert_eq!(held(&mut catalog, "a"), [server(1), server(2)]);
     let garbage = vec![Garbage { blob: blob(1), holders: vec![server(2)] }];
     let all = CatalogRequest::Garbage { after: None, limit: 10 };

@@ -10,7 +10,7 @@ use crate::object::{Bucket, ObjectPath, Version};
 
 impl Catalog {
     pub(super) fn expire_tombstones(&mut self, now: WallTime, paths: &[ObjectPath], age: Duration) -> CatalogAnswer {
-        let is_whole = !self.standing.is_stale && !self.clearing.holds_pieces;
+        let is_whole = !self.status.is_stale && !self.clearing.may_lack_objects;
         let cutoff = tombstones::cutoff(now, age).filter(|cutoff| is_whole && !self.blobs.has_garbage_copies(*cutoff));
         let Some(cutoff) = cutoff else { return CatalogAnswer::Forgotten(0) };
         let (mut forgotten, mut highest) = (0, BTreeMap::<&Bucket, Version>::new());

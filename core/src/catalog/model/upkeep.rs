@@ -20,7 +20,7 @@ impl Catalog {
             }
             UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(ranges))) => {
                 let revisions = ranges.iter().map(|ids| self.changes.add(now.as_millis(), Subject::Void(*ids)));
-                voided(now, (!self.standing.is_stale).then(|| revisions.collect()))
+                voided(now, (!self.status.is_stale).then(|| revisions.collect()))
             }
             UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::SkipNumbers { bucket, last })) => {
                 self.buckets.raise_floor(bucket, *last);

@@ -11,7 +11,7 @@ use super::single::is_single;
 use super::{OfUpload, parts_prefix};
 use crate::base::decimal;
 use crate::base::time::WallTime;
-use crate::catalog::pieces::is_upload_id;
+use crate::catalog::extents::is_upload_id;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, State, VersionRecord, VersionRules, Versioning};
 use crate::object::{

@@ -105,11 +105,11 @@ fn a_slow_server_is_asked_last_and_judged_anew_after_a_while() {
 #[test]
 fn what_a_server_says_of_its_disk_counts_whatever_it_does() {
     let mut health = Health::default();
-    health.says(at(1), Some(DiskTrouble::Stuck));
+    health.says(at(1), Some(DiskFault::Stuck));
     does(&mut health, at(2), Work::Read, 1);
-    health.says(at(3), Some(DiskTrouble::Stuck));
+    health.says(at(3), Some(DiskFault::Stuck));
     assert_eq!((health.trust(at(4)), health.sick_by_own_word()), (Trust::Sick, Some(at(1))));
-    health.says(at(5), Some(DiskTrouble::Broken));
+    health.says(at(5), Some(DiskFault::Broken));
     assert_eq!((health.trust(at(5)), health.sick_by_own_word()), (Trust::Doubted, Some(at(1))));
     health.says(at(6), None);
     assert_eq!((health.trust(at(6)), health.sick_by_own_word()), (Trust::Healthy, None));
@@ -212,12 +212,12 @@ enum Event {
     Fails(Work),
     Look,
     Probe,
-    Says(Option<DiskTrouble>),
+    Says(Option<DiskFault>),
 }
 
 fn events() -> impl Strategy<Value = alloc::vec::Vec<(u64, Event)>> {
     let work = || prop_oneof![Just(Work::Read), Just(Work::Write)];
-    let trouble = prop::option::of(prop_oneof![Just(DiskTrouble::Stuck), Just(DiskTrouble::Broken)]);
+    let trouble = prop::option::of(prop_oneof![Just(DiskFault::Stuck), Just(DiskFault::Broken)]);
     let event = prop_oneof![
         3 => work().prop_map(Event::Begins),
         3 => work().prop_map(Event::Succeeds),

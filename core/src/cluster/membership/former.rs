@@ -11,12 +11,12 @@ use crate::base::address::ServerAddress;
 
 /// What some data servers remember about the servers of their cluster, taken together.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Recollection {
+pub struct KnownPeers {
     current: BTreeSet<ServerAddress>,
     former: BTreeSet<ServerAddress>,
 }
 
-impl Recollection {
+impl KnownPeers {
     /// Adds the two lists of one data server.
     pub fn add(&mut self, current: BTreeSet<ServerAddress>, former: BTreeSet<ServerAddress>) {
         self.current.extend(current);
@@ -53,7 +53,7 @@ mod tests {
 
     #[test]
     fn a_server_that_anybody_counts_on_is_no_former_one() {
-        let mut all = Recollection::default();
+        let mut all = KnownPeers::default();
         all.add(servers(&["a:1"]), servers(&["b:1", "c:1"]));
         all.add(servers(&["a:1", "c:1"]), servers(&[]));
         assert_eq!(all.former(), servers(&["b:1"]));

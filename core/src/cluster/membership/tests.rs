@@ -166,7 +166,7 @@ fn if_most_look_sick_it_is_the_observer() {
         assert_eq!(trusts(&membership, at(2)), expected);
     }
     // A server that reports the problem itself is believed.
-    membership.disk_told(at(2), &address(1), Some(DiskTrouble::Stuck));
+    membership.disk_told(at(2), &address(1), Some(DiskFault::Stuck));
     assert_eq!(trusts(&membership, at(2)), [Trust::Sick, Trust::Doubted, Trust::Healthy, Trust::Sick]);
     assert_eq!([1, 2].map(|number| membership.confirmed_sick_since(&address(number))), [Some(at(2)), None]);
     // An expired member is no longer counted.

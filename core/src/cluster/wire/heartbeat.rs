@@ -45,7 +45,7 @@ pub struct HeartbeatDetails {
 /// The problem that a data server reports when its disk is unusable. It has a separate header and is not part of
 /// [`HeartbeatDetails`]. Earlier versions ignore this header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum DiskTrouble {
+pub enum DiskFault {
     /// Disk operations have been stalled for seconds.
     #[error("its disk does not respond")]
     Stuck,
@@ -54,7 +54,7 @@ pub enum DiskTrouble {
     Broken,
 }
 
-impl DiskTrouble {
+impl DiskFault {
     /// Reads the problem from a heartbeat. `None` also for a value that only a later version knows.
     #[must_use]
     pub fn told_by(heartbeat: &BusMessage) -> Option<Self> {
@@ -271,15 +271,15 @@ mod tests {
     }
 
     #[test]
-    fn trouble_with_the_disk_stands_beside_the_rest() {
+    fn error_with_the_disk_stands_beside_the_rest() {
         let mut message = ours().to_message();
-        assert_eq!(DiskTrouble::told_by(&message), None);
-        for trouble in [DiskTrouble::Stuck, DiskTrouble::Broken] {
-            trouble.tell(&mut message);
-            assert_eq!((DiskTrouble::told_by(&message), Heartbeat::parse(&message)), (Some(trouble), Ok(ours())));
+        assert_eq!(DiskFault::told_by(&message), None);
+        for error in [DiskFault::Stuck, DiskFault::Broken] {
+            error.tell(&mut message);
+            assert_eq!((DiskFault::told_by(&message), Heartbeat::parse(&message)), (Some(error), Ok(ours())));
         }
         message.headers.insert("lode-disk".to_owned(), "haunted".to_owned());
-        assert_eq!(DiskTrouble::told_by(&message), None);
+        assert_eq!(DiskFault::told_by(&message), None);
     }
 
     #[test]

@@ -15,8 +15,8 @@ use alloc::string::String;
 
 use super::{Attendance, CatalogHome, DiskSet, OwnCatalog};
 use crate::base::address::DiskId;
-use crate::catalog::stale::{CatalogId, CatalogStanding};
-use crate::cluster::wire::DiskTrouble;
+use crate::catalog::stale::{CatalogId, CatalogStatus};
+use crate::cluster::wire::DiskFault;
 use crate::redundancy::copies::Copies;
 
 /// Why a catalog counts as lost. The text follows "the catalog is lost, because".
@@ -26,7 +26,7 @@ pub enum CatalogLoss {
     #[error("its disk is gone")]
     DiskGone,
     #[error("{0}")]
-    DiskFailed(DiskTrouble),
+    DiskFailed(DiskFault),
     #[error("its file was removed, replaced or set aside, or cannot be reached or synced")]
     FileGone,
     #[error("its file is empty")]
@@ -41,8 +41,8 @@ impl OwnCatalog {
     /// Why this catalog is lost although its file opens, if it is. `is_new` says that it knows of no blob. One
     /// with another id and some content is a backup, which saves work.
     #[must_use]
-    pub fn loss(self, standing: CatalogStanding, is_new: bool) -> Option<CatalogLoss> {
-        (is_new && standing.id != self.id).then_some(CatalogLoss::Empty)
+    pub fn loss(self, status: CatalogStatus, is_new: bool) -> Option<CatalogLoss> {
+        (is_new && status.id != self.id).then_some(CatalogLoss::Empty)
     }
 }
 
@@ -91,7 +91,7 @@ pub enum CatalogFile {
     /// Its disk is absent, or the file is gone, empty or damaged.
     Lost,
     /// It opens, and was compared with what the disks remember.
-    Found(CatalogStanding),
+    Found(CatalogStatus),
 }
 
 /// What makes the catalog fit the disks.
@@ -124,12 +124,12 @@ impl DiskSet {
     #[must_use]
     pub fn next_step(&self, file: CatalogFile, copies: Copies, attendance: &Attendance) -> CatalogStep {
         let Some(own) = self.catalog.own() else { return CatalogStep::Rebuild };
-        let CatalogFile::Found(standing) = file else {
+        let CatalogFile::Found(status) = file else {
             return if self.may_recover(copies, attendance) { CatalogStep::Rebuild } else { CatalogStep::Wait };
         };
         let Attendance { working, unread, .. } = attendance;
         let can_be_whole = own.is_partial && self.missing(working).is_empty();
-        let lacks_something = standing.is_stale || standing.id != own.id || !unread.is_disjoint(working);
+        let lacks_something = status.is_stale || status.id != own.id || !unread.is_disjoint(working);
         if lacks_something || can_be_whole { CatalogStep::Reconcile } else { CatalogStep::Use }
     }
 

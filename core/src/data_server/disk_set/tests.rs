@@ -3,7 +3,7 @@ use alloc::{format, vec};
 use proptest::prelude::*;
 
 use super::*;
-use crate::catalog::stale::CatalogStanding;
+use crate::catalog::stale::CatalogStatus;
 
 const EMPTY: Content = Content::Empty { exists: true, is_writable: true };
 const ABSENT: Content = Content::Empty { exists: false, is_writable: true };
@@ -68,7 +68,7 @@ impl Machine {
         let working: BTreeSet<DiskId> = used.keys().copied().collect();
         let held: BTreeSet<u64> = used.values().flat_map(|at| self.slots[*at].objects.clone()).collect();
         let found = set.catalog.own().and_then(|own| self.slots[*used.get(&own.disk)?].catalog.clone());
-        let standing = |(id, _): &(CatalogId, _)| CatalogFile::Found(CatalogStanding { id: *id, is_stale: false });
+        let standing = |(id, _): &(CatalogId, _)| CatalogFile::Found(CatalogStatus { id: *id, is_stale: false });
         let attendance = Attendance { unread, is_enough: self.is_forced, ..Attendance::of(working.clone()) };
         let step = set.next_step(found.as_ref().map_or(CatalogFile::Lost, standing), set.copies(), &attendance);
         self.drawn += 1;

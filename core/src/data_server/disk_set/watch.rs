@@ -18,7 +18,7 @@ use core::time::Duration;
 
 use super::CatalogLoss;
 use crate::base::time::Instant;
-use crate::cluster::wire::DiskTrouble;
+use crate::cluster::wire::DiskFault;
 
 /// The first check leaves the disk to the start for this long.
 const FIRST_CHECK_AFTER: Duration = Duration::from_secs(2);
@@ -45,7 +45,7 @@ pub enum Sign {
     /// The file was removed or replaced, or cannot be reached.
     FileGone,
     /// What is wrong with the catalog's disk now, if anything.
-    Disk(Option<DiskTrouble>),
+    Disk(Option<DiskFault>),
     /// A request to the catalog has failed, for another reason than a full disk.
     RequestFailed,
     /// The catalog contradicts itself, in this way.
@@ -128,11 +128,10 @@ impl CatalogWatch {
         match sign {
             Sign::FileGone => self.lose(now, CatalogLoss::FileGone, File::Settled),
             Sign::Disk(None) => self.stuck_since = None,
-            Sign::Disk(Some(trouble)) => {
-                let may_wake_up =
-                    trouble == DiskTrouble::Stuck && now < *self.stuck_since.get_or_insert(now) + DEAD_AFTER;
+            Sign::Disk(Some(error)) => {
+                let may_wake_up = error == DiskFault::Stuck && now < *self.stuck_since.get_or_insert(now) + DEAD_AFTER;
                 if self.has_other_disks && !may_wake_up {
-                    self.lose(now, CatalogLoss::DiskFailed(trouble), File::Settled);
+                    self.lose(now, CatalogLoss::DiskFailed(error), File::Settled);
                 }
             }
             Sign::RequestFailed => self.has_failed = true,

@@ -436,7 +436,7 @@ fn no_label_is_claimed_whose_sync_has_failed() {
 }
 
 #[test]
-fn labels_share_the_sync_of_a_batch_and_its_fate() {
+fn labels_share_the_sync_of_a_batch_and_its_outcome() {
     let both = || Step::Both(vec![0, 1, 2], vec![(9, Some(9))]);
     let (world, steps) = (World::default(), [all(0..3, Some(9)), both(), both()]);
     let mut run = world.run(&steps[..2]);

@@ -1,7 +1,7 @@
 //! Full disks and broken disks.
 
 use super::*;
-use crate::cluster::wire::DiskTrouble;
+use crate::cluster::wire::DiskFault;
 
 fn put(declared_bytes: u64) -> DataOperation {
     put_of(name(), Some(declared_bytes))
@@ -42,9 +42,9 @@ fn a_measurement_that_nobody_waits_for_changes_nothing() {
 }
 
 /// The state of the disk in each heartbeat among the effects.
-fn told(effects: &[DataEffect]) -> Vec<Option<DiskTrouble>> {
+fn told(effects: &[DataEffect]) -> Vec<Option<DiskFault>> {
     let heartbeats = effects.iter().filter_map(|effect| match effect {
-        DataEffect::Bus(BusCommand::Heartbeat(message)) => Some(DiskTrouble::told_by(message)),
+        DataEffect::Bus(BusCommand::Heartbeat(message)) => Some(DiskFault::told_by(message)),
         _ => None,
     });
     heartbeats.collect()
@@ -59,8 +59,8 @@ fn a_disk_that_does_not_answer_is_told_of_within_seconds_and_so_is_its_return() 
     bench.now = bench.now + Duration::from_millis(2999);
     assert_eq!(told(&bench.feed(DataInput::DeadlineReached)), []);
     bench.now = bench.now + Duration::from_millis(1);
-    assert_eq!(told(&bench.feed(DataInput::DeadlineReached)), [Some(DiskTrouble::Stuck)]);
-    assert!(!bench.server.accepts_writes() && bench.server.obstacle().is_some());
+    assert_eq!(told(&bench.feed(DataInput::DeadlineReached)), [Some(DiskFault::Stuck)]);
+    assert!(!bench.server.accepts_writes() && bench.server.unready_reason().is_some());
     // Another operation is still stuck.
     bench.now = bench.now + Duration::from_secs(1);
     assert_eq!(told(&bench.feed(DataInput::Removed { removal: *removal, outcome: Ok(true) })), []);
@@ -74,7 +74,7 @@ fn a_disk_that_has_failed_is_told_of_as_well() {
     let mut bench = Bench::up();
     bench.now = bench.now + Duration::from_secs(1);
     let effects = measured(&mut bench, Err(DiskFailure::Write { reason: "Input/output error".into() }));
-    assert_eq!(told(&effects), [Some(DiskTrouble::Broken)]);
+    assert_eq!(told(&effects), [Some(DiskFault::Broken)]);
 }
 
 #[test]
@@ -158,9 +158,9 @@ fn a_removal_is_answered_with_what_the_disk_says() {
 #[test]
 fn what_keeps_it_from_taking_objects_is_told_in_true_words() {
     let mut bench = Bench::up();
-    assert_eq!(bench.server.obstacle(), None);
+    assert_eq!(bench.server.unready_reason(), None);
     measured(&mut bench, Ok(Space { free_bytes: 5, ..ROOM }));
-    let told = bench.server.obstacle().unwrap();
+    let told = bench.server.unready_reason().unwrap();
     assert!(told.contains("is full: 5 bytes are free, but 1048576 must stay free"), "{told}");
     bench.now = bench.server.next_deadline().unwrap();
     bench.feed(DataInput::DeadlineReached);
@@ -168,7 +168,7 @@ fn what_keeps_it_from_taking_objects_is_told_in_true_words() {
     let reason = "the folder /srv/lode was unmounted";
     measured(&mut bench, Err(DiskFailure::Write { reason: reason.into() }));
     assert!(!bench.server.accepts_writes());
-    let told = bench.server.obstacle().unwrap();
+    let told = bench.server.unready_reason().unwrap();
     assert!(
         told.starts_with("the disk of this data server has failed: the folder /srv/lode was unmounted; "),
         "{told}"
@@ -177,5 +177,5 @@ fn what_keeps_it_from_taking_objects_is_told_in_true_words() {
     assert!(refused.contains(reason) && !refused.contains("an earlier write"), "{refused}");
     bench.server = bench.server.draining(true);
     assert_eq!(refusal(&bench.request(2, put(1))), &Refusal::Draining);
-    assert_eq!(bench.server.obstacle(), Some(Refusal::Draining.to_string()));
+    assert_eq!(bench.server.unready_reason(), Some(Refusal::Draining.to_string()));
 }

@@ -22,7 +22,7 @@ const TIMEOUTS_FOR_THE_FIRST: u32 = 3;
 /// How many timeouts a shard may stand still while its server is busy with other bodies.
 const TIMEOUTS_FOR_THE_BUSY: u32 = 5;
 
-/// Decides for one body whether its next piece may be passed on.
+/// Decides for one body whether its next chunk may be passed on.
 #[derive(Debug, Clone)]
 pub struct Pace {
     quorum: usize,
@@ -75,7 +75,7 @@ pub struct Progress {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step {
-    /// Give the next piece to all copies.
+    /// Give the next chunk to all copies.
     GoOn,
     /// Check again when a copy has made progress or has ended, and at the latest after this time.
     Wait(Duration),
@@ -121,12 +121,12 @@ impl Pace {
         }
     }
 
-    /// Call this before each piece, with the copies that have not ended.
+    /// Call this before each chunk, with the copies that have not ended.
     pub fn check(&mut self, now: Instant, copies: impl IntoIterator<Item = Progress>) -> Step {
         if self.is_coded {
             return self.check_shards(now, copies);
         }
-        let (mut ahead, mut behind, mut standing) = (0, 0, None);
+        let (mut ahead, mut behind, mut status) = (0, 0, None);
         for Progress { upload, waiting_bytes, sent_bytes, .. } in copies {
             let is_behind = waiting_bytes >= self.lead_bytes;
             let seen = self.seen.entry(upload).or_insert((sent_bytes, now));
@@ -134,9 +134,9 @@ impl Pace {
                 *seen = (sent_bytes, now);
             }
             *(if is_behind { &mut behind } else { &mut ahead }) += 1;
-            standing = standing.or((is_behind && now - seen.1 >= self.timeout).then_some(upload));
+            status = status.or((is_behind && now - seen.1 >= self.timeout).then_some(upload));
         }
-        self.step(ahead, behind, standing)
+        self.step(ahead, behind, status)
     }
 
     fn check_shards(&mut self, now: Instant, shards: impl IntoIterator<Item = Progress>) -> Step {

@@ -33,8 +33,8 @@ impl Store {
     pub(super) fn refer(&self, path: ObjectPath, part: &ObjectPath, completes: bool) {
         let (upload, name) = part.key.as_str().split_once('/').unwrap();
         let text = format!("lode-pieces 1\nupload {upload} 4\npart {}\npiece 0 {name} 0 4\n", &name[4..5]);
-        let pieces = text.parse::<Manifest>().unwrap().described(text.len() as u64).unwrap();
-        let mut properties = format!(" {}", crate::object::Properties::default().with_pieces(&pieces).unwrap());
+        let extents = text.parse::<Manifest>().unwrap().described(text.len() as u64).unwrap();
+        let mut properties = format!(" {}", crate::object::Properties::default().with_pieces(&extents).unwrap());
         properties.extend(completes.then(|| format!(" s3-completed={upload}")));
         self.put_if(path, text, &properties, Conditions::default().keeping_parts([part.key.clone()].into()));
     }

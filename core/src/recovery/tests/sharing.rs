@@ -2,7 +2,7 @@
 
 use super::parts::copy_path;
 use super::*;
-use crate::catalog::pieces::Pieces;
+use crate::catalog::extents::Extents;
 use crate::catalog::share::{SHARES, part_of};
 use crate::catalog::uploads::single::{single_upload, upload_sharing};
 
@@ -17,9 +17,9 @@ impl Store {
         let (VersionRecord { version, written, .. }, old) = (self.found(path()).record, self.object());
         let blob = format!("0000000000000007-{:016x}", 0x1000 + self.blobs.lock().unwrap().len()).parse().unwrap();
         let (size_bytes, checksum) = (5, Checksum::new([2; 32]));
-        let pieces = Pieces::new(old.size_bytes, size_bytes, vec![upload]).unwrap();
-        let pieces = pieces.with_content(old.checksum, checksum);
-        let mut properties = old.metadata.properties().clone().with_pieces(&pieces).unwrap();
+        let extents = Extents::new(old.size_bytes, size_bytes, vec![upload]).unwrap();
+        let extents = extents.with_content(old.checksum, checksum);
+        let mut properties = old.metadata.properties().clone().with_pieces(&extents).unwrap();
         let state = State::Object(Stored { metadata: Metadata::default().with_properties(properties.clone()), ..old });
         let manifest = Commit { path: path(), blob, state, holders: vec![server()], conditions: Conditions::default() };
         let part = part_of(&manifest).unwrap();

@@ -35,7 +35,7 @@ pub(crate) struct ShardRead {
     size_bytes: u64,
     /// The bytes of the blob that the client has yet to receive.
     left: Range<u64>,
-    holders: BTreeMap<Place, Standing>,
+    holders: BTreeMap<Place, Status>,
     fetches: Vec<Fetch>,
     /// Holders that the catalog does not name.
     unrecorded: BTreeSet<Place>,
@@ -44,7 +44,7 @@ pub(crate) struct ShardRead {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Standing {
+enum Status {
     Good,
     /// It has failed or lagged at an earlier position.
     Suspect,
@@ -96,7 +96,7 @@ impl ShardRead {
     /// The catalog names this holder. Returns whether that is news.
     pub(crate) fn recorded(&mut self, shard: Shard, server: ServerAddress) -> bool {
         let known = self.holders.len();
-        self.holders.entry((shard, server)).or_insert(Standing::Good);
+        self.holders.entry((shard, server)).or_insert(Status::Good);
         self.holders.len() > known
     }
 
@@ -177,25 +177,25 @@ impl ShardRead {
     /// The server has no such shard. Returns the fetches that are useless now.
     pub(crate) fn is_missing(&mut self, id: OperationId) -> Vec<OperationId> {
         self.missing.extend(self.fetch(id).map(|fetch| fetch.part.place.clone()));
-        self.rule_out(id, |_| Standing::Missing)
+        self.rule_out(id, |_| Status::Missing)
     }
 
     /// Returns the fetches that are useless now.
     pub(crate) fn failed(&mut self, id: OperationId, failure: &TransferFailure) -> Vec<OperationId> {
-        let is_late = |before| *failure == TransferFailure::TimedOut && before != Standing::Awaited;
-        self.rule_out(id, |before| if is_late(before) { Standing::Late } else { Standing::Failed })
+        let is_late = |before| *failure == TransferFailure::TimedOut && before != Status::Awaited;
+        self.rule_out(id, |before| if is_late(before) { Status::Late } else { Status::Failed })
     }
 
     /// The server sends its part too slowly. That is still better than nothing.
     pub(crate) fn lags(&mut self, id: OperationId) {
-        self.rule_out(id, |_| Standing::Suspect);
+        self.rule_out(id, |_| Status::Suspect);
     }
 
     /// Gives the late ones among these servers their second chance.
     pub(crate) fn await_late(&mut self, counts: impl Fn(&ServerAddress) -> bool) {
-        for ((_, server), standing) in &mut self.holders {
-            if *standing == Standing::Late && counts(server) {
-                *standing = Standing::Awaited;
+        for ((_, server), status) in &mut self.holders {
+            if *status == Status::Late && counts(server) {
+                *status = Status::Awaited;
             }
         }
     }
@@ -203,10 +203,10 @@ impl ShardRead {
     /// Makes this holder usable again if it is out. Returns whether it was.
     pub(crate) fn forgive(&mut self, shard: Shard, server: &ServerAddress) -> bool {
         let place = (shard, server.clone());
-        let Some(standing @ (Standing::Failed | Standing::Missing)) = self.holders.get_mut(&place) else {
+        let Some(status @ (Status::Failed | Status::Missing)) = self.holders.get_mut(&place) else {
             return false;
         };
-        *standing = Standing::Suspect;
+        *status = Status::Suspect;
         self.missing.remove(&place);
         true
     }
@@ -221,8 +221,8 @@ impl ShardRead {
     /// Forgets all other fetches, and returns them. A second chance that this cuts short is not used up.
     pub(crate) fn keep_only(&mut self, kept: &[OperationId]) -> Vec<OperationId> {
         for fetch in self.fetches.iter().filter(|fetch| !kept.contains(&fetch.id)) {
-            if let Some(standing @ Standing::Awaited) = self.holders.get_mut(&fetch.part.place) {
-                *standing = Standing::Suspect;
+            if let Some(status @ Status::Awaited) = self.holders.get_mut(&fetch.part.place) {
+                *status = Status::Suspect;
             }
         }
         self.fetches.extract_if(.., |fetch| !kept.contains(&fetch.id)).map(|fetch| fetch.id).collect()
@@ -234,17 +234,15 @@ impl ShardRead {
         if bytes > 0 {
             // A repair may have put them back by now.
             self.missing.clear();
-            let troubled = self.holders.values_mut().filter(|standing| **standing != Standing::Good);
-            troubled.for_each(|standing| *standing = Standing::Suspect);
+            let troubled = self.holders.values_mut().filter(|status| **status != Status::Good);
+            troubled.for_each(|status| *status = Status::Suspect);
         }
     }
 
     /// The servers that have failed or are still being asked.
     pub(crate) fn out_of_reach(&self) -> impl Iterator<Item = &ServerAddress> {
-        let failing = self
-            .holders
-            .iter()
-            .filter(|(_, standing)| matches!(standing, Standing::Late | Standing::Awaited | Standing::Failed));
+        let failing =
+            self.holders.iter().filter(|(_, status)| matches!(status, Status::Late | Status::Awaited | Status::Failed));
         failing.map(|((_, server), _)| server).chain(self.unanswered().map(|fetch| &fetch.part.place.1))
     }
 
@@ -256,10 +254,10 @@ impl ShardRead {
         (held, core::mem::take(&mut self.missing).into_iter().map(entry).collect())
     }
 
-    fn rule_out(&mut self, id: OperationId, next: impl Fn(Standing) -> Standing) -> Vec<OperationId> {
+    fn rule_out(&mut self, id: OperationId, next: impl Fn(Status) -> Status) -> Vec<OperationId> {
         let Some(place) = self.fetch(id).map(|fetch| fetch.part.place.clone()) else { return Vec::new() };
-        if let Some(standing) = self.holders.get_mut(&place) {
-            *standing = next(*standing);
+        if let Some(status) = self.holders.get_mut(&place) {
+            *status = next(*status);
         }
         self.fetches.extract_if(.., |fetch| fetch.part.place == place).map(|fetch| fetch.id).collect()
     }
@@ -284,7 +282,7 @@ impl ShardRead {
         let stalls = |fetch: &Fetch| fetch.progress == Progress::Stalled && fetch.part.place == part.place;
         if self.fetch_of(part).is_some_and(|fetch| fetch.progress == Progress::Open) {
             Trust::Healthy
-        } else if self.fetches.iter().any(stalls) || self.holders.get(&part.place) != Some(&Standing::Good) {
+        } else if self.fetches.iter().any(stalls) || self.holders.get(&part.place) != Some(&Status::Good) {
             Trust::Sick
         } else {
             trust(&part.place.1)
@@ -328,12 +326,12 @@ impl ShardRead {
         let layout = self.layout(way);
         let to_decode = way.decodes.then(|| layout.range_to_decode(self.left()));
         self.holders.iter().filter(move |((shard, _), _)| shard.code() == way.code).filter_map(
-            move |(place, standing)| {
-                let bytes = match standing {
-                    Standing::Good | Standing::Suspect | Standing::Awaited => {
+            move |(place, status)| {
+                let bytes = match status {
+                    Status::Good | Status::Suspect | Status::Awaited => {
                         to_decode.clone().or_else(|| layout.range_in(place.0, self.left()))?
                     }
-                    Standing::Late | Standing::Failed | Standing::Missing => return None,
+                    Status::Late | Status::Failed | Status::Missing => return None,
                 };
                 Some(ShardPart { place: place.clone(), bytes })
             },

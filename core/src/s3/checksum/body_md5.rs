@@ -2,7 +2,7 @@
 
 use fast_md5::{BLOCK_SIZE, transform};
 
-/// The state between two pieces of a body (RFC 1321).
+/// The state between two chunks of a body (RFC 1321).
 #[derive(Debug, Clone)]
 pub(super) struct Md5 {
     state: [u32; 4],
@@ -59,12 +59,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_agrees_with_another_implementation_after_each_piece(pieces in vec(vec(any::<u8>(), 0..300), 1..12)) {
+        fn it_agrees_with_another_implementation_after_each_chunk(pieces in vec(vec(any::<u8>(), 0..300), 1..12)) {
             let (mut ours, mut theirs) = (Md5::new(), md5::Md5::new());
-            for piece in pieces {
+            for chunk in pieces {
                 prop_assert_eq!(ours.clone().finalize(), <[u8; 16]>::from(theirs.clone().finalize()));
-                ours.update(&piece);
-                theirs.update(&piece);
+                ours.update(&chunk);
+                theirs.update(&chunk);
             }
         }
     }

@@ -43,7 +43,7 @@ pub fn encryption_of_upload(properties: &Properties) -> Result<Option<Encryption
     Encryption::of_property(properties, OF_UPLOAD)
 }
 
-/// The property for the tags of the segments, which are known after the body. Empty if there are none.
+/// The property for the tags of the frames, which are known after the body. Empty if there are none.
 #[must_use]
 pub fn of_tags(tags: &[u8]) -> Properties {
     let mut properties = Properties::default();
@@ -55,7 +55,7 @@ pub fn of_tags(tags: &[u8]) -> Properties {
     properties
 }
 
-/// The tags of the segments, if the object is one blob.
+/// The tags of the frames, if the object is one blob.
 #[must_use]
 pub fn tags(properties: &Properties) -> Vec<u8> {
     properties.get(TAGS).and_then(|text| STANDARD.decode(text).ok()).unwrap_or_default()

@@ -6,7 +6,7 @@ use crate::s3::error::{ErrorCode, S3Error};
 
 /// The file in a form, which ends at a delimiter.
 ///
-/// [`receive`](Self::receive) the bytes of the body in pieces of any size, and [`take`](Self::take) the content after
+/// [`receive`](Self::receive) the bytes of the body in chunks of any size, and [`take`](Self::take) the content after
 /// each. A few bytes are held back as long as they may be the start of the delimiter.
 #[derive(Debug)]
 pub struct FormFile {

@@ -26,17 +26,17 @@ fn body(fields: &[(&str, &str)], file: &[u8]) -> Vec<u8> {
         .concat()
 }
 
-/// Reads a body in pieces of this size.
-fn read(body: &[u8], piece_bytes: usize) -> Result<(Form, Vec<u8>), ErrorCode> {
+/// Reads a body in chunks of this size.
+fn read(body: &[u8], chunk_bytes: usize) -> Result<(Form, Vec<u8>), ErrorCode> {
     let content_type = format!("multipart/form-data; boundary={BOUNDARY}");
     let headers = [("content-type", content_type.as_bytes())];
     let code = |error: S3Error| error.code();
     let mut reader =
         FormReader::new(&RequestHead { method: "POST", target: b"/b", headers: &headers }).map_err(code)?;
-    let mut pieces = body.chunks(piece_bytes);
+    let mut chunks = body.chunks(chunk_bytes);
     let (form, mut file) = loop {
-        let piece = pieces.next().ok_or(ErrorCode::IncompleteBody)?;
-        if let Some(begun) = reader.take(piece).map_err(code)? {
+        let chunk = chunks.next().ok_or(ErrorCode::IncompleteBody)?;
+        if let Some(begun) = reader.take(chunk).map_err(code)? {
             break begun;
         }
     };
@@ -45,8 +45,8 @@ fn read(body: &[u8], piece_bytes: usize) -> Result<(Form, Vec<u8>), ErrorCode> {
         while let count @ 1.. = file.take(&mut into) {
             content.extend_from_slice(&into[..count]);
         }
-        match pieces.next() {
-            Some(piece) => file.receive(piece),
+        match chunks.next() {
+            Some(chunk) => file.receive(chunk),
             None => break,
         }
     }
@@ -258,18 +258,18 @@ proptest! {
     #[test]
     fn a_file_of_any_bytes_comes_out_as_it_went_in(
         file in proptest::collection::vec(proptest::sample::select(&b"\r\n-xa"[..]), 0..40),
-        piece_bytes in 1_usize..90,
+        chunk_bytes in 1_usize..90,
     ) {
         let delimiter = format!("\r\n--{BOUNDARY}");
         prop_assume!(!file.windows(delimiter.len()).any(|window| window == delimiter.as_bytes()));
-        let (_, content) = read(&body(&[("key", "a")], &file), piece_bytes).unwrap();
+        let (_, content) = read(&body(&[("key", "a")], &file), chunk_bytes).unwrap();
         prop_assert_eq!(content, file);
     }
 
     #[test]
-    fn no_body_makes_it_panic(bytes: Vec<u8>, piece_bytes in 1_usize..90) {
-        let _form_or_error = read(&bytes, piece_bytes);
+    fn no_body_makes_it_panic(bytes: Vec<u8>, chunk_bytes in 1_usize..90) {
+        let _form_or_error = read(&bytes, chunk_bytes);
         let begun = [b"------x\r\n", &bytes[..]].concat();
-        let _form_or_error = read(&begun, piece_bytes);
+        let _form_or_error = read(&begun, chunk_bytes);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Manifest, ManifestError};
 use crate::object::ObjectPath;
-use crate::s3::encryption::segments::Segments;
+use crate::s3::encryption::frames::Frames;
 
 /// Where to read a range of an encrypted object.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -10,17 +10,17 @@ pub struct EncryptedRange {
     /// The stored part.
     pub path: ObjectPath,
     /// The range of the content of the part.
-    pub segments: Segments,
+    pub segments: Frames,
 }
 
 impl Manifest {
     /// The same manifest for parts that are encrypted. The lengths are those of the content.
     ///
     /// # Errors
-    /// If a piece does not begin with its stored part: each must be a whole one. Encrypted parts are never copied by reference,
+    /// If an extent does not begin with its stored part: each must be a whole one. Encrypted parts are never copied by reference,
     /// so each upload must be listed, too.
     pub fn encrypted(self) -> Result<Self, ManifestError> {
-        let are_whole = self.parts.iter().flat_map(|part| &part.pieces).all(|piece| piece.first == 0);
+        let are_whole = self.parts.iter().flat_map(|part| &part.pieces).all(|extent| extent.first == 0);
         if are_whole && self.keepers.through.is_empty() {
             Ok(Self { is_encrypted: true, ..self })
         } else {
@@ -38,12 +38,12 @@ impl Manifest {
     pub fn encrypted_ranges(&self, first: u64, length_bytes: u64) -> impl Iterator<Item = EncryptedRange> {
         let end = if self.is_encrypted { first.saturating_add(length_bytes) } else { 0 };
         let mut position = 0_u64;
-        self.parts.iter().flat_map(|part| &part.pieces).filter_map(move |piece| {
+        self.parts.iter().flat_map(|part| &part.pieces).filter_map(move |extent| {
             let begin = position;
-            position += piece.length_bytes;
+            position += extent.length_bytes;
             let (from, to) = (begin.max(first), position.min(end));
-            let segments = Segments::of(piece.length_bytes, from.checked_sub(begin)?, to.checked_sub(from)?)?;
-            let path = piece.name.path(&self.uploads.get(piece.upload)?.id)?;
+            let segments = Frames::of(extent.length_bytes, from.checked_sub(begin)?, to.checked_sub(from)?)?;
+            let path = extent.name.path(&self.uploads.get(extent.upload)?.id)?;
             Some(EncryptedRange { path, segments })
         })
     }
@@ -70,10 +70,10 @@ mod tests {
             let ranges = manifest.encrypted_ranges(first, length_bytes);
             ranges.map(|range| (range.path.key.as_str().ends_with("1"), range.segments)).collect()
         };
-        let segments = |content, first, length| Segments::of(content, first, length).unwrap();
-        assert_eq!(ranges(0, 30), [(true, segments(10, 0, 10)), (false, segments(20, 0, 20))]);
-        assert_eq!(ranges(9, 2), [(true, segments(10, 9, 1)), (false, segments(20, 0, 1))]);
-        assert_eq!(ranges(12, 3), [(false, segments(20, 2, 3))]);
+        let frames = |content, first, length| Frames::of(content, first, length).unwrap();
+        assert_eq!(ranges(0, 30), [(true, frames(10, 0, 10)), (false, frames(20, 0, 20))]);
+        assert_eq!(ranges(9, 2), [(true, frames(10, 9, 1)), (false, frames(20, 0, 1))]);
+        assert_eq!(ranges(12, 3), [(false, frames(20, 2, 3))]);
         assert_eq!(ranges(30, 1), []);
         // Nobody reads them as they are.
         assert_eq!(manifest.ranges(0, 30).count(), 0);

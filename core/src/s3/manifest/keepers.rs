@@ -6,7 +6,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use super::{Manifest, ManifestError, Part, PartName, Piece, ReferredUpload};
+use super::{Extent, Manifest, ManifestError, Part, PartName, ReferredUpload};
 use crate::s3::call::{PartNumber, UploadId};
 
 /// How the uploads of a manifest are kept, if they are not all listed.
@@ -75,16 +75,16 @@ impl Manifest {
         (first, length_bytes): (u64, u64),
         most_listed: usize,
     ) -> Result<Self, ManifestError> {
-        let pieces: Vec<Piece> = self.cut(first, length_bytes).collect();
-        let read: BTreeSet<usize> = pieces.iter().map(|piece| piece.upload).collect();
+        let pieces: Vec<Extent> = self.cut(first, length_bytes).collect();
+        let read: BTreeSet<usize> = pieces.iter().map(|extent| extent.upload).collect();
         // An upload whose keeper is read as well need not be listed beside it.
         let nearest = |upload| Some(self.keepers.of(upload)).filter(|keeper| read.contains(keeper)).unwrap_or(upload);
         let are_few = read.iter().copied().map(nearest).collect::<BTreeSet<_>>().len() <= most_listed;
         let mut uploads = Uploads::default();
-        let moved = pieces.into_iter().map(|piece| {
-            let listed = if are_few { nearest(piece.upload) } else { self.keepers.of(piece.upload) };
+        let moved = pieces.into_iter().map(|extent| {
+            let listed = if are_few { nearest(extent.upload) } else { self.keepers.of(extent.upload) };
             let keeper = uploads.add(self.upload_at(listed)?, None);
-            Ok(Piece { upload: uploads.add(self.upload_at(piece.upload)?, Some(keeper)), ..piece })
+            Ok(Extent { upload: uploads.add(self.upload_at(extent.upload)?, Some(keeper)), ..extent })
         });
         let pieces = moved.collect::<Result<_, ManifestError>>()?;
         let copy = uploads.into_manifest(alloc::vec![Part { number, checksum: None, pieces }])?;

@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use super::keepers::Uploads;
-use super::{MAX_PIECES, Manifest, ManifestError, Part, PartName, Piece, ReferredUpload};
-use crate::catalog::pieces::MAX_PIECE_UPLOADS;
+use super::{Extent, MAX_EXTENTS, Manifest, ManifestError, Part, PartName, ReferredUpload};
+use crate::catalog::extents::MAX_EXTENT_UPLOADS;
 use crate::s3::call::{PartNumber, UploadId};
 use crate::s3::checksum::S3Checksum;
 
@@ -17,7 +17,7 @@ const MAX_KEPT_FOR_EACH_BYTE: u64 = 4;
 
 /// The most other uploads that an object can list. One place is for the upload that creates the object, and the
 /// length of another one is needed to record that upload.
-pub(crate) const MAX_OTHER_UPLOADS: usize = MAX_PIECE_UPLOADS - 2;
+pub(crate) const MAX_OTHER_UPLOADS: usize = MAX_EXTENT_UPLOADS - 2;
 
 /// A part that an upload is completed with.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub struct UploadedPart {
 pub enum PartContent {
     /// It is stored in this upload.
     Stored { name: PartName, length_bytes: u64 },
-    /// It was copied from an object with pieces, and refers to these.
+    /// It was copied from an object with extents, and refers to these.
     Referring { name: PartName, manifest: Arc<Manifest> },
     /// The same without a name. Such a part cannot stay to keep its sources, so their number is limited.
     #[deprecated(note = "use `Referring`")]
@@ -40,7 +40,7 @@ pub enum PartContent {
 }
 
 impl PartContent {
-    /// The pieces that a copied part refers to, and its name if it has one.
+    /// The extents that a copied part refers to, and its name if it has one.
     #[allow(deprecated, reason = "it must go on working")]
     fn copied(&self) -> Option<(&Manifest, Option<PartName>)> {
         match self {
@@ -52,7 +52,7 @@ impl PartContent {
 }
 
 /// The parts that must be stored in this upload before it can be completed, by position. These are copied parts that
-/// refer to too many pieces, or to small fractions of what they would keep.
+/// refer to too many extents, or to small fractions of what they would keep.
 #[must_use]
 pub fn parts_to_store(parts: &[UploadedPart]) -> BTreeSet<usize> {
     let mut to_store = BTreeSet::new();
@@ -69,10 +69,10 @@ pub fn parts_to_store(parts: &[UploadedPart]) -> BTreeSet<usize> {
             for ReferredUpload { id, stored_bytes } in manifest.listed() {
                 uses.entry(id).or_default().1 = *stored_bytes;
             }
-            for piece in manifest.parts.iter().flat_map(|part| &part.pieces) {
-                let listed = manifest.uploads.get(manifest.keepers.of(piece.upload));
+            for extent in manifest.parts.iter().flat_map(|part| &part.pieces) {
+                let listed = manifest.uploads.get(manifest.keepers.of(extent.upload));
                 let upload = listed.and_then(|upload| uses.get_mut(&upload.id));
-                upload.into_iter().for_each(|(used_bytes, _)| *used_bytes += piece.length_bytes);
+                upload.into_iter().for_each(|(used_bytes, _)| *used_bytes += extent.length_bytes);
             }
         }
         let (mut fine, mut refused): (Vec<_>, Vec<_>) = uses.into_iter().partition(|(_, (used_bytes, kept_bytes))| {
@@ -84,17 +84,17 @@ pub fn parts_to_store(parts: &[UploadedPart]) -> BTreeSet<usize> {
         let refers = |manifest: &Manifest| manifest.listed().any(|upload| refused.contains(&upload.id));
         let mut next: BTreeSet<_> = copied().filter(|(_, manifest)| refers(manifest)).map(|(at, _)| at).collect();
         if next.is_empty() {
-            // Then all the other limits are met. Parts with the most pieces are stored first.
-            let pieces = |manifest: &Manifest| manifest.parts.iter().map(|part| part.pieces.len()).sum::<usize>();
-            let mut left = parts.len() + copied().map(|(_, manifest)| pieces(manifest)).sum::<usize>();
-            let mut largest: Vec<_> = copied().map(|(at, manifest)| (pieces(manifest), at)).collect();
+            // Then all the other limits are met. Parts with the most extents are stored first.
+            let extents = |manifest: &Manifest| manifest.parts.iter().map(|part| part.pieces.len()).sum::<usize>();
+            let mut left = parts.len() + copied().map(|(_, manifest)| extents(manifest)).sum::<usize>();
+            let mut largest: Vec<_> = copied().map(|(at, manifest)| (extents(manifest), at)).collect();
             largest.sort_unstable_by_key(|largest| Reverse(*largest));
-            for (pieces, at) in largest {
-                if left <= MAX_PIECES {
+            for (extents, at) in largest {
+                if left <= MAX_EXTENTS {
                     break;
                 }
                 next.insert(at);
-                left -= pieces;
+                left -= extents;
             }
         }
         to_store.append(&mut next);
@@ -148,13 +148,15 @@ impl Manifest {
         for UploadedPart { number, checksum, content } in parts {
             let mut pieces = Vec::new();
             if let PartContent::Stored { name, length_bytes: length_bytes @ 1.. } = *content {
-                pieces.push(Piece { upload: own, name, first: 0, length_bytes });
+                pieces.push(Extent { upload: own, name, first: 0, length_bytes });
             } else if let Some((manifest, _)) = content.copied() {
-                for piece in manifest.parts.iter().flat_map(|part| &part.pieces) {
-                    let source = manifest.upload_at(manifest.keepers.of(piece.upload))?;
+                for extent in manifest.parts.iter().flat_map(|part| &part.pieces) {
+                    let source = manifest.upload_at(manifest.keepers.of(extent.upload))?;
                     let keeper = if has_keepers { own } else { uploads.add(source, None) };
-                    pieces
-                        .push(Piece { upload: uploads.add(manifest.upload_at(piece.upload)?, Some(keeper)), ..*piece });
+                    pieces.push(Extent {
+                        upload: uploads.add(manifest.upload_at(extent.upload)?, Some(keeper)),
+                        ..*extent
+                    });
                 }
             }
             listed.push(Part { number: *number, checksum: *checksum, pieces });

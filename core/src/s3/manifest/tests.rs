@@ -93,7 +93,7 @@ fn any_other_text_is_refused() {
 }
 
 #[test]
-fn only_the_pieces_of_a_range_are_read() {
+fn only_the_extents_of_a_range_are_read() {
     let object = object(1);
     let part = |number: u16| alloc::format!("1/{number:05}/{number:016x}");
     assert_eq!(ranges(&object, 0, 60), [(part(1), 0, 10), (part(2), 0, 20), (part(4), 0, 30)]);
@@ -108,7 +108,7 @@ fn only_the_pieces_of_a_range_are_read() {
 }
 
 #[test]
-fn a_copied_part_becomes_pieces_of_its_source() {
+fn a_copied_part_becomes_extents_of_its_source() {
     let source = object(1);
     let part = source.of_copy(number(2), 5, 30).unwrap();
     assert_eq!((part.total_bytes(), part.uploads().len()), (30, 1));
@@ -247,7 +247,7 @@ fn a_range_of_an_object_with_keepers_lists_only_what_it_needs() {
 #[test]
 fn the_longest_description_fits_into_the_reserved_space() {
     let uploads: Vec<_> = (1..16).map(|at| id(u64::MAX - at)).collect();
-    let pieces = Pieces::new(i64::MAX.cast_unsigned(), MAX_MANIFEST_BYTES, uploads.clone()).unwrap();
+    let extents = Extents::new(i64::MAX.cast_unsigned(), MAX_MANIFEST_BYTES, uploads.clone()).unwrap();
     let tag = S3ETag::Parts { md5: [7; 16], count: 10_000 };
     let sha256 = S3Checksum::new(ChecksumAlgorithm::Sha256, &[7; 32]);
     let checksum = crate::s3::checksum::ObjectChecksum { checksum: sha256, parts: Some(10_000) };
@@ -256,7 +256,7 @@ fn the_longest_description_fits_into_the_reserved_space() {
         uploads[0].as_str(),
         &tag,
         Some(&checksum),
-        Some(&pieces),
+        Some(&extents),
     );
     let properties: Properties = metadata.unwrap().properties().clone();
     let all = properties.of_bucket(crate::base::time::WallTime::from_millis(1_800_000_000_000)).unwrap();
@@ -324,8 +324,8 @@ fn an_object_keeps_what_it_reads_and_not_much_more(
                     to_visit.extend_from_slice(&catalog[&upload].1);
                 }
             }
-            for piece in manifest.parts().iter().flat_map(|part| &part.pieces) {
-                prop_assert!(kept.contains(&manifest.uploads()[piece.upload].id));
+            for extent in manifest.parts().iter().flat_map(|part| &part.pieces) {
+                prop_assert!(kept.contains(&manifest.uploads()[extent.upload].id));
             }
             prop_assert!(kept.iter().map(|upload| catalog[upload].0).sum::<u64>() <= 4 * manifest.total_bytes());
             made.push(manifest);

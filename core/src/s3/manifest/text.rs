@@ -4,9 +4,9 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
 
-use super::{Keepers, MAX_PIECES, Manifest, ManifestError, Part, Piece, ReferredUpload};
+use super::{Extent, Keepers, MAX_EXTENTS, Manifest, ManifestError, Part, ReferredUpload};
 use crate::base::decimal;
-use crate::catalog::pieces::MAX_PIECE_UPLOADS;
+use crate::catalog::extents::MAX_EXTENT_UPLOADS;
 use crate::s3::call::{PartNumber, UploadId};
 use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 
@@ -46,7 +46,7 @@ impl fmt::Display for Manifest {
                 write!(f, " {}:{checksum}", checksum.algorithm().name())?;
             }
             writeln!(f)?;
-            for Piece { upload, name, first, length_bytes } in pieces {
+            for Extent { upload, name, first, length_bytes } in pieces {
                 writeln!(f, "piece {upload} {name} {first} {length_bytes}")?;
             }
         }
@@ -69,7 +69,7 @@ impl FromStr for Manifest {
                 "upload"
                     if parts.is_empty()
                         && keepers.parts.is_empty()
-                        && uploads.len() < MAX_PIECES + MAX_PIECE_UPLOADS =>
+                        && uploads.len() < MAX_EXTENTS + MAX_EXTENT_UPLOADS =>
                 {
                     let (upload, keeper) = upload(rest)?;
                     keepers.through.extend(keeper.map(|keeper| (uploads.len(), keeper)));
@@ -79,8 +79,8 @@ impl FromStr for Manifest {
                     keepers.parts.insert(rest.parse()?);
                 }
                 "part" => parts.push(part(rest)?),
-                "piece" if count < MAX_PIECES => {
-                    parts.last_mut().ok_or(ManifestError::Text)?.pieces.push(piece(rest)?);
+                "piece" if count < MAX_EXTENTS => {
+                    parts.last_mut().ok_or(ManifestError::Text)?.pieces.push(extent(rest)?);
                     count += 1;
                 }
                 _ => return Err(ManifestError::Text),
@@ -125,12 +125,12 @@ fn checksum_of(text: &str) -> Option<S3Checksum> {
     S3Checksum::read(algorithm, value).ok()
 }
 
-fn piece(text: &str) -> Result<Piece, ManifestError> {
+fn extent(text: &str) -> Result<Extent, ManifestError> {
     let mut fields = text.split(' ');
     let mut next = || fields.next().ok_or(ManifestError::Text);
     let (upload, name, first, length_bytes) = (next()?, next()?, next()?, next()?);
     let number = |text| decimal::read(text).ok_or(ManifestError::Text);
     let upload = usize::try_from(number(upload)?).map_err(|_| ManifestError::Text)?;
-    let piece = Piece { upload, name: name.parse()?, first: number(first)?, length_bytes: number(length_bytes)? };
-    if fields.next().is_none() { Ok(piece) } else { Err(ManifestError::Text) }
+    let extent = Extent { upload, name: name.parse()?, first: number(first)?, length_bytes: number(length_bytes)? };
+    if fields.next().is_none() { Ok(extent) } else { Err(ManifestError::Text) }
 }

@@ -102,13 +102,13 @@ fn check_expiry(signed_at: WallTime, expires: &str, now: WallTime) -> Result<(),
         return Err(S3Error::new(ErrorCode::AccessDenied).with_message("Request has expired"));
     }
     let seconds = expires.parse::<u64>().ok().filter(|_| expires.bytes().all(|byte| byte.is_ascii_digit()));
-    let lasting = seconds.map(Duration::from_secs).ok_or_else(|| malformed("X-Amz-Expires should be a number"))?;
-    if lasting > MAX_EXPIRY {
+    let ttl = seconds.map(Duration::from_secs).ok_or_else(|| malformed("X-Amz-Expires should be a number"))?;
+    if ttl > MAX_EXPIRY {
         return Err(malformed("X-Amz-Expires must be less than a week (in seconds); that is, at most 604800."));
     }
     let message = if signed_at > now + MAX_SKEW {
         "Request is not valid yet"
-    } else if now >= signed_at + lasting {
+    } else if now >= signed_at + ttl {
         "Request has expired"
     } else {
         return Ok(());
@@ -116,7 +116,7 @@ fn check_expiry(signed_at: WallTime, expires: &str, now: WallTime) -> Result<(),
     Err(S3Error::new(ErrorCode::AccessDenied)
         .with_message(message)
         .with("X-Amz-Expires", expires.to_string())
-        .with("Expires", XmlTime(signed_at + lasting).to_string())
+        .with("Expires", XmlTime(signed_at + ttl).to_string())
         .with("ServerTime", XmlTime(now).to_string()))
 }
 

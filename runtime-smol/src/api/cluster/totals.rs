@@ -12,7 +12,7 @@ use crate::base::clock::within;
 use crate::node::engine::Engine;
 
 /// How long to wait for the catalog.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Each object counts once, however many copies it has.
 #[derive(Debug, Serialize)]
@@ -57,7 +57,7 @@ pub(in crate::api) struct Usage {
 
 /// The parts in Lode's own buckets count in those of their objects.
 pub(in crate::api) async fn usage(engine: &Engine<Node>) -> Option<Usage> {
-    let sizes = within(PATIENCE, engine.own.query(query::bucket_sizes())).await?.ok()??;
+    let sizes = within(TIMEOUT, engine.own.query(query::bucket_sizes())).await?.ok()??;
     let of_users = sizes.iter().filter(|(bucket, _)| !is_reserved(bucket));
     Some(of_users.fold(Usage::default(), |sum, (_, size)| Usage {
         bytes: sum.bytes.saturating_add(size.bytes),

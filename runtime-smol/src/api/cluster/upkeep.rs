@@ -1,6 +1,6 @@
 //! How many copies the stored blobs have, and how evenly they lie.
 
-use lode_core::api_server::upkeep::report::{Audited, Backlog, Rebalancing, SetAside as Reported, UpkeepReport};
+use lode_core::api_server::upkeep::report::{Backlog, CheckReport, Rebalancing, SetAside as Reported, UpkeepReport};
 use lode_core::base::time::Instant;
 use serde::Serialize;
 
@@ -112,8 +112,8 @@ impl Upkeep {
 }
 
 impl Counted {
-    fn of(audited: &Audited, now: Instant) -> Self {
-        let Audited { at, took, tally, is_outdated } = audited;
+    fn of(audited: &CheckReport, now: Instant) -> Self {
+        let CheckReport { at, took, tally, is_outdated } = audited;
         let by_copies = tally.by_copies.iter().rev().map(|(copies, blobs)| AtCopies { copies: *copies, blobs: *blobs });
         Self {
             ago_ms: since_ms(now, *at),

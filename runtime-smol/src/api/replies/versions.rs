@@ -47,7 +47,7 @@ pub(super) fn reply_of(response: VersionResponse) -> Reply {
             Reply::json(StatusCode::Ok, &PageRow::of(&page))
         }
         VersionResponse::Catalog(_) => Reply::refusal(&Refusal::NoSuchBucket),
-        VersionResponse::Pieces(_) => unreachable!("pieces are sent, not returned"),
+        VersionResponse::Pieces(_) => unreachable!("extents are sent, not returned"),
     }
 }
 
@@ -243,10 +243,10 @@ impl VersionRow {
         let (version, modified) = (Version::number(record.version), timestamp(record.written));
         match &record.state {
             State::Object(stored) => {
-                // The checksum of the content may be unknown if it consists of pieces or is encrypted.
-                let pieces = stored.metadata.properties().pieces();
+                // The checksum of the content may be unknown if it consists of extents or is encrypted.
+                let extents = stored.metadata.properties().pieces();
                 let is_encrypted = stored.metadata.properties().is_encrypted();
-                let is_known = !is_encrypted && pieces.is_none_or(|pieces| pieces.has_content_checksum());
+                let is_known = !is_encrypted && extents.is_none_or(|extents| extents.has_content_checksum());
                 let (size, hash) = (Some(stored.size_bytes), is_known.then(|| stored.checksum.to_string()));
                 Self { version, deleted: false, size, hash, modified }
             }

@@ -17,9 +17,9 @@ use lode_core::http::transfer::{CopyOutcome, RemoveOutcome, TransferFailure};
 use lode_core::object::BlobId;
 
 use super::super::ask::remove_over_http;
-use super::copy::{SYNC_PATIENCE, copy_blob};
+use super::copy::{SYNC_TIMEOUT, copy_blob};
 use crate::http::client::HttpClient;
-use crate::node::data_client::failure::{failure_of_status, is_out_of_reach, nonsense, transfer_failure};
+use crate::node::data_client::failure::{failure_of_status, invalid_response, is_out_of_reach, transfer_failure};
 use crate::node::data_client::{finish, post, read_bundle};
 use crate::node::questions::{ANSWER_BYTES, ask};
 
@@ -36,7 +36,7 @@ pub(super) struct Transfer<'a> {
     pub(super) from: &'a ServerAddress,
     pub(super) to: &'a ServerAddress,
     /// How long either server may stall.
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
 }
 
 impl Transfer<'_> {
@@ -89,18 +89,18 @@ impl Transfer<'_> {
         let request = post(bundle::PULL_TARGET, text.as_bytes())
             .header(bundle::SOURCE_HEADER, self.from.as_str())
             .header(bundle::ENDPOINT_HEADER, endpoint.as_str())
-            .head_limit(self.patience);
+            .head_limit(self.timeout);
         let response = self.client.send(self.to, &request).await.map_err(|error| transfer_failure(&error))?;
         let status = response.status();
         if status != 200 {
             finish(response).await;
             return Err(failure_of_status(status));
         }
-        let (mut response, mut answer, mut piece) = (response.stall_limit(SYNC_PATIENCE), Vec::new(), [0; 1024]);
+        let (mut response, mut answer, mut chunk) = (response.stall_limit(SYNC_TIMEOUT), Vec::new(), [0; 1024]);
         while answer.len() <= ANSWER_BYTES
-            && let count @ 1.. = response.read_body(&mut piece).await.map_err(|error| transfer_failure(&error))?
+            && let count @ 1.. = response.read_body(&mut chunk).await.map_err(|error| transfer_failure(&error))?
         {
-            answer.extend_from_slice(&piece[..count]);
+            answer.extend_from_slice(&chunk[..count]);
             while let Some(end) = answer.iter().position(|byte| *byte == b'\n')
                 && let Ok(progress) = String::from_utf8_lossy(&answer[..end]).parse()
             {
@@ -113,14 +113,13 @@ impl Transfer<'_> {
     }
 
     async fn relay_bundle(&self, blobs: &[CommittedBlob]) -> Result<Vec<CopyOutcome>, CopyOutcome> {
-        let read = read_bundle(self.client, self.from, blobs, self.patience).await.map_err(SourceFailed)?;
-        let answer =
-            ask(self.client, self.to, post(bundle::WRITE_TARGET, &read), self.patience.max(SYNC_PATIENCE)).await;
+        let read = read_bundle(self.client, self.from, blobs, self.timeout).await.map_err(SourceFailed)?;
+        let answer = ask(self.client, self.to, post(bundle::WRITE_TARGET, &read), self.timeout.max(SYNC_TIMEOUT)).await;
         answer.and_then(|answer| lines(&answer, blobs.len(), bundle::outcome_from_line)).map_err(TargetFailed)
     }
 
     async fn relay_one(&self, blob: &CommittedBlob, read_bytes: &mut u64) -> CopyOutcome {
-        copy_blob(self.client, blob, self.from, self.to, self.patience, read_bytes).await
+        copy_blob(self.client, blob, self.from, self.to, self.timeout, read_bytes).await
     }
 }
 
@@ -129,17 +128,17 @@ pub(super) async fn remove_many(
     client: &HttpClient,
     server: &ServerAddress,
     blobs: &[BlobId],
-    patience: Duration,
+    timeout: Duration,
 ) -> Vec<RemoveOutcome> {
     let outcome = |line: &str| match line.parse().ok()? {
         204 => Some(RemoveOutcome::Removed),
         404 => Some(RemoveOutcome::NotHeld),
         status => Some(RemoveOutcome::Failed(TransferFailure::Refused { status })),
     };
-    let answer = ask(client, server, post(bundle::REMOVE_TARGET, held_to_text(blobs).as_bytes()), patience).await;
+    let answer = ask(client, server, post(bundle::REMOVE_TARGET, held_to_text(blobs).as_bytes()), timeout).await;
     match answer.and_then(|answer| lines(&answer, blobs.len(), outcome)) {
         Ok(outcomes) => outcomes,
-        Err(UNKNOWN) => remove_each(client, server, blobs, patience).await,
+        Err(UNKNOWN) => remove_each(client, server, blobs, timeout).await,
         Err(failure) => vec![RemoveOutcome::Failed(failure); blobs.len()],
     }
 }
@@ -148,12 +147,12 @@ async fn remove_each(
     client: &HttpClient,
     server: &ServerAddress,
     blobs: &[BlobId],
-    patience: Duration,
+    timeout: Duration,
 ) -> Vec<RemoveOutcome> {
     let (mut outcomes, timed_out) = (Vec::new(), RemoveOutcome::Failed(TransferFailure::TimedOut));
     for some in blobs.chunks(PARALLEL) {
         let removals =
-            some.iter().map(|blob| async move { remove_over_http(client, server, &blob.name(), patience).await });
+            some.iter().map(|blob| async move { remove_over_http(client, server, &blob.name(), timeout).await });
         outcomes.extend(join_all(removals).await);
         if outcomes.contains(&timed_out) {
             break;
@@ -165,5 +164,7 @@ async fn remove_each(
 
 fn lines<T>(answer: &[u8], count: usize, parse: impl Fn(&str) -> Option<T>) -> Result<Vec<T>, TransferFailure> {
     let parsed: Option<Vec<T>> = String::from_utf8_lossy(answer).lines().map(parse).collect();
-    parsed.filter(|parsed| parsed.len() == count).ok_or_else(|| nonsense(&"it does not have one outcome for each blob"))
+    parsed
+        .filter(|parsed| parsed.len() == count)
+        .ok_or_else(|| invalid_response(&"it does not have one outcome for each blob"))
 }

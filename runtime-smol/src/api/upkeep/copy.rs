@@ -1,6 +1,6 @@
 //! Copies a blob from one data server to another, or only reads it to check that it is intact.
 //!
-//! The data passes through this process in pieces and is hashed on the way. The copy fails unless the target has stored
+//! The data passes through this process in chunks and is hashed on the way. The copy fails unless the target has stored
 //! exactly what the source has announced and sent, whichever server caused the difference.
 
 use std::time::Duration;
@@ -12,7 +12,7 @@ use lode_core::cluster::inventory::{CommittedBlob, Notes};
 use lode_core::http::transfer::{CopyOutcome, TransferFailure};
 
 use super::super::ask::check_stored;
-use crate::base::pieces::PieceRoom;
+use crate::base::chunks::ChunkRoom;
 use crate::http::client::{HttpClient, Request, Response, Upload, UploadState};
 use crate::http::deadline::Deadline;
 use crate::node::data_client::failure::transfer_failure;
@@ -20,7 +20,7 @@ use crate::node::data_client::source::{Source, SourceFault};
 use crate::node::data_client::target_of;
 
 /// The minimum time limit for the target to sync what it has received, whatever its length.
-pub(super) const SYNC_PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const SYNC_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Copies the blob with all its metadata. The catalog's label is sent along, so that it need not be recorded
 /// afterwards. Adds the number of bytes read to `read_bytes`.
@@ -29,15 +29,15 @@ pub(super) async fn copy_blob(
     blob: &CommittedBlob,
     from: &ServerAddress,
     to: &ServerAddress,
-    patience: Duration,
+    timeout: Duration,
     read_bytes: &mut u64,
 ) -> CopyOutcome {
     let name = blob.blob.name();
-    let mut source = match Source::open(client, blob, from, patience).await {
+    let mut source = match Source::open(client, blob, from, timeout).await {
         Ok(source) => source,
         Err(fault) => return fault.into(),
     };
-    let upload = match begin_upload(client, to, &name, &source.notes, source.size_bytes, false, patience).await {
+    let upload = match begin_upload(client, to, &name, &source.notes, source.size_bytes, false, timeout).await {
         Ok(upload) => upload,
         Err(failure) => return CopyOutcome::TargetFailed(failure),
     };
@@ -61,14 +61,14 @@ pub(super) async fn verify_blob(
     client: &HttpClient,
     blob: &CommittedBlob,
     server: &ServerAddress,
-    patience: Duration,
+    timeout: Duration,
     read_bytes: &mut u64,
 ) -> Result<bool, TransferFailure> {
     let read = async {
-        let mut source = Source::open(client, blob, server, patience).await?;
-        let room = PieceRoom::of_body(Some(source.size_bytes));
-        let mut piece = room.buffer();
-        while let Some(count) = source.next(&mut piece).await? {
+        let mut source = Source::open(client, blob, server, timeout).await?;
+        let room = ChunkRoom::of_body(Some(source.size_bytes));
+        let mut chunk = room.buffer();
+        while let Some(count) = source.next(&mut chunk).await? {
             *read_bytes += count as u64;
         }
         Ok(())
@@ -83,11 +83,11 @@ pub(super) async fn verify_blob(
 /// Passes the body on to the target.
 async fn pass_on(source: &mut Source, mut upload: Upload) -> Result<Response, CopyOutcome> {
     let target_failed = |error| CopyOutcome::TargetFailed(transfer_failure(&error));
-    let room = PieceRoom::of_body(Some(source.size_bytes));
-    let mut piece = room.buffer();
+    let room = ChunkRoom::of_body(Some(source.size_bytes));
+    let mut chunk = room.buffer();
     let mut deadline = Deadline::new();
-    while let Some(count) = source.next(&mut piece).await? {
-        match deadline.within(source.patience, upload.write(piece.get(..count).unwrap_or_default())).await {
+    while let Some(count) = source.next(&mut chunk).await? {
+        match deadline.within(source.timeout, upload.write(chunk.get(..count).unwrap_or_default())).await {
             Ok(Ok(UploadState::Open)) => {}
             Ok(Ok(UploadState::Answered)) => break,
             Ok(Err(error)) => return Err(target_failed(error)),
@@ -105,11 +105,11 @@ pub(super) async fn begin_upload(
     notes: &Notes,
     size_bytes: u64,
     has_trailer: bool,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Upload, TransferFailure> {
     let length = has_trailer.then(|| (Notes::LENGTH, size_bytes.to_string()));
     let (target, headers): (_, Vec<_>) = (target_of(name), notes.to_headers().chain(length).collect());
-    let mut request = Request::new(Method::Put, &target).head_limit(patience.max(SYNC_PATIENCE));
+    let mut request = Request::new(Method::Put, &target).head_limit(timeout.max(SYNC_TIMEOUT));
     for (name, value) in &headers {
         request = request.header(name, value);
     }

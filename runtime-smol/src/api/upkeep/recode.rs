@@ -33,7 +33,7 @@ pub(super) struct Recode {
     pub(super) description: Box<Description>,
     pub(super) from: Vec<Holder>,
     pub(super) to: Vec<Holder>,
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
 }
 
 impl Recode {

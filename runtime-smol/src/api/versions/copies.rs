@@ -1,8 +1,8 @@
 //! Sends a client's body to several data servers in one pass. A small body is buffered completely, so that it can be
 //! sent to another server after a failure. A larger one is streamed (`streams`).
 
+mod buffered_shards;
 mod coded;
-mod held_shards;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,45 +20,45 @@ use lode_core::object::{BlobId, Description, Properties};
 use lode_core::redundancy::erasure::Shard;
 use lode_core::s3_service::{ReceivedBody, Sealing, Stored, describe_body};
 
-use self::held_shards::HeldShards;
+use self::buffered_shards::BufferedShards;
 use super::super::client_body::ClientBody;
-use super::super::held::HeldBody;
 use super::super::node::Node;
-use super::super::places::client_of;
 use super::copy::{NewBlob, Sent, failed};
 use super::incoming::Incoming;
 use super::stored_body::StoredBody;
 use super::streams::{End, StreamTerms, Streams};
 use super::striping::StripeRoom;
-use crate::base::pieces::PieceRoom;
+use crate::api::buffered::BufferedBody;
+use crate::api::slots::client_of;
+use crate::base::chunks::ChunkRoom;
 use crate::http::server::Exchange;
 use crate::node::engine::Engine;
 
-/// The first piece of a streamed copy. Pieces grow only if the client fills them, so a slow one takes little memory.
+/// The first chunk of a streamed copy. Chunks grow only if the client fills them, so a slow one takes little memory.
 const FIRST_STEP_BYTES: usize = 16 * 1024;
 
-/// After this time a piece goes to the copies although it is not full. Their servers end a body that stalls.
-const FILL_PATIENCE: Duration = Duration::from_secs(1);
+/// After this time a chunk goes to the copies although it is not full. Their servers end a body that stalls.
+const FILL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The body of one PUT. Contains the complete body if that is buffered.
 pub(crate) struct CopiesBody {
     body: ClientBody,
     /// What was read and not sent yet.
-    beginning: Option<HeldBody>,
+    beginning: Option<BufferedBody>,
     /// Whether that is the whole body. `None` while more may be buffered.
     is_whole: Option<Result<bool, BodyFault>>,
     /// Whether reading ahead has stopped before the body proved long enough to be coded.
     may_be_short: bool,
-    held: Option<Held>,
-    /// What the copies of the held body are stored as.
+    held: Option<Buffered>,
+    /// What the copies of the buffered body are stored as.
     blob: Option<Arc<NewBlob>>,
-    /// The shards of the held body.
-    shards: Option<Arc<HeldShards>>,
+    /// The shards of the buffered body.
+    shards: Option<Arc<BufferedShards>>,
     room: Option<StripeRoom>,
 }
 
 /// A complete body in memory.
-struct Held {
+struct Buffered {
     bytes: Arc<Bytes>,
     sent: Sent,
     /// The properties that result from it.
@@ -144,7 +144,7 @@ impl CopiesBody {
             }
             (Ok(true), Some(code)) => {
                 let client = exchange.as_deref().map(client_of);
-                Box::pin(self.send_held_shards(client, engine, code, wanted)).await;
+                Box::pin(self.send_buffered_shards(client, engine, code, wanted)).await;
             }
             (Ok(false), None) => Box::pin(self.stream(exchange, engine, wanted)).await,
             (Ok(false), Some(code)) => Box::pin(self.stream_shards(exchange, engine, code, wanted)).await,
@@ -162,16 +162,16 @@ impl CopiesBody {
             return is_whole.clone();
         }
         let client = exchange.as_deref().map(client_of);
-        let beginning = self.beginning.get_or_insert_with(|| HeldBody::new(Arc::clone(&engine.own.held), client));
+        let beginning = self.beginning.get_or_insert_with(|| BufferedBody::new(Arc::clone(&engine.own.held), client));
         let is_whole = self.body.hold(exchange, beginning, limit_bytes).await;
         self.is_whole.insert(is_whole).clone()
     }
 
     /// The buffer has the whole body. Tells the state machine, if this is the first time.
-    fn keep_whole(&mut self, engine: &Engine<Node>, request: RequestId) -> &Held {
+    fn keep_whole(&mut self, engine: &Engine<Node>, request: RequestId) -> &Buffered {
         if let Some(whole) = self.beginning.take() {
             let (sent, properties) = (Sent::of(whole.bytes()), self.describe(engine, request));
-            self.held = Some(Held { bytes: Arc::new(Bytes::from_owner(whole)), sent, properties });
+            self.held = Some(Buffered { bytes: Arc::new(Bytes::from_owner(whole)), sent, properties });
             engine.feed(ApiInput::BodyHeld { request });
         }
         self.held.as_ref().unwrap_or_else(|| unreachable!("a whole body is in its buffer until it is held"))
@@ -185,21 +185,21 @@ impl CopiesBody {
         server: ServerAddress,
         terms: UploadTerms,
     ) {
-        let Some((blob, held)) = self.blob.clone().zip(self.held.as_ref()) else {
+        let Some((blob, buffered)) = self.blob.clone().zip(self.held.as_ref()) else {
             let failure = TransferFailure::BrokenOff {
                 reason: "the body was already passed on and cannot be sent again".to_owned(),
             };
             return engine.feed(ApiInput::Uploaded { upload, outcome: failed(failure, false) });
         };
-        let (held, sent) = (Arc::clone(&held.bytes), held.sent);
+        let (buffered, sent) = (Arc::clone(&buffered.bytes), buffered.sent);
         engine.spawn(move |engine| async move {
-            let outcome = blob.store(&engine.own, &server, Some(&held), sent, terms.held_patience).await;
+            let outcome = blob.store(&engine.own, &server, Some(&buffered), sent, terms.held_patience).await;
             engine.feed(ApiInput::Uploaded { upload, outcome });
         });
     }
 
     async fn stream(&mut self, exchange: Option<&mut Exchange>, engine: &Engine<Node>, wanted: CopiesWanted) {
-        let room = PieceRoom::of_copies(self.body.declared_bytes());
+        let room = ChunkRoom::of_copies(self.body.declared_bytes());
         let terms = StreamTerms {
             bytes: self.body.declared_bytes(),
             is_described_behind: self.body.is_summed(),
@@ -232,14 +232,14 @@ impl CopiesBody {
 }
 
 /// Passes the body on, as long as enough streams are left.
-async fn pass_on(mut incoming: Incoming<'_>, room: &PieceRoom, streams: &mut Streams<'_>) -> Result<Sent, BodyFault> {
+async fn pass_on(mut incoming: Incoming<'_>, room: &ChunkRoom, streams: &mut Streams<'_>) -> Result<Sent, BodyFault> {
     let mut step_bytes = FIRST_STEP_BYTES;
     while !incoming.has_ended() && streams.may_count() {
-        let piece = incoming.next(step_bytes, FILL_PATIENCE).await?;
-        if piece.len() == step_bytes {
+        let chunk = incoming.next(step_bytes, FILL_TIMEOUT).await?;
+        if chunk.len() == step_bytes {
             step_bytes = room.step_bytes().min(2 * step_bytes);
         }
-        streams.give(&[piece]).await;
+        streams.give(&[chunk]).await;
     }
     Ok(incoming.sent())
 }
@@ -260,14 +260,14 @@ pub(in super::super) fn store_marker(
     copies: Vec<(OperationId, ServerAddress)>,
     name: &ObjectName,
     description: Description,
-    patience: Duration,
+    timeout: Duration,
 ) {
     let sent = Sent::of(&[]);
     let blob = NewBlob::new(name.clone(), description);
     for (upload, server) in copies {
         let blob = Arc::clone(&blob);
         engine.spawn(move |engine| async move {
-            let outcome = blob.store(&engine.own, &server, None, sent, patience).await;
+            let outcome = blob.store(&engine.own, &server, None, sent, timeout).await;
             engine.feed(ApiInput::Uploaded { upload, outcome });
         });
     }

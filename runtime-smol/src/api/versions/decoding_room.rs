@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use lode_core::auth::fair_share::Client;
 
-use super::super::held::{HeldMemory, Reserved};
+use crate::api::buffered::{BufferMemory, Reserved};
 
 /// How often a response that has begun asks for room. That takes about a minute.
 const ATTEMPTS_IN_A_BODY: usize = 30;
 
 /// The memory of one body.
 pub(super) struct DecodingRoom {
-    memory: Arc<HeldMemory>,
+    memory: Arc<BufferMemory>,
     /// Who sets the pace, if the body is that of a response.
     client: Option<Client>,
     reserved: Option<Reserved>,
@@ -22,7 +22,7 @@ pub(super) struct DecodingRoom {
 
 impl DecodingRoom {
     /// Takes nothing yet.
-    pub(super) fn new(memory: &Arc<HeldMemory>, client: Option<Client>) -> Self {
+    pub(super) fn new(memory: &Arc<BufferMemory>, client: Option<Client>) -> Self {
         Self { memory: Arc::clone(memory), client, reserved: None }
     }
 
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn room_is_taken_once_and_one_client_leaves_some_for_the_next() {
-        let memory = HeldMemory::new(1600);
+        let memory = BufferMemory::new(1600);
         let room = |host| DecodingRoom::new(&memory, Some(Client::of_address([10, 0, 0, host].into())));
         let mut slow = [1; 20].map(room);
         for _ in 0..2 {
@@ -74,7 +74,7 @@ mod tests {
 
     #[test]
     fn a_body_keeps_its_room_through_parts_that_need_less_but_not_while_it_waits() {
-        let memory = HeldMemory::new(150);
+        let memory = BufferMemory::new(150);
         let [mut begun, mut new] = [(); 2].map(|()| DecodingRoom::new(&memory, None));
         for bytes in [100, 0, 10, 100] {
             assert!(takes(&mut begun, bytes) && !takes(&mut new, 100));

@@ -30,7 +30,7 @@ pub(super) struct Wanted {
     pub(super) length_bytes: u64,
     pub(super) size_bytes: u64,
     pub(super) checksum: Checksum,
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
 }
 
 /// The part, as a data server sends it.
@@ -55,7 +55,7 @@ async fn fetch_locally(disk: LocalDisk, wanted: Wanted) -> (FetchOutcome, Option
         if wanted.is_whole() { None } else { ByteRange::between(wanted.first, wanted.first + wanted.length_bytes - 1) };
     let operation = DataOperation::Get { name: wanted.name, selection: Selection { range, ..Selection::default() } };
     let request = disk.start(operation, local::Body::Empty, Some(wanted.size_bytes));
-    let (ObjectHead { content, etag }, body) = match request.answer(wanted.patience).await {
+    let (ObjectHead { content, etag }, body) = match request.answer(wanted.timeout).await {
         Ok(Answer::Blob(head, body)) => (head, body),
         Ok(Answer::Response(_)) => unreachable!("a blob is sent or refused"),
         Err(TransferFailure::Refused { status: 404 }) => return (FetchOutcome::Missing, None),
@@ -69,12 +69,12 @@ async fn fetch_locally(disk: LocalDisk, wanted: Wanted) -> (FetchOutcome, Option
     } else {
         FetchOutcome::Whole { size_bytes: content.size_bytes(), etag }
     };
-    (outcome, Some(Fetched::Local(body, wanted.patience)))
+    (outcome, Some(Fetched::Local(body, wanted.timeout)))
 }
 
 async fn fetch_over_http(client: &HttpClient, wanted: Wanted) -> (FetchOutcome, Option<Fetched>) {
     let target = target_of(&wanted.name);
-    let request = Request::new(Method::Get, &target).head_limit(wanted.patience);
+    let request = Request::new(Method::Get, &target).head_limit(wanted.timeout);
     let answered = if wanted.is_whole() {
         client.send(&wanted.server, &request).await
     } else {
@@ -88,7 +88,7 @@ async fn fetch_over_http(client: &HttpClient, wanted: Wanted) -> (FetchOutcome, 
     };
     let outcome = outcome_of(&response);
     if wanted.is_sent_by(&outcome) {
-        return (outcome, Some(Fetched::Remote(Box::new(response.stall_limit(wanted.patience)), None)));
+        return (outcome, Some(Fetched::Remote(Box::new(response.stall_limit(wanted.timeout)), None)));
     }
     let outcome = match outcome {
         // There is a different blob with this name. Report it in the same way as the condition of a partial request
@@ -152,10 +152,10 @@ pub(super) trait Body: Send {
 
 impl Fetched {
     /// Sets the time for which it may stall.
-    pub(super) fn with_patience(self, patience: Duration) -> Self {
+    pub(super) fn with_timeout(self, timeout: Duration) -> Self {
         match self {
-            Self::Remote(response, relay) => Self::Remote(Box::new(response.stall_limit(patience)), relay),
-            Self::Local(body, _) => Self::Local(body, patience),
+            Self::Remote(response, relay) => Self::Remote(Box::new(response.stall_limit(timeout)), relay),
+            Self::Local(body, _) => Self::Local(body, timeout),
         }
     }
 }
@@ -181,8 +181,8 @@ impl Body for Fetched {
                 into.len() as u64
             }
             (Self::Local(body, timeout), sink @ (Sink::Client(_) | Sink::Buffer(_))) => {
-                let piece = body.next(room, *timeout).await.map_err(RelayFailure::Server)?;
-                sink.put(&piece).await? as u64
+                let chunk = body.next(room, *timeout).await.map_err(RelayFailure::Server)?;
+                sink.put(&chunk).await? as u64
             }
         };
         usize::try_from(count).ok().filter(|count| *count > 0).ok_or_else(too_short)
@@ -207,7 +207,7 @@ mod tests {
             length_bytes,
             size_bytes: 10,
             checksum: right,
-            patience: Duration::ZERO,
+            timeout: Duration::ZERO,
         };
         let whole = |size_bytes, checksum| FetchOutcome::Whole { size_bytes, etag: Some(ETag::new(checksum)) };
         let part = |first, last| FetchOutcome::Part { first, last, size_bytes: 10, etag: None };

@@ -30,7 +30,7 @@ pub(super) struct WantedShard {
     pub(super) blob: BlobId,
     pub(super) note: ShardNote,
     pub(super) bytes: Range<u64>,
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
 }
 
 impl WantedShard {
@@ -57,16 +57,16 @@ impl WantedShard {
         let operation =
             DataOperation::Get { name: self.name(), selection: Selection { range, ..Selection::default() } };
         let request = disk.start(operation, Body::Empty, Some(self.note.layout().shard_bytes()));
-        let Answer::Blob(head, body) = request.answer(self.patience).await? else {
+        let Answer::Blob(head, body) = request.answer(self.timeout).await? else {
             unreachable!("a blob is sent or refused")
         };
-        Ok((self.judge(&head.content, note_in(body.notes(), head.etag)), Fetched::Local(body, self.patience)))
+        Ok((self.judge(&head.content, note_in(body.notes(), head.etag)), Fetched::Local(body, self.timeout)))
     }
 
     async fn ask_over_http(&self, client: &HttpClient) -> Result<(FetchOutcome, Fetched), TransferFailure> {
         let name = self.name();
         let (target, range) = (target_of(&name), format!("bytes={}-{}", self.bytes.start, self.bytes.end - 1));
-        let request = Request::new(Method::Get, &target).head_limit(self.patience).header("range", &range);
+        let request = Request::new(Method::Get, &target).head_limit(self.timeout).header("range", &range);
         let response = client.send(&self.server, &request).await.map_err(|error| transfer_failure(&error))?;
         let notes = Notes::from_headers(&name, response.headers().iter());
         let note = note_in(&notes.map_err(|error| broken_off(&error))?, etag_of(&response));
@@ -128,7 +128,7 @@ mod tests {
     fn only_the_right_part_of_the_right_shard_is_taken() {
         let note = ShardNote { shard: "4+2.1".parse().unwrap(), size_bytes: 512, checksum: Checksum::new([1; 32]) };
         let (server, blob) = ("10.0.0.1:1".parse().unwrap(), BlobId::from_bytes([0; 16]));
-        let wanted = WantedShard { server, blob, note, bytes: 3..10, patience: Duration::ZERO };
+        let wanted = WantedShard { server, blob, note, bytes: 3..10, timeout: Duration::ZERO };
         let part = |first, last, size_bytes| Content::Part { first, last, size_bytes };
         assert!(matches!(wanted.judge(&part(3, 9, 128), Some(note)), FetchOutcome::Part { .. }));
         assert_eq!(wanted.judge(&part(3, 9, 192), Some(note)), FetchOutcome::Missing);

@@ -43,14 +43,22 @@ impl<'a> Fetches<'a> {
     ) -> Option<(Relaying, Option<VersionHead>)> {
         match effect {
             VersionEffect::Fetch {
-                fetch, server, blob, first, length_bytes, size_bytes, checksum, patience, ..
+                fetch,
+                server,
+                blob,
+                first,
+                length_bytes,
+                size_bytes,
+                checksum,
+                patience: timeout,
+                ..
             } => {
                 let name = blob.name();
-                self.ask(engine, fetch, Wanted { server, name, first, length_bytes, size_bytes, checksum, patience });
+                self.ask(engine, fetch, Wanted { server, name, first, length_bytes, size_bytes, checksum, timeout });
                 None
             }
-            VersionEffect::FetchShard { fetch, server, blob, note, first, length_bytes, patience, .. } => {
-                let wanted = WantedShard { server, blob, note, bytes: first..first + length_bytes, patience };
+            VersionEffect::FetchShard { fetch, server, blob, note, first, length_bytes, patience: timeout, .. } => {
+                let wanted = WantedShard { server, blob, note, bytes: first..first + length_bytes, timeout };
                 self.shards_asked.get_or_insert_default().push(Box::pin(async move {
                     let (outcome, body) = wanted.fetch(&engine.borrow().own).await;
                     let body = body.map(|body| Paced::new(body, &wanted.server));
@@ -69,16 +77,16 @@ impl<'a> Fetches<'a> {
                 first,
                 length_bytes,
                 fetches,
-                patience,
+                patience: timeout,
                 replaceable,
                 ..
             } => {
                 let chosen = std::mem::take(self).shards_sent.into_iter().filter(|open| fetches.contains(&open.fetch));
                 let may_lag = |fetch| replaceable.iter().find(|(id, _)| *id == fetch).map(|(_, time)| *time);
                 let chosen = chosen
-                    .map(|open| OpenShard { body: open.body.with_patience(patience, may_lag(open.fetch)), ..open })
+                    .map(|open| OpenShard { body: open.body.with_timeout(timeout, may_lag(open.fetch)), ..open })
                     .collect();
-                let joining = Joining::new(layout, first..first + length_bytes, chosen, patience);
+                let joining = Joining::new(layout, first..first + length_bytes, chosen, timeout);
                 Some((Relaying::new(relay, Origin::Shards(Box::new(joining))), head))
             }
             VersionEffect::AskCatalog { .. }

@@ -1,4 +1,4 @@
-//! Cuts a streamed body into pieces. The bytes are read into the buffers that go to the data servers, and are not copied.
+//! Cuts a streamed body into chunks. The bytes are read into the buffers that go to the data servers, and are not copied.
 
 use std::time::{Duration, Instant};
 
@@ -6,9 +6,9 @@ use bytes::Bytes;
 use lode_core::http::transfer::BodyFault;
 
 use super::super::client_body::ClientBody;
-use super::super::held::HeldBody;
 use super::copy::Sent;
-use crate::base::pieces::Buffer;
+use crate::api::buffered::BufferedBody;
+use crate::base::chunks::Buffer;
 use crate::http::server::Exchange;
 
 /// A body from its first byte on.
@@ -25,7 +25,7 @@ impl<'a> Incoming<'a> {
     pub(super) fn new(
         body: &'a mut ClientBody,
         exchange: Option<&'a mut Exchange>,
-        beginning: Option<HeldBody>,
+        beginning: Option<BufferedBody>,
     ) -> Self {
         let beginning = beginning.map(Bytes::from_owner).filter(|beginning| !beginning.is_empty());
         Self { body, exchange, beginning, checksum: blake3::Hasher::new(), has_ended: false }
@@ -36,24 +36,24 @@ impl<'a> Incoming<'a> {
         self.has_ended
     }
 
-    /// The length and checksum of all pieces so far.
+    /// The length and checksum of all chunks so far.
     pub(super) fn sent(&self) -> Sent {
         Sent::of_hasher(&self.checksum)
     }
 
-    /// Reads up to the next multiple of `step_bytes`, because such pieces are hashed and written fastest. The piece is shorter
-    /// at the end of the body, and if it takes longer than `patience`.
+    /// Reads up to the next multiple of `step_bytes`, because such chunks are hashed and written fastest. The chunk is shorter
+    /// at the end of the body, and if it takes longer than `timeout`.
     ///
     /// # Errors
     /// If the body is faulty. That is known before its last bytes are returned, if it has a declared length.
-    pub(super) async fn next(&mut self, step_bytes: usize, patience: Duration) -> Result<Bytes, BodyFault> {
+    pub(super) async fn next(&mut self, step_bytes: usize, timeout: Duration) -> Result<Bytes, BodyFault> {
         let wanted = step_bytes - usize::try_from(self.checksum.count() % step_bytes as u64).unwrap_or(0);
         let (mut buffer, mut filled, began) = (Buffer::new(step_bytes), 0, Instant::now());
-        while filled < wanted && !self.has_ended && began.elapsed() < patience {
+        while filled < wanted && !self.has_ended && began.elapsed() < timeout {
             filled += self.take(&mut buffer[filled..wanted]).await?;
         }
         self.checksum.update(&buffer[..filled]);
-        // Queues count the length of a piece, so a short one must not keep a long buffer.
+        // Queues count the length of a chunk, so a short one must not keep a long buffer.
         Ok(if filled < step_bytes / 2 { Bytes::copy_from_slice(&buffer[..filled]) } else { buffer.freeze(filled) })
     }
 

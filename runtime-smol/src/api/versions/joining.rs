@@ -14,8 +14,8 @@ use lode_core::redundancy::erasure::{CELL_BYTES, Cell, Layout, Shard};
 
 use super::fetch::Body;
 use super::sink::Sink;
+use crate::base::chunks::Buffer;
 use crate::base::codec::Decoder;
-use crate::base::pieces::Buffer;
 use crate::base::workers::{Lane, lane};
 use crate::http::deadline::within;
 
@@ -33,7 +33,7 @@ pub(super) struct Joining<B> {
     left: Range<u64>,
     shards: Vec<OpenShard<B>>,
     /// How long a server may take for a cell. So one that trickles is given up like one that stalls.
-    patience: Duration,
+    timeout: Duration,
     last_read: Option<OperationId>,
     /// The cell that is being passed on; or, for decoding, that of each shard.
     held: Vec<Held>,
@@ -46,7 +46,7 @@ pub(super) struct Joining<B> {
 /// A cell in memory, or a part of one.
 #[derive(Default)]
 struct Held {
-    /// All of it, if a local disk has read it in one piece. Otherwise it is gathered in the buffer.
+    /// All of it, if a local disk has read it in one chunk. Otherwise it is gathered in the buffer.
     shared: Option<Bytes>,
     buffer: Option<Buffer>,
     /// Where it is in its shard.
@@ -55,14 +55,14 @@ struct Held {
 }
 
 impl<B: Body> Joining<B> {
-    pub(super) fn new(layout: Layout, left: Range<u64>, shards: Vec<OpenShard<B>>, patience: Duration) -> Self {
+    pub(super) fn new(layout: Layout, left: Range<u64>, shards: Vec<OpenShard<B>>, timeout: Duration) -> Self {
         let is_direct =
             shards.iter().all(|open| layout.range_in(open.shard, left.clone()).as_ref() == Some(&open.bytes));
         let to_decode = layout.range_to_decode(left.clone());
         assert!(is_direct || shards.iter().all(|open| open.bytes == to_decode), "the fetches fit the range");
         let held = (0..if is_direct { 1 } else { shards.len() }).map(|_| Held::default()).collect();
         let decoder = (!is_direct).then(|| Decoder::new(layout.code()));
-        Self { layout, left, shards, patience, last_read: None, held, decoder, restored: Vec::new() }
+        Self { layout, left, shards, timeout, last_read: None, held, decoder, restored: Vec::new() }
     }
 
     /// The memory for the fetched and the restored cells of a stripe. 0 if nothing is decoded.
@@ -106,7 +106,7 @@ impl<B: Body> Joining<B> {
         if is_other_shard || !held.bytes.contains(&cell.first) {
             held.begin(cell.first..cell.first + cell.length_bytes);
         }
-        held.fill(&mut open.body, self.patience).await?;
+        held.fill(&mut open.body, self.timeout).await?;
         sink.put(&held.content()[index(cell.first - held.bytes.start)..][..index(most_bytes)]).await
     }
 
@@ -120,7 +120,7 @@ impl<B: Body> Joining<B> {
                 self.restored.clear();
             }
             self.last_read = Some(open.fetch);
-            held.fill(&mut open.body, self.patience).await?;
+            held.fill(&mut open.body, self.timeout).await?;
         }
         let mut cells: Vec<_> =
             self.shards.iter().zip(&self.held).map(|(open, held)| (open.shard, held.content())).collect();
@@ -146,7 +146,7 @@ impl Held {
     }
 
     /// Reads what is lacking. The future may be dropped and this called again.
-    async fn fill(&mut self, body: &mut impl Body, patience: Duration) -> Result<(), RelayFailure> {
+    async fn fill(&mut self, body: &mut impl Body, timeout: Duration) -> Result<(), RelayFailure> {
         let length = index(self.bytes.end - self.bytes.start);
         self.buffer.take_if(|buffer| buffer.len() < length);
         let Self { shared, buffer, filled_bytes: filled, .. } = self;
@@ -166,7 +166,7 @@ impl Held {
             }
             Ok(())
         };
-        within(patience, filling).await.unwrap_or(Err(RelayFailure::Server(TransferFailure::TimedOut)))
+        within(timeout, filling).await.unwrap_or(Err(RelayFailure::Server(TransferFailure::TimedOut)))
     }
 
     fn content(&self) -> &[u8] {

@@ -26,8 +26,8 @@ impl Paced {
     }
 
     /// Sets the times for which it may stall and lag.
-    pub(super) fn with_patience(self, stall: Duration, lag: Option<Duration>) -> Self {
-        Self { body: self.body.with_patience(stall), lag: lag.map(Lag::new), ..self }
+    pub(super) fn with_timeout(self, stall: Duration, lag: Option<Duration>) -> Self {
+        Self { body: self.body.with_timeout(stall), lag: lag.map(Lag::new), ..self }
     }
 }
 

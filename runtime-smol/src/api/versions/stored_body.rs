@@ -17,7 +17,7 @@ use super::decoding_room::DecodingRoom;
 use super::reading::Unreadable;
 use super::sink::Sink;
 use super::source_reading::SourceReading;
-use crate::base::pieces::PieceRoom;
+use crate::base::chunks::ChunkRoom;
 use crate::http::server::BodyWriter;
 use crate::node::engine::Engine;
 
@@ -120,10 +120,10 @@ impl StoredBody {
     /// # Errors
     /// If a version cannot be read completely.
     pub(crate) async fn checksum(mut self, algorithm: ChecksumAlgorithm) -> Result<S3Checksum, Refusal> {
-        let room = PieceRoom::of_answer(Some(self.length_bytes));
-        let (mut piece, mut hasher) = (room.buffer(), ChecksumHasher::new(algorithm));
-        while let count @ 1.. = self.read(&mut piece).await? {
-            hasher.update(piece.get(..count).unwrap_or_default());
+        let room = ChunkRoom::of_answer(Some(self.length_bytes));
+        let (mut chunk, mut hasher) = (room.buffer(), ChecksumHasher::new(algorithm));
+        while let count @ 1.. = self.read(&mut chunk).await? {
+            hasher.update(chunk.get(..count).unwrap_or_default());
         }
         Ok(hasher.finish())
     }

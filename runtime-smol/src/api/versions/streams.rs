@@ -39,13 +39,13 @@ pub(super) struct StreamTerms {
     pub(super) is_described_behind: bool,
     /// Whether each server is asked for its [consent](Streams::with_consent).
     pub(super) asks_first: bool,
-    /// Whether a piece for a local disk counts as waiting until the disk is done with it.
+    /// Whether a chunk for a local disk counts as waiting until the disk is done with it.
     pub(super) is_tight: bool,
     /// Time limit for the response after the end of the body.
     pub(super) answer_timeout: Duration,
 }
 
-/// What follows the last piece of a stream.
+/// What follows the last chunk of a stream.
 #[derive(Debug, Clone)]
 pub(super) struct End {
     /// What this server must have stored.
@@ -145,14 +145,14 @@ impl<'a> Streams<'a> {
         self.streams.iter().filter(|stream| !stream.has_ended()).count() >= self.quorum
     }
 
-    /// Passes on one piece for all copies, or one for each shard, after waiting for those that are too far behind.
-    pub(super) async fn give(&mut self, pieces: &[Bytes]) {
+    /// Passes on one chunk for all copies, or one for each shard, after waiting for those that are too far behind.
+    pub(super) async fn give(&mut self, chunks: &[Bytes]) {
         self.wait_for_the_slow().await;
         for stream in &self.streams {
-            let piece = pieces[stream.index].clone();
-            stream.counters.waiting_bytes.fetch_add(piece.len(), Ordering::Relaxed);
+            let chunk = chunks[stream.index].clone();
+            stream.counters.waiting_bytes.fetch_add(chunk.len(), Ordering::Relaxed);
             // A copy that has ended accepts no more data.
-            let _taken = stream.parts.try_send(Part::Piece(piece));
+            let _taken = stream.parts.try_send(Part::Piece(chunk));
         }
     }
 
@@ -187,8 +187,8 @@ impl<'a> Streams<'a> {
                 Step::Wait(timeout) => _ = within(timeout, self.moved.recv()).await,
                 Step::Abandon(upload) => {
                     tracing::debug!(?upload, "a copy or shard is given up because it delays the others");
-                    let standing = self.streams.extract_if(.., |stream| stream.upload == upload).next();
-                    if let Some(stream) = standing {
+                    let status = self.streams.extract_if(.., |stream| stream.upload == upload).next();
+                    if let Some(stream) = status {
                         stream.break_off(self.engine, failed(TransferFailure::TimedOut, false)).await;
                     }
                 }
@@ -259,8 +259,8 @@ impl Carrier {
         }
         loop {
             match self.parts.recv().await.map_err(|_| cut_short())? {
-                Part::Piece(piece) => match to.write(&piece).await.map_err(broken)? {
-                    UploadState::Open => self.has_passed(piece.len()),
+                Part::Piece(chunk) => match to.write(&chunk).await.map_err(broken)? {
+                    UploadState::Open => self.has_passed(chunk.len()),
                     UploadState::Answered => return Err(refused_early(to).await),
                 },
                 Part::End(End { sent, whole, properties }) => {
@@ -284,9 +284,9 @@ impl Carrier {
         }
         loop {
             match self.parts.recv().await.map_err(|_| cut_short())? {
-                Part::Piece(piece) => {
-                    let bytes = piece.len();
-                    to.send(Chunk::Bytes(piece)).await?;
+                Part::Piece(chunk) => {
+                    let bytes = chunk.len();
+                    to.send(Chunk::Bytes(chunk)).await?;
                     if self.terms.is_tight {
                         to.wait_until_ready().await?;
                     }

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use lode_core::auth::fair_share::Client;
 use lode_core::redundancy::erasure::{CELL_BYTES, Code, Layout};
 
-use super::super::held::{HeldMemory, Reserved};
+use crate::api::buffered::{BufferMemory, Reserved};
 use crate::base::codec::Encoder;
 
 #[allow(clippy::cast_possible_truncation, reason = "a cell fits into memory")]
 pub(super) const CELL: usize = CELL_BYTES as usize;
 
 /// The memory for the stripes of all streamed uploads. It is enough for 150 of them with the code 4+2.
-static MEMORY: LazyLock<Arc<HeldMemory>> = LazyLock::new(|| HeldMemory::new(256 << 20));
+static MEMORY: LazyLock<Arc<BufferMemory>> = LazyLock::new(|| BufferMemory::new(256 << 20));
 
 /// Once this much of it is taken, each new upload gets only one stripe. So many uploads keep the disks busy anyway.
 const ROOMY_BELOW_BYTES: usize = 32 << 20;
@@ -43,12 +43,12 @@ impl StripeRoom {
 }
 
 /// One cell for each shard. `pieces` are the bytes of a stripe. They are not copied if they are its full cells.
-pub(super) fn cells_of_pieces(code: Code, pieces: Vec<Bytes>) -> Vec<Bytes> {
-    if pieces.len() == code.data() && pieces.iter().all(|piece| piece.len() == CELL) {
-        return with_parity(code, pieces);
+pub(super) fn cells_of_chunks(code: Code, chunks: Vec<Bytes>) -> Vec<Bytes> {
+    if chunks.len() == code.data() && chunks.iter().all(|chunk| chunk.len() == CELL) {
+        return with_parity(code, chunks);
     }
-    let mut stripe = Bytes::from(pieces.concat());
-    drop(pieces);
+    let mut stripe = Bytes::from(chunks.concat());
+    drop(chunks);
     take_stripe(code, &mut stripe)
 }
 
@@ -111,7 +111,7 @@ mod tests {
                 let body = &content[..size];
                 let mut streamed = vec![Vec::new(); code.total()];
                 for stripe in body.chunks(stripe) {
-                    let cells = cells_of_pieces(code, stripe.chunks(CELL).map(Bytes::copy_from_slice).collect());
+                    let cells = cells_of_chunks(code, stripe.chunks(CELL).map(Bytes::copy_from_slice).collect());
                     streamed.iter_mut().zip(cells).for_each(|(shard, cell)| shard.extend_from_slice(&cell));
                 }
                 let expected = by_layout(code, body);

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use lode_core::s3::encryption::BlobKey;
-use lode_core::s3::encryption::segments::Segments;
+use lode_core::s3::encryption::frames::Frames;
 
 use super::{Cipher, TAG_BYTES};
 
@@ -12,15 +12,15 @@ use super::{Cipher, TAG_BYTES};
 #[error("the encrypted data was changed")]
 pub(crate) struct Damaged;
 
-/// Decrypts a range of a blob, whose stored bytes come in pieces of any length. Call [`take`](Self::take) while it is ready,
+/// Decrypts a range of a blob, whose stored bytes come in chunks of any length. Call [`take`](Self::take) while it is ready,
 /// and then fill the [`room`](Self::room), until there is none.
 #[derive(Debug)]
 pub(crate) struct Opening {
     cipher: Cipher,
-    segments: Segments,
-    /// Those of all segments, if they are apart. The blob is then read from its beginning.
+    segments: Frames,
+    /// Those of all frames, if they are apart. The blob is then read from its beginning.
     tags: Vec<u8>,
-    /// The number of the segment that is being read.
+    /// The number of the frame that is being read.
     number: u64,
     buffer: Vec<u8>,
     filled: usize,
@@ -29,8 +29,8 @@ pub(crate) struct Opening {
 }
 
 impl Opening {
-    /// `tags` is empty if the tags follow their segments.
-    pub(crate) fn new(key: &BlobKey, segments: Segments, tags: Vec<u8>) -> Self {
+    /// `tags` is empty if the tags follow their frames.
+    pub(crate) fn new(key: &BlobKey, segments: Frames, tags: Vec<u8>) -> Self {
         let number = if tags.is_empty() { segments.first_number() } else { 0 };
         Self { cipher: Cipher::new(key), segments, tags, number, buffer: Vec::new(), filled: 0, ready: 0..0 }
     }
@@ -59,34 +59,34 @@ impl Opening {
     /// So many bytes were put there.
     ///
     /// # Errors
-    /// If a segment is complete and was changed.
+    /// If a frame is complete and was changed.
     pub(crate) fn received(&mut self, count: usize) -> Result<(), Damaged> {
         self.filled += count;
-        let Some(segment) = self.segments.segment(self.number).filter(|_| Some(self.filled) == self.stored_bytes())
+        let Some(frame) = self.segments.segment(self.number).filter(|_| Some(self.filled) == self.stored_bytes())
         else {
             return Ok(());
         };
         let number = self.number;
         (self.number, self.filled) = (number + 1, 0);
-        if segment.wanted.is_empty() {
+        if frame.wanted.is_empty() {
             return Ok(());
         }
-        let with_tag = self.buffer.get_mut(..segment.length_bytes + TAG_BYTES).ok_or(Damaged)?;
+        let with_tag = self.buffer.get_mut(..frame.length_bytes + TAG_BYTES).ok_or(Damaged)?;
         if !self.tags.is_empty() {
             let at = usize::try_from(number).ok().and_then(|number| number.checked_mul(TAG_BYTES)).ok_or(Damaged)?;
             let tag = self.tags.get(at..at + TAG_BYTES).ok_or(Damaged)?;
-            with_tag.iter_mut().skip(segment.length_bytes).zip(tag).for_each(|(into, byte)| *into = *byte);
+            with_tag.iter_mut().skip(frame.length_bytes).zip(tag).for_each(|(into, byte)| *into = *byte);
         }
-        if !self.cipher.open(number, segment.is_last, with_tag) {
+        if !self.cipher.open(number, frame.is_last, with_tag) {
             return Err(Damaged);
         }
-        self.ready = segment.wanted;
+        self.ready = frame.wanted;
         Ok(())
     }
 
-    /// The stored length of the segment that is being read.
+    /// The stored length of the frame that is being read.
     fn stored_bytes(&self) -> Option<usize> {
-        let segment = self.segments.segment(self.number)?;
-        Some(segment.length_bytes + if self.tags.is_empty() { TAG_BYTES } else { 0 })
+        let frame = self.segments.segment(self.number)?;
+        Some(frame.length_bytes + if self.tags.is_empty() { TAG_BYTES } else { 0 })
     }
 }

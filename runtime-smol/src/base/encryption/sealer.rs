@@ -1,25 +1,25 @@
 //! Encrypts content while it passes.
 
 use lode_core::s3::body_check::BodySums;
-use lode_core::s3::encryption::segments::SEGMENT_BYTES;
+use lode_core::s3::encryption::frames::FRAME_BYTES;
 use lode_core::s3_service::{Sealing, Tags};
 
 use super::Cipher;
 
 #[allow(clippy::cast_possible_truncation, reason = "a segment fits into memory")]
-const SEGMENT: usize = SEGMENT_BYTES as usize;
+const FRAME: usize = FRAME_BYTES as usize;
 
-/// Encrypts the content of one blob, which comes in pieces of any length. Call [`take`](Self::take) until it returns 0. Then
+/// Encrypts the content of one blob, which comes in chunks of any length. Call [`take`](Self::take) until it returns 0. Then
 /// fill the [`room`](Self::room), [`seal`](Self::seal) that, and begin again, until it [is over](Self::is_over).
 #[derive(Debug)]
 pub(crate) struct Sealer {
     cipher: Cipher,
     sealing: Sealing,
-    /// The next segment, and one byte more: without that, nobody knows whether the segment is the last one.
+    /// The next frame, and one byte more: without that, nobody knows whether the frame is the last one.
     content: Vec<u8>,
     filled: usize,
     has_ended: bool,
-    /// The number of the next segment.
+    /// The number of the next frame.
     number: u64,
     sealed: Vec<u8>,
     /// How many sealed bytes were taken.
@@ -46,7 +46,7 @@ impl Sealer {
 
     /// Prepares for content of this length, so that a short one takes little memory.
     pub(crate) fn expect(&mut self, content_bytes: u64) {
-        let needed = usize::try_from(content_bytes).unwrap_or(usize::MAX).min(SEGMENT);
+        let needed = usize::try_from(content_bytes).unwrap_or(usize::MAX).min(FRAME);
         self.content.resize(needed + 1, 0);
     }
 
@@ -61,10 +61,10 @@ impl Sealer {
         count
     }
 
-    /// Where to put the next content; `None` if there is enough for a segment, or if the content has ended.
+    /// Where to put the next content; `None` if there is enough for a frame, or if the content has ended.
     pub(crate) fn room(&mut self) -> Option<&mut [u8]> {
         if self.content.is_empty() && !self.has_ended {
-            self.content.resize(SEGMENT + 1, 0);
+            self.content.resize(FRAME + 1, 0);
         }
         if self.has_ended { None } else { self.content.get_mut(self.filled..).filter(|room| !room.is_empty()) }
     }
@@ -75,17 +75,17 @@ impl Sealer {
         self.filled += count;
     }
 
-    /// Encrypts the next segment. All earlier ones must have been taken.
+    /// Encrypts the next frame. All earlier ones must have been taken.
     pub(crate) fn seal(&mut self) {
-        let count = self.filled.min(SEGMENT);
+        let count = self.filled.min(FRAME);
         self.taken = 0;
         if count == 0 {
             return self.sealed.clear();
         }
-        // The segment is encrypted where it is, and the next one goes to the other buffer.
+        // The frame is encrypted where it is, and the next one goes to the other buffer.
         std::mem::swap(&mut self.content, &mut self.sealed);
         if count < self.filled {
-            self.content.resize(SEGMENT + 1, 0);
+            self.content.resize(FRAME + 1, 0);
             self.content[0] = self.sealed[count];
         }
         self.sealed.truncate(count);

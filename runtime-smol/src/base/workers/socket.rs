@@ -154,7 +154,7 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         from: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let mut filled = from.iter().filter(|piece| !piece.is_empty());
+        let mut filled = from.iter().filter(|chunk| !chunk.is_empty());
         match (filled.next(), filled.next()) {
             // The kernel handles a single buffer faster than a list with one buffer.
             (Some(only), None) => self.poll_write(cx, only),

@@ -54,11 +54,11 @@ fn all_that_is_sent_comes_back_and_the_end_is_seen() {
             writer.join().unwrap();
             back
         });
-        let mut piece = vec![0; 10_000];
+        let mut chunk = vec![0; 10_000];
         loop {
-            match socket.read(&mut piece).await.unwrap() {
+            match socket.read(&mut chunk).await.unwrap() {
                 0 => break,
-                count => socket.write_all(&piece[..count]).await.unwrap(),
+                count => socket.write_all(&chunk[..count]).await.unwrap(),
             }
         }
         assert!(client.join().unwrap() == expected);

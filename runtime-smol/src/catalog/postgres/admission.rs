@@ -14,11 +14,11 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use smol::channel::{Receiver, Sender, bounded};
 
+use super::error::DbError;
 use super::row::Reading;
 use super::run::Run;
 use super::schema::KNOWN;
 use super::session::Session;
-use super::trouble::Trouble;
 use super::witness::Witness;
 
 /// A restore makes the functions before the tables. In the order of their names, each version begins with one of these.
@@ -55,7 +55,7 @@ pub(super) enum Content {
 }
 
 impl Content {
-    pub(super) async fn of(session: &mut Session) -> Result<Self, Trouble> {
+    pub(super) async fn of(session: &mut Session) -> Result<Self, DbError> {
         let row = session.row(sqlx::query(LOOK)).await?;
         let row = Reading(&row);
         match (row.get("has_version")?, row.get("has_functions")?, row.get("has_tables")?) {
@@ -112,7 +112,7 @@ impl Admission {
     }
 
     /// Costs no round trip, unless the connection is new or the catalog is in doubt.
-    pub(super) async fn judge(&self, session: &mut Session) -> Result<Verdict, Trouble> {
+    pub(super) async fn judge(&self, session: &mut Session) -> Result<Verdict, DbError> {
         if !std::mem::replace(&mut session.has_served, true) {
             session.rows(sqlx::query(SERVE)).await?;
         }

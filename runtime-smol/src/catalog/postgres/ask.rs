@@ -9,12 +9,12 @@ use lode_core::catalog::removal::Remover;
 use lode_core::catalog::uploads::query_of_uploads;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, records};
 
+use super::error::DbError;
 use super::limits::{OVERTAKEN_LIMIT, PAUSE, REQUEST_LIMIT, SLOW_WRITE};
 use super::pool::Pool;
 use super::read::Listed;
 use super::records::run;
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{
     bucket, change_log, clearing, commit, copies, garbage, identity, lifecycle, locks, read, remove, restore, settings,
     settle, share, sizes, tombstones, versioning, versions,
@@ -42,7 +42,7 @@ pub(super) async fn ask(pool: &Pool, request: CatalogRequest, only_in: Option<u6
     let began = Instant::now();
     let mut attempts = Attempts::default();
     loop {
-        let trouble = match attempt(pool, &request, only_in, &attempts).await {
+        let error = match attempt(pool, &request, only_in, &attempts).await {
             Ok(Attempted::Answer(answer)) => return Asked::Outcome(Ok(answer)),
             Ok(Attempted::Fenced(generation)) => {
                 return match attempts.unanswered {
@@ -50,14 +50,14 @@ pub(super) async fn ask(pool: &Pool, request: CatalogRequest, only_in: Option<u6
                     None => Asked::Reconnected { generation, request },
                 };
             }
-            Err(trouble) => trouble,
+            Err(error) => error,
         };
         let is_in_time = began.elapsed() < REQUEST_LIMIT;
-        let goes_on = is_in_time && attempts.go_on_after(&trouble, &request);
+        let goes_on = is_in_time && attempts.go_on_after(&error, &request);
         if !goes_on {
-            return Asked::Outcome(Err(attempts.failure(trouble)));
+            return Asked::Outcome(Err(attempts.failure(error)));
         }
-        if !matches!(trouble, Trouble::Overtaken(_)) {
+        if !matches!(error, DbError::Overtaken(_)) {
             async_io::Timer::after(PAUSE).await;
         }
     }
@@ -65,23 +65,23 @@ pub(super) async fn ask(pool: &Pool, request: CatalogRequest, only_in: Option<u6
 
 impl Attempts {
     /// Whether to try again after this failed attempt.
-    fn go_on_after(&mut self, trouble: &Trouble, request: &CatalogRequest) -> bool {
-        match trouble {
-            Trouble::Overtaken(_) => {
+    fn go_on_after(&mut self, error: &DbError, request: &CatalogRequest) -> bool {
+        match error {
+            DbError::Overtaken(_) => {
                 self.overtaken += 1;
                 self.overtaken < OVERTAKEN_LIMIT
             }
-            Trouble::Lost(_) => true,
+            DbError::Lost(_) => true,
             // It is worth waiting to learn the outcome of a write that was sent before.
-            Trouble::Unreachable(_) | Trouble::Refused(_) | Trouble::Full(_) => self.unanswered.is_some(),
-            Trouble::Unanswered(reason) => {
+            DbError::Unreachable(_) | DbError::Refused(_) | DbError::Full(_) => self.unanswered.is_some(),
+            DbError::Unanswered(reason) => {
                 self.unanswered = Some(reason.clone());
                 request.profile().effect != Effect::WritesOnce
             }
         }
     }
 
-    fn failure(self, last: Trouble) -> CatalogFailure {
+    fn failure(self, last: DbError) -> CatalogFailure {
         match self.unanswered {
             Some(reason) => CatalogFailure::Unknown { reason },
             None => last.into_failure(),
@@ -95,11 +95,11 @@ async fn attempt(
     request: &CatalogRequest,
     only_in: Option<u64>,
     before: &Attempts,
-) -> Result<Attempted, Trouble> {
+) -> Result<Attempted, DbError> {
     // A comparison writes only once in the life of a stale catalog, and reads must not wait behind writes for it.
     let writes = !matches!(request.profile().effect, Effect::Reads | Effect::Compares);
     let mut lease = if writes { pool.lease_for_writing().await? } else { pool.lease().await? };
-    let superseded = || Trouble::Lost("PostgreSQL was restarted, or another server has become the primary".to_owned());
+    let superseded = || DbError::Lost("PostgreSQL was restarted, or another server has become the primary".to_owned());
     let generation = lease.generation().ok_or_else(superseded)?;
     if only_in.is_some_and(|expected| expected != generation) {
         lease.give_back();
@@ -110,7 +110,7 @@ async fn attempt(
     // If its wait for the standby is cancelled, PostgreSQL reports a commit as done, with a mere warning. And a second
     // attempt may write nothing because it finds the commit of the first, which the standby may lack.
     if writes && answer.is_ok() && (sent.elapsed() > SLOW_WRITE || before.unanswered.is_some()) {
-        answer = lease.session.wait_for_standbys().await.map_err(Trouble::behind_the_write).and(answer);
+        answer = lease.session.wait_for_standbys().await.map_err(DbError::behind_the_write).and(answer);
     }
     // PostgreSQL looks at the witness before it waits for a table. A restore in one transaction may have replaced it meanwhile.
     if !writes && answer.is_ok() && sent.elapsed() > SLOW_WRITE {
@@ -121,13 +121,13 @@ async fn attempt(
     }
     match &answer {
         Ok(_) => lease.give_back(),
-        Err(Trouble::Lost(reason) | Trouble::Unanswered(reason)) => pool.lost(reason),
-        Err(trouble) => {
+        Err(DbError::Lost(reason) | DbError::Unanswered(reason)) => pool.lost(reason),
+        Err(error) => {
             // A missing table or key may be the first sign of a restore.
-            if matches!(trouble, Trouble::Refused(_)) {
+            if matches!(error, DbError::Refused(_)) {
                 pool.admission.doubt();
             }
-            if trouble.spares_the_connection() && lease.session.roll_back().await.is_ok() {
+            if error.spares_the_connection() && lease.session.roll_back().await.is_ok() {
                 lease.give_back();
             }
         }
@@ -140,7 +140,7 @@ pub(super) async fn carry_out_unmarked(
     session: &mut Session,
     request: &CatalogRequest,
     locked: bool,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     match request {
         CatalogRequest::Commit(commit) => commit::commit(session, commit, false, locked).await,
         CatalogRequest::CommitMarker(commit) => commit::commit(session, commit, true, locked).await,
@@ -208,7 +208,7 @@ pub(super) async fn carry_out_unmarked(
         CatalogRequest::ClearLater { limit, parts_after } => clearing::clear(session, *limit, *parts_after).await,
         CatalogRequest::Upload(request) => super::upload_table::answer(session, request).await,
         CatalogRequest::BucketSizes => sizes::sizes(session).await,
-        CatalogRequest::HoldPieces { hold } => clearing::hold_pieces(session, *hold).await,
+        CatalogRequest::HoldPieces { hold } => clearing::set_may_lack_objects(session, *hold).await,
         CatalogRequest::Lifecycle(request) => lifecycle::answer(session, request, locked).await,
         CatalogRequest::Lock(request) => locks::answer(session, request).await,
         CatalogRequest::ExpireTombstones { paths, age } => tombstones::expire(session, paths, *age).await,

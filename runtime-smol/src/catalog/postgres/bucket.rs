@@ -4,10 +4,10 @@ use lode_core::base::time::WallTime;
 use lode_core::catalog::{BucketLock, BucketRecord, CatalogAnswer, KEYS_CLEARED_AT_A_TIME};
 use lode_core::object::{Bucket, Retention};
 
+use super::error::DbError;
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{bind, locks};
 
 const HOLD: &str = "SELECT FROM lode.hold_bucket($1)";
@@ -103,7 +103,7 @@ pub(super) async fn set_bucket(
     session: &mut Session,
     bucket: &Bucket,
     retention: Retention,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     hold(session, [bucket]).await?;
     session.rows(sqlx::query(CREATE).bind(bucket.as_str())).await?;
     if !allows(session, bucket, retention).await? {
@@ -120,7 +120,7 @@ pub(super) async fn set_retention(
     session: &mut Session,
     bucket: &Bucket,
     retention: Retention,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     hold(session, [bucket]).await?;
     if !allows(session, bucket, retention).await? {
         session.roll_back().await?;
@@ -133,12 +133,12 @@ pub(super) async fn set_retention(
 }
 
 /// Whether the bucket may keep so few old versions: one with locks keeps some.
-async fn allows(session: &mut Session, bucket: &Bucket, retention: Retention) -> Result<bool, Trouble> {
+async fn allows(session: &mut Session, bucket: &Bucket, retention: Retention) -> Result<bool, DbError> {
     Ok(retention != Retention::Old(0) || locks::of_bucket(session, bucket).await?.is_none())
 }
 
 /// Creates a bucket, unless one with this name exists.
-pub(super) async fn create_bucket(session: &mut Session, bucket: &Bucket) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn create_bucket(session: &mut Session, bucket: &Bucket) -> Result<CatalogAnswer, DbError> {
     // Some clients create their bucket before each upload. That must not hold up the other writes to it.
     if !session.rows(sqlx::query(EXISTS).bind(bucket.as_str())).await?.is_empty() {
         return Ok(CatalogAnswer::BucketExists);
@@ -150,7 +150,7 @@ pub(super) async fn create_bucket(session: &mut Session, bucket: &Bucket) -> Res
 }
 
 /// Deletes an empty bucket, or clears a batch of what deleted objects have left in it.
-pub(super) async fn delete_bucket(session: &mut Session, bucket: &Bucket) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn delete_bucket(session: &mut Session, bucket: &Bucket) -> Result<CatalogAnswer, DbError> {
     hold(session, [bucket]).await?;
     let (name, most) = (bucket.as_str(), bind::limit(KEYS_CLEARED_AT_A_TIME));
     let rows = session.rows(sqlx::query(LOOK).bind(name).bind(most)).await?;
@@ -180,7 +180,7 @@ pub(super) async fn restore_bucket(
     session: &mut Session,
     bucket: &Bucket,
     created: Option<WallTime>,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     hold(session, [bucket]).await?;
     let created = created.map(|created| bind::number(created.as_millis()));
     session.rows(sqlx::query(RESTORE).bind(bucket.as_str()).bind(created)).await?;
@@ -194,7 +194,7 @@ pub(super) async fn restore_bucket(
 pub(super) async fn hold<'a>(
     session: &mut Session,
     buckets: impl IntoIterator<Item = &'a Bucket>,
-) -> Result<(), Trouble> {
+) -> Result<(), DbError> {
     session.begin().await?;
     for bucket in buckets {
         session.rows(sqlx::query(HOLD).bind(bucket.as_str())).await?;
@@ -203,18 +203,18 @@ pub(super) async fn hold<'a>(
 }
 
 /// Keeps others from [holding](hold) the bucket until the running transaction ends.
-pub(super) async fn share(session: &mut Session, bucket: &Bucket) -> Result<(), Trouble> {
+pub(super) async fn share(session: &mut Session, bucket: &Bucket) -> Result<(), DbError> {
     session.rows(sqlx::query(SHARE).bind(bucket.as_str())).await.map(drop)
 }
 
 /// Lists all buckets.
-pub(super) async fn buckets(session: &mut Session) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn buckets(session: &mut Session) -> Result<CatalogAnswer, DbError> {
     let rows = session.rows(sqlx::query(ALL)).await?;
     Ok(CatalogAnswer::Buckets(each(&rows, |row| Ok((row.text("bucket")?, row.retention()?)))?))
 }
 
 /// Returns the records of all buckets, or of one.
-pub(super) async fn describe(session: &mut Session, bucket: Option<&Bucket>) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn describe(session: &mut Session, bucket: Option<&Bucket>) -> Result<CatalogAnswer, DbError> {
     let statement = match bucket {
         Some(bucket) => sqlx::query(DESCRIBE_ONE).bind(bucket.as_str()),
         None => sqlx::query(DESCRIBE),

@@ -8,9 +8,9 @@ use lode_core::catalog::runs::{BlobRange, voided};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 
 use super::ask::carry_out_unmarked;
+use super::error::DbError;
 use super::row::each;
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{bind, bucket, read};
 
 const MARK: &str = "
@@ -66,7 +66,7 @@ pub(super) async fn carry_out(
     session: &mut Session,
     request: &CatalogRequest,
     locked: bool,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let Some(watched) = Watched::of(request) else { return carry_out_unmarked(session, request, locked).await };
     session.begin().await?;
     session.keep_open(true);
@@ -82,7 +82,7 @@ async fn carry_out_and_mark(
     request: &CatalogRequest,
     watched: Watched<'_>,
     locked: bool,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let mut before = None;
     if let Some(name) = watched.bucket_to_read() {
         bucket::hold(session, [name]).await?;
@@ -99,7 +99,7 @@ async fn carry_out_and_mark(
     Ok(answer)
 }
 
-pub(super) async fn mark(session: &mut Session, subjects: &[Subject]) -> Result<(), Trouble> {
+pub(super) async fn mark(session: &mut Session, subjects: &[Subject]) -> Result<(), DbError> {
     if !subjects.is_empty() {
         let subjects: Vec<String> = subjects.iter().map(ToString::to_string).collect();
         session.rows(sqlx::query(MARK).bind(subjects)).await?;
@@ -108,21 +108,21 @@ pub(super) async fn mark(session: &mut Session, subjects: &[Subject]) -> Result<
 }
 
 /// Marks the ranges of void blobs that the catalog does not have yet.
-pub(super) async fn void(session: &mut Session, ranges: &[BlobRange]) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn void(session: &mut Session, ranges: &[BlobRange]) -> Result<CatalogAnswer, DbError> {
     let subjects: Vec<String> = ranges.iter().map(|ids| Subject::Void(*ids).to_string()).collect();
     let rows = session.write(sqlx::query(VOID).bind(subjects)).await?;
     let answers = each(&rows, |row| {
         let revisions = row.get::<Vec<i64>>("revisions")?.into_iter().map(i64::unsigned_abs).collect();
         Ok(voided(row.time("now")?, (!row.get::<bool>("is_stale")?).then_some(revisions)))
     });
-    answers?.pop().ok_or_else(|| Trouble::Refused("the table lode.catalog_state is empty".to_owned()))
+    answers?.pop().ok_or_else(|| DbError::Refused("the table lode.catalog_state is empty".to_owned()))
 }
 
 pub(super) async fn answer(
     session: &mut Session,
     request: &ChangeRequest,
     locked: bool,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let (statement, changes) = match request {
         ChangeRequest::Unmarked(request) => return unmarked(session, request, locked).await,
         ChangeRequest::List { only_marked, after, limit } => {
@@ -148,7 +148,7 @@ fn unmarked<'a>(
     session: &'a mut Session,
     request: &'a CatalogRequest,
     locked: bool,
-) -> futures::future::BoxFuture<'a, Result<CatalogAnswer, Trouble>> {
+) -> futures::future::BoxFuture<'a, Result<CatalogAnswer, DbError>> {
     Box::pin(carry_out_unmarked(session, request, locked))
 }
 
@@ -157,7 +157,7 @@ async fn list(
     select: &'static str,
     after: String,
     limit: usize,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let rows = session.rows(sqlx::query(select).bind(after).bind(bind::limit(limit))).await?;
     let changes = each(&rows, |row| {
         Ok(Change { subject: row.text("subject")?, revision: row.get::<i64>("revision")?.unsigned_abs() })

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::CatalogAnswer;
-use lode_core::catalog::clearing::{self, Budget, Queue, Standing, Step, Tables};
+use lode_core::catalog::clearing::{self, Budget, Queue, Status, Step, Tables};
 use lode_core::catalog::uploads::retention_of;
 use lode_core::object::{Bucket, Key, ObjectPath, Retention};
 use lode_core::s3::call::UploadId;
 
+use super::error::DbError;
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{bind, locks, upload_table, uploads};
 use crate::base::clock::time_of_day;
 
@@ -26,7 +26,7 @@ const LOOK_BEHIND_LOCKS: &str = "
 
 const IS_STALE: &str = "SELECT is_stale FROM lode.catalog_state";
 
-const HOLD_PIECES: &str = "UPDATE lode.catalog_state SET may_lack_objects = $1";
+const SET_MAY_LACK: &str = "UPDATE lode.catalog_state SET may_lack_objects = $1";
 
 /// The first upload of each queue, unless no parts may be removed. `stamp` changes if it is queued again.
 const FIRST_DEAD: &str = "
@@ -86,8 +86,8 @@ const GO_ON_AFTER: &str = "UPDATE lode.buckets_to_clear SET after = $2 WHERE buc
 const BUCKET_IS_DONE: &str = "DELETE FROM lode.buckets_to_clear WHERE bucket = $1";
 
 /// Says whether the catalog may lack objects that need parts of uploads.
-pub(super) async fn hold_pieces(session: &mut Session, hold: bool) -> Result<CatalogAnswer, Trouble> {
-    session.write(sqlx::query(HOLD_PIECES).bind(hold)).await.map(|_| CatalogAnswer::Done)
+pub(super) async fn set_may_lack_objects(session: &mut Session, hold: bool) -> Result<CatalogAnswer, DbError> {
+    session.write(sqlx::query(SET_MAY_LACK).bind(hold)).await.map(|_| CatalogAnswer::Done)
 }
 
 /// Removes about `limit` versions that are to go, in several transactions. The parts of uploads that are found dead
@@ -96,7 +96,7 @@ pub(super) async fn clear(
     session: &mut Session,
     limit: usize,
     parts_after: Duration,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     clearing::clear(&mut Steps { session, stamp: 0 }, time_of_day(), limit, parts_after).await
 }
 
@@ -108,26 +108,26 @@ struct Steps<'a> {
 }
 
 impl Tables for Steps<'_> {
-    type Error = Trouble;
+    type Error = DbError;
 
-    async fn begin(&mut self) -> Result<bool, Trouble> {
+    async fn begin(&mut self) -> Result<bool, DbError> {
         self.session.begin().await?;
         Reading(&self.session.row(sqlx::query(IS_STALE)).await?).get("is_stale")
     }
 
-    async fn end(&mut self, step: Step) -> Result<(), Trouble> {
+    async fn end(&mut self, step: Step) -> Result<(), DbError> {
         if step == Step::Done { self.session.commit().await } else { self.session.roll_back().await }
     }
 
-    async fn forget_uploads(&mut self, before: WallTime, limit: usize) -> Result<usize, Trouble> {
+    async fn forget_uploads(&mut self, before: WallTime, limit: usize) -> Result<usize, DbError> {
         upload_table::forget(self.session, before, limit).await
     }
 
-    async fn queue_buckets_with_locks(&mut self, day: u64) -> Result<(), Trouble> {
+    async fn queue_buckets_with_locks(&mut self, day: u64) -> Result<(), DbError> {
         self.session.rows(sqlx::query(LOOK_BEHIND_LOCKS).bind(bind::number(day))).await.map(drop)
     }
 
-    async fn first(&mut self, queue: &Queue) -> Result<Option<UploadId>, Trouble> {
+    async fn first(&mut self, queue: &Queue) -> Result<Option<UploadId>, DbError> {
         let select = match queue {
             Queue::Dead { until } => {
                 sqlx::query(FIRST_DEAD).bind(until.map_or(i64::MAX, |until| bind::number(until.as_millis())))
@@ -141,20 +141,20 @@ impl Tables for Steps<'_> {
         first.get("upload").map(UploadId::new)
     }
 
-    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Standing>, Trouble> {
+    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Status>, DbError> {
         uploads::hold(self.session, upload).await
     }
 
-    async fn remove_parts(&mut self, upload: &UploadId, limit: usize) -> Result<usize, Trouble> {
+    async fn remove_parts(&mut self, upload: &UploadId, limit: usize) -> Result<usize, DbError> {
         uploads::remove_parts(self.session, upload, limit).await
     }
 
-    async fn let_wait(&mut self, upload: &UploadId, until: WallTime) -> Result<(), Trouble> {
+    async fn let_wait(&mut self, upload: &UploadId, until: WallTime) -> Result<(), DbError> {
         let insert = sqlx::query(LET_WAIT).bind(upload.as_str()).bind(bind::number(until.as_millis()));
         self.session.rows(insert).await.map(drop)
     }
 
-    async fn dequeue(&mut self, queue: &Queue, upload: &UploadId) -> Result<(), Trouble> {
+    async fn dequeue(&mut self, queue: &Queue, upload: &UploadId) -> Result<(), DbError> {
         let delete = match queue {
             Queue::Dead { .. } => sqlx::query(DEQUEUE_DEAD).bind(upload.as_str()).bind(self.stamp),
             Queue::Suspect => sqlx::query(DEQUEUE_SUSPECT).bind(upload.as_str()).bind(self.stamp),
@@ -163,7 +163,7 @@ impl Tables for Steps<'_> {
         self.session.rows(delete).await.map(drop)
     }
 
-    async fn remove_old_versions(&mut self, budget: &mut Budget) -> Result<Step, Trouble> {
+    async fn remove_old_versions(&mut self, budget: &mut Budget) -> Result<Step, DbError> {
         let session = &mut *self.session;
         let rows = session.rows(sqlx::query(NEXT_BUCKET)).await?;
         let next =
@@ -202,7 +202,7 @@ impl Surplus {
         retention: Retention,
         left: usize,
         keys: usize,
-    ) -> Result<Self, Trouble> {
+    ) -> Result<Self, DbError> {
         let Retention::Old(old) = retention else {
             return Ok(Self { versions: Vec::new(), keys: 0, after: None });
         };
@@ -241,7 +241,7 @@ impl Surplus {
     }
 
     /// Returns false if one of the keys has changed.
-    async fn remove(&self, session: &mut Session, bucket: &Bucket, retention: Retention) -> Result<bool, Trouble> {
+    async fn remove(&self, session: &mut Session, bucket: &Bucket, retention: Retention) -> Result<bool, DbError> {
         if self.versions.is_empty() {
             return Ok(true);
         }

@@ -22,15 +22,15 @@ use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
 use lode_core::catalog::{
-    BucketLock, BucketVersioning, CatalogAnswer, Commit, Fate, State, VersionRecord, VersionRules, Written, lock,
+    BlobOutcome, BucketLock, BucketVersioning, CatalogAnswer, Commit, State, VersionRecord, VersionRules, Written, lock,
 };
 use lode_core::object::{Retention, Version};
 
 use super::bind::{self, StateColumns};
 use super::bucket::LOCK_KEY;
+use super::error::DbError;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{change_log, locks, upload_table, uploads, versioning};
 
 const READ: &str = "
@@ -121,7 +121,7 @@ struct Found {
     revision: i64,
     last: Option<Version>,
     current: Option<VersionRecord>,
-    blob: Option<Fate>,
+    blob: Option<BlobOutcome>,
 }
 
 /// Writes the version if the rules allow it. With `locked`, nothing else can write the key in the meantime. With `marks`,
@@ -131,7 +131,7 @@ pub(super) async fn commit(
     commit: &Commit,
     marks: bool,
     locked: bool,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let needed = NeededUpload::of(&commit.path, &commit.state);
     uploads::share_needed(session, commit, &needed).await?;
     let has_begun = !needed.is_empty();
@@ -181,7 +181,7 @@ pub(super) async fn commit(
 }
 
 /// Locks the key, in a transaction that may have begun already.
-async fn lock(session: &mut Session, commit: &Commit, has_begun: bool) -> Result<(), Trouble> {
+async fn lock(session: &mut Session, commit: &Commit, has_begun: bool) -> Result<(), DbError> {
     if !has_begun {
         session.begin().await?;
     }
@@ -201,7 +201,7 @@ impl Found {
     }
 }
 
-async fn read(session: &mut Session, commit: &Commit) -> Result<Found, Trouble> {
+async fn read(session: &mut Session, commit: &Commit) -> Result<Found, DbError> {
     let blob = commit.blob.to_string();
     let statement = sqlx::query(READ).bind(commit.path.bucket.as_str()).bind(commit.path.key.as_str()).bind(blob);
     let statement = statement.bind(commit.conditions.restrict_writes());
@@ -224,7 +224,7 @@ async fn read(session: &mut Session, commit: &Commit) -> Result<Found, Trouble> 
     })
 }
 
-async fn write(session: &mut Session, commit: &Commit, found: &Found, version: Version) -> Result<Written, Trouble> {
+async fn write(session: &mut Session, commit: &Commit, found: &Found, version: Version) -> Result<Written, DbError> {
     let rules = found.rules();
     let state = found.state_of(commit);
     let (locked_until, locked_for) = locks::until(&commit.path, &state);
@@ -265,13 +265,13 @@ async fn write(session: &mut Session, commit: &Commit, found: &Found, version: V
         .bind(locked_for);
     let rows = session.write(statement).await?;
     let Some(row) = rows.first() else {
-        return Err(Trouble::Overtaken(format!("too many requests write {} at the same time", commit.path)));
+        return Err(DbError::Overtaken(format!("too many requests write {} at the same time", commit.path)));
     };
-    let written = Reading(row).time("written").map_err(Trouble::behind_the_write)?;
+    let written = Reading(row).time("written").map_err(DbError::behind_the_write)?;
     let garbage = each(&rows, |row| match row.get::<Option<&str>>("blob")? {
         Some(_) => row.garbage().map(Some),
         None => Ok(None),
     });
-    let garbage = garbage.map_err(Trouble::behind_the_write)?;
+    let garbage = garbage.map_err(DbError::behind_the_write)?;
     Ok(Written { version, written: Some(written), garbage: garbage.into_iter().flatten().collect() })
 }

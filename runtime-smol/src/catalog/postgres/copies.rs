@@ -9,9 +9,9 @@ use lode_core::catalog::CatalogAnswer;
 use lode_core::object::BlobId;
 
 use super::bind;
+use super::error::DbError;
 use super::row::each;
 use super::session::Session;
-use super::trouble::Trouble;
 
 /// A retired copy does not count again until it has been removed. Writes nothing if nothing changes.
 const NOTE_HOLDERS: &str = "
@@ -47,7 +47,7 @@ pub(super) async fn note_holders(
     blob: BlobId,
     held: &[ServerAddress],
     gone: &[ServerAddress],
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let statement = sqlx::query(NOTE_HOLDERS).bind(blob.to_string()).bind(bind::texts(held)).bind(bind::texts(gone));
     session.write(statement).await.map(|_| CatalogAnswer::Done)
 }
@@ -59,7 +59,7 @@ pub(super) async fn retire(
     by: Incarnation,
     server: &ServerAddress,
     keep: &[ServerAddress],
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let statement = sqlx::query(RETIRE).bind(blob.to_string()).bind(server.as_str()).bind(bind::texts(keep));
     let statement = statement.bind(bind::incarnation(by));
     let rows = session.write(statement).await?;
@@ -71,16 +71,16 @@ pub(super) async fn claim(
     session: &mut Session,
     blob: BlobId,
     by: Incarnation,
-    lasting: Duration,
-) -> Result<CatalogAnswer, Trouble> {
-    let statement = sqlx::query(CLAIM).bind(blob.to_string()).bind(bind::incarnation(by)).bind(bind::millis(lasting));
+    ttl: Duration,
+) -> Result<CatalogAnswer, DbError> {
+    let statement = sqlx::query(CLAIM).bind(blob.to_string()).bind(bind::incarnation(by)).bind(bind::millis(ttl));
     let rows = session.write(statement).await?;
-    let noted = each(&rows, |row| row.noted_copies()).map_err(Trouble::behind_the_write)?;
+    let noted = each(&rows, |row| row.noted_copies()).map_err(DbError::behind_the_write)?;
     Ok(CatalogAnswer::Claimed(noted.into_iter().next()))
 }
 
 /// Releases the claim, so that others can repair the blob.
-pub(super) async fn release(session: &mut Session, blob: BlobId, by: Incarnation) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn release(session: &mut Session, blob: BlobId, by: Incarnation) -> Result<CatalogAnswer, DbError> {
     let statement = sqlx::query(RELEASE).bind(blob.to_string()).bind(bind::incarnation(by));
     session.write(statement).await.map(|_| CatalogAnswer::Done)
 }

@@ -7,9 +7,9 @@ use lode_core::catalog::{CONDEMNED_FACTOR, CatalogAnswer};
 use lode_core::object::BlobId;
 
 use super::bind;
+use super::error::DbError;
 use super::row::each;
 use super::session::Session;
-use super::trouble::Trouble;
 
 /// The statement that turns blobs into garbage. `$removed` names a table with their ids in the column `blob`.
 macro_rules! make_garbage {
@@ -62,7 +62,7 @@ const FORGET: &str = "
     SELECT count(*) FROM forgotten";
 
 /// A page of the garbage that still has recorded copies.
-pub(super) async fn page(session: &mut Session, after: Option<BlobId>, limit: usize) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn page(session: &mut Session, after: Option<BlobId>, limit: usize) -> Result<CatalogAnswer, DbError> {
     let rows = session.rows(sqlx::query(WITH_COPIES).bind(bind::behind(after)).bind(bind::limit(limit))).await?;
     Ok(CatalogAnswer::Garbage(each(&rows, |row| row.garbage())?))
 }
@@ -72,7 +72,7 @@ pub(super) async fn note_removed(
     session: &mut Session,
     server: &ServerAddress,
     blobs: &[BlobId],
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let statement = sqlx::query(NOTE_REMOVED).bind(server.as_str()).bind(bind::ids(blobs));
     session.write(statement).await.map(|_| CatalogAnswer::Done)
 }
@@ -82,10 +82,10 @@ pub(super) async fn forget(
     session: &mut Session,
     garbage_age: Duration,
     limit: usize,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let statement = sqlx::query(FORGET).bind(bind::millis(garbage_age)).bind(bind::limit(limit));
     let statement = statement.bind(bind::millis(garbage_age.saturating_mul(CONDEMNED_FACTOR)));
     let rows = session.write(statement).await?;
-    let counts = each(&rows, |row| row.count()).map_err(Trouble::behind_the_write)?;
+    let counts = each(&rows, |row| row.count()).map_err(DbError::behind_the_write)?;
     Ok(CatalogAnswer::Forgotten(counts.into_iter().sum()))
 }

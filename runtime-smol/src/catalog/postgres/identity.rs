@@ -4,13 +4,13 @@
 use lode_core::base::id::Incarnation;
 use lode_core::catalog::CatalogAnswer;
 use lode_core::catalog::records::note_former_id;
-use lode_core::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
+use lode_core::catalog::stale::{CatalogId, CatalogStatus, HeldVersion};
 use lode_core::object::BlobId;
 use sqlx::postgres::PgRow;
 
+use super::error::DbError;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{bind, records, uploads};
 
 /// A blob was committed if it belongs or belonged to a version. For forgotten versions, only the last blob of each
@@ -55,7 +55,7 @@ pub(super) async fn compare(
     session: &mut Session,
     catalog: Option<CatalogId>,
     commits: &[BlobId],
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     // Without commits, nothing can be missing, so any catalog ID will do.
     let (catalog, commits) = catalog.map_or((0, &[][..]), |catalog| (catalog.number().cast_signed(), commits));
     let rows = session.rows(sqlx::query(COMPARE).bind(bind::ids(commits)).bind(catalog)).await?;
@@ -65,7 +65,7 @@ pub(super) async fn compare(
 pub(super) async fn compare_versions(
     session: &mut Session,
     versions: &[HeldVersion],
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let versions = uploads::without_the_dead(session, versions).await?;
     let column = |text: fn(&HeldVersion) -> String| versions.iter().map(|held| text(held)).collect::<Vec<String>>();
     let statement = sqlx::query(COMPARE_VERSIONS)
@@ -78,21 +78,21 @@ pub(super) async fn compare_versions(
 }
 
 /// Marks the catalog as stale if it lacks something.
-async fn compared(session: &mut Session, rows: &[PgRow]) -> Result<CatalogAnswer, Trouble> {
-    let standing = super::row::each(rows, |row| {
+async fn compared(session: &mut Session, rows: &[PgRow]) -> Result<CatalogAnswer, DbError> {
+    let status = super::row::each(rows, |row| {
         let id = CatalogId::new(row.get::<i64>("id")?.cast_unsigned());
         Ok((id, row.get::<bool>("is_stale")?, row.get::<bool>("lacks_one")?))
     })?;
-    let Some((id, was_stale, lacks_one)) = standing.first().copied() else {
-        return Err(Trouble::Refused("the table lode.catalog_state is empty".to_owned()));
+    let Some((id, was_stale, lacks_one)) = status.first().copied() else {
+        return Err(DbError::Refused("the table lode.catalog_state is empty".to_owned()));
     };
     if lacks_one && !was_stale {
         session.write(sqlx::query(FOUND_STALE)).await?;
     }
-    Ok(CatalogAnswer::Compared(CatalogStanding { id, is_stale: was_stale || lacks_one }))
+    Ok(CatalogAnswer::Compared(CatalogStatus { id, is_stale: was_stale || lacks_one }))
 }
 
-pub(super) async fn renew(session: &mut Session, id: CatalogId) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn renew(session: &mut Session, id: CatalogId) -> Result<CatalogAnswer, DbError> {
     session.begin().await?;
     let former = Reading(&session.row(sqlx::query(HOLD_ID)).await?).get::<i64>("id")?;
     session.rows(sqlx::query(RENEW).bind(id.number().cast_signed())).await?;
@@ -107,15 +107,15 @@ const REGISTER: &str = "
     SELECT uploader FROM lode.uploaders UNION SELECT uploader FROM new UNION SELECT $1";
 
 /// Records that the blobs of this uploader belong to this catalog, and returns all uploaders.
-pub(super) async fn register(session: &mut Session, uploader: Incarnation) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn register(session: &mut Session, uploader: Incarnation) -> Result<CatalogAnswer, DbError> {
     uploaders_in(&session.rows(sqlx::query(REGISTER).bind(bind::incarnation(uploader))).await?)
 }
 
-pub(super) async fn uploaders(session: &mut Session) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn uploaders(session: &mut Session) -> Result<CatalogAnswer, DbError> {
     uploaders_in(&session.rows(sqlx::query("SELECT uploader FROM lode.uploaders")).await?)
 }
 
-fn uploaders_in(rows: &[PgRow]) -> Result<CatalogAnswer, Trouble> {
+fn uploaders_in(rows: &[PgRow]) -> Result<CatalogAnswer, DbError> {
     let mut uploaders = each(rows, |row| Ok(Incarnation::new(row.get::<i64>("uploader")?.cast_unsigned())))?;
     // PostgreSQL has them as signed numbers.
     uploaders.sort_unstable();

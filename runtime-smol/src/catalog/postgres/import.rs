@@ -4,9 +4,9 @@ use lode_core::catalog::CatalogFailure;
 use sqlx::AssertSqlSafe;
 
 use super::PostgresCatalog;
+use super::error::DbError;
 use super::limits::MIGRATION_LIMIT;
 use super::pool::Lease;
-use super::trouble::Trouble;
 
 /// The source may take a while between two batches. No server may begin to use the catalog meanwhile.
 const BEGIN: &str = "
@@ -45,7 +45,7 @@ impl<'a> Import<'a> {
             lease.session.script(EMPTY, MIGRATION_LIMIT).await?;
             Ok(Some(Self { lease }))
         };
-        begin.await.map_err(Trouble::into_failure)
+        begin.await.map_err(DbError::into_failure)
     }
 
     /// Adds rows, which are a JSON array of objects with the names of the table's columns.
@@ -54,11 +54,11 @@ impl<'a> Import<'a> {
             "INSERT INTO lode.{table} OVERRIDING SYSTEM VALUE SELECT * FROM json_populate_recordset(NULL::lode.{table}, $1::json)"
         );
         let added = self.lease.session.rows(sqlx::query(AssertSqlSafe(insert)).bind(rows)).await;
-        added.map(drop).map_err(Trouble::into_failure)
+        added.map(drop).map_err(DbError::into_failure)
     }
 
     pub(in crate::catalog) async fn commit(mut self) -> Result<(), CatalogFailure> {
-        self.lease.session.script(END, MIGRATION_LIMIT).await.map_err(Trouble::into_failure)?;
-        self.lease.session.commit().await.map_err(Trouble::into_failure)
+        self.lease.session.script(END, MIGRATION_LIMIT).await.map_err(DbError::into_failure)?;
+        self.lease.session.commit().await.map_err(DbError::into_failure)
     }
 }

@@ -5,9 +5,9 @@ use lode_core::catalog::removal::Remover;
 use lode_core::catalog::{CatalogAnswer, LifecycleRequest, LifecycleTurn};
 use lode_core::s3::call::BucketSetting;
 
+use super::error::DbError;
 use super::row::each;
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{records, remove};
 
 const WITH_RULES: &str = "SELECT bucket FROM lode.bucket_settings WHERE name = $1 ORDER BY bucket";
@@ -17,7 +17,7 @@ pub(super) async fn answer(
     session: &mut Session,
     request: &LifecycleRequest,
     locked: bool,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     match request {
         LifecycleRequest::TakeTurn { by, lasting } => {
             let Some(now) = records::run(session, take_lifecycle_turn(*by, *lasting)).await? else {
@@ -25,7 +25,7 @@ pub(super) async fn answer(
             };
             let rows = session.rows(sqlx::query(WITH_RULES).bind(BucketSetting::Lifecycle.name())).await;
             let buckets =
-                rows.and_then(|rows| each(&rows, |row| row.text("bucket"))).map_err(Trouble::behind_the_write)?;
+                rows.and_then(|rows| each(&rows, |row| row.text("bucket"))).map_err(DbError::behind_the_write)?;
             Ok(CatalogAnswer::LifecycleTurn(Some(LifecycleTurn { now, buckets })))
         }
         LifecycleRequest::RemoveHidden { path, version } => {

@@ -8,9 +8,9 @@ use lode_core::catalog::{
 use lode_core::object::{Bucket, ObjectPath, Version};
 
 use super::bucket::LOCK_KEY;
+use super::error::DbError;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{bind, remove};
 
 /// Runs after the key is locked.
@@ -42,7 +42,7 @@ const MAY_LACK: &str = "SELECT FROM lode.catalog_state WHERE may_lack_objects";
 
 const OF_BUCKET: &str = "SELECT value FROM lode.bucket_settings WHERE bucket = $1 AND name = 'object-lock'";
 
-pub(super) async fn answer(session: &mut Session, request: &LockRequest) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn answer(session: &mut Session, request: &LockRequest) -> Result<CatalogAnswer, DbError> {
     match request {
         LockRequest::Change { path, version, change, bypasses } => {
             self::change(session, path, *version, *change, *bypasses).await
@@ -57,7 +57,7 @@ async fn change(
     version: Version,
     change: LockChange,
     bypasses: bool,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     session.begin().await?;
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await?;
@@ -87,7 +87,7 @@ async fn change(
 }
 
 /// Removes a version even if its retention is in governance mode.
-async fn remove_governed(session: &mut Session, path: &ObjectPath, version: Version) -> Result<CatalogAnswer, Trouble> {
+async fn remove_governed(session: &mut Session, path: &ObjectPath, version: Version) -> Result<CatalogAnswer, DbError> {
     session.begin().await?;
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await?;
@@ -120,12 +120,12 @@ pub(super) fn until(path: &ObjectPath, state: &State) -> (Option<i64>, Option<i6
 }
 
 /// Makes sure that the note about a version goes with it, even if it was never locked.
-pub(super) async fn expect_note(session: &mut Session, blob: &str) -> Result<(), Trouble> {
+pub(super) async fn expect_note(session: &mut Session, blob: &str) -> Result<(), DbError> {
     session.rows(sqlx::query(EXPECT_NOTE).bind(blob)).await.map(drop)
 }
 
 /// Records the restored versions that have a lock or may have a note.
-pub(super) async fn restore(session: &mut Session, versions: &[&HeldBlob]) -> Result<(), Trouble> {
+pub(super) async fn restore(session: &mut Session, versions: &[&HeldBlob]) -> Result<(), DbError> {
     let locked =
         versions.iter().filter_map(|held| Some((held.record.blob, lock::noted_until(&held.path, &held.record)?)));
     let (blobs, until): (Vec<_>, Vec<_>) =
@@ -137,17 +137,17 @@ pub(super) async fn restore(session: &mut Session, versions: &[&HeldBlob]) -> Re
 }
 
 /// Whether the catalog may lack notes about locks in this bucket. Then nothing there is removed.
-pub(super) async fn keep_all(session: &mut Session, bucket: &Bucket) -> Result<bool, Trouble> {
+pub(super) async fn keep_all(session: &mut Session, bucket: &Bucket) -> Result<bool, DbError> {
     Ok(!session.rows(sqlx::query(MAY_LACK)).await?.is_empty() && of_bucket(session, bucket).await?.is_some())
 }
 
 /// What a bucket says about locks, if it has them.
-pub(super) async fn of_bucket(session: &mut Session, bucket: &Bucket) -> Result<Option<BucketLock>, Trouble> {
+pub(super) async fn of_bucket(session: &mut Session, bucket: &Bucket) -> Result<Option<BucketLock>, DbError> {
     let rows = session.rows(sqlx::query(OF_BUCKET).bind(bucket.as_str())).await?;
     Ok(each(&rows, |row| Ok(BucketLock::of_setting(row.get("value")?)))?.pop())
 }
 
 /// Whether a bucket may treat versions in this way: one with locks keeps them.
-pub(super) async fn allow(session: &mut Session, bucket: &Bucket, rules: VersionRules) -> Result<bool, Trouble> {
+pub(super) async fn allow(session: &mut Session, bucket: &Bucket, rules: VersionRules) -> Result<bool, DbError> {
     Ok(lock::keeps_versions(rules) || of_bucket(session, bucket).await?.is_none())
 }

@@ -27,6 +27,7 @@ use self::sharing::Marks;
 use self::stall::{Commits, Rarely, Stall};
 use self::throttle::Throttle;
 use super::admission::{Admission, Verdict};
+use super::error::DbError;
 use super::limits::{
     CONNECTION_LIMIT, CONNECTIONS, IDLE_LIMIT, OPENING_LIMIT, PAUSE, STALL_SEARCH_INTERVAL, TRIAL_LIMIT,
     WRITING_CONNECTIONS,
@@ -34,8 +35,7 @@ use super::limits::{
 use super::outage::Outage;
 use super::primary::{NotFound, Primary};
 use super::run::Generations;
-use super::session::{Session, Standing};
-use super::trouble::Trouble;
+use super::session::{Session, Status};
 use super::turns::{Turn, Turns};
 use super::url::PostgresUrl;
 use crate::base::clock::within;
@@ -110,12 +110,12 @@ impl Pool {
 
     /// Returns a connection within [`CONNECTION_LIMIT`]. The first one may take twice as long, see
     /// [`Pool::see_that_it_is_ours`].
-    pub(super) async fn lease(&self) -> Result<Lease<'_>, Trouble> {
+    pub(super) async fn lease(&self) -> Result<Lease<'_>, DbError> {
         self.lease_since(Instant::now()).await
     }
 
     /// Like [`Pool::lease`], whatever the database contains.
-    pub(super) async fn lease_for_opening(&self) -> Result<Lease<'_>, Trouble> {
+    pub(super) async fn lease_for_opening(&self) -> Result<Lease<'_>, DbError> {
         let began = Instant::now();
         self.lend(began, self.session(began)).await
     }
@@ -125,13 +125,13 @@ impl Pool {
     }
 
     /// Like [`Pool::lease`], for a request that may commit something. Fails while commits wait for a standby.
-    pub(super) async fn lease_for_writing(&self) -> Result<Lease<'_>, Trouble> {
+    pub(super) async fn lease_for_writing(&self) -> Result<Lease<'_>, DbError> {
         let began = Instant::now();
         let mut turn = pin!(self.writing.take());
         let writing = loop {
             // This is repeated while waiting, because it frees the turns of abandoned writes.
             if self.stall.is_suspected() && self.look_at_commits(began).await? == Commits::Stalled {
-                return Err(Trouble::Unreachable(stall::REASON.to_owned()));
+                return Err(DbError::Unreachable(stall::REASON.to_owned()));
             }
             match within(OPENING_LIMIT, turn.as_mut()).await {
                 Some(turn) => break turn,
@@ -159,7 +159,7 @@ impl Pool {
         None
     }
 
-    async fn look_at_commits(&self, began: Instant) -> Result<Commits, Trouble> {
+    async fn look_at_commits(&self, began: Instant) -> Result<Commits, DbError> {
         let mut lease = self.lease_since(began).await?;
         let commits = self.stall.look(&mut lease.session).await;
         match &commits {
@@ -168,21 +168,21 @@ impl Pool {
                 self.idle.clear();
             }
             Ok(_) => lease.give_back(),
-            Err(Trouble::Lost(reason)) => self.lost(reason),
+            Err(DbError::Lost(reason)) => self.lost(reason),
             Err(_) => {}
         }
         commits
     }
 
-    async fn lease_since(&self, began: Instant) -> Result<Lease<'_>, Trouble> {
+    async fn lease_since(&self, began: Instant) -> Result<Lease<'_>, DbError> {
         self.lend(began, self.admitted_session(began)).await
     }
 
     async fn lend(
         &self,
         began: Instant,
-        session: impl Future<Output = Result<Session, Trouble>>,
-    ) -> Result<Lease<'_>, Trouble> {
+        session: impl Future<Output = Result<Session, DbError>>,
+    ) -> Result<Lease<'_>, DbError> {
         let turn = within(CONNECTION_LIMIT.saturating_sub(began.elapsed()), self.turns.take()).await;
         let turn = turn.ok_or_else(|| all_in_use(&format!("{CONNECTIONS} connections")))?;
         let session = session.await?;
@@ -191,7 +191,7 @@ impl Pool {
     }
 
     /// A connection that reaches a whole catalog.
-    async fn admitted_session(&self, began: Instant) -> Result<Session, Trouble> {
+    async fn admitted_session(&self, began: Instant) -> Result<Session, DbError> {
         loop {
             let mut session = self.session(began).await?;
             match self.admission.judge(&mut session).await {
@@ -200,28 +200,28 @@ impl Pool {
                 Ok(Verdict::Refused(reason)) => {
                     self.generations.refused();
                     self.idle.give(session);
-                    return Err(Trouble::Refused(reason));
+                    return Err(DbError::Refused(reason));
                 }
-                Err(trouble) => {
-                    if let Trouble::Lost(reason) = &trouble {
+                Err(error) => {
+                    if let DbError::Lost(reason) = &error {
                         self.lost(reason);
                     }
-                    return Err(trouble);
+                    return Err(error);
                 }
             }
         }
     }
 
     /// An idle connection, or a new one.
-    async fn session(&self, began: Instant) -> Result<Session, Trouble> {
+    async fn session(&self, began: Instant) -> Result<Session, DbError> {
         let _opening = match self.next().await {
             Next::Idle(mut session) => match session.standing().await {
-                Standing::Stands => return Ok(session),
-                Standing::Lost => {
+                Status::Stands => return Ok(session),
+                Status::Lost => {
                     self.lost("an idle connection no longer responds");
                     None
                 }
-                Standing::Exchanged => {
+                Status::Exchanged => {
                     self.is_unshared.store(false, Ordering::Relaxed);
                     return Err(sharing::refusal());
                 }
@@ -253,13 +253,13 @@ impl Pool {
     }
 
     /// Retries until a connection is open, the time limit is reached, or the server refuses permanently.
-    async fn open(&self, began: Instant) -> Result<Session, Trouble> {
+    async fn open(&self, began: Instant) -> Result<Session, DbError> {
         let mut last = "PostgreSQL does not respond".to_owned();
         while let Some(left) = CONNECTION_LIMIT.checked_sub(began.elapsed()) {
             if self.throttle.admits(Instant::now()) {
                 let opened = match self.connect(left).await {
                     Ok(session) => Ok(session),
-                    Err(NotFound::Trouble(trouble)) => Err(trouble),
+                    Err(NotFound::DbError(error)) => Err(error),
                     Err(NotFound::Silence) => {
                         self.throttle.unanswered(Instant::now());
                         break;
@@ -271,15 +271,15 @@ impl Pool {
                         self.outage.over();
                         return Ok(session);
                     }
-                    Err(Trouble::Lost(reason)) => last = reason,
-                    Err(trouble) => return Err(trouble),
+                    Err(DbError::Lost(reason)) => last = reason,
+                    Err(error) => return Err(error),
                 }
                 self.outage.lost(&last);
             }
             async_io::Timer::after(PAUSE).await;
         }
         self.outage.lost(&last);
-        Err(Trouble::Unreachable(last))
+        Err(DbError::Unreachable(last))
     }
 
     /// Makes one attempt to open a connection, and notes which run of PostgreSQL it has reached.
@@ -296,7 +296,7 @@ impl Pool {
     /// Refuses a connection that is shared with other clients. Every new connection is checked, since the pooler's
     /// configuration may change while we run. The first one is checked together with a second connection, which is kept
     /// for the next request.
-    async fn see_that_it_is_ours(&self, session: &mut Session) -> Result<(), Trouble> {
+    async fn see_that_it_is_ours(&self, session: &mut Session) -> Result<(), DbError> {
         if session.is_shared() || !session.has_its_mark().await? {
             return Err(sharing::refusal());
         }
@@ -325,8 +325,8 @@ impl Pool {
     }
 }
 
-fn all_in_use(connections: &str) -> Trouble {
-    Trouble::Unreachable(format!("all {connections} have been in use for {} s", CONNECTION_LIMIT.as_secs()))
+fn all_in_use(connections: &str) -> DbError {
+    DbError::Unreachable(format!("all {connections} have been in use for {} s", CONNECTION_LIMIT.as_secs()))
 }
 
 impl Lease<'_> {

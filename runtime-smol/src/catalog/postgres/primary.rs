@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 
+use super::error::DbError;
 use super::limits::OTHER_HOSTS_LIMIT;
 use super::pool::sharing::Marks;
 use super::run::Timeline;
 use super::session::Session;
-use super::trouble::Trouble;
 use super::url::{Host, PostgresUrl};
 use crate::base::clock::within;
 
@@ -40,7 +40,7 @@ pub(super) enum NotFound {
     /// No host has answered in time.
     Silence,
     /// `Refused` if all hosts have refused permanently, otherwise `Lost`.
-    Trouble(Trouble),
+    DbError(DbError),
 }
 
 impl Primary {
@@ -80,7 +80,7 @@ impl Primary {
                     primaries.push((index, session));
                     deadline = deadline.min(Instant::now() + OTHER_HOSTS_LIMIT);
                 }
-                Err(trouble) => failures.push((host, trouble)),
+                Err(error) => failures.push((host, error)),
             }
         }
         // Of primaries that have nothing to do with each other, the one in use is preferred, and then the first one.
@@ -94,27 +94,27 @@ impl Primary {
     }
 
     /// Refuses a former primary whose successor we have used. An older timeline on the host in use is a restore.
-    fn unless_superseded(&self, index: usize, session: Session) -> Result<Session, Trouble> {
+    fn unless_superseded(&self, index: usize, session: Session) -> Result<Session, DbError> {
         let other = self.lock().filter(|chosen| chosen.index != index);
         if other.is_some_and(|other| is_superseded(session.run().timeline, other.timeline)) {
             let reason =
                 "this PostgreSQL was the primary before a failover, and lacks later commits: make it a standby";
-            return Err(Trouble::Lost(reason.to_owned()));
+            return Err(DbError::Lost(reason.to_owned()));
         }
         Ok(session)
     }
 
-    fn not_found(&self, failures: Vec<(&Host, Trouble)>) -> NotFound {
+    fn not_found(&self, failures: Vec<(&Host, DbError)>) -> NotFound {
         if failures.is_empty() {
             return NotFound::Silence;
         }
-        let refusals = failures.iter().filter(|(_, trouble)| matches!(trouble, Trouble::Refused(_))).count();
-        let reasons = failures.into_iter().map(|(host, trouble)| {
-            if self.has_alternatives() { format!("{host}: {}", trouble.into_reason()) } else { trouble.into_reason() }
+        let refusals = failures.iter().filter(|(_, error)| matches!(error, DbError::Refused(_))).count();
+        let reasons = failures.into_iter().map(|(host, error)| {
+            if self.has_alternatives() { format!("{host}: {}", error.into_reason()) } else { error.into_reason() }
         });
         let reason = reasons.collect::<Vec<_>>().join("; ");
         let is_permanent = refusals == self.url.hosts().len();
-        NotFound::Trouble(if is_permanent { Trouble::Refused(reason) } else { Trouble::Lost(reason) })
+        NotFound::DbError(if is_permanent { DbError::Refused(reason) } else { DbError::Lost(reason) })
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Chosen>> {

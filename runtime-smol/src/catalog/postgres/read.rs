@@ -6,10 +6,10 @@ use lode_core::catalog::{CatalogAnswer, Found};
 use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Version};
 
 use super::bind;
+use super::error::DbError;
 use super::limits::ANSWER_LIMIT;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 
 /// The limit is inside the join. Outside, PostgreSQL would join and sort all versions of the key.
 const CURRENT: &str = "
@@ -98,7 +98,7 @@ pub(super) async fn found(
     session: &mut Session,
     path: &ObjectPath,
     version: Option<Version>,
-) -> Result<Option<Found>, Trouble> {
+) -> Result<Option<Found>, DbError> {
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     let statement = match version {
         None => sqlx::query(CURRENT).bind(bucket).bind(key),
@@ -110,7 +110,7 @@ pub(super) async fn found(
 }
 
 /// Returns the current versions of these keys.
-pub(super) async fn many(session: &mut Session, bucket: &Bucket, keys: &[Key]) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn many(session: &mut Session, bucket: &Bucket, keys: &[Key]) -> Result<CatalogAnswer, DbError> {
     let keys: Vec<&str> = keys.iter().map(Key::as_str).collect();
     let rows = session.rows(sqlx::query(MANY).bind(bucket.as_str()).bind(keys)).await?;
     let found = |row: &Reading<'_>| match row.optional_version("version")? {
@@ -126,7 +126,7 @@ pub(super) async fn versions(
     path: &ObjectPath,
     before: Option<Version>,
     limit: usize,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let statement = sqlx::query(ALL)
         .bind(path.bucket.as_str())
         .bind(path.key.as_str())
@@ -138,7 +138,7 @@ pub(super) async fn versions(
 }
 
 /// Returns a page of a listing.
-pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Listed) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn list(session: &mut Session, query: &ListQuery, listed: Listed) -> Result<CatalogAnswer, DbError> {
     let (select, tagged) = match listed {
         Listed::Plain => (SCAN, false),
         Listed::Tagged => (SCAN_TAGGED, true),
@@ -175,7 +175,7 @@ pub(super) async fn blobs(
     on: Option<&ServerAddress>,
     after: Option<BlobId>,
     limit: usize,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let on = on.map(ServerAddress::as_str);
     let statement = sqlx::query(KEPT).bind(bind::behind(after)).bind(bind::limit(limit)).bind(on).persistent(false);
     if on.is_some() {

@@ -2,9 +2,9 @@
 
 use lode_core::catalog::records::Procedure;
 
+use super::error::DbError;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 
 /// These two have a row with the time even if there is no record.
 const READ_ALL: &str = "
@@ -16,17 +16,17 @@ const ADD: &str = "INSERT INTO lode.records VALUES ($1, $2, $3) ON CONFLICT DO N
 const REMOVE: &str = "DELETE FROM lode.records WHERE kind = $1 AND key = $2 AND value = $3 RETURNING key";
 const REPLACE: &str = "UPDATE lode.records SET value = $4 WHERE kind = $1 AND key = $2 AND value = $3 RETURNING key";
 
-pub(super) async fn run<T>(session: &mut Session, procedure: Procedure<'_, T>) -> Result<T, Trouble> {
+pub(super) async fn run<T>(session: &mut Session, procedure: Procedure<'_, T>) -> Result<T, DbError> {
     let kind = procedure.kind;
     let read = match procedure.key {
         Some(key) => sqlx::query(READ).bind(kind).bind(key),
         None => sqlx::query(READ_ALL).bind(kind),
     };
     let rows = session.rows(read).await?;
-    let now = rows.first().ok_or_else(|| Trouble::Refused("PostgreSQL did not tell its time".to_owned()))?;
+    let now = rows.first().ok_or_else(|| DbError::Refused("PostgreSQL did not tell its time".to_owned()))?;
     let found = each(&rows, |row| Ok(row.get::<Option<String>>("key")?.zip(row.get("value")?)))?;
     let decided = procedure.decide(Reading(now).time("now")?, found.into_iter().flatten().collect());
-    let (writes, answer) = decided.map_err(|error| Trouble::Refused(error.to_string()))?;
+    let (writes, answer) = decided.map_err(|error| DbError::Refused(error.to_string()))?;
     for (number, write) in (1..).zip(&writes) {
         let on = |statement: &'static str| sqlx::query(statement).bind(kind).bind(&write.key);
         let statement = match (&write.old, &write.new) {
@@ -35,7 +35,7 @@ pub(super) async fn run<T>(session: &mut Session, procedure: Procedure<'_, T>) -
             (Some(old), Some(new)) => on(REPLACE).bind(old).bind(new),
         };
         if session.write(statement).await?.is_empty() && number == writes.len() {
-            return Err(Trouble::Overtaken(format!("another request has changed the same {kind}")));
+            return Err(DbError::Overtaken(format!("another request has changed the same {kind}")));
         }
     }
     Ok(answer)

@@ -6,9 +6,9 @@ use lode_core::object::{ObjectPath, Version};
 
 use super::bind;
 use super::bucket::LOCK_KEY;
+use super::error::DbError;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 
 /// The [`Facts`]. `$4` says whether those for lifecycle rules are needed.
 const READ: &str = "
@@ -55,7 +55,7 @@ pub(super) async fn remove(
     version: Version,
     by: Remover,
     locks_key: bool,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let (bucket, key, number) = (path.bucket.as_str(), path.key.as_str(), bind::version(version));
     if locks_key {
         session.begin().await?;
@@ -84,9 +84,9 @@ pub(super) async fn remove(
     let (id, revision): (i64, i64) = (row.get("id")?, row.get("revision")?);
     let write = sqlx::query(WRITE).bind(id).bind(revision).bind(number).bind(bucket);
     let rows = session.write(write).await?;
-    let garbage = each(&rows, |row| row.garbage()).map_err(Trouble::behind_the_write)?.pop();
+    let garbage = each(&rows, |row| row.garbage()).map_err(DbError::behind_the_write)?.pop();
     if garbage.is_none() {
-        return Err(Trouble::Overtaken(format!("too many requests write {path} at the same time")));
+        return Err(DbError::Overtaken(format!("too many requests write {path} at the same time")));
     }
     session.commit().await?;
     Ok(CatalogAnswer::Removed(garbage))

@@ -12,10 +12,10 @@ use lode_core::object::{ObjectPath, Version};
 
 use super::bind::{self, StateColumns};
 use super::bucket::LOCK_KEY;
+use super::error::DbError;
 use super::limits::ANSWER_LIMIT;
 use super::row::each;
 use super::session::{PLAN_FREELY, Session};
-use super::trouble::Trouble;
 use super::{locks, uploads};
 
 /// Whether each of the given versions may be restored, in the given order.
@@ -84,7 +84,7 @@ const MAY_HAVE_ENDED: &str = "
     ON CONFLICT (upload) DO UPDATE SET noted = u.noted + 1";
 
 /// Restores the versions whose bucket exists and whose number and blob are both unknown.
-pub(super) async fn restore(session: &mut Session, versions: &[HeldBlob]) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn restore(session: &mut Session, versions: &[HeldBlob]) -> Result<CatalogAnswer, DbError> {
     let buckets: BTreeSet<_> = versions.iter().map(|held| &held.path.bucket).collect();
     super::bucket::hold(session, buckets).await?;
     session.script(PLAN_FREELY, ANSWER_LIMIT).await?;
@@ -113,7 +113,7 @@ pub(super) async fn renumber(
     path: &ObjectPath,
     version: Version,
     number: Version,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     session.begin().await?;
     let key = sqlx::query(LOCK_KEY).bind(path.bucket.as_str()).bind(path.key.as_str());
     let keys = each(&session.rows(key).await?, |row| row.get::<i64>("id"))?;
@@ -130,7 +130,7 @@ pub(super) async fn renumber(
 }
 
 /// If a version is given twice, only the first occurrence counts as unknown.
-async fn unknown<'a>(session: &mut Session, versions: &'a [HeldBlob]) -> Result<Vec<&'a HeldBlob>, Trouble> {
+async fn unknown<'a>(session: &mut Session, versions: &'a [HeldBlob]) -> Result<Vec<&'a HeldBlob>, DbError> {
     let statement = sqlx::query(MAY_BE_PUT_BACK)
         .bind(column(versions, |held| held.path.bucket.as_str()))
         .bind(column(versions, |held| held.path.key.as_str()))
@@ -150,7 +150,7 @@ async fn unknown<'a>(session: &mut Session, versions: &'a [HeldBlob]) -> Result<
     Ok(unknown)
 }
 
-async fn put_back(session: &mut Session, versions: &[&HeldBlob]) -> Result<(), Trouble> {
+async fn put_back(session: &mut Session, versions: &[&HeldBlob]) -> Result<(), DbError> {
     let states: Vec<StateColumns<'_>> = column(versions, |held| StateColumns::from(&held.record.state));
     let statement = sqlx::query(PUT_BACK)
         .bind(column(versions, |held| held.path.bucket.as_str()))
@@ -176,7 +176,7 @@ async fn put_back(session: &mut Session, versions: &[&HeldBlob]) -> Result<(), T
 }
 
 /// Records which uploads the versions refer to, and those that may have ended before.
-async fn note_uploads(session: &mut Session, versions: &[&HeldBlob]) -> Result<(), Trouble> {
+async fn note_uploads(session: &mut Session, versions: &[&HeldBlob]) -> Result<(), DbError> {
     let (mut uploads, mut blobs, mut ended) = (Vec::new(), Vec::new(), BTreeSet::new());
     for HeldBlob { path, record, .. } in versions {
         for upload in uploads::referred_to(&record.state).into_iter().flatten() {

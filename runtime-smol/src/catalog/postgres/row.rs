@@ -9,69 +9,69 @@ use lode_core::base::checksum::Checksum;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{Listed, TaggedRow};
 use lode_core::catalog::version_listing::VersionRow;
-use lode_core::catalog::{BucketVersioning, Fate, Garbage, HeldBlob, NotedCopies, State, Stored, VersionRecord};
+use lode_core::catalog::{BlobOutcome, BucketVersioning, Garbage, HeldBlob, NotedCopies, State, Stored, VersionRecord};
 use lode_core::object::{BlobId, Metadata, ObjectPath, Properties, Retention, Version};
 use lode_core::redundancy::erasure::Holder;
 use lode_core::s3::upload::storage_class_named;
 use sqlx::postgres::{PgRow, Postgres};
 use sqlx::{Decode, Row as _, Type};
 
-use super::trouble::{Trouble, sentence};
+use super::error::{DbError, sentence};
 
 /// A row whose columns are read by name. Invalid values are errors: they were not written by Lode.
 pub(super) struct Reading<'r>(pub(super) &'r PgRow);
 
 impl<'r> Reading<'r> {
     /// Reads a column.
-    pub(super) fn get<T: Decode<'r, Postgres> + Type<Postgres>>(&self, column: &str) -> Result<T, Trouble> {
-        self.0.try_get(column).map_err(|error| Trouble::Refused(sentence(&error)))
+    pub(super) fn get<T: Decode<'r, Postgres> + Type<Postgres>>(&self, column: &str) -> Result<T, DbError> {
+        self.0.try_get(column).map_err(|error| DbError::Refused(sentence(&error)))
     }
 
     /// Reads and parses a text column.
-    pub(super) fn text<T: FromStr<Err: fmt::Display>>(&self, column: &str) -> Result<T, Trouble> {
+    pub(super) fn text<T: FromStr<Err: fmt::Display>>(&self, column: &str) -> Result<T, DbError> {
         let text: &str = self.get(column)?;
         text.parse().map_err(|error| damaged(column, &error))
     }
 
-    pub(super) fn version(&self, column: &str) -> Result<Version, Trouble> {
+    pub(super) fn version(&self, column: &str) -> Result<Version, DbError> {
         self.optional_version(column)?.ok_or_else(|| damaged(column, &"the version is missing"))
     }
 
-    pub(super) fn optional_version(&self, column: &str) -> Result<Option<Version>, Trouble> {
+    pub(super) fn optional_version(&self, column: &str) -> Result<Option<Version>, DbError> {
         let Some(number) = self.get::<Option<i64>>(column)? else { return Ok(None) };
         let version = u64::try_from(number).ok().and_then(Version::new);
         version.map(Some).ok_or_else(|| damaged(column, &format!("{number} is not a version")))
     }
 
-    pub(super) fn holders(&self) -> Result<Vec<ServerAddress>, Trouble> {
+    pub(super) fn holders(&self) -> Result<Vec<ServerAddress>, DbError> {
         self.servers("holders")
     }
 
     /// Reads where copies of a blob are.
-    pub(super) fn noted_copies(&self) -> Result<NotedCopies, Trouble> {
+    pub(super) fn noted_copies(&self) -> Result<NotedCopies, DbError> {
         Ok(NotedCopies { holders: self.holders()?, retired: self.servers("retired")? })
     }
 
     /// The [entries](Holder::entry) of holders in a column.
-    pub(super) fn servers(&self, column: &str) -> Result<Vec<ServerAddress>, Trouble> {
+    pub(super) fn servers(&self, column: &str) -> Result<Vec<ServerAddress>, DbError> {
         let texts: Vec<String> = self.get(column)?;
         let servers: Result<BTreeSet<ServerAddress>, _> = texts.iter().map(|text| Holder::parse_entry(text)).collect();
         Ok(servers.map_err(|error| damaged(column, &error))?.into_iter().collect())
     }
 
     /// Reads the retention of a bucket.
-    pub(super) fn retention(&self) -> Result<Retention, Trouble> {
+    pub(super) fn retention(&self) -> Result<Retention, DbError> {
         let Some(old) = self.get::<Option<i64>>("retention")? else { return Ok(Retention::Unlimited) };
         u32::try_from(old).map(Retention::Old).map_err(|error| damaged("retention", &error))
     }
 
     /// Reads a row of `versions`.
-    pub(super) fn record(&self) -> Result<VersionRecord, Trouble> {
+    pub(super) fn record(&self) -> Result<VersionRecord, DbError> {
         let (version, blob) = (self.version("version")?, self.text("blob")?);
         Ok(VersionRecord { version, blob, state: self.state()?, written: self.time("written")? })
     }
 
-    fn state(&self) -> Result<State, Trouble> {
+    fn state(&self) -> Result<State, DbError> {
         if self.get::<Option<i64>>("size_bytes")?.is_none() {
             return Ok(State::Tombstone);
         }
@@ -90,19 +90,19 @@ impl<'r> Reading<'r> {
         }))
     }
 
-    pub(super) fn properties(&self) -> Result<Properties, Trouble> {
+    pub(super) fn properties(&self) -> Result<Properties, DbError> {
         let properties = self.get::<Option<&str>>("properties")?.map(str::parse::<Properties>).transpose();
         Ok(properties.map_err(|error| damaged("properties", &error))?.unwrap_or_default())
     }
 
     /// Reads the versioning of a bucket, if it was ever set.
-    pub(super) fn versioning(&self) -> Result<Option<BucketVersioning>, Trouble> {
+    pub(super) fn versioning(&self) -> Result<Option<BucketVersioning>, DbError> {
         let Some(since) = self.optional_time("since")? else { return Ok(None) };
         Ok(Some(BucketVersioning { mode: self.text("mode")?, since }))
     }
 
     /// Reads a version for a listing of versions.
-    pub(super) fn version_row(&self) -> Result<VersionRow, Trouble> {
+    pub(super) fn version_row(&self) -> Result<VersionRow, DbError> {
         let is_object = self.get::<Option<i64>>("size_bytes")?.is_some();
         let content = if is_object { Some((self.size_bytes()?, self.checksum()?)) } else { None };
         let (version, written, properties) = (self.version("version")?, self.time("written")?, self.properties()?);
@@ -110,7 +110,7 @@ impl<'r> Reading<'r> {
         Ok(VersionRow { is_latest: self.get("is_latest")?, ..row })
     }
 
-    pub(super) fn listed(&self) -> Result<Listed, Trouble> {
+    pub(super) fn listed(&self) -> Result<Listed, DbError> {
         Ok(Listed {
             key: self.text("key")?,
             version: self.version("version")?,
@@ -121,47 +121,47 @@ impl<'r> Reading<'r> {
     }
 
     /// Reads a listed object with what is recorded for S3.
-    pub(super) fn tagged(&self) -> Result<TaggedRow, Trouble> {
+    pub(super) fn tagged(&self) -> Result<TaggedRow, DbError> {
         let tag: Option<&str> = self.get("s3_tag")?;
         let s3_tag = tag.map(str::parse).transpose().map_err(|error| damaged("s3_tag", &error))?;
         Ok(TaggedRow { listed: self.listed()?, s3_tag, storage_class: storage_class_named(self.get("storage_class")?) })
     }
 
     /// Reads the state of a blob from its row in `blobs`. `None` if there is no row.
-    pub(super) fn fate(&self) -> Result<Option<Fate>, Trouble> {
+    pub(super) fn fate(&self) -> Result<Option<BlobOutcome>, DbError> {
         let (is_garbage, version): (Option<bool>, _) = (self.get("is_garbage")?, self.optional_version("of_version")?);
         Ok(match (is_garbage, version) {
             (None, _) => None,
-            (Some(false), Some(version)) => Some(Fate::Kept(version)),
-            (Some(true), Some(version)) => Some(Fate::Gone(version)),
-            (Some(true), None) => Some(Fate::Condemned),
+            (Some(false), Some(version)) => Some(BlobOutcome::Kept(version)),
+            (Some(true), Some(version)) => Some(BlobOutcome::Gone(version)),
+            (Some(true), None) => Some(BlobOutcome::Condemned),
             (Some(false), None) => return Err(damaged("version", &"a blob in use has no version")),
         })
     }
 
-    pub(super) fn garbage(&self) -> Result<Garbage, Trouble> {
+    pub(super) fn garbage(&self) -> Result<Garbage, DbError> {
         Ok(Garbage { blob: self.blob()?, holders: self.holders()? })
     }
 
-    pub(super) fn held_blob(&self) -> Result<HeldBlob, Trouble> {
+    pub(super) fn held_blob(&self) -> Result<HeldBlob, DbError> {
         let path = ObjectPath { bucket: self.text("bucket")?, key: self.text("key")? };
         Ok(HeldBlob { path, record: self.record()?, holders: self.holders()?, retired: self.servers("retired")? })
     }
 
     /// Reads the result of a `count(*)`.
-    pub(super) fn count(&self) -> Result<usize, Trouble> {
+    pub(super) fn count(&self) -> Result<usize, DbError> {
         usize::try_from(self.get::<i64>("count")?).map_err(|error| damaged("count", &error))
     }
 
-    pub(super) fn blob(&self) -> Result<BlobId, Trouble> {
+    pub(super) fn blob(&self) -> Result<BlobId, DbError> {
         self.text("blob")
     }
 
-    fn size_bytes(&self) -> Result<u64, Trouble> {
+    fn size_bytes(&self) -> Result<u64, DbError> {
         u64::try_from(self.get::<i64>("size_bytes")?).map_err(|error| damaged("size_bytes", &error))
     }
 
-    fn checksum(&self) -> Result<Checksum, Trouble> {
+    fn checksum(&self) -> Result<Checksum, DbError> {
         let bytes: &[u8] = self.get("checksum")?;
         let hash = bytes
             .try_into()
@@ -169,11 +169,11 @@ impl<'r> Reading<'r> {
         Ok(Checksum::new(hash))
     }
 
-    pub(super) fn time(&self, column: &str) -> Result<WallTime, Trouble> {
+    pub(super) fn time(&self, column: &str) -> Result<WallTime, DbError> {
         self.optional_time(column)?.ok_or_else(|| damaged(column, &"the time is missing"))
     }
 
-    pub(super) fn optional_time(&self, column: &str) -> Result<Option<WallTime>, Trouble> {
+    pub(super) fn optional_time(&self, column: &str) -> Result<Option<WallTime>, DbError> {
         let Some(millis) = self.get::<Option<i64>>(column)? else { return Ok(None) };
         let millis = u64::try_from(millis).map_err(|error| damaged(column, &error))?;
         Ok(Some(WallTime::from_millis(millis)))
@@ -181,10 +181,10 @@ impl<'r> Reading<'r> {
 }
 
 /// Converts all rows with the same function.
-pub(super) fn each<T>(rows: &[PgRow], read: impl Fn(&Reading<'_>) -> Result<T, Trouble>) -> Result<Vec<T>, Trouble> {
+pub(super) fn each<T>(rows: &[PgRow], read: impl Fn(&Reading<'_>) -> Result<T, DbError>) -> Result<Vec<T>, DbError> {
     rows.iter().map(|row| read(&Reading(row))).collect()
 }
 
-fn damaged(column: &str, why: &dyn fmt::Display) -> Trouble {
-    Trouble::Refused(format!("the catalog contains an invalid value in a column {column}: {why}"))
+fn damaged(column: &str, why: &dyn fmt::Display) -> DbError {
+    DbError::Refused(format!("the catalog contains an invalid value in a column {column}: {why}"))
 }

@@ -6,8 +6,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use sqlx::postgres::PgConnection;
 use sqlx::postgres::types::Oid;
 
+use super::error::{DbError, code};
 use super::row::Reading;
-use super::trouble::{Trouble, code};
 use super::witness::Witness;
 
 /// A restore from a dump creates the database or its tables anew, with other object IDs.
@@ -42,20 +42,20 @@ pub(super) struct Timeline {
 
 impl Run {
     /// Reads it from a primary.
-    pub(super) async fn read(connection: &mut PgConnection) -> Result<Self, Trouble> {
+    pub(super) async fn read(connection: &mut PgConnection) -> Result<Self, DbError> {
         let row =
-            sqlx::raw_sql(START).fetch_one(&mut *connection).await.map_err(|error| Trouble::in_opening(&error))?;
+            sqlx::raw_sql(START).fetch_one(&mut *connection).await.map_err(|error| DbError::in_opening(&error))?;
         let timeline = match sqlx::raw_sql(TIMELINE).fetch_one(&mut *connection).await {
             Ok(row) => Some(Timeline { system: Reading(&row).get("system")?, number: Reading(&row).get("number")? }),
-            Err(error) => match Trouble::before_the_write(&error) {
-                Trouble::Refused(_) => None,
+            Err(error) => match DbError::before_the_write(&error) {
+                DbError::Refused(_) => None,
                 // Feature not supported.
                 _ if code(&error).as_deref() == Some("0A000") => None,
-                trouble @ (Trouble::Overtaken(_)
-                | Trouble::Lost(_)
-                | Trouble::Unreachable(_)
-                | Trouble::Full(_)
-                | Trouble::Unanswered(_)) => return Err(trouble),
+                trouble @ (DbError::Overtaken(_)
+                | DbError::Lost(_)
+                | DbError::Unreachable(_)
+                | DbError::Full(_)
+                | DbError::Unanswered(_)) => return Err(trouble),
             },
         };
         let schema = Reading(&row).get::<Option<Oid>>("schema")?.map(|Oid(id)| Witness(id));

@@ -2,9 +2,9 @@
 //! this.
 
 use super::admission::{Content, NO_CATALOG, OTHERS_SERVE};
+use super::error::DbError;
 use super::limits::MIGRATION_LIMIT;
 use super::session::{PLAN_FREELY, Session};
-use super::trouble::Trouble;
 
 /// The version of the schema that this release uses.
 pub(super) const VERSION: usize = 10;
@@ -63,7 +63,7 @@ pub(super) enum Opener {
 
 /// Why the database cannot be used.
 #[derive(Debug)]
-pub(super) enum SchemaTrouble {
+pub(super) enum SchemaError {
     /// A later version of Lode has migrated the schema.
     Newer { found: i64, known: i64 },
     /// There is a schema `lode` that does not belong to Lode.
@@ -71,23 +71,23 @@ pub(super) enum SchemaTrouble {
     /// A restore may be under way, for this reason.
     Awaited(String),
     /// PostgreSQL failed or refused.
-    Trouble(Trouble),
+    DbError(DbError),
 }
 
-impl From<Trouble> for SchemaTrouble {
-    fn from(trouble: Trouble) -> Self {
-        Self::Trouble(trouble)
+impl From<DbError> for SchemaError {
+    fn from(error: DbError) -> Self {
+        Self::DbError(error)
     }
 }
 
 /// Backs the catalog up and migrates it to the latest version, in one transaction.
-pub(super) async fn migrate(session: &mut Session, opener: Opener) -> Result<(), SchemaTrouble> {
+pub(super) async fn migrate(session: &mut Session, opener: Opener) -> Result<(), SchemaError> {
     session.begin().await?;
     session.script(TAKE_TURNS, MIGRATION_LIMIT).await?;
     session.script(PLAN_FREELY, MIGRATION_LIMIT).await?;
     let found = version(session, opener).await?;
     if found > KNOWN {
-        return Err(SchemaTrouble::Newer { found, known: KNOWN });
+        return Err(SchemaError::Newer { found, known: KNOWN });
     }
     if (1..KNOWN).contains(&found) {
         tracing::info!(
@@ -109,23 +109,23 @@ pub(super) async fn migrate(session: &mut Session, opener: Opener) -> Result<(),
 }
 
 /// The version to migrate from, which is 0 without a catalog.
-async fn version(session: &mut Session, opener: Opener) -> Result<i64, SchemaTrouble> {
+async fn version(session: &mut Session, opener: Opener) -> Result<i64, SchemaError> {
     let is_restoring = !session.rows(sqlx::query(IS_RESTORING)).await?.is_empty();
     match Content::of(session).await {
         Ok(Content::Whole { version }) if version >= KNOWN => Ok(version),
-        Ok(Content::Unfinished(reason)) => Err(SchemaTrouble::Awaited(reason)),
+        Ok(Content::Unfinished(reason)) => Err(SchemaError::Awaited(reason)),
         // It may not have created the schema yet, or not have granted the privileges.
         Ok(Content::Whole { .. } | Content::Nothing | Content::Foreign) | Err(_) if is_restoring => Err(
-            SchemaTrouble::Awaited("pg_restore is working on its database. Lode goes on when that is done".to_owned()),
+            SchemaError::Awaited("pg_restore is working on its database. Lode goes on when that is done".to_owned()),
         ),
         Ok(Content::Nothing)
             if opener == Opener::Server && !session.rows(sqlx::query(OTHERS_SERVE)).await?.is_empty() =>
         {
-            Err(SchemaTrouble::Awaited(NO_CATALOG.to_owned()))
+            Err(SchemaError::Awaited(NO_CATALOG.to_owned()))
         }
         Ok(Content::Whole { version }) => Ok(version),
         Ok(Content::Nothing) => Ok(0),
-        Ok(Content::Foreign) => Err(SchemaTrouble::Foreign),
-        Err(trouble) => Err(trouble.into()),
+        Ok(Content::Foreign) => Err(SchemaError::Foreign),
+        Err(error) => Err(error.into()),
     }
 }

@@ -6,13 +6,13 @@ use sqlx::postgres::{PgArguments, PgConnection, PgRow};
 use sqlx::query::Query;
 use sqlx::{AssertSqlSafe, Executor as _, Postgres, Row as _};
 
+use super::error::{DbError, sentence};
 use super::limits::{ANSWER_LIMIT, FRESH, IDLE_TRANSACTION_LIMIT_MS, STATEMENT_LIMIT_MS};
 use super::pool::sharing::{Mark, Marks};
 use super::row::Reading;
 use super::run::Run;
 use super::schema::VERSION;
 use super::tls::{self, Relay};
-use super::trouble::{Trouble, sentence};
 use super::url::Host;
 use crate::base::clock::within;
 
@@ -64,7 +64,7 @@ fn set_up(mark: &Mark) -> AssertSqlSafe<String> {
 
 /// The state of a connection that was idle for a while.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum Status {
     /// The connection works.
     Stands,
     /// The connection does not answer.
@@ -97,30 +97,30 @@ pub(super) struct Session {
 
 impl Session {
     /// Connects and applies all settings. This has no time limit of its own: the caller sets one.
-    pub(super) async fn open(host: &Host, marks: &Marks) -> Result<Self, Trouble> {
+    pub(super) async fn open(host: &Host, marks: &Marks) -> Result<Self, DbError> {
         let mark = marks.make();
         let (mut connection, relay) = tls::connect(host).await?;
         let row = sqlx::raw_sql(set_up(&mark)).fetch_one(&mut connection).await;
-        let row = row.map_err(|error| Trouble::in_opening(&error))?;
+        let row = row.map_err(|error| DbError::in_opening(&error))?;
         let read = || -> Result<_, sqlx::Error> {
             Ok((row.try_get("standby")?, row.try_get("read_only")?, row.try_get("safe")?, row.try_get("encoding")?))
         };
         let (standby, read_only, survives_power_cuts, encoding): (bool, bool, bool, String) =
-            read().map_err(|error| Trouble::Refused(sentence(&error)))?;
-        let mark_before: String = row.try_get("mark_before").map_err(|error| Trouble::Refused(sentence(&error)))?;
+            read().map_err(|error| DbError::Refused(sentence(&error)))?;
+        let mark_before: String = row.try_get("mark_before").map_err(|error| DbError::Refused(sentence(&error)))?;
         if standby || read_only {
             // The address may be moving to the new primary right now.
             let what = if standby { "is a standby" } else { "is read-only (default_transaction_read_only)" };
-            return Err(Trouble::Lost(format!(
+            return Err(DbError::Lost(format!(
                 "this PostgreSQL {what}: the URL must contain the address of the primary"
             )));
         }
         if encoding != "UTF8" {
             let reason = format!("the encoding of the database is {encoding}: create one with ENCODING 'UTF8'");
-            return Err(Trouble::Refused(reason));
+            return Err(DbError::Refused(reason));
         }
         let is_shared = mark.is_of_another(&mark_before);
-        let process = row.try_get("process").map_err(|error| Trouble::Refused(sentence(&error)))?;
+        let process = row.try_get("process").map_err(|error| DbError::Refused(sentence(&error)))?;
         let run = Run::read(&mut connection).await?;
         Ok(Self {
             mark,
@@ -154,10 +154,10 @@ impl Session {
     }
 
     /// Whether this is still the connection to PostgreSQL that was set up.
-    pub(super) async fn has_its_mark(&mut self) -> Result<bool, Trouble> {
+    pub(super) async fn has_its_mark(&mut self) -> Result<bool, DbError> {
         let answer = within(ANSWER_LIMIT, sqlx::raw_sql(READ_MARK).fetch_one(&mut self.connection)).await;
-        let row = self.heard(answer)?.map_err(|error| Trouble::before_the_write(&error))?;
-        let mark: String = row.try_get("mark").map_err(|error| Trouble::Refused(sentence(&error)))?;
+        let row = self.heard(answer)?.map_err(|error| DbError::before_the_write(&error))?;
+        let mark: String = row.try_get("mark").map_err(|error| DbError::Refused(sentence(&error)))?;
         Ok(mark == self.mark.text())
     }
 
@@ -172,32 +172,32 @@ impl Session {
     }
 
     /// Checks whether the connection still works. Skips the check if the connection was used a moment ago.
-    pub(super) async fn standing(&mut self) -> Standing {
+    pub(super) async fn standing(&mut self) -> Status {
         if self.last_used.elapsed() < FRESH {
-            return Standing::Stands;
+            return Status::Stands;
         }
         match within(FRESH, self.has_its_mark()).await {
-            Some(Ok(true)) => Standing::Stands,
-            Some(Ok(false)) => Standing::Exchanged,
-            Some(Err(_)) | None => Standing::Lost,
+            Some(Ok(true)) => Status::Stands,
+            Some(Ok(false)) => Status::Exchanged,
+            Some(Err(_)) | None => Status::Lost,
         }
     }
 
     /// Runs a statement that makes nothing durable: a read, or a statement inside a transaction.
-    pub(super) async fn rows(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, Trouble> {
+    pub(super) async fn rows(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, DbError> {
         let answer = within(ANSWER_LIMIT, self.witnessed(statement).fetch_all(&mut self.connection)).await;
-        self.heard(answer)?.map_err(|error| Trouble::before_the_write(&error))
+        self.heard(answer)?.map_err(|error| DbError::before_the_write(&error))
     }
 
     /// Like [`rows`](Self::rows), for a statement that returns exactly one row.
-    pub(super) async fn row(&mut self, statement: Statement<'_>) -> Result<PgRow, Trouble> {
+    pub(super) async fn row(&mut self, statement: Statement<'_>) -> Result<PgRow, DbError> {
         let row = self.rows(statement).await?.into_iter().next();
-        row.ok_or_else(|| Trouble::Refused("PostgreSQL returned no row where one is expected".to_owned()))
+        row.ok_or_else(|| DbError::Refused("PostgreSQL returned no row where one is expected".to_owned()))
     }
 
     /// Runs a statement as a transaction of its own. Its result is durable, because we wait for the complete answer and
     /// the server sends the end of it after the commit.
-    pub(super) async fn write(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, Trouble> {
+    pub(super) async fn write(&mut self, statement: Statement<'_>) -> Result<Vec<PgRow>, DbError> {
         if self.in_transaction {
             return self.rows(statement).await;
         }
@@ -205,22 +205,22 @@ impl Session {
         match answer {
             Some(answer) => {
                 self.last_used = Instant::now();
-                answer.map_err(|error| Trouble::in_the_write(&error))
+                answer.map_err(|error| DbError::in_the_write(&error))
             }
-            None => Err(Trouble::Unanswered(Trouble::silence(ANSWER_LIMIT))),
+            None => Err(DbError::Unanswered(DbError::silence(ANSWER_LIMIT))),
         }
     }
 
     /// Waits until synchronous standbys have everything that was committed before. A commit waits for them only if it
     /// has written something, so this writes a small message. Without it, a commit whose connection broke may exist
     /// here but not on a standby.
-    pub(super) async fn wait_for_standbys(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn wait_for_standbys(&mut self) -> Result<(), DbError> {
         let write = "SELECT pg_logical_emit_message(true, 'lode', ''::text) IS NOT NULL AS is_written
                      WHERE current_setting('synchronous_standby_names') <> ''";
         self.write(sqlx::query(write)).await.map(drop)
     }
 
-    pub(super) async fn begin(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn begin(&mut self) -> Result<(), DbError> {
         if self.is_kept_open && self.in_transaction { Ok(()) } else { self.begin_with("BEGIN").await }
     }
 
@@ -231,17 +231,17 @@ impl Session {
     }
 
     /// Begins a read-only transaction that uses one snapshot.
-    pub(super) async fn begin_reading(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn begin_reading(&mut self) -> Result<(), DbError> {
         self.begin_with("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await
     }
 
-    async fn begin_with(&mut self, begin: &'static str) -> Result<(), Trouble> {
+    async fn begin_with(&mut self, begin: &'static str) -> Result<(), DbError> {
         self.in_transaction = true;
-        self.plain(begin).await?.map_err(|error| Trouble::before_the_write(&error))
+        self.plain(begin).await?.map_err(|error| DbError::before_the_write(&error))
     }
 
     /// Commits the transaction, if there is one.
-    pub(super) async fn commit(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn commit(&mut self) -> Result<(), DbError> {
         if !self.in_transaction || self.is_kept_open {
             return Ok(());
         }
@@ -250,26 +250,26 @@ impl Session {
                 self.in_transaction = false;
                 Ok(())
             }
-            Some(Err(error)) => Err(Trouble::in_the_write(&error)),
-            None => Err(Trouble::Unanswered(Trouble::silence(ANSWER_LIMIT))),
+            Some(Err(error)) => Err(DbError::in_the_write(&error)),
+            None => Err(DbError::Unanswered(DbError::silence(ANSWER_LIMIT))),
         }
     }
 
     /// Rolls back the transaction, if there is one.
-    pub(super) async fn roll_back(&mut self) -> Result<(), Trouble> {
+    pub(super) async fn roll_back(&mut self) -> Result<(), DbError> {
         if self.in_transaction {
-            self.plain("ROLLBACK").await?.map_err(|error| Trouble::before_the_write(&error))?;
+            self.plain("ROLLBACK").await?.map_err(|error| DbError::before_the_write(&error))?;
             self.in_transaction = false;
         }
         Ok(())
     }
 
     /// Runs several statements without bound values inside a transaction, with a time limit of their own.
-    pub(super) async fn script(&mut self, script: &'static str, limit: Duration) -> Result<(), Trouble> {
+    pub(super) async fn script(&mut self, script: &'static str, limit: Duration) -> Result<(), DbError> {
         match within(limit, self.connection.execute(sqlx::raw_sql(script))).await {
             Some(Ok(_)) => Ok(()),
-            Some(Err(error)) => Err(Trouble::before_the_write(&error)),
-            None => Err(Trouble::Lost(Trouble::silence(limit))),
+            Some(Err(error)) => Err(DbError::before_the_write(&error)),
+            None => Err(DbError::Lost(DbError::silence(limit))),
         }
     }
 
@@ -277,13 +277,13 @@ impl Session {
         self.run.schema.into_iter().fold(statement, Statement::bind)
     }
 
-    async fn plain(&mut self, sql: &'static str) -> Result<Result<(), sqlx::Error>, Trouble> {
+    async fn plain(&mut self, sql: &'static str) -> Result<Result<(), sqlx::Error>, DbError> {
         let answer = within(ANSWER_LIMIT, self.connection.execute(sqlx::raw_sql(sql))).await;
         Ok(self.heard(answer)?.map(|_| ()))
     }
 
-    fn heard<T>(&mut self, answer: Option<T>) -> Result<T, Trouble> {
+    fn heard<T>(&mut self, answer: Option<T>) -> Result<T, DbError> {
         self.last_used = Instant::now();
-        answer.ok_or_else(|| Trouble::Lost(Trouble::silence(ANSWER_LIMIT)))
+        answer.ok_or_else(|| DbError::Lost(DbError::silence(ANSWER_LIMIT)))
     }
 }

@@ -6,10 +6,10 @@ use lode_core::catalog::{
 use lode_core::object::Bucket;
 use lode_core::redundancy::erasure::Settings;
 
+use super::error::DbError;
 use super::row::{Reading, each};
 use super::session::Session;
 use super::sizes;
-use super::trouble::Trouble;
 
 /// Waits for a running deletion of the bucket. Without a value, the setting is removed.
 const SET: &str = "
@@ -50,7 +50,7 @@ pub(super) async fn set(
     bucket: &Bucket,
     name: &SettingName,
     value: Option<&SettingValue>,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     if BucketLock::is_setting(name) {
         return set_lock(session, bucket, name, value).await;
     }
@@ -65,7 +65,7 @@ async fn set_lock(
     bucket: &Bucket,
     name: &SettingName,
     value: Option<&SettingValue>,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     super::bucket::hold(session, [bucket]).await?;
     let rows = session.rows(sqlx::query(RULES).bind(bucket.as_str())).await?;
     let refused = match rows.first().map(Reading) {
@@ -87,7 +87,7 @@ async fn set_lock(
 }
 
 /// Reads a bucket and its settings, and its size if that is needed or it has a quota.
-pub(super) async fn read(session: &mut Session, bucket: &Bucket, needs_size: bool) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn read(session: &mut Session, bucket: &Bucket, needs_size: bool) -> Result<CatalogAnswer, DbError> {
     let rows = session.rows(sqlx::query(READ).bind(bucket.as_str()).bind(needs_size)).await?;
     let Some(first) = rows.first().map(Reading) else { return Ok(CatalogAnswer::BucketSettings(None)) };
     let record = BucketRecord::new(bucket.clone(), first.retention()?, first.optional_time("created")?);
@@ -103,7 +103,7 @@ pub(super) async fn read(session: &mut Session, bucket: &Bucket, needs_size: boo
 }
 
 /// Reads the redundancy of the cluster and of all buckets.
-pub(super) async fn redundancy(session: &mut Session) -> Result<Settings, Trouble> {
+pub(super) async fn redundancy(session: &mut Session) -> Result<Settings, DbError> {
     let mut settings = Settings::default();
     for row in session.rows(sqlx::query(REDUNDANCY)).await?.iter().map(Reading) {
         settings.note(&row.text::<Bucket>("bucket")?, row.get("name")?, row.get("value")?);

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::{CatalogAnswer, Fate};
+use lode_core::catalog::{BlobOutcome, CatalogAnswer};
 use lode_core::object::BlobId;
 
 use super::bind;
+use super::error::DbError;
 use super::row::each;
 use super::session::Session;
-use super::trouble::Trouble;
 
 /// Finds the known blobs, and whether the server is already recorded as a holder.
 const LOOK: &str = "
@@ -39,7 +39,7 @@ const FORGOTTEN_VERSIONS: &str = "SELECT last FROM lode.forgotten_versions WHERE
 
 /// What the catalog knows about a blob.
 struct Known {
-    fate: Fate,
+    fate: BlobOutcome,
     is_noted: bool,
 }
 
@@ -49,7 +49,7 @@ pub(super) async fn settle(
     session: &mut Session,
     blobs: &[BlobId],
     held_on: Option<&ServerAddress>,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let ids = bind::ids(blobs);
     let mut known = known(session, LOOK, &ids, held_on).await?;
     let unknown: Vec<BlobId> = blobs.iter().filter(|blob| !known.contains_key(blob)).copied().collect();
@@ -65,9 +65,9 @@ pub(super) async fn settle(
             session.rows(sqlx::query(NOTE).bind(bind::ids(&not_noted)).bind(server.as_str())).await?;
         }
     }
-    let fate = |blob: &BlobId| Some((*blob, known.get(blob)?.fate));
-    let settled: Option<Vec<(BlobId, Fate)>> = blobs.iter().map(fate).collect();
-    let mut settled = settled.ok_or_else(|| Trouble::Overtaken("a blob was forgotten in the meantime".to_owned()))?;
+    let outcome = |blob: &BlobId| Some((*blob, known.get(blob)?.fate));
+    let settled: Option<Vec<(BlobId, BlobOutcome)>> = blobs.iter().map(outcome).collect();
+    let mut settled = settled.ok_or_else(|| DbError::Overtaken("a blob was forgotten in the meantime".to_owned()))?;
     doubt_condemned(session, &mut settled).await?;
     session.commit().await?;
     if !is_written && held_on.is_none() {
@@ -78,8 +78,8 @@ pub(super) async fn settle(
 }
 
 /// A blob that was condemned only now may have belonged to a version that was forgotten since.
-async fn doubt_condemned(session: &mut Session, settled: &mut [(BlobId, Fate)]) -> Result<(), Trouble> {
-    let condemned = settled.iter().filter(|(_, fate)| *fate == Fate::Condemned);
+async fn doubt_condemned(session: &mut Session, settled: &mut [(BlobId, BlobOutcome)]) -> Result<(), DbError> {
+    let condemned = settled.iter().filter(|(_, outcome)| *outcome == BlobOutcome::Condemned);
     let uploaders: BTreeSet<String> = condemned.map(|(blob, _)| blob.to_string()[..16].to_owned()).collect();
     if uploaders.is_empty() {
         return Ok(());
@@ -88,9 +88,9 @@ async fn doubt_condemned(session: &mut Session, settled: &mut [(BlobId, Fate)]) 
     let rows = session.rows(sqlx::query(FORGOTTEN_VERSIONS).bind(uploaders)).await?;
     let last: Vec<BlobId> = each(&rows, |row| row.text("last"))?;
     let may_have_been = |blob: BlobId| last.iter().any(|last| last.uploader() == blob.uploader() && blob <= *last);
-    for (blob, fate) in settled.iter_mut().filter(|(_, fate)| *fate == Fate::Condemned) {
+    for (blob, outcome) in settled.iter_mut().filter(|(_, outcome)| *outcome == BlobOutcome::Condemned) {
         if may_have_been(*blob) {
-            *fate = Fate::Forgotten;
+            *outcome = BlobOutcome::Forgotten;
         }
     }
     Ok(())
@@ -101,9 +101,10 @@ async fn known(
     statement: &'static str,
     ids: &[String],
     held_on: Option<&ServerAddress>,
-) -> Result<BTreeMap<BlobId, Known>, Trouble> {
+) -> Result<BTreeMap<BlobId, Known>, DbError> {
     let rows = session.rows(sqlx::query(statement).bind(ids).bind(held_on.map(ServerAddress::as_str))).await?;
     let known = each(&rows, |row| Ok((row.blob()?, row.fate()?, row.get("is_noted")?)))?;
-    let known = known.into_iter().filter_map(|(blob, fate, is_noted)| Some((blob, Known { fate: fate?, is_noted })));
+    let known =
+        known.into_iter().filter_map(|(blob, outcome, is_noted)| Some((blob, Known { fate: outcome?, is_noted })));
     Ok(known.collect())
 }

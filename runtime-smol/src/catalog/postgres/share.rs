@@ -10,9 +10,9 @@ use lode_core::object::Version;
 
 use super::bind::{self, StateColumns};
 use super::bucket::LOCK_KEY;
+use super::error::DbError;
 use super::row::Reading;
 use super::session::Session;
-use super::trouble::Trouble;
 use super::uploads;
 
 /// Runs after the key is locked.
@@ -63,7 +63,7 @@ pub(super) async fn share_blob(
     session: &mut Session,
     manifest: &Commit,
     version: Version,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let Some(path) = share::part_of(manifest) else { return Ok(CatalogAnswer::PreconditionFailed) };
     let of_key = |text| sqlx::query(text).bind(manifest.path.bucket.as_str()).bind(manifest.path.key.as_str());
     let of_both = |text| {
@@ -93,7 +93,7 @@ pub(super) async fn share_blob(
     let write = of_both(WRITE).bind(part.blob.to_string()).bind(bind::texts(&manifest.holders));
     let [of_source, of_part] = [&source, &part].map(|record| StateColumns::from(&record.state).properties);
     if session.rows(write.bind(of_source).bind(of_part)).await?.is_empty() {
-        return Err(Trouble::Overtaken(format!("the manifest for {} was settled at the same time", manifest.path)));
+        return Err(DbError::Overtaken(format!("the manifest for {} was settled at the same time", manifest.path)));
     }
     uploads::refer(session, manifest, &[]).await?;
     session.commit().await?;

@@ -9,9 +9,9 @@
 use lode_core::catalog::CatalogAnswer;
 use lode_core::object::BucketSize;
 
+use super::error::DbError;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 
 const SIZES: &str = "
     SELECT b.bucket, greatest(coalesce(sum(s.objects), 0), 0)::bigint AS objects,
@@ -22,14 +22,14 @@ const SIZES: &str = "
     GROUP BY b.bucket, q.value ORDER BY b.bucket";
 
 /// The sizes of all buckets.
-pub(super) async fn sizes(session: &mut Session) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn sizes(session: &mut Session) -> Result<CatalogAnswer, DbError> {
     let rows = session.rows(sqlx::query(SIZES)).await?;
     let sizes = each(&rows, |row| Ok((row.text("bucket")?, size(row)?.with_quota(row.get("quota")?))))?;
     Ok(CatalogAnswer::BucketSizes(Some(sizes)))
 }
 
 /// The size of the bucket in this row.
-pub(super) fn size(row: &Reading<'_>) -> Result<BucketSize, Trouble> {
+pub(super) fn size(row: &Reading<'_>) -> Result<BucketSize, DbError> {
     let (objects, bytes): (i64, i64) = (row.get("objects")?, row.get("bytes")?);
     Ok(BucketSize::new(objects.unsigned_abs(), u128::from(bytes.unsigned_abs())))
 }

@@ -22,7 +22,7 @@ use sqlx::postgres::{PgConnectOptions, PgConnection, PgSslMode};
 
 pub(super) use self::relay::Relay;
 use self::verifier::Verifier;
-use super::trouble::{Trouble, code};
+use super::error::{DbError, code};
 use super::url::Host;
 
 /// The message that asks PostgreSQL for TLS: its length, and the code 1234.5679.
@@ -75,7 +75,7 @@ pub(super) enum Pem {
 }
 
 /// Connects and logs in. The connection works for as long as the relay is kept.
-pub(super) async fn connect(host: &Host) -> Result<(PgConnection, Option<Relay>), Trouble> {
+pub(super) async fn connect(host: &Host) -> Result<(PgConnection, Option<Relay>), DbError> {
     let plain = || host.options.clone().ssl_mode(PgSslMode::Disable);
     let connection = match &host.encryption {
         Encryption::Never => plain().connect().await,
@@ -89,7 +89,7 @@ pub(super) async fn connect(host: &Host) -> Result<(PgConnection, Option<Relay>)
         Encryption::Always { client } => unverified(host, PgSslMode::Require, client).connect().await,
         Encryption::Verified(verification) => {
             let stream = verified(host, verification.clone()).await?;
-            let (relay, options) = Relay::start(stream, plain()).map_err(|error| Trouble::Lost(error.to_string()))?;
+            let (relay, options) = Relay::start(stream, plain()).map_err(|error| DbError::Lost(error.to_string()))?;
             return Ok((options.connect().await.map_err(|error| not_opened(host, &error))?, Some(relay)));
         }
     };
@@ -97,9 +97,9 @@ pub(super) async fn connect(host: &Host) -> Result<(PgConnection, Option<Relay>)
 }
 
 /// The server repeats the name of the database, which may have a part of the password.
-fn not_opened(host: &Host, error: &sqlx::Error) -> Trouble {
-    let mut trouble = Trouble::in_opening(error);
-    if let (Trouble::Lost(reason) | Trouble::Refused(reason), Some(code), true) =
+fn not_opened(host: &Host, error: &sqlx::Error) -> DbError {
+    let mut trouble = DbError::in_opening(error);
+    if let (DbError::Lost(reason) | DbError::Refused(reason), Some(code), true) =
         (&mut trouble, code(error), host.is_hidden)
     {
         *reason = format!("PostgreSQL refuses the connection with the code {code}");
@@ -121,28 +121,28 @@ fn unverified(host: &Host, mode: PgSslMode, client: &Client) -> PgConnectOptions
 }
 
 /// A connection to a server that has proved who it is. Nothing but the handshake has been sent.
-async fn verified(host: &Host, verification: Verification) -> Result<TlsStream<TcpStream>, Trouble> {
-    let config = smol::unblock(move || verification.config()).await.map_err(Trouble::Refused)?;
+async fn verified(host: &Host, verification: Verification) -> Result<TlsStream<TcpStream>, DbError> {
+    let config = smol::unblock(move || verification.config()).await.map_err(DbError::Refused)?;
     let name = ServerName::try_from(host.name.clone())
-        .map_err(|_| Trouble::Refused(format!("no certificate can be for the name {}", host.name)))?;
+        .map_err(|_| DbError::Refused(format!("no certificate can be for the name {}", host.name)))?;
     let mut stream = TcpStream::connect((host.options.get_host(), host.options.get_port())).await.map_err(failed)?;
     stream.set_nodelay(true).map_err(failed)?;
     stream.write_all(&SSL_REQUEST).await.map_err(failed)?;
     let mut answer = [0];
     stream.read_exact(&mut answer).await.map_err(failed)?;
     if answer != *b"S" {
-        return Err(Trouble::Lost("this PostgreSQL does not offer TLS: set ssl = on in its configuration".to_owned()));
+        return Err(DbError::Lost("this PostgreSQL does not offer TLS: set ssl = on in its configuration".to_owned()));
     }
     TlsConnector::from(Arc::new(config)).connect(name, stream).await.map_err(failed)
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "it is passed to map_err")]
-fn failed(error: io::Error) -> Trouble {
+fn failed(error: io::Error) -> DbError {
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
-        Some(rustls::Error::InvalidCertificate(why)) => Trouble::Refused(format!(
+        Some(rustls::Error::InvalidCertificate(why)) => DbError::Refused(format!(
             "the certificate of PostgreSQL is not accepted ({why}): check sslrootcert and the host in the URL"
         )),
-        Some(_) | None => Trouble::Lost(error.to_string()),
+        Some(_) | None => DbError::Lost(error.to_string()),
     }
 }
 

@@ -11,10 +11,10 @@ use lode_core::catalog::{CatalogAnswer, VersionRules, tombstones};
 use lode_core::object::ObjectPath;
 
 use super::bind;
+use super::error::DbError;
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 
 /// Those of the keys that have a tombstone as their only version.
 const READ: &str = "
@@ -58,7 +58,7 @@ pub(super) async fn expire(
     session: &mut Session,
     paths: &[ObjectPath],
     age: Duration,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     let paths = paths.iter().filter(|path| tombstones::expire_in(&path.bucket));
     let shared: BTreeSet<_> = paths.clone().map(|path| &path.bucket).collect();
     let (buckets, keys): (Vec<_>, Vec<_>) = paths.map(|path| (path.bucket.as_str(), path.key.as_str())).unzip();

@@ -8,10 +8,10 @@ use lode_core::catalog::upkeep::{LeaseRequest, RepairStep, UpkeepAnswer, UpkeepR
 use lode_core::catalog::{CatalogAnswer, NotedCopies, records};
 use lode_core::object::BlobId;
 
+use super::error::DbError;
 use super::records::run;
 use super::row::each;
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{bind, settings};
 
 /// Locks the rows in the order of their IDs, so that two batches do not deadlock.
@@ -45,7 +45,7 @@ struct Row {
     now: i64,
 }
 
-pub(super) async fn answer(session: &mut Session, request: &UpkeepRequest) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn answer(session: &mut Session, request: &UpkeepRequest) -> Result<CatalogAnswer, DbError> {
     match request {
         UpkeepRequest::Repairs { by, steps } => repairs(session, bind::incarnation(*by), steps).await,
         UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Fence(last))) => {
@@ -66,7 +66,7 @@ pub(super) async fn answer(session: &mut Session, request: &UpkeepRequest) -> Re
     }
 }
 
-async fn repairs(session: &mut Session, by: i64, steps: &[(BlobId, RepairStep)]) -> Result<CatalogAnswer, Trouble> {
+async fn repairs(session: &mut Session, by: i64, steps: &[(BlobId, RepairStep)]) -> Result<CatalogAnswer, DbError> {
     let blobs: Vec<_> = steps.iter().map(|(blob, _)| *blob).collect();
     session.begin().await?;
     let rows = session.rows(sqlx::query(LOCK).bind(bind::ids(&blobs))).await?;

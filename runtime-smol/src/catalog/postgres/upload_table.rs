@@ -11,10 +11,10 @@ use lode_core::catalog::{
 use lode_core::object::{Bucket, Key};
 use lode_core::s3::call::UploadId;
 
+use super::error::DbError;
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{bind, bucket, read, uploads};
 
 const FIND: &str =
@@ -74,7 +74,7 @@ const FORGET: &str = "
     WHERE id = ANY (ARRAY(SELECT id FROM lode.uploads WHERE ended < $1 ORDER BY ended LIMIT $2 FOR UPDATE SKIP LOCKED))
     RETURNING id";
 
-pub(super) async fn answer(session: &mut Session, request: &UploadRequest) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn answer(session: &mut Session, request: &UploadRequest) -> Result<CatalogAnswer, DbError> {
     match request {
         UploadRequest::Begin(record) => restore(session, (**record).clone(), true).await,
         UploadRequest::Restore(record) => restore(session, (**record).clone(), false).await,
@@ -104,7 +104,7 @@ pub(super) async fn answer(session: &mut Session, request: &UploadRequest) -> Re
     }
 }
 
-async fn find(session: &mut Session, id: &UploadId) -> Result<Option<Upload>, Trouble> {
+async fn find(session: &mut Session, id: &UploadId) -> Result<Option<Upload>, DbError> {
     let rows = session.rows(sqlx::query(FIND).bind(id.as_str())).await?;
     let Some(row) = rows.first().map(Reading) else { return Ok(None) };
     let completed = match row.optional_version("version")? {
@@ -125,13 +125,13 @@ async fn parts(
     id: &UploadId,
     after: &str,
     limit: usize,
-) -> Result<Vec<(Key, VersionRecord)>, Trouble> {
+) -> Result<Vec<(Key, VersionRecord)>, DbError> {
     let (after, end) = range_of_parts(id, after);
     let rows = session.rows(sqlx::query(PARTS).bind(after).bind(end).bind(bind::limit(limit))).await?;
     each(&rows, |row| Ok((row.text("key")?, row.record()?)))
 }
 
-async fn restore(session: &mut Session, mut record: UploadRecord, is_new: bool) -> Result<CatalogAnswer, Trouble> {
+async fn restore(session: &mut Session, mut record: UploadRecord, is_new: bool) -> Result<CatalogAnswer, DbError> {
     let id = record.id.clone();
     uploads::begin_alone(session, &id).await?;
     lock(session, &record.path.bucket, &id).await?;
@@ -149,7 +149,7 @@ async fn restore(session: &mut Session, mut record: UploadRecord, is_new: bool) 
 }
 
 /// Adds an open upload, or sets its bytes.
-async fn store(session: &mut Session, record: &UploadRecord, bytes: u64) -> Result<(), Trouble> {
+async fn store(session: &mut Session, record: &UploadRecord, bytes: u64) -> Result<(), DbError> {
     let UploadRecord { id, path, .. } = record;
     let store = sqlx::query(STORE).bind(id.as_str()).bind(path.bucket.as_str()).bind(path.key.as_str());
     session.rows(store.bind(record.to_string()).bind(bind::number(bytes))).await.map(drop)
@@ -157,7 +157,7 @@ async fn store(session: &mut Session, record: &UploadRecord, bytes: u64) -> Resu
 
 /// Keeps the upload as it is until the transaction ends, which writes to this bucket. A deletion of that bucket holds it
 /// and then ends its uploads, so the bucket comes first here, too.
-pub(super) async fn lock(session: &mut Session, written: &Bucket, id: &UploadId) -> Result<(), Trouble> {
+pub(super) async fn lock(session: &mut Session, written: &Bucket, id: &UploadId) -> Result<(), DbError> {
     bucket::share(session, written).await?;
     session.rows(sqlx::query(LOCK).bind(id.as_str())).await.map(drop)
 }
@@ -167,7 +167,7 @@ async fn end(
     session: &mut Session,
     id: &UploadId,
     made: Option<(WallTime, &CompletedUpload)>,
-) -> Result<bool, Trouble> {
+) -> Result<bool, DbError> {
     let (written, made) = made.unzip();
     let end = sqlx::query(END)
         .bind(id.as_str())
@@ -185,7 +185,7 @@ pub(super) async fn advance(
     written: WallTime,
     commit: &Commit,
     Progress { upload, bytes, completed }: &Progress,
-) -> Result<(), Trouble> {
+) -> Result<(), DbError> {
     let Some(completed) = completed else {
         return session.rows(sqlx::query(ADD).bind(upload.as_str()).bind(bind::number(*bytes))).await.map(drop);
     };
@@ -196,12 +196,12 @@ pub(super) async fn advance(
 }
 
 /// Ends up to `limit` uploads of a bucket that is being deleted, in the running transaction. Returns how many.
-pub(super) async fn end_some(session: &mut Session, bucket: &Bucket, limit: usize) -> Result<usize, Trouble> {
+pub(super) async fn end_some(session: &mut Session, bucket: &Bucket, limit: usize) -> Result<usize, DbError> {
     Ok(session.rows(sqlx::query(END_SOME).bind(bucket.as_str()).bind(bind::limit(limit))).await?.len())
 }
 
 /// Forgets up to `limit` uploads that have ended long ago. Returns how many.
-pub(super) async fn forget(session: &mut Session, before: WallTime, limit: usize) -> Result<usize, Trouble> {
+pub(super) async fn forget(session: &mut Session, before: WallTime, limit: usize) -> Result<usize, DbError> {
     let before = bind::number(before.as_millis());
     Ok(session.rows(sqlx::query(FORGET).bind(before).bind(bind::limit(limit))).await?.len())
 }

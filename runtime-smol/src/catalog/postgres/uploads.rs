@@ -1,10 +1,10 @@
-//! Uploads whose parts are pieces of objects: see [`lode_core::catalog::pieces`].
+//! Uploads whose parts are extents of objects: see [`lode_core::catalog::extents`].
 //!
 //! A write that depends on an upload holds a shared lock on it until the end of its transaction. A request that removes the
 //! parts of a dead upload holds an exclusive lock. So no part is stored behind that removal, and no object refers to
 //! parts that are being removed. Locks are taken before anything else, in the order of the IDs.
 
-use lode_core::catalog::clearing::Standing;
+use lode_core::catalog::clearing::Status;
 use lode_core::catalog::stale::HeldVersion;
 use lode_core::catalog::uploads::single::is_single;
 use lode_core::catalog::uploads::table::range_of_parts;
@@ -12,10 +12,10 @@ use lode_core::catalog::uploads::{NeededUpload, OfUpload};
 use lode_core::catalog::{Commit, State};
 use lode_core::s3::call::UploadId;
 
+use super::error::DbError;
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 use super::{bind, upload_table};
 
 /// The first number is `lode` in ASCII. Two uploads may share a lock; then one waits for the other needlessly.
@@ -77,7 +77,7 @@ pub(super) async fn share_needed(
     session: &mut Session,
     commit: &Commit,
     needed: &[NeededUpload],
-) -> Result<(), Trouble> {
+) -> Result<(), DbError> {
     let mut ids: Vec<&str> = needed.iter().map(|needed| needed.upload().as_str()).collect();
     ids.sort_unstable();
     if !ids.is_empty() {
@@ -93,26 +93,23 @@ pub(super) async fn share_needed(
 }
 
 /// Begins a transaction during which no write that depends on this upload runs, and its parts stay.
-pub(super) async fn begin_alone(session: &mut Session, upload: &UploadId) -> Result<(), Trouble> {
+pub(super) async fn begin_alone(session: &mut Session, upload: &UploadId) -> Result<(), DbError> {
     session.begin().await?;
     session.rows(sqlx::query(WAIT).bind(upload.as_str())).await.map(drop)
 }
 
 /// Whether all of these uploads are in the necessary state.
-pub(super) async fn are_met(session: &mut Session, needed: &[NeededUpload]) -> Result<bool, Trouble> {
+pub(super) async fn are_met(session: &mut Session, needed: &[NeededUpload]) -> Result<bool, DbError> {
     if needed.is_empty() {
         return Ok(true);
     }
     let standings = standings(session, needed.iter().map(|needed| needed.upload().as_str()).collect()).await?;
-    Ok(needed
-        .iter()
-        .zip(standings)
-        .all(|(needed, (standing, _))| needed.is_met(standing.is_there, standing.is_referred_to)))
+    Ok(needed.iter().zip(standings).all(|(needed, (status, _))| needed.is_met(status.is_there, status.is_referred_to)))
 }
 
 /// Records the uploads that a new version refers to, and which of those that it needs are unfinished now. Runs in the
 /// transaction that writes the version.
-pub(super) async fn refer(session: &mut Session, commit: &Commit, needed: &[NeededUpload]) -> Result<(), Trouble> {
+pub(super) async fn refer(session: &mut Session, commit: &Commit, needed: &[NeededUpload]) -> Result<(), DbError> {
     for needed in needed {
         let statement = match needed.is_unfinished_then() {
             Some(true) => NOTE_UNFINISHED,
@@ -128,30 +125,30 @@ pub(super) async fn refer(session: &mut Session, commit: &Commit, needed: &[Need
 /// The uploads that a version refers to, if it does.
 pub(super) fn referred_to(state: &State) -> Option<Vec<String>> {
     let State::Object(stored) = state else { return None };
-    let pieces = stored.metadata.properties().pieces()?;
-    Some(pieces.uploads().iter().map(|upload| upload.as_str().to_owned()).collect())
+    let extents = stored.metadata.properties().pieces()?;
+    Some(extents.uploads().iter().map(|upload| upload.as_str().to_owned()).collect())
 }
 
 /// Each with whether the upload has a marker, or has left a trace.
-async fn standings(session: &mut Session, uploads: Vec<&str>) -> Result<Vec<(Standing, bool)>, Trouble> {
+async fn standings(session: &mut Session, uploads: Vec<&str>) -> Result<Vec<(Status, bool)>, DbError> {
     let rows = session.rows(sqlx::query(LOOK).bind(uploads)).await?;
     each(&rows, |row| {
         let (is_there, is_referred_to) = (row.get("is_there")?, row.get("is_referred_to")?);
-        Ok((Standing { is_there, is_referred_to }, row.get("was_there")?))
+        Ok((Status { is_there, is_referred_to }, row.get("was_there")?))
     })
 }
 
 /// Locks this upload until the end of the transaction, and returns what is known about it then. `None` if somebody else
 /// has a lock on it.
-pub(super) async fn hold(session: &mut Session, upload: &UploadId) -> Result<Option<Standing>, Trouble> {
+pub(super) async fn hold(session: &mut Session, upload: &UploadId) -> Result<Option<Status>, DbError> {
     if !Reading(&session.row(sqlx::query(HOLD).bind(upload.as_str())).await?).get("is_held")? {
         return Ok(None);
     }
-    Ok(standings(session, vec![upload.as_str()]).await?.pop().map(|(standing, _)| standing))
+    Ok(standings(session, vec![upload.as_str()]).await?.pop().map(|(status, _)| status))
 }
 
 /// Removes up to `limit` versions of the parts of a dead upload. Returns how many.
-pub(super) async fn remove_parts(session: &mut Session, upload: &UploadId, limit: usize) -> Result<usize, Trouble> {
+pub(super) async fn remove_parts(session: &mut Session, upload: &UploadId, limit: usize) -> Result<usize, DbError> {
     super::bucket::share(session, &lode_core::object::Bucket::uploads()).await?;
     let (first, end) = range_of_parts(upload, "");
     let remove = sqlx::query(REMOVE_PARTS).bind(&first).bind(&end).bind(bind::limit(limit));
@@ -168,7 +165,7 @@ pub(super) async fn remove_parts(session: &mut Session, upload: &UploadId, limit
 pub(super) async fn without_the_dead<'a>(
     session: &mut Session,
     versions: &'a [HeldVersion],
-) -> Result<Vec<&'a HeldVersion>, Trouble> {
+) -> Result<Vec<&'a HeldVersion>, DbError> {
     let uploads: Vec<Option<UploadId>> = versions.iter().map(part_of).collect();
     let ids: Vec<&str> = uploads.iter().flatten().map(UploadId::as_str).collect();
     if ids.is_empty() {
@@ -177,8 +174,8 @@ pub(super) async fn without_the_dead<'a>(
     let mut standings = standings(session, ids).await?.into_iter();
     let mut left = Vec::with_capacity(versions.len());
     for (held, upload) in versions.iter().zip(&uploads) {
-        let standing = upload.as_ref().and_then(|_| standings.next());
-        if !standing.is_some_and(|(standing, was_there)| was_there && !standing.is_there && !standing.is_referred_to) {
+        let status = upload.as_ref().and_then(|_| standings.next());
+        if !status.is_some_and(|(status, was_there)| was_there && !status.is_there && !status.is_referred_to) {
             left.push(held);
         }
     }

@@ -7,10 +7,10 @@ use lode_core::catalog::{CatalogAnswer, Garbage, VersionRules, lock, tagging};
 use lode_core::object::{Bucket, ObjectPath, Properties, Version};
 
 use super::bucket::LOCK_KEY;
+use super::error::DbError;
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 use super::versions::VERSIONS_OF_KEY;
 use super::{bind, locks};
 
@@ -53,7 +53,7 @@ pub(super) async fn change_rules(
     session: &mut Session,
     bucket: &Bucket,
     change: impl FnOnce(VersionRules, WallTime) -> VersionRules,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     super::bucket::hold(session, [bucket]).await?;
     let rows = session.rows(sqlx::query(READ).bind(bucket.as_str())).await?;
     let Some(row) = rows.first().map(Reading) else {
@@ -90,7 +90,7 @@ pub(super) async fn remove_null(
     session: &mut Session,
     path: &ObjectPath,
     rules: VersionRules,
-) -> Result<Vec<Garbage>, Trouble> {
+) -> Result<Vec<Garbage>, DbError> {
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     let rows = session.rows(sqlx::query(VERSIONS_OF_KEY).bind(bucket).bind(key).bind(i64::MAX).bind(i64::MAX)).await?;
     let rows: Vec<VersionRow> = each(&rows, |row| row.version_row())?;
@@ -112,7 +112,7 @@ pub(super) async fn change_property(
     version: Version,
     name: &str,
     value: Option<&str>,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     if lock::is_property(name) {
         return Ok(CatalogAnswer::Locked);
     }

@@ -7,9 +7,9 @@ use lode_core::catalog::{CatalogAnswer, VersionRules};
 use lode_core::object::ObjectPath;
 
 use super::bind;
+use super::error::DbError;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::trouble::Trouble;
 
 const RULES: &str = "
     SELECT b.retention, g.mode, g.since
@@ -42,7 +42,7 @@ const VERSIONS_OF_KEYS: &str = "
     ORDER BY k.key, v.version DESC LIMIT $4";
 
 /// Reads a page of a listing. This may take several statements, which all use the snapshot of the first.
-pub(super) async fn list(session: &mut Session, query: &VersionQuery) -> Result<CatalogAnswer, Trouble> {
+pub(super) async fn list(session: &mut Session, query: &VersionQuery) -> Result<CatalogAnswer, DbError> {
     session.begin_reading().await?;
     let bucket = query.bucket.as_str();
     let Some(rules) = rules(session, bucket).await? else {
@@ -73,7 +73,7 @@ pub(super) async fn find(
     session: &mut Session,
     path: &ObjectPath,
     which: WhichVersion,
-) -> Result<CatalogAnswer, Trouble> {
+) -> Result<CatalogAnswer, DbError> {
     session.begin_reading().await?;
     let (bucket, key) = (path.bucket.as_str(), path.key.as_str());
     let Some(rules) = rules(session, bucket).await? else {
@@ -97,7 +97,7 @@ pub(super) async fn find(
     Ok(CatalogAnswer::FoundVersion(rows.into_iter().filter_map(|row| row.shown(rules)).find(is_meant)))
 }
 
-async fn rules(session: &mut Session, bucket: &str) -> Result<Option<VersionRules>, Trouble> {
+async fn rules(session: &mut Session, bucket: &str) -> Result<Option<VersionRules>, DbError> {
     let rows = session.rows(sqlx::query(RULES).bind(bucket)).await?;
     let rules = |row: &Reading<'_>| Ok(VersionRules { retention: row.retention()?, versioning: row.versioning()? });
     Ok(each(&rows, rules)?.pop())

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use rusqlite::{Connection, OpenFlags};
 
 use super::failure::reason;
-use super::open::PATIENCE;
+use super::open::TIMEOUT;
 use super::vfs::{self, Seals};
 use super::{OpenError, SqliteCatalog, damage, place};
 
@@ -86,6 +86,6 @@ pub(super) fn write_journal_back(path: &Path) {
 
 fn connect(path: &Path, seals: Seals) -> Result<Connection, rusqlite::Error> {
     let connection = vfs::connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE, seals)?;
-    connection.busy_timeout(PATIENCE)?;
+    connection.busy_timeout(TIMEOUT)?;
     Ok(connection)
 }

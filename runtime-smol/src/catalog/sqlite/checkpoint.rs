@@ -19,7 +19,7 @@ use rusqlite::ffi::SQLITE_IOERR_FSYNC;
 
 use super::failure::reason;
 use super::journal::{Progress, progress, write_next_to_nothing};
-use super::open::PATIENCE;
+use super::open::TIMEOUT;
 use super::place::with_suffix;
 use super::room::{free_bytes, part_of_disk};
 
@@ -128,7 +128,7 @@ fn restart(connection: &Connection, kept_bytes: u64) -> Result<bool, rusqlite::E
     keep_at_most(connection, kept_bytes)?;
     connection.busy_timeout(WAIT_FOR_READERS)?;
     let done = run(connection, "PRAGMA wal_checkpoint(RESTART)");
-    connection.busy_timeout(PATIENCE)?;
+    connection.busy_timeout(TIMEOUT)?;
     done
 }
 

@@ -1,10 +1,10 @@
-//! What is removed later, a little at a time: parts of dead uploads (see [`lode_core::catalog::pieces`]), and old
+//! What is removed later, a little at a time: parts of dead uploads (see [`lode_core::catalog::extents`]), and old
 //! versions that a bucket no longer keeps. Each function runs inside a transaction.
 
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
-use lode_core::catalog::clearing::{Budget, Queue, Standing, Step, Tables, clear_at_once};
+use lode_core::catalog::clearing::{Budget, Queue, Status, Step, Tables, clear_at_once};
 use lode_core::catalog::uploads::single::is_single;
 use lode_core::catalog::uploads::table::range_of_parts;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload};
@@ -21,9 +21,9 @@ type Result<T> = std::result::Result<T, rusqlite::Error>;
 /// Records the uploads that this version refers to.
 pub(super) fn added(connection: &Connection, record: &VersionRecord) -> Result<()> {
     let State::Object(stored) = &record.state else { return Ok(()) };
-    let Some(pieces) = stored.metadata.properties().pieces() else { return Ok(()) };
+    let Some(extents) = stored.metadata.properties().pieces() else { return Ok(()) };
     let mut insert = connection.prepare_cached("INSERT INTO piece_references (upload, blob) VALUES (?1, ?2)")?;
-    pieces
+    extents
         .uploads()
         .iter()
         .try_for_each(|upload| insert.execute(params![upload.as_str(), record.blob.to_bytes()]).map(drop))
@@ -53,7 +53,7 @@ pub(super) fn suspect(connection: &Connection, upload: &UploadId) -> Result<()> 
 }
 
 /// Says whether the catalog may lack objects that need parts of uploads.
-pub(super) fn hold_pieces(connection: &Connection, hold: bool) -> Result<CatalogAnswer> {
+pub(super) fn set_may_lack_objects(connection: &Connection, hold: bool) -> Result<CatalogAnswer> {
     connection.execute("UPDATE catalog_state SET may_lack_objects = ?1", [hold])?;
     Ok(CatalogAnswer::Done)
 }
@@ -177,9 +177,9 @@ impl Tables for At<'_> {
         Ok(first?.and_then(|id| UploadId::new(&id)))
     }
 
-    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Standing>> {
+    async fn hold(&mut self, upload: &UploadId) -> Result<Option<Status>> {
         let (connection, id) = (self.connection, upload.as_str());
-        Ok(Some(Standing { is_there: is_there(connection, id)?, is_referred_to: is_referred_to(connection, id)? }))
+        Ok(Some(Status { is_there: is_there(connection, id)?, is_referred_to: is_referred_to(connection, id)? }))
     }
 
     async fn remove_parts(&mut self, upload: &UploadId, limit: usize) -> Result<usize> {

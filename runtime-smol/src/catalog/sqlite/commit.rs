@@ -11,7 +11,7 @@ use lode_core::catalog::changes::Subject;
 use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
-use lode_core::catalog::{CatalogAnswer, Commit, Fate, Garbage, State, VersionRecord, Written, lock};
+use lode_core::catalog::{BlobOutcome, CatalogAnswer, Commit, Garbage, State, VersionRecord, Written, lock};
 use lode_core::object::{BlobId, Bucket, ObjectPath, Properties, Retention, Version};
 use lode_core::s3::kept::STORAGE_CLASS;
 use rusqlite::{Connection, OptionalExtension as _, params};
@@ -52,7 +52,7 @@ impl<'a> Commits<'a> {
     pub(super) fn add(&mut self, now: WallTime, commit: &'a Commit, marks: bool) -> Result<CatalogAnswer> {
         let connection = self.connection;
         let Some(bucket) = self.bucket.filter(|found| write::is_meant_for(commit, found.created)) else {
-            let blob = read::fate_of_upload(connection, commit.blob)?;
+            let blob = read::outcome_of_upload(connection, commit.blob)?;
             let nothing = Before { bucket: None, last: None, current: None, blob };
             return Ok(write::decide(commit, nothing).err().unwrap_or(NotWritten::NoSuchBucket).into());
         };
@@ -143,7 +143,11 @@ pub(super) fn remove_version(
 
 /// What has become of the blob, and the highest version number of the key that was removed for good. As a rule there is neither,
 /// and one statement tells that.
-fn history(connection: &Connection, bucket: BucketRow, commit: &Commit) -> Result<(Option<Fate>, Option<Version>)> {
+fn history(
+    connection: &Connection,
+    bucket: BucketRow,
+    commit: &Commit,
+) -> Result<(Option<BlobOutcome>, Option<Version>)> {
     let mut select = connection.prepare_cached(
         "SELECT EXISTS (SELECT 1 FROM versions WHERE blob = ?1) OR EXISTS (SELECT 1 FROM garbage WHERE blob = ?1)
              OR EXISTS (SELECT 1 FROM forgotten WHERE uploader = substr(?1, 1, 8) AND last >= ?1),
@@ -151,7 +155,7 @@ fn history(connection: &Connection, bucket: BucketRow, commit: &Commit) -> Resul
     )?;
     let values = params![commit.blob.to_bytes(), bucket.id, commit.path.key.as_str()];
     let (is_known, last_removed) = select.query_row(values, |row| Ok((row.get(0)?, row::optional(row, 1)?)))?;
-    Ok((if is_known { read::fate_of_upload(connection, commit.blob)? } else { None }, last_removed))
+    Ok((if is_known { read::outcome_of_upload(connection, commit.blob)? } else { None }, last_removed))
 }
 
 /// Inserts the version, and records that these servers hold copies of its blob.
@@ -292,18 +296,18 @@ pub(super) fn becomes_garbage(
         let (mut holders, retired): (Holders, Holders) = (value(row, 1)?, value(row, 2)?);
         holders.extend(retired);
         let properties = row.get_ref(3)?.as_str_or_null()?.unwrap_or_default();
-        let (may_be_noted, may_have_pieces) =
+        let (may_be_noted, may_have_extents) =
             (locks::may_be_noted(properties), properties.contains(Properties::PIECES));
-        Ok((value::<BlobId>(row, 0)?, holders, row::optional::<u64>(row, 4)?, may_be_noted, may_have_pieces))
+        Ok((value::<BlobId>(row, 0)?, holders, row::optional::<u64>(row, 4)?, may_be_noted, may_have_extents))
     });
-    let Some((blob, holders, size_bytes, may_be_noted, may_have_pieces)) = found.optional()? else { return Ok(None) };
+    let Some((blob, holders, size_bytes, may_be_noted, may_have_extents)) = found.optional()? else { return Ok(None) };
     connection
         .prepare_cached("DELETE FROM versions WHERE bucket = ?1 AND key = ?2 AND version = ?3")?
         .execute(place)?;
     if let Some(size_bytes) = size_bytes {
         sizes::add(connection, bucket, -1, -i128::from(size_bytes))?;
     }
-    if may_have_pieces {
+    if may_have_extents {
         clearing::release(connection, blob)?;
     }
     if let Some(OfUpload::Itself(upload)) = OfUpload::at(path) {

@@ -85,7 +85,7 @@ pub(super) fn claim(
     now: WallTime,
     blob: BlobId,
     by: Incarnation,
-    lasting: Duration,
+    ttl: Duration,
 ) -> Result<CatalogAnswer> {
     let Some(copies) = of_kept(connection, blob)? else { return Ok(CatalogAnswer::Claimed(None)) };
     if claimant(connection, blob)?.is_some_and(|(claimant, until)| claimant != by && until > now) {
@@ -93,7 +93,7 @@ pub(super) fn claim(
     }
     let mut insert =
         connection.prepare_cached("INSERT OR REPLACE INTO claims (blob, by, until) VALUES (?1, ?2, ?3)")?;
-    insert.execute(params![blob.to_bytes(), by.number().cast_signed(), row::time(now + lasting)?])?;
+    insert.execute(params![blob.to_bytes(), by.number().cast_signed(), row::time(now + ttl)?])?;
     let [holders, retired] = [copies.holders, copies.retired].map(|servers| servers.into_iter().collect());
     Ok(CatalogAnswer::Claimed(Some(NotedCopies { holders, retired })))
 }

@@ -17,7 +17,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 use rustix::fs::Advice;
 
 use super::journal::{FRAME_HEAD_BYTES, HEAD_BYTES};
-use super::open::PATIENCE;
+use super::open::TIMEOUT;
 use super::place::{FileId, behind_links, with_suffix};
 use super::seal::{self, PAGE_BYTES};
 use super::vfs::{self, Seals};
@@ -46,7 +46,7 @@ static HAS_MET_DAMAGE: AtomicBool = AtomicBool::new(false);
 pub(super) fn of(path: &Path) -> Option<String> {
     let check = || {
         let connection = vfs::connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY, Seals::IfSealed)?;
-        connection.busy_timeout(PATIENCE)?;
+        connection.busy_timeout(TIMEOUT)?;
         find(&connection, path)
     };
     check().unwrap_or_else(|error| {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::WallTime;
-use lode_core::catalog::{CONDEMNED_FACTOR, CatalogAnswer, Fate, Garbage};
+use lode_core::catalog::{BlobOutcome, CONDEMNED_FACTOR, CatalogAnswer, Garbage};
 use lode_core::object::{BlobId, Version};
 use rusqlite::{Connection, params};
 
@@ -25,7 +25,12 @@ pub(super) fn settle(
     settled.collect::<Result<_>>().map(CatalogAnswer::Settled)
 }
 
-fn settle_one(connection: &Connection, now: WallTime, blob: BlobId, held_on: Option<&ServerAddress>) -> Result<Fate> {
+fn settle_one(
+    connection: &Connection,
+    now: WallTime,
+    blob: BlobId,
+    held_on: Option<&ServerAddress>,
+) -> Result<BlobOutcome> {
     let known = read::fate(connection, blob)?;
     if known.is_none() {
         insert(connection, now, blob, None, &held_on.into_iter().cloned().collect())?;
@@ -33,10 +38,10 @@ fn settle_one(connection: &Connection, now: WallTime, blob: BlobId, held_on: Opt
         copies::note_holders(connection, blob, slice::from_ref(server), &[])?;
     }
     match known {
-        Some(fate @ (Fate::Kept(_) | Fate::Gone(_))) => Ok(fate),
-        Some(Fate::Condemned | Fate::Forgotten) | None => {
+        Some(outcome @ (BlobOutcome::Kept(_) | BlobOutcome::Gone(_))) => Ok(outcome),
+        Some(BlobOutcome::Condemned | BlobOutcome::Forgotten) | None => {
             let was_perhaps_kept = read::may_be_forgotten_version(connection, blob)?;
-            Ok(if was_perhaps_kept { Fate::Forgotten } else { Fate::Condemned })
+            Ok(if was_perhaps_kept { BlobOutcome::Forgotten } else { BlobOutcome::Condemned })
         }
     }
 }

@@ -4,8 +4,8 @@
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::records::note_former_id;
-use lode_core::catalog::stale::{CatalogId, CatalogStanding, HeldVersion};
-use lode_core::catalog::{CatalogAnswer, Fate};
+use lode_core::catalog::stale::{CatalogId, CatalogStatus, HeldVersion};
+use lode_core::catalog::{BlobOutcome, CatalogAnswer};
 use lode_core::object::BlobId;
 use rusqlite::{Connection, params};
 
@@ -19,9 +19,9 @@ pub(super) fn compare(
     catalog: Option<CatalogId>,
     commits: &[BlobId],
 ) -> Result<CatalogAnswer> {
-    let standing = standing(connection)?;
-    let commits = if catalog == Some(standing.id) { commits } else { &[] };
-    compared(connection, standing, || {
+    let status = standing(connection)?;
+    let commits = if catalog == Some(status.id) { commits } else { &[] };
+    compared(connection, status, || {
         let unknown =
             commits.iter().map(|blob| was_committed(connection, *blob)).find(|known| !matches!(known, Ok(true)));
         Ok(unknown.transpose()?.is_some())
@@ -64,33 +64,35 @@ pub(super) fn uploaders(connection: &Connection) -> Result<CatalogAnswer> {
 
 /// Whether the catalog is known to lack something.
 pub(super) fn is_stale(connection: &Connection) -> Result<bool> {
-    standing(connection).map(|standing| standing.is_stale)
+    standing(connection).map(|status| status.is_stale)
 }
 
-fn standing(connection: &Connection) -> Result<CatalogStanding> {
+fn standing(connection: &Connection) -> Result<CatalogStatus> {
     let mut select = connection.prepare_cached("SELECT id, is_stale FROM catalog_state")?;
     let (id, is_stale): (i64, bool) = select.query_row((), |row| Ok((row.get(0)?, row.get(1)?)))?;
-    Ok(CatalogStanding { id: CatalogId::new(id.cast_unsigned()), is_stale })
+    Ok(CatalogStatus { id: CatalogId::new(id.cast_unsigned()), is_stale })
 }
 
 /// Marks the catalog as stale if it lacks something.
 fn compared(
     connection: &Connection,
-    before: CatalogStanding,
+    before: CatalogStatus,
     lacks_one: impl FnOnce() -> Result<bool>,
 ) -> Result<CatalogAnswer> {
     let is_stale = before.is_stale || lacks_one()?;
     if is_stale && !before.is_stale {
         connection.execute("UPDATE catalog_state SET is_stale = 1", ())?;
     }
-    Ok(CatalogAnswer::Compared(CatalogStanding { is_stale, ..before }))
+    Ok(CatalogAnswer::Compared(CatalogStatus { is_stale, ..before }))
 }
 
 /// Whether the blob belongs or belonged to a version, as far as the catalog remembers.
 fn was_committed(connection: &Connection, blob: BlobId) -> Result<bool> {
     match read::fate(connection, blob)? {
-        Some(Fate::Kept(_) | Fate::Gone(_)) => Ok(true),
-        Some(Fate::Condemned | Fate::Forgotten) | None => read::may_be_forgotten_version(connection, blob),
+        Some(BlobOutcome::Kept(_) | BlobOutcome::Gone(_)) => Ok(true),
+        Some(BlobOutcome::Condemned | BlobOutcome::Forgotten) | None => {
+            read::may_be_forgotten_version(connection, blob)
+        }
     }
 }
 

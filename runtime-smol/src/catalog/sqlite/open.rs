@@ -13,14 +13,13 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, OpenFlags, TransactionBehavior};
 use rustix::fs::Access;
 
-use super::OpenError;
 use super::checkpoint::journal_kept_bytes;
 use super::failure::reason;
 use super::vfs::{self, Seals};
-use super::{backup, damage, place};
+use super::{OpenError, backup, damage, place};
 
 /// How long to wait for another process that is writing before reporting that the catalog is unavailable.
-pub(super) const PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// `LODE`: the application ID that marks an SQLite file as a Lode catalog.
 pub(super) const APPLICATION: u32 = u32::from_be_bytes(*b"LODE");
@@ -71,7 +70,7 @@ pub(super) fn for_writing(path: &Path) -> Result<Connection, OpenError> {
     loop {
         // SQLite's own busy timeout does not always apply while the journal is being set up.
         match try_for_writing(path) {
-            Err(Trouble::Sqlite(error)) if is_busy(&error) && begun.elapsed() < PATIENCE => {
+            Err(DbError::Sqlite(error)) if is_busy(&error) && begun.elapsed() < TIMEOUT => {
                 std::thread::sleep(Duration::from_millis(10));
             }
             told => return told.map_err(|trouble| trouble.at(path)),
@@ -90,7 +89,7 @@ pub(super) fn for_reading(path: &Path) -> Result<Connection, OpenError> {
         keep_statements(&connection)?;
         Ok(connection)
     };
-    open().map_err(|error| Trouble::Sqlite(error).at(path))
+    open().map_err(|error| DbError::Sqlite(error).at(path))
 }
 
 fn check_place(path: &Path) -> Result<(), OpenError> {
@@ -122,18 +121,18 @@ fn create_for_its_owner(path: &Path) {
     let _created = File::options().write(true).create_new(true).mode(0o600).open(path);
 }
 
-fn try_for_writing(path: &Path) -> Result<Connection, Trouble> {
+fn try_for_writing(path: &Path) -> Result<Connection, DbError> {
     create_for_its_owner(path);
     let access = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_CREATE;
     let mut connection = vfs::connect(path, access, Seals::IfSealed)?;
-    connection.busy_timeout(PATIENCE)?;
+    connection.busy_timeout(TIMEOUT)?;
     // Check this first: a file that belongs to another program must not be changed.
     schema_of(&connection)?;
     set_up(&connection, path)?;
     let is_checked = migrate(&mut connection, path)?;
     let moved_to: Option<String> = connection.query_row("SELECT moved_to FROM catalog_state", (), |row| row.get(0))?;
     if let Some(to) = moved_to {
-        return Err(Trouble::Moved { to });
+        return Err(DbError::Moved { to });
     }
     if !vfs::is_sealed(&connection)? {
         sealing::seal(&connection, path, is_checked)?;
@@ -141,14 +140,14 @@ fn try_for_writing(path: &Path) -> Result<Connection, Trouble> {
     Ok(connection)
 }
 
-fn assert_whole(connection: &Connection, path: &Path) -> Result<(), Trouble> {
-    damage::find(connection, path)?.map_or(Ok(()), |damage| Err(Trouble::Damaged { damage }))
+fn assert_whole(connection: &Connection, path: &Path) -> Result<(), DbError> {
+    damage::find(connection, path)?.map_or(Ok(()), |damage| Err(DbError::Damaged { damage }))
 }
 
-fn set_up(connection: &Connection, path: &Path) -> Result<(), Trouble> {
+fn set_up(connection: &Connection, path: &Path) -> Result<(), DbError> {
     let set = |name, value: &str| connection.pragma_update_and_check(None, name, value, |row| row.get::<_, String>(0));
     if set("journal_mode", "wal")? != "wal" {
-        return Err(Trouble::NoWal);
+        return Err(DbError::NoWal);
     }
     connection.pragma_update(None, "synchronous", "full")?;
     connection.pragma_update(None, "foreign_keys", true)?;
@@ -197,13 +196,13 @@ pub(super) fn check_schema(connection: &Connection) -> Result<(), String> {
 
 /// Migrates to the latest schema, in one transaction. Several processes may try this at the same time. Returns whether this
 /// one did it, and so has checked the catalog.
-fn migrate(connection: &mut Connection, path: &Path) -> Result<bool, Trouble> {
+fn migrate(connection: &mut Connection, path: &Path) -> Result<bool, DbError> {
     let schema = schema_of(connection)?;
     if schema > 0 && (schema < known_schema() || !vfs::is_sealed(connection)?) {
         connection.busy_timeout(MIGRATION_TIMEOUT)?;
     }
     let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-    transaction.busy_timeout(PATIENCE)?;
+    transaction.busy_timeout(TIMEOUT)?;
     let found = schema_of(&transaction)?;
     if found == known_schema() {
         return Ok(transaction.commit().map(|()| false)?);
@@ -215,7 +214,7 @@ fn migrate(connection: &mut Connection, path: &Path) -> Result<bool, Trouble> {
         // The disk may have no room for a second copy beside that of an attempt that has failed.
         let _removed = std::fs::remove_file(&backup);
         tracing::info!(backup = %backup.display(), "backing up the catalog before it is migrated");
-        backup::copy(path, &backup).map_err(|error| Trouble::NoBackup { backup, error })?;
+        backup::copy(path, &backup).map_err(|error| DbError::NoBackup { backup, error })?;
         tracing::info!(from = found, to = known_schema(), "migrating the catalog; older API servers stop working");
     }
     for (schema, script) in (1..).zip(MIGRATIONS).filter(|(schema, _)| *schema > found) {
@@ -239,12 +238,12 @@ fn add_late_columns(connection: &Connection) -> Result<(), rusqlite::Error> {
 }
 
 /// The schema of the catalog, or 0 if the file is empty.
-fn schema_of(connection: &Connection) -> Result<u32, Trouble> {
+fn schema_of(connection: &Connection) -> Result<u32, DbError> {
     match kind_of(connection)? {
         Kind::Empty => Ok(0),
         Kind::Catalog { schema } if schema <= known_schema() => Ok(schema),
-        Kind::Catalog { schema } => Err(Trouble::Newer { schema }),
-        Kind::Foreign => Err(Trouble::NotACatalog),
+        Kind::Catalog { schema } => Err(DbError::Newer { schema }),
+        Kind::Foreign => Err(DbError::NotACatalog),
     }
 }
 
@@ -273,7 +272,7 @@ fn is_busy(error: &rusqlite::Error) -> bool {
 
 /// An error without the path, for functions that do not know the path.
 #[derive(Debug, thiserror::Error)]
-enum Trouble {
+enum DbError {
     #[error("the catalog cannot have a journal")]
     NoWal,
     #[error("the schema {schema} is unknown")]
@@ -290,7 +289,7 @@ enum Trouble {
     Sqlite(#[from] rusqlite::Error),
 }
 
-impl Trouble {
+impl DbError {
     fn at(self, path: &Path) -> OpenError {
         let path = path.to_owned();
         match self {

@@ -4,7 +4,9 @@ use std::ops::Bound;
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{ListQuery, Listed, Listing, Page, Scan, TaggedPage, TaggedRow};
-use lode_core::catalog::{BucketLock, BucketVersioning, CatalogAnswer, Fate, Found, VersionRecord, VersionRules};
+use lode_core::catalog::{
+    BlobOutcome, BucketLock, BucketVersioning, CatalogAnswer, Found, VersionRecord, VersionRules,
+};
 use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
 use lode_core::s3::upload::storage_class_named;
 use rusqlite::types::Value;
@@ -52,24 +54,24 @@ pub(super) fn bucket(connection: &Connection, bucket: &Bucket) -> Result<Option<
 }
 
 /// What has become of the blob. `None` if the catalog does not know it.
-pub(super) fn fate(connection: &Connection, blob: BlobId) -> Result<Option<Fate>> {
+pub(super) fn fate(connection: &Connection, blob: BlobId) -> Result<Option<BlobOutcome>> {
     let mut kept = connection.prepare_cached("SELECT version FROM versions WHERE blob = ?1")?;
     if let Some(version) = kept.query_row([blob.to_bytes()], |row| value(row, 0)).optional()? {
-        return Ok(Some(Fate::Kept(version)));
+        return Ok(Some(BlobOutcome::Kept(version)));
     }
     let mut garbage = connection.prepare_cached("SELECT was FROM garbage WHERE blob = ?1")?;
     let was = garbage.query_row([blob.to_bytes()], |row| row.get::<_, Option<Column<Version>>>(0)).optional()?;
-    Ok(was.map(|was| was.map_or(Fate::Condemned, |Column(version)| Fate::Gone(version))))
+    Ok(was.map(|was| was.map_or(BlobOutcome::Condemned, |Column(version)| BlobOutcome::Gone(version))))
 }
 
 /// Like [`fate`], for a blob that is about to be committed: a condemned blob stays condemned even after it was
 /// forgotten.
-pub(super) fn fate_of_upload(connection: &Connection, blob: BlobId) -> Result<Option<Fate>> {
-    if let Some(fate) = fate(connection, blob)? {
-        return Ok(Some(fate));
+pub(super) fn outcome_of_upload(connection: &Connection, blob: BlobId) -> Result<Option<BlobOutcome>> {
+    if let Some(outcome) = fate(connection, blob)? {
+        return Ok(Some(outcome));
     }
     let select = "SELECT 1 FROM forgotten WHERE uploader = substr(?1, 1, 8) AND last >= ?1";
-    Ok(connection.prepare_cached(select)?.exists([blob.to_bytes()])?.then_some(Fate::Condemned))
+    Ok(connection.prepare_cached(select)?.exists([blob.to_bytes()])?.then_some(BlobOutcome::Condemned))
 }
 
 /// Whether the blob may have belonged to a version that the catalog has forgotten.

@@ -11,7 +11,7 @@ use smol::lock::Semaphore;
 use super::OpenError;
 use super::change_log::carry_out;
 use super::failure::unavailable;
-use super::open::{self, PATIENCE};
+use super::open::{self, TIMEOUT};
 use super::remembered::Remembered;
 use super::request::{Way, way_of};
 use crate::base::clock::time_of_day;
@@ -51,12 +51,12 @@ impl Readers {
         let readers = Arc::clone(self);
         smol::unblock(move || {
             let _permit = permit;
-            readers.read(&request, PATIENCE).map_err(|error| unavailable(&error))
+            readers.read(&request, TIMEOUT).map_err(|error| unavailable(&error))
         })
         .await
     }
 
-    fn read(&self, request: &CatalogRequest, patience: Duration) -> Result<CatalogAnswer, rusqlite::Error> {
+    fn read(&self, request: &CatalogRequest, timeout: Duration) -> Result<CatalogAnswer, rusqlite::Error> {
         let connection = match self.free().pop() {
             Some(connection) => connection,
             // The request that used this connection was aborted, so the pool is one short. Open a new connection.
@@ -64,7 +64,7 @@ impl Readers {
                 open::for_reading(&self.path).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?
             }
         };
-        let answer = with_patience(&connection, patience, |connection| carry_out(connection, time_of_day(), request));
+        let answer = with_timeout(&connection, timeout, |connection| carry_out(connection, time_of_day(), request));
         self.free().push(connection);
         answer
     }
@@ -75,15 +75,15 @@ impl Readers {
 }
 
 /// Sets a busy timeout for this work only. The default for these connections is not to wait.
-fn with_patience<T>(
+fn with_timeout<T>(
     connection: &Connection,
-    patience: Duration,
+    timeout: Duration,
     work: impl FnOnce(&Connection) -> Result<T, rusqlite::Error>,
 ) -> Result<T, rusqlite::Error> {
-    if patience.is_zero() {
+    if timeout.is_zero() {
         return work(connection);
     }
-    connection.busy_timeout(patience)?;
+    connection.busy_timeout(timeout)?;
     let done = work(connection);
     connection.busy_timeout(Duration::ZERO)?;
     done

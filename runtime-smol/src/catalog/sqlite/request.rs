@@ -111,7 +111,7 @@ pub(super) fn carry_out_unmarked(
         CatalogRequest::Clear { limit } => clearing::clear(connection, now, *limit, Duration::ZERO),
         CatalogRequest::ClearLater { limit, parts_after } => clearing::clear(connection, now, *limit, *parts_after),
         CatalogRequest::BucketSizes => sizes::sizes(connection),
-        CatalogRequest::HoldPieces { hold } => clearing::hold_pieces(connection, *hold),
+        CatalogRequest::HoldPieces { hold } => clearing::set_may_lack_objects(connection, *hold),
         CatalogRequest::Lifecycle(request) => lifecycle::answer(connection, now, request),
         CatalogRequest::ExpireTombstones { paths, age } => tombstones::expire(connection, now, paths, *age),
     }

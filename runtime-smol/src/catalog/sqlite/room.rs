@@ -103,10 +103,10 @@ impl Reserve {
 
 /// Writes random data. Some file systems would not allocate space for data that can be compressed or stored as a hole.
 fn fill(mut file: File, bytes: u64) -> io::Result<()> {
-    let mut piece = vec![0; 64 << 10];
-    for _ in 0..bytes / piece.len() as u64 {
-        fastrand::fill(&mut piece);
-        file.write_all(&piece)?;
+    let mut chunk = vec![0; 64 << 10];
+    for _ in 0..bytes / chunk.len() as u64 {
+        fastrand::fill(&mut chunk);
+        file.write_all(&chunk)?;
     }
     Ok(())
 }

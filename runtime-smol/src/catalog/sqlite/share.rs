@@ -21,7 +21,7 @@ pub(super) fn share_blob(
     };
     let bucket = read::bucket(connection, &path.bucket)?;
     let before = Before {
-        manifest: read::fate_of_upload(connection, manifest.blob)?,
+        manifest: read::outcome_of_upload(connection, manifest.blob)?,
         source: read::found(connection, &manifest.path, Some(version))?.map(|found| found.record),
         has_bucket: bucket.is_some(),
         has_part: read::found(connection, &path, None)?.is_some(),

@@ -224,7 +224,7 @@ unsafe extern "C" fn file_control(file: *mut sqlite3_file, operation: c_int, arg
 }
 
 /// Keeps SQLite to whole pages. With `SUBPAGE_READ` it would read parts of long values directly. Without
-/// `POWERSAFE_OVERWRITE`, which is its default anyway, it would write a frame in two pieces around a sync.
+/// `POWERSAFE_OVERWRITE`, which is its default anyway, it would write a frame in two halves around a sync.
 unsafe extern "C" fn characteristics(file: *mut sqlite3_file) -> c_int {
     // SAFETY: Only files with a layer have this method.
     let inner = unsafe { layers(file).0.inner.xDeviceCharacteristics.map_or(0, |ask| ask(file)) };

@@ -6,7 +6,7 @@ use lode_smol::http::chunked::{ChunkStep, ChunkedDecoder};
 use lode_smol::http::client::AnswerFrame;
 
 use super::content::Content;
-use super::trouble::{Failed, Trouble};
+use super::error::{Failed, FailureKind};
 
 /// How many bytes of an error answer are kept.
 const REFUSAL_BYTES: usize = 1024;
@@ -121,7 +121,7 @@ impl<'p> Answer<'p> {
     fn take_head(&mut self, mut bytes: &[u8]) -> Result<Option<Answered>, Failed> {
         loop {
             let found =
-                AnswerFrame::read(bytes, false).map_err(|error| Trouble::Malformed.because(error.to_string()))?;
+                AnswerFrame::read(bytes, false).map_err(|error| FailureKind::Malformed.because(error.to_string()))?;
             let Some((head, end)) = found else {
                 self.partial = bytes.to_vec();
                 return Ok(None);
@@ -154,7 +154,7 @@ impl<'p> Answer<'p> {
                 Rest::Bytes(left) => *left,
                 Rest::Chunks(decoder) => {
                     let step = decoder.advance(bytes);
-                    let (used, step) = step.map_err(|error| Trouble::Malformed.because(error.to_string()))?;
+                    let (used, step) = step.map_err(|error| FailureKind::Malformed.because(error.to_string()))?;
                     bytes = bytes.get(used..).unwrap_or_default();
                     match step {
                         ChunkStep::More => return Ok(None),
@@ -189,7 +189,7 @@ impl<'p> Answer<'p> {
         match self.wanted {
             Body::Compare(content) if content.size_bytes() < self.body_bytes => Err(self.wrong_length(content)),
             Body::Compare(content) if !content.is(at, data) => {
-                Err(Trouble::WrongContent.because(format!("within {} bytes from byte {at} on", data.len())))
+                Err(FailureKind::WrongContent.because(format!("within {} bytes from byte {at} on", data.len())))
             }
             Body::Keep => {
                 self.kept.extend_from_slice(data);
@@ -207,9 +207,9 @@ impl<'p> Answer<'p> {
         match self.rest {
             Rest::UntilClose => self.end(&[]),
             Rest::Head if self.partial.is_empty() => {
-                Err(Trouble::Lost.because("the server closed the connection before it answered"))
+                Err(FailureKind::Lost.because("the server closed the connection before it answered"))
             }
-            Rest::Head | Rest::Bytes(_) | Rest::Chunks(_) => Err(Trouble::Lost
+            Rest::Head | Rest::Bytes(_) | Rest::Chunks(_) => Err(FailureKind::Lost
                 .because(format!("the server closed the connection after {} bytes of the body", self.body_bytes))),
         }
     }
@@ -224,7 +224,7 @@ impl<'p> Answer<'p> {
             Body::Compare(_) | Body::Measure(_) | Body::Keep | Body::Ignore | Body::Tag => {}
         }
         if !behind.is_empty() {
-            return Err(Trouble::Malformed.because("there is data after the end of the answer"));
+            return Err(FailureKind::Malformed.because("there is data after the end of the answer"));
         }
         let keep_alive = self.keep_alive && !matches!(self.rest, Rest::UntilClose);
         let kept = std::mem::take(&mut self.kept);
@@ -233,7 +233,7 @@ impl<'p> Answer<'p> {
 
     fn wrong_length(&self, content: Content<'_>) -> Failed {
         let (came, stored) = (self.body_bytes, content.size_bytes());
-        Trouble::WrongLength.because(format!("{came} bytes arrived of an object of {stored}"))
+        FailureKind::WrongLength.because(format!("{came} bytes arrived of an object of {stored}"))
     }
 }
 
@@ -249,11 +249,11 @@ mod tests {
     use super::super::content::Pattern;
     use super::*;
 
-    /// Feeds the bytes in pieces, and then the end of the connection.
-    fn read(wanted: Body<'_>, bytes: &[u8], piece: usize) -> Result<Answered, Failed> {
+    /// Feeds the bytes in chunks, and then the end of the connection.
+    fn read(wanted: Body<'_>, bytes: &[u8], chunk: usize) -> Result<Answered, Failed> {
         let mut answer = Answer::new(wanted);
-        for piece in bytes.chunks(piece) {
-            if let Some(answered) = answer.take(piece)? {
+        for chunk in bytes.chunks(chunk) {
+            if let Some(answered) = answer.take(chunk)? {
                 return Ok(answered);
             }
         }
@@ -264,7 +264,7 @@ mod tests {
     fn every_framing_is_understood_however_it_is_cut() {
         let pattern = Pattern::new("x");
         let content = pattern.content(0, 5);
-        let body = content.piece(0);
+        let body = content.chunk(0);
         let with = |head: &str, before: &[u8], behind: &[u8]| {
             [b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n", head.as_bytes(), before, body, behind].concat()
         };
@@ -274,8 +274,8 @@ mod tests {
             (with("Transfer-Encoding: chunked\r\n\r\n", b"5\r\n", b"\r\n0\r\n\r\n"), true),
             (with("\r\n", b"", b""), false),
         ] {
-            for piece in [1, 3, bytes.len()] {
-                let answered = read(Body::Compare(content), &bytes, piece).unwrap();
+            for chunk in [1, 3, bytes.len()] {
+                let answered = read(Body::Compare(content), &bytes, chunk).unwrap();
                 assert_eq!((answered.status, answered.body_bytes, answered.keep_alive), (200, 5, keep_alive));
             }
         }
@@ -285,16 +285,16 @@ mod tests {
     fn what_is_not_what_was_stored_is_told_by_its_kind() {
         let pattern = Pattern::new("x");
         let content = pattern.content(0, 5);
-        for (bytes, trouble) in [
-            (&b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n\0\0\0\0\0"[..], Trouble::WrongContent),
-            (b"HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\n\0\0\0\0\0\0", Trouble::WrongLength),
-            (b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", Trouble::WrongLength),
-            (b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", Trouble::Lost),
-            (b"HTTP/1.1 200 OK\r\nContent-Le", Trouble::Lost),
-            (b"SSH-2.0\r\n\r\n", Trouble::Malformed),
+        for (bytes, error) in [
+            (&b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n\0\0\0\0\0"[..], FailureKind::WrongContent),
+            (b"HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\n\0\0\0\0\0\0", FailureKind::WrongLength),
+            (b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", FailureKind::WrongLength),
+            (b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n", FailureKind::Lost),
+            (b"HTTP/1.1 200 OK\r\nContent-Le", FailureKind::Lost),
+            (b"SSH-2.0\r\n\r\n", FailureKind::Malformed),
         ] {
             let failed = read(Body::Compare(content), bytes, bytes.len()).unwrap_err();
-            assert_eq!(failed.trouble, trouble, "{}", bytes.escape_ascii());
+            assert_eq!(failed.trouble, error, "{}", bytes.escape_ascii());
         }
         assert!(read(Body::Measure(content), b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n\0\0\0\0\0", 9).is_ok());
     }

@@ -12,13 +12,13 @@ use lode_smol::tls::explain;
 
 use super::answer::{Answer, Answered, Body};
 use super::content::Content;
+use super::error::{Failed, FailureKind, broken};
 use super::objects::Presence;
 use super::page;
 use super::phase::Phase;
 use super::reactor::Seat;
 use super::socket::{Sent, Socket};
 use super::tally::Tally;
-use super::trouble::{Failed, Trouble, broken};
 use super::work::{Operation, Step};
 
 /// The pause after a failure, so that the client does not fail in a busy loop.
@@ -62,9 +62,9 @@ struct Client<'a> {
 impl Client<'_> {
     async fn connect(&self) -> Result<Socket, Failed> {
         let Some((server, address)) = self.phase.store.server_of(self.seat.number) else {
-            return Err(Trouble::NoConnection.because("there is no server"));
+            return Err(FailureKind::NoConnection.because("there is no server"));
         };
-        let failed = |error: io::Error| Trouble::NoConnection.because(explain(&error));
+        let failed = |error: io::Error| FailureKind::NoConnection.because(explain(&error));
         let socket = Socket::connect(&self.seat, *address).await.map_err(failed)?;
         match self.phase.store.session(server).map_err(failed)? {
             Some(session) => socket.encrypted(session).await.map_err(failed),
@@ -135,15 +135,15 @@ impl Client<'_> {
 
 /// The failure for an answer with a status that is not a success.
 fn refused(answered: &Answered) -> Failed {
-    Trouble::Refused(answered.status).because(String::from_utf8_lossy(&answered.kept).trim())
+    FailureKind::Refused(answered.status).because(String::from_utf8_lossy(&answered.kept).trim())
 }
 
 async fn send(socket: &Socket, head: &[u8], body: Option<Content<'_>>) -> io::Result<Sent> {
     let Some(body) = body else { return socket.send(&mut [IoSlice::new(head)]).await };
     let (mut head, mut at) = (head, 0);
     loop {
-        let first = body.piece(at);
-        let second = body.piece(at + first.len() as u64);
+        let first = body.chunk(at);
+        let second = body.chunk(at + first.len() as u64);
         let sent = socket.send(&mut [IoSlice::new(head), IoSlice::new(first), IoSlice::new(second)]).await?;
         at += (first.len() + second.len()) as u64;
         if sent == Sent::Interrupted || at >= body.size_bytes() {

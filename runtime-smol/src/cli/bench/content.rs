@@ -54,7 +54,7 @@ impl<'p> Content<'p> {
     }
 
     /// The bytes starting at `at`, as many as are contiguous in memory. Empty at the end of the content.
-    pub(super) fn piece(&self, at: u64) -> &'p [u8] {
+    pub(super) fn chunk(&self, at: u64) -> &'p [u8] {
         let left = usize::try_from(self.size_bytes.saturating_sub(at)).unwrap_or(usize::MAX);
         let begin = usize::try_from((self.first + at) % PERIOD as u64).unwrap_or_default();
         self.pattern.get(begin..begin + left.min(PERIOD)).unwrap_or_default()
@@ -63,9 +63,9 @@ impl<'p> Content<'p> {
     /// Whether `bytes` are the content starting at `at`.
     pub(super) fn is(&self, mut at: u64, mut bytes: &[u8]) -> bool {
         while !bytes.is_empty() {
-            let piece = self.piece(at);
-            let count = piece.len().min(bytes.len());
-            if count == 0 || piece.get(..count) != bytes.get(..count) {
+            let chunk = self.chunk(at);
+            let count = chunk.len().min(bytes.len());
+            if count == 0 || chunk.get(..count) != bytes.get(..count) {
                 return false;
             }
             at += count as u64;
@@ -82,9 +82,9 @@ mod tests {
     fn whole(content: Content<'_>) -> Vec<u8> {
         let mut bytes = Vec::new();
         while bytes.len() as u64 != content.size_bytes() {
-            bytes.extend_from_slice(content.piece(bytes.len() as u64));
+            bytes.extend_from_slice(content.chunk(bytes.len() as u64));
         }
-        assert!(content.piece(bytes.len() as u64).is_empty());
+        assert!(content.chunk(bytes.len() as u64).is_empty());
         bytes
     }
 
@@ -94,8 +94,8 @@ mod tests {
         let content = pattern.content(7, 300_001);
         let bytes = whole(content);
         assert_eq!([whole(content.part(0, 200_000)), whole(content.part(200_000, 200_000))].concat(), bytes);
-        for piece in [1000, PERIOD, 262_144, 300_001] {
-            assert!(bytes.chunks(piece).zip(0..).all(|(part, number)| content.is(number * piece as u64, part)));
+        for chunk in [1000, PERIOD, 262_144, 300_001] {
+            assert!(bytes.chunks(chunk).zip(0..).all(|(part, number)| content.is(number * chunk as u64, part)));
         }
     }
 

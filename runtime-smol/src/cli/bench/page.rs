@@ -2,8 +2,8 @@
 
 use serde::Deserialize;
 
+use super::error::{Failed, FailureKind};
 use super::objects::Objects;
-use super::trouble::{Failed, Trouble};
 
 /// The maximum number of names in a page.
 pub(super) const MOST: u32 = 1000;
@@ -24,7 +24,8 @@ struct Entry<'a> {
 /// # Errors
 /// If it does not.
 pub(super) fn check(page: &[u8], objects: &Objects, after: u32) -> Result<(), Failed> {
-    let page: Page<'_> = serde_json::from_slice(page).map_err(|error| Trouble::Malformed.because(error.to_string()))?;
+    let page: Page<'_> =
+        serde_json::from_slice(page).map_err(|error| FailureKind::Malformed.because(error.to_string()))?;
     let names: Vec<&str> = page.objects.iter().map(|entry| entry.name).collect();
     check_names(&names, objects, after)
 }
@@ -34,7 +35,7 @@ pub(super) fn check(page: &[u8], objects: &Objects, after: u32) -> Result<(), Fa
 /// # Errors
 /// If the page has other names.
 pub(super) fn check_s3(page: &[u8], objects: &Objects, after: u32) -> Result<(), Failed> {
-    let page = str::from_utf8(page).map_err(|error| Trouble::Malformed.because(error.to_string()))?;
+    let page = str::from_utf8(page).map_err(|error| FailureKind::Malformed.because(error.to_string()))?;
     let behind_tags = page.split("<Key>").skip(1);
     let names: Vec<&str> = behind_tags.filter_map(|rest| Some(rest.split_once("</Key>")?.0)).collect();
     check_names(&names, objects, after)
@@ -45,12 +46,12 @@ fn check_names(names: &[&str], objects: &Objects, after: u32) -> Result<(), Fail
     if names.len() != expected.len() {
         let (came, expected) = (names.len(), expected.len());
         return Err(
-            Trouble::WrongLength.because(format!("the page after {after} has {came} names instead of {expected}"))
+            FailureKind::WrongLength.because(format!("the page after {after} has {came} names instead of {expected}"))
         );
     }
     let numbers = names.iter().map(|name| name.strip_prefix(objects.prefix())?.parse().ok());
     if !numbers.eq(expected.map(Some)) {
-        return Err(Trouble::WrongContent.because(format!("the names after {after} are wrong")));
+        return Err(FailureKind::WrongContent.because(format!("the names after {after} are wrong")));
     }
     Ok(())
 }
@@ -70,12 +71,12 @@ mod tests {
         };
         let told = |numbers: &[u32]| check(page(numbers).as_bytes(), &objects, 1).map_err(|failed| failed.trouble);
         assert_eq!(told(&[2, 3, 4]), Ok(()));
-        assert_eq!(told(&[2, 3]), Err(Trouble::WrongLength));
-        assert_eq!(told(&[2, 4, 3]), Err(Trouble::WrongContent));
+        assert_eq!(told(&[2, 3]), Err(FailureKind::WrongLength));
+        assert_eq!(told(&[2, 4, 3]), Err(FailureKind::WrongContent));
         assert_eq!(check(page(&[]).as_bytes(), &objects, 4), Ok(()));
-        assert_eq!(check(b"<html>", &objects, 4).unwrap_err().trouble, Trouble::Malformed);
+        assert_eq!(check(b"<html>", &objects, 4).unwrap_err().trouble, FailureKind::Malformed);
         let of_s3 = |keys: &str| check_s3(keys.as_bytes(), &objects, 2).map_err(|failed| failed.trouble);
         assert_eq!(of_s3("<Contents><Key>x-00000003</Key></Contents><Key>x-00000004</Key>"), Ok(()));
-        assert_eq!(of_s3("<Key>x-00000003</Key><Key>x-00000003</Key>"), Err(Trouble::WrongContent));
+        assert_eq!(of_s3("<Key>x-00000003</Key><Key>x-00000003</Key>"), Err(FailureKind::WrongContent));
     }
 }

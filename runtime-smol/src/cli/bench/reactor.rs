@@ -24,7 +24,7 @@ const TICK: Duration = Duration::from_millis(10);
 const EVENTS_AT_ONCE: usize = 256;
 
 /// The maximum number of bytes per read.
-const PIECE_BYTES: usize = 256 * 1024;
+const CHUNK_BYTES: usize = 256 * 1024;
 
 /// The state that all clients of one thread share.
 #[derive(Debug)]
@@ -72,7 +72,7 @@ pub(super) fn run<F: Future<Output = ()>>(
         epoll: epoll::create(CreateFlags::CLOEXEC)?,
         now: Cell::new(Instant::now()),
         timeout,
-        received: RefCell::new(vec![0; PIECE_BYTES]),
+        received: RefCell::new(vec![0; CHUNK_BYTES]),
     });
     let seat = |number| Seat { reactor: Rc::clone(&reactor), number, signs: Rc::default() };
     let mut clients: Vec<Polled<F>> = (0..count as u64).map(|number| Polled::new(seat(number), &client)).collect();

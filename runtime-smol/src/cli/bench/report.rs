@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::error::FailureKind;
 use super::objects::Objects;
 use super::plot;
 use super::store::Store;
 use super::tally::{Figures, Slot, Tally, float};
-use super::trouble::Trouble;
 use super::units::{grouped, latency, several, volume};
 use super::work::Operation;
 use crate::cli::table::{Cell, Table, Tone};
@@ -58,7 +58,7 @@ impl Report<'_> {
     pub(super) fn verdict(&self) -> Result<(), Failure> {
         let all = || std::iter::once(&self.tally).chain(&self.read_back);
         let failed = all().flat_map(Tally::failures).map(|(_, count)| count.times).sum();
-        let corrupt = all().flat_map(Tally::failures).any(|(trouble, _)| trouble.is_corruption());
+        let corrupt = all().flat_map(Tally::failures).any(|(error, _)| error.is_corruption());
         let requests = all().map(Tally::requests).sum();
         if failed == 0 { Ok(()) } else { Err(Failure::RequestsFailed { failed, requests, corrupt }) }
     }
@@ -66,9 +66,9 @@ impl Report<'_> {
     fn render(&self, colours: bool) -> String {
         let mut text = format!("{}\n\n{}", self.setting(), self.table().render(colours));
         for (operation, figures) in self.tally.by_operation() {
-            for (trouble, count) in &figures.failed {
+            for (error, count) in &figures.failed {
                 let (name, times) = (operation.name(), grouped(float(count.times)));
-                text += &format!("\n{times} {name} failed: {trouble}: {}", count.first);
+                text += &format!("\n{times} {name} failed: {error}: {}", count.first);
             }
         }
         if let Some(read_back) = &self.read_back {
@@ -76,8 +76,8 @@ impl Report<'_> {
             let failures: Vec<_> = read_back.failures().collect();
             match failures.as_slice() {
                 [] => text += &format!("\n{objects} read back: all correct"),
-                [(trouble, count), ..] => {
-                    text += &format!("\n{objects} read back, some with errors: {trouble}: {}", count.first);
+                [(error, count), ..] => {
+                    text += &format!("\n{objects} read back, some with errors: {error}: {}", count.first);
                 }
             }
         }
@@ -193,13 +193,13 @@ impl Report<'_> {
             "requests_per_second": rates.requests,
             "bytes_per_second": rates.bytes,
             "latency_us": latencies,
-            "errors": errors(figures.failed.iter().map(|(trouble, count)| (*trouble, count))),
+            "errors": errors(figures.failed.iter().map(|(error, count)| (*error, count))),
         })
     }
 }
 
-fn errors<'a>(failures: impl Iterator<Item = (Trouble, &'a super::trouble::Count)>) -> Vec<Value> {
-    failures.map(|(trouble, count)| count.to_json(trouble)).collect()
+fn errors<'a>(failures: impl Iterator<Item = (FailureKind, &'a super::error::Count)>) -> Vec<Value> {
+    failures.map(|(error, count)| count.to_json(error)).collect()
 }
 
 impl Operation {

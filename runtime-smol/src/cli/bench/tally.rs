@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use super::error::{Count, Failed, FailureKind};
 use super::latency::Latencies;
-use super::trouble::{Count, Failed, Trouble};
 use super::work::Operation;
 
 /// How the measured time is divided into slots.
@@ -34,7 +34,7 @@ pub(super) struct Figures {
     /// Only of successful requests.
     pub(super) latencies: Latencies,
     pub(super) slots: Vec<Slot>,
-    pub(super) failed: BTreeMap<Trouble, Count>,
+    pub(super) failed: BTreeMap<FailureKind, Count>,
 }
 
 /// The work done in one time slot. A request that spans several slots counts proportionally in each.
@@ -100,8 +100,8 @@ impl Tally {
     }
 
     /// All failures with their kinds.
-    pub(super) fn failures(&self) -> impl Iterator<Item = (Trouble, &Count)> {
-        self.by_operation.values().flat_map(|figures| figures.failed.iter().map(|(trouble, count)| (*trouble, count)))
+    pub(super) fn failures(&self) -> impl Iterator<Item = (FailureKind, &Count)> {
+        self.by_operation.values().flat_map(|figures| figures.failed.iter().map(|(error, count)| (*error, count)))
     }
 
     /// The number of finished requests, including failed ones.
@@ -121,8 +121,8 @@ impl Figures {
             slot.requests += more.requests;
             slot.bytes += more.bytes;
         }
-        for (trouble, more) in other.failed {
-            self.failed.entry(trouble).or_insert(Count { times: 0, first: more.first }).times += more.times;
+        for (error, more) in other.failed {
+            self.failed.entry(error).or_insert(Count { times: 0, first: more.first }).times += more.times;
         }
     }
 }
@@ -183,13 +183,13 @@ mod tests {
         let began = Instant::now();
         let clock = Clock { began, slot: SECOND, slots: None };
         let (mut one, mut other) = (Tally::new(clock), Tally::new(clock));
-        one.failed(Operation::Get, began, Trouble::Lost.because("a"));
-        other.failed(Operation::Get, began, Trouble::Lost.because("b"));
-        other.failed(Operation::Get, began, Trouble::Refused(503).because("c"));
+        one.failed(Operation::Get, began, FailureKind::Lost.because("a"));
+        other.failed(Operation::Get, began, FailureKind::Lost.because("b"));
+        other.failed(Operation::Get, began, FailureKind::Refused(503).because("c"));
         other.done(Operation::Get, began, began + SECOND * 3, 1);
         one.add(other);
-        let failures: Vec<_> = one.failures().map(|(trouble, count)| (trouble, count.times, &*count.first)).collect();
-        assert_eq!(failures, [(Trouble::Lost, 2, "a"), (Trouble::Refused(503), 1, "c")]);
+        let failures: Vec<_> = one.failures().map(|(error, count)| (error, count.times, &*count.first)).collect();
+        assert_eq!(failures, [(FailureKind::Lost, 2, "a"), (FailureKind::Refused(503), 1, "c")]);
         assert_eq!((one.requests(), one.measured()), (4, SECOND * 3));
     }
 }

@@ -6,7 +6,7 @@ use std::thread;
 
 use clap::Parser as _;
 
-use super::trouble::Trouble;
+use super::error::FailureKind;
 use super::*;
 use crate::startup::args::{Cli, Command, OutputArgs};
 
@@ -21,7 +21,7 @@ fn server(serve: fn(TcpStream)) -> SocketAddr {
 }
 
 /// Returns the number of successful requests, and the failures.
-fn measure(serve: fn(TcpStream), options: &str) -> (u64, Vec<(Trouble, u64)>) {
+fn measure(serve: fn(TcpStream), options: &str) -> (u64, Vec<(FailureKind, u64)>) {
     let url = format!("http://{}/", server(serve));
     let line = format!("lode bench {options} --url {url} --prefix x --stored --clients 1 --no-verify --timeout 300ms");
     let Command::Bench(args) = Cli::try_parse_from(line.split(' ')).unwrap().command else { panic!("{line}") };
@@ -47,7 +47,7 @@ fn read_head(stream: &mut TcpStream) -> bool {
 #[test]
 fn one_that_is_silent_is_given_up_on() {
     let silent = |mut stream: TcpStream| while read_head(&mut stream) {};
-    assert_eq!(measure(silent, "get --count 2"), (0, vec![(Trouble::TimedOut, 2)]));
+    assert_eq!(measure(silent, "get --count 2"), (0, vec![(FailureKind::TimedOut, 2)]));
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn one_that_closes_without_an_answer_is_counted() {
     let closing = |mut stream: TcpStream| {
         read_head(&mut stream);
     };
-    assert_eq!(measure(closing, "get --count 3"), (0, vec![(Trouble::Lost, 3)]));
+    assert_eq!(measure(closing, "get --count 3"), (0, vec![(FailureKind::Lost, 3)]));
 }
 
 #[test]
@@ -77,5 +77,5 @@ fn a_refusal_that_comes_before_the_end_of_the_body_is_understood() {
             thread::sleep(Duration::from_secs(5));
         }
     };
-    assert_eq!(measure(full, "put --count 2 --size 64MiB"), (0, vec![(Trouble::Refused(507), 2)]));
+    assert_eq!(measure(full, "put --count 2 --size 64MiB"), (0, vec![(FailureKind::Refused(507), 2)]));
 }

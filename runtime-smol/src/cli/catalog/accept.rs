@@ -24,11 +24,11 @@ const TO_THINK: Duration = Duration::from_secs(10);
 pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure> {
     let catalog = &*open(&args.place.catalog)?;
     let client = &job::client(ClientLimits::default().head, &args.tls, &args.cluster_key)?;
-    let id = recovery::standing(catalog, None, &[]).await?.id;
+    let id = recovery::catalog_status(catalog, None, &[]).await?.id;
     let servers = &Servers::named(client, &args.data_servers, &[]).await?;
     let memory = recovery::memory(client, &servers.asked, id).await?;
     let known = &recovery::known_servers(catalog, &memory).await? - &servers.former;
-    let is_stale = recovery::standing(catalog, Some(id), &memory.commits).await?.is_stale;
+    let is_stale = recovery::catalog_status(catalog, Some(id), &memory.commits).await?.is_stale;
     let lineage = recovery::lineage(catalog, id, client, &servers.asked).await?;
     let not_named = known.iter().filter(|known| !servers.asked.contains(known));
     let not_named: Vec<String> = not_named.map(|known| format!("{known} is not in --data")).collect();
@@ -53,7 +53,7 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
         let done = job.run(async |survey, reporter| {
             survey.preview(Choices::default()).await?;
             loss = if not_named.is_empty() { Loss::of(reporter.take()) } else { Loss::Unknown(not_named.clone()) };
-            if !args.dry_run && loss.obstacle().is_none() {
+            if !args.dry_run && loss.unready_reason().is_none() {
                 warn(&loss, output).await;
                 survey.accept(new_id()).await?;
             }
@@ -69,11 +69,11 @@ pub(super) async fn run(args: &AcceptArgs, output: Output) -> Result<(), Failure
 
     if args.dry_run {
         let told = loss.text().unwrap_or_else(|| "nothing would be lost".to_owned());
-        let refused = loss.obstacle().map(|obstacle| format!("this would be refused: {obstacle}\n"));
+        let refused = loss.unready_reason().map(|reason| format!("this would be refused: {reason}\n"));
         return output.done(&format!("{told}\n{}", refused.unwrap_or_default()), &loss.as_json(args));
     }
-    if let Some(obstacle) = loss.obstacle() {
-        return Err(Failure::Usage(obstacle));
+    if let Some(reason) = loss.unready_reason() {
+        return Err(Failure::Usage(reason));
     }
     tell_successor(catalog, &lineage, client, &servers.asked).await;
     catalog.close();
@@ -118,7 +118,7 @@ impl Loss {
     }
 
     /// Why this loss cannot be accepted. The stale catalog does not know which buckets have locks by now.
-    fn obstacle(&self) -> Option<String> {
+    fn unready_reason(&self) -> Option<String> {
         match self {
             Self::Known { lacks_locks: false, .. } => None,
             Self::Known { .. } => Some(
@@ -160,7 +160,7 @@ impl Loss {
             "dry_run": args.dry_run,
             "without_copy": unreadable,
             "given_up": given_up,
-            "refused": self.obstacle(),
+            "refused": self.unready_reason(),
         })
     }
 }

@@ -209,14 +209,14 @@ pub(super) async fn stale_commits(
     set_aside: bool,
     dry_run: bool,
 ) -> Result<Option<(Vec<BlobId>, Lineage)>, Failure> {
-    let before = recovery::standing(catalog, None, &[]).await?;
+    let before = recovery::catalog_status(catalog, None, &[]).await?;
     let memory = match recovery::memory(client, &servers.asked, before.id).await {
         Err(ReconcileError::Missed(missed)) => return Err(Failure::ServersMissed(missed)),
         memory => memory?,
     };
     servers.assert_named(&recovery::known_servers(catalog, &memory).await?)?;
     let lineage = recovery::lineage(catalog, before.id, client, &servers.asked).await?;
-    let is_stale = recovery::standing(catalog, Some(before.id), &memory.commits).await?.is_stale;
+    let is_stale = recovery::catalog_status(catalog, Some(before.id), &memory.commits).await?.is_stale;
     let commits = [&memory.commits[..], &lineage.commits].concat();
     if !is_stale {
         // The recovery that leaves out no server ends what an earlier one has held back.

@@ -102,7 +102,7 @@ impl Servers {
     /// Leaves out the servers that no longer belong to the cluster, because nothing is missing without them. One that is
     /// named and answers is read all the same.
     async fn without_former(mut self, client: &HttpClient) -> Self {
-        let (known, silent) = recovery::recollection(client, &self.asked).await;
+        let (known, silent) = recovery::known_peers(client, &self.asked).await;
         self.former = known.former();
         self.asked.retain(|server| !(silent.contains(server) && self.former.contains(server)));
         self.without.retain(|server| !self.former.contains(server));

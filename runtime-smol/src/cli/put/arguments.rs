@@ -44,7 +44,7 @@ pub(super) fn name_and_file<'a>(
 mod tests {
     use super::*;
 
-    fn understood(line: &str) -> String {
+    fn parsed(line: &str) -> String {
         let mut words = line.split(' ');
         match name_and_file(words.next().unwrap().as_ref(), words.next().map(Path::new), false) {
             Ok((name, file)) => format!("{} {}", name.display(), file.unwrap_or(Path::new("-")).display()),
@@ -64,8 +64,8 @@ mod tests {
             ("s3://films/dir/", "the object needs a name: write s3://films/dir/NAME"),
             ("s3://films -", "the object needs a name: write s3://films/NAME"),
         ] {
-            assert_eq!(understood(line), meant);
+            assert_eq!(parsed(line), meant);
         }
-        assert!(understood("s3://films/a s3://films/b").contains("to copy an object"));
+        assert!(parsed("s3://films/a s3://films/b").contains("to copy an object"));
     }
 }

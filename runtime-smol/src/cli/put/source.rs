@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use lode_smol::http::client::ClientError;
 
-use super::PIECE_BYTES;
+use super::CHUNK_BYTES;
 use crate::startup::failure::Failure;
 
 /// A file, which can be read again, or a stream, which cannot.
@@ -68,7 +68,7 @@ impl Source {
 
     /// Goes back to the beginning; false if the source cannot be read again.
     ///
-    /// A file is sent as long as it is now, even if it grows. If it fits into one piece, its length is the number of
+    /// A file is sent as long as it is now, even if it grows. If it fits into one chunk, its length is the number of
     /// bytes read, because files in `/proc` and `/sys` report wrong lengths.
     ///
     /// # Errors
@@ -122,10 +122,10 @@ impl Source {
 fn begin(file: &mut File, start: u64) -> io::Result<(Box<dyn Read>, Option<u64>)> {
     file.seek(SeekFrom::Start(start))?;
     let mut first = Vec::new();
-    let piece_bytes = PIECE_BYTES as u64;
-    let read_bytes = file.by_ref().take(piece_bytes).read_to_end(&mut first)? as u64;
+    let chunk_bytes = CHUNK_BYTES as u64;
+    let read_bytes = file.by_ref().take(chunk_bytes).read_to_end(&mut first)? as u64;
     let first = io::Cursor::new(first);
-    if read_bytes < piece_bytes {
+    if read_bytes < chunk_bytes {
         return Ok((Box::new(first), Some(read_bytes)));
     }
     let rest = first.chain(file.try_clone()?);
@@ -144,18 +144,18 @@ mod tests {
     use super::*;
 
     fn all(source: &mut Source) -> Vec<u8> {
-        let (mut all, mut piece) = (Vec::new(), vec![0; 100_000]);
+        let (mut all, mut chunk) = (Vec::new(), vec![0; 100_000]);
         loop {
-            match source.read(&mut piece).unwrap() {
+            match source.read(&mut chunk).unwrap() {
                 0 => return all,
-                count => all.extend(&piece[..count]),
+                count => all.extend(&chunk[..count]),
             }
         }
     }
 
     #[test]
     fn of_a_file_that_grows_what_was_there_is_sent() {
-        for size in [5, PIECE_BYTES, 3 * PIECE_BYTES + 1] {
+        for size in [5, CHUNK_BYTES, 3 * CHUNK_BYTES + 1] {
             let mut log = tempfile::NamedTempFile::new().unwrap();
             log.write_all(&vec![1; size]).unwrap();
             let mut source = Source::open(Some(log.path())).unwrap();

@@ -75,7 +75,7 @@ fn a_file_is_sent_to_the_next_server_when_one_fails() {
 #[test]
 fn a_file_that_is_cut_while_it_is_sent_is_blamed_itself() {
     let file = tempfile::NamedTempFile::new().unwrap();
-    file.as_file().set_len(2 * PIECE_BYTES as u64).unwrap();
+    file.as_file().set_len(2 * CHUNK_BYTES as u64).unwrap();
     let mut source = Source::open(Some(file.path())).unwrap();
     assert!(source.begin().unwrap());
     file.as_file().set_len(5).unwrap();

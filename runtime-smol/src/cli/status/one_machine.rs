@@ -25,7 +25,7 @@ impl View {
         text.extend(
             strangers.iter().filter(|strangers| strangers.messages > 0).map(|strangers| strangers.render(colours)),
         );
-        text += &api.render_obstacle(colours);
+        text += &api.render_unready_reason(colours);
         let ailing = catalog
             .iter()
             .filter(|catalog| catalog.trouble.is_some() || catalog.warning.is_some() || !catalog.notes.is_empty());

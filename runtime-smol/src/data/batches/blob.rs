@@ -13,7 +13,7 @@ use lode_core::http::select::{ObjectHead, Selection};
 use lode_core::http::transfer::{CopyOutcome, TransferFailure};
 use lode_core::object::BlobId;
 
-use crate::base::pieces::PieceRoom;
+use crate::base::chunks::ChunkRoom;
 use crate::base::workers::{Lane, lane, let_others_go_first};
 use crate::data::node::Node;
 use crate::data::receive::{client, disk};
@@ -100,12 +100,12 @@ impl Caller for &mut Call<'_> {
                 if source.size_bytes > MAX_BLOB_BYTES {
                     lane::go_to(Lane::Large).await;
                 }
-                let room = PieceRoom::of_body(size_bytes);
-                let mut piece = room.buffer();
+                let room = ChunkRoom::of_body(size_bytes);
+                let mut chunk = room.buffer();
                 while let Some(count) =
-                    source.next(&mut piece).await.map_err(|fault| self.source_fails(fault.into()))?
+                    source.next(&mut chunk).await.map_err(|fault| self.source_fails(fault.into()))?
                 {
-                    writer.write(&piece[..count]).await.map_err(disk)?;
+                    writer.write(&chunk[..count]).await.map_err(disk)?;
                     read_bytes.store(source.read_bytes(), Ordering::Relaxed);
                     let_others_go_first().await;
                 }
@@ -122,10 +122,10 @@ impl Caller for &mut Call<'_> {
         if size_bytes > MAX_BLOB_BYTES {
             return Err(SendFailure::Client);
         }
-        let (mut pieces, mut content) = (blob.stream(0..size_bytes), Vec::new());
+        let (mut chunks, mut content) = (blob.stream(0..size_bytes), Vec::new());
         loop {
-            match pieces.next().await.map_err(|error| disk_failure(&error)) {
-                Ok(Some(piece)) => content.extend_from_slice(piece),
+            match chunks.next().await.map_err(|error| disk_failure(&error)) {
+                Ok(Some(chunk)) => content.extend_from_slice(chunk),
                 Ok(None) => break,
                 Err(failure) => {
                     self.refusal = Some(refusal_of(&failure));

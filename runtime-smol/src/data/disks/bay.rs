@@ -17,8 +17,8 @@ use super::DisksBuilder;
 use super::front::Front;
 use crate::base::shutdown::{Shutdown, ShutdownTrigger};
 use crate::base::workers::Workers;
+use crate::data::auth::Auth;
 use crate::data::batches::pulling_client;
-use crate::data::door::Door;
 use crate::data::local::LocalDisks;
 use crate::data::node::{Node, log_troubles};
 use crate::data::opening::Opening;
@@ -52,8 +52,8 @@ pub(super) struct Disk {
 impl DiskBay {
     /// Also returns the disks as they are mounted. The caller [runs](Disk::run) them.
     pub(super) fn new(settings: DisksBuilder, endpoint: ServerAddress) -> (Self, Receiver<Disk>) {
-        let door = Door::of_disks(settings.credentials.clone(), endpoint.clone());
-        let front = Arc::new(Front { disks: Mutex::default(), door, served: Served::default() });
+        let auth = Auth::of_disks(settings.credentials.clone(), endpoint.clone());
+        let front = Arc::new(Front { disks: Mutex::default(), auth, served: Served::default() });
         let ((mounted, to_run), (executor, local, stops)) = (smol::channel::unbounded(), Default::default());
         (Self { settings, endpoint, owner: DiskOwner::Untold, executor, front, local, stops, mounted }, to_run)
     }
@@ -102,7 +102,7 @@ impl DiskBay {
             whereabouts: Some(Whereabouts::new(self.endpoint.clone(), folder.clone())),
             machine: self.settings.machine.clone(),
             disk: None,
-            door: Some(Door::of_disks(self.settings.credentials.clone(), id.into())),
+            auth: Some(Auth::of_disks(self.settings.credentials.clone(), id.into())),
             client: pulling_client(
                 Some(&self.settings.credentials),
                 self.settings.tls.is_some(),
@@ -146,6 +146,6 @@ impl Disk {
         let Self { engine, bus_work, folder, end, .. } = self;
         let watching = smol::future::or(end.requested(), log_troubles(&engine, &folder));
         Arc::clone(&engine).run(bus_work, Box::pin(watching)).await;
-        engine.own.errands.close();
+        engine.own.background_jobs.close();
     }
 }

@@ -7,7 +7,7 @@ use http_types::StatusCode;
 use lode_core::base::address::DiskId;
 use lode_core::routes::Resource;
 
-use crate::data::door::Door;
+use crate::data::auth::Auth;
 use crate::data::serve::Service;
 use crate::http::server::{Answered, Exchange, Handler};
 use crate::node::reply::{Misunderstood, Reply};
@@ -21,7 +21,7 @@ pub const DISKS_TARGET: &str = "/disks";
 pub(super) struct Front {
     pub(super) disks: Mutex<BTreeMap<DiskId, Arc<Service>>>,
     /// For requests that name no disk.
-    pub(super) door: Door,
+    pub(super) auth: Auth,
     pub(super) served: Served,
 }
 
@@ -32,7 +32,7 @@ impl Handler for Front {
                 Some(service) => return service.handle(exchange).await,
                 None => not_here(disk),
             },
-            None => self.door.answer(&mut exchange).unwrap_or_else(|| self.page(&exchange)),
+            None => self.auth.answer(&mut exchange).unwrap_or_else(|| self.page(&exchange)),
         };
         request::respond(exchange, reply).await;
     }

@@ -1,7 +1,7 @@
 //! Hands the bytes of a blob from the threads of its disk to a reader in this process.
 //!
 //! Any read may block while the disk hangs, even one from the page cache, which can start read-ahead. So the reader orders each
-//! piece from the disk, one ahead.
+//! chunk from the disk, one ahead.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -20,9 +20,9 @@ use crate::http::deadline::within;
 /// The verified bytes of a blob, as its disk reads them.
 pub(crate) struct LocalBody {
     notes: Box<Notes>,
-    /// What is left of the last piece that the disk has read.
-    piece: Bytes,
-    /// `None` if the first piece is all.
+    /// What is left of the last chunk that the disk has read.
+    chunk: Bytes,
+    /// `None` if the first chunk is all.
     link: Option<Box<Link>>,
 }
 
@@ -40,13 +40,13 @@ pub(super) struct Supplier {
 }
 
 impl LocalBody {
-    /// Reads the first piece. The supplier must run on the threads of the disk.
+    /// Reads the first chunk. The supplier must run on the threads of the disk.
     pub(super) async fn open(
         blob: BlobReader,
         range: Range<u64>,
     ) -> Result<(Self, Option<Box<Supplier>>), DiskFailure> {
         let (notes, mut stream) = blob.into_notes_and_stream(range);
-        let mut body = Self { notes: Box::new(notes), piece: read(&mut stream).await?, link: None };
+        let mut body = Self { notes: Box::new(notes), chunk: read(&mut stream).await?, link: None };
         if stream.remaining_bytes() == 0 {
             return Ok((body, None));
         }
@@ -72,10 +72,10 @@ impl LocalBody {
     /// If they do not come in time.
     pub(crate) async fn next(&mut self, most_bytes: usize, timeout: Duration) -> Result<Bytes, TransferFailure> {
         self.ready(timeout).await?;
-        Ok(if most_bytes < self.piece.len() {
-            self.piece.split_to(most_bytes)
+        Ok(if most_bytes < self.chunk.len() {
+            self.chunk.split_to(most_bytes)
         } else {
-            std::mem::take(&mut self.piece)
+            std::mem::take(&mut self.chunk)
         })
     }
 
@@ -84,10 +84,10 @@ impl LocalBody {
     /// # Errors
     /// If they do not come in time.
     pub(crate) async fn ready(&mut self, timeout: Duration) -> Result<(), TransferFailure> {
-        let Some(link) = self.link.as_mut().filter(|_| self.piece.is_empty()) else { return Ok(()) };
+        let Some(link) = self.link.as_mut().filter(|_| self.chunk.is_empty()) else { return Ok(()) };
         match within(timeout, link.pieces.recv()).await.map_err(|_| TransferFailure::TimedOut)? {
-            Ok(Ok(piece)) => {
-                self.piece = piece;
+            Ok(Ok(chunk)) => {
+                self.chunk = chunk;
                 link.order();
             }
             Ok(Err(failure)) => link.failure = Some(failure),
@@ -99,7 +99,7 @@ impl LocalBody {
 
 impl Link {
     fn order(&self) {
-        let _closed_after_the_last_piece = self.orders.try_send(());
+        let _closed_after_the_last_chunk = self.orders.try_send(());
     }
 }
 
@@ -108,9 +108,9 @@ impl Supplier {
     pub(super) async fn run(mut self: Box<Self>) -> Result<(), SendFailure> {
         while self.stream.remaining_bytes() > 0 {
             self.orders.recv().await.map_err(|_| SendFailure::Client)?;
-            let piece = read(&mut self.stream).await;
-            let _reader_may_be_gone = self.pieces.try_send(piece.clone()).is_ok();
-            piece.map_err(SendFailure::Disk)?;
+            let chunk = read(&mut self.stream).await;
+            let _reader_may_be_gone = self.pieces.try_send(chunk.clone()).is_ok();
+            chunk.map_err(SendFailure::Disk)?;
             lane::go_to(Lane::Large).await;
             let_others_go_first().await;
         }

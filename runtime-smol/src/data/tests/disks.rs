@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use lode_core::base::address::DiskId;
 use lode_core::cluster::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, KeyMode};
 use lode_core::cluster::config::DataConfig;
-use lode_core::cluster::wire::DiskTrouble;
+use lode_core::cluster::wire::DiskFault;
 
 use super::*;
 use crate::api::ApiServer;
@@ -195,7 +195,7 @@ fn a_disk_that_hangs_does_not_stall_the_others() {
     rustix::fs::mknodat(rustix::fs::CWD, &pipe, rustix::fs::FileType::Fifo, rustix::fs::Mode::RWXU, 0).unwrap();
     thread::scope(|scope| {
         scope.spawn(|| send(&client(&server), ONE, Request::new(Method::Get, "/objects/a")).is_ok());
-        until("the disk is stuck", || watch.trouble() == Some(DiskTrouble::Stuck));
+        until("the disk is stuck", || watch.trouble() == Some(DiskFault::Stuck));
         let stored = send(&client(&server), TWO, Request::new(Method::Put, "/objects/b").body(b"b"));
         let heartbeat = send(&client(&server), ONE, Request::new(Method::Get, "/heartbeat"));
         let _writer = std::fs::File::options().read(true).write(true).open(&pipe).unwrap();

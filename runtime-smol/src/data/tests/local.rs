@@ -17,8 +17,8 @@ async fn open(local: &LocalDisks) -> LocalBody {
 
 async fn rest_of(body: &mut LocalBody) -> Vec<u8> {
     let mut all = Vec::new();
-    while let piece @ [_, ..] = &*body.next(100_000, LONG).await.unwrap() {
-        all.extend_from_slice(piece);
+    while let chunk @ [_, ..] = &*body.next(100_000, LONG).await.unwrap() {
+        all.extend_from_slice(chunk);
     }
     all
 }

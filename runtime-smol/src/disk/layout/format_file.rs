@@ -20,7 +20,7 @@ pub(super) const UNPACKED_VERSION: u32 = 3;
 const MAGIC: &str = "lode data server";
 /// How long we wait for the lock. A server that was killed or has just exited holds it until its last sync has
 /// finished, which may be a sync of the whole file system.
-const LOCK_PATIENCE: Duration = Duration::from_secs(5);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What we found in a folder.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,7 +54,7 @@ fn lock_with(root: &Path, try_lock: impl Fn(&File) -> Result<(), TryLockError>) 
     // read-only.
     let mut file = open(OFlags::RDONLY)?;
     let mut is_for_writing = false;
-    let deadline = Instant::now() + LOCK_PATIENCE;
+    let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
         match try_lock(&file) {
             Ok(()) => return Ok(file),

@@ -148,11 +148,11 @@ fn a_failed_sync_beside_the_writing_stops_the_upload() {
     let fixture = fixture_with(tempfile::tempdir().unwrap(), || Err(Errno::IO), || Ok(()));
     smol::block_on(async {
         let mut writer = fixture.store.begin(&name("x"), None, WantedDigests::default()).await.unwrap();
-        let piece = body(256 * 1024);
+        let chunk = body(256 * 1024);
         let mut written = 0_u64;
         let error = loop {
-            match writer.write(&piece).await {
-                Ok(()) => written += piece.len() as u64,
+            match writer.write(&chunk).await {
+                Ok(()) => written += chunk.len() as u64,
                 Err(error) => break error,
             }
             assert!(written < 200_000_000, "it goes on for ever");

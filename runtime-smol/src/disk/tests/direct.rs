@@ -3,12 +3,12 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::base::pieces::Buffer;
+use crate::base::chunks::Buffer;
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]
     #[test]
-    fn a_large_body_is_stored_whatever_its_pieces_are(
+    fn a_large_body_is_stored_whatever_its_chunks_are(
         size in prop_oneof![Just(2_usize << 20), 2_usize << 20..3 << 20],
         steps in prop::collection::vec(prop_oneof![Just(256_usize << 10), Just(4096), 1000_usize..300_000], 1..4),
     ) {
@@ -18,10 +18,10 @@ proptest! {
             let (mut left, mut steps) = (&body[..], steps.iter().cycle());
             while !left.is_empty() {
                 let length = left.len().min(*steps.next().unwrap());
-                let mut piece = Buffer::new(length);
-                piece.copy_from_slice(left.split_off(..length).unwrap());
-                let piece = piece.freeze(length);
-                writer.write_part(&piece, Some(&piece)).await.unwrap();
+                let mut chunk = Buffer::new(length);
+                chunk.copy_from_slice(left.split_off(..length).unwrap());
+                let chunk = chunk.freeze(length);
+                writer.write_part(&chunk, Some(&chunk)).await.unwrap();
             }
             writer.finish().commit().await.unwrap();
             assert!(read_all(&fixture.store, &name).await == body);

@@ -23,9 +23,9 @@ fn a_full_disk_refuses_and_keeps_what_it_has() {
         assert_eq!(temp_files(&root), 0);
 
         let mut unannounced = store.begin(&large, None, WantedDigests::default()).await.unwrap();
-        let piece = body(256 * 1024);
+        let chunk = body(256 * 1024);
         no_space(loop {
-            if let Err(error) = unannounced.write(&piece).await {
+            if let Err(error) = unannounced.write(&chunk).await {
                 break Some(error);
             }
         });

@@ -53,11 +53,11 @@ fn sizes() -> impl Strategy<Value = usize> {
 #[test]
 fn any_range_of_any_body_comes_back() {
     let fixture = Fixture::new();
-    let pieces = prop_oneof![1_usize..300_000, Just(BLOCK), Just(4 * BLOCK)];
+    let chunks = prop_oneof![1_usize..300_000, Just(BLOCK), Just(4 * BLOCK)];
     let ranges = prop::collection::vec((0.0..1.1, 0.0..1.1), 4);
     let mut runner = TestRunner::new(ProptestConfig { source_file: Some(file!()), ..ProptestConfig::with_cases(64) });
-    let outcome = runner.run(&(sizes(), pieces, ranges), |(size, piece, ranges)| {
-        smol::block_on(write_and_read(&fixture.store, size, piece, &ranges))
+    let outcome = runner.run(&(sizes(), chunks, ranges), |(size, chunk, ranges)| {
+        smol::block_on(write_and_read(&fixture.store, size, chunk, &ranges))
     });
     outcome.unwrap();
 }
@@ -65,12 +65,12 @@ fn any_range_of_any_body_comes_back() {
 async fn write_and_read(
     store: &BlobStore,
     size: usize,
-    piece: usize,
+    chunk: usize,
     ranges: &[(f64, f64)],
 ) -> Result<(), TestCaseError> {
     let (body, name) = (body(size), name("x"));
     let mut writer = store.begin(&name, None, WantedDigests { sha256: true, md5: true }).await.unwrap();
-    for bytes in body.chunks(piece.max(size / 100 + 1)) {
+    for bytes in body.chunks(chunk.max(size / 100 + 1)) {
         writer.write(bytes).await.unwrap();
     }
     let written = writer.finish();
@@ -170,8 +170,8 @@ fn a_reader_keeps_the_old_bytes_while_new_ones_take_the_name() {
         assert!(read_all(store, &name).await == new);
         assert!(store.delete(&name).await.unwrap());
         assert_eq!(stream.remaining_bytes(), 600_000 - seen.len() as u64);
-        while let Some(piece) = stream.next().await.unwrap() {
-            seen.extend_from_slice(piece);
+        while let Some(chunk) = stream.next().await.unwrap() {
+            seen.extend_from_slice(chunk);
         }
         assert!(seen == old);
         assert_eq!(store.look_up(&name).await, Ok(None));
@@ -219,12 +219,12 @@ fn what_a_crash_left_of_an_upload_is_gone_after_the_next_start() {
 fn a_large_body_comes_back_from_anywhere() {
     let fixture = Fixture::new();
     let (store, name) = (&fixture.store, name("x"));
-    let piece = body(4 * BLOCK);
-    let size = 1030 * piece.len() as u64;
+    let chunk = body(4 * BLOCK);
+    let size = 1030 * chunk.len() as u64;
     smol::block_on(async {
         let mut writer = store.begin(&name, Some(size + 10_000_000), WantedDigests::default()).await.unwrap();
         for _ in 0..1030 {
-            writer.write(&piece).await.unwrap();
+            writer.write(&chunk).await.unwrap();
         }
         let info = writer.finish().commit().await.unwrap();
         assert_eq!(store.look_up(&name).await, Ok(Some(info)));
@@ -236,7 +236,7 @@ fn a_large_body_comes_back_from_anywhere() {
         );
         for from in [0, 5 * BLOCK as u64 + 1, 4090 * BLOCK as u64, size - 10] {
             let (bytes, error) = read(store, &name, from..from + 12 * BLOCK as u64).await;
-            let expected = piece.iter().cycle().skip(usize::try_from(from % (4 * BLOCK as u64)).unwrap());
+            let expected = chunk.iter().cycle().skip(usize::try_from(from % (4 * BLOCK as u64)).unwrap());
             assert_eq!(error, None);
             assert_eq!(bytes.len() as u64, (12 * BLOCK as u64).min(size - from));
             assert!(bytes.iter().eq(expected.take(bytes.len())), "from {from}");
@@ -244,7 +244,7 @@ fn a_large_body_comes_back_from_anywhere() {
         let mut across = store.open_blob(&name).await.unwrap().unwrap().stream(BLOCK as u64..size);
         let mut count = 0;
         while let Some(bytes) = across.next().await.unwrap() {
-            assert!(bytes.iter().zip(piece.iter().cycle().skip(BLOCK)).step_by(1009).all(|(a, b)| a == b));
+            assert!(bytes.iter().zip(chunk.iter().cycle().skip(BLOCK)).step_by(1009).all(|(a, b)| a == b));
             count += bytes.len() as u64;
         }
         assert_eq!(count, size - BLOCK as u64);

@@ -13,13 +13,13 @@ fn stored() -> (Fixture, ObjectName, Vec<u8>) {
     (fixture, name, body)
 }
 
-/// [`Buffer`](crate::base::pieces::Buffer) says why.
+/// [`Buffer`](crate::base::chunks::Buffer) says why.
 #[test]
-fn pieces_are_read_to_the_start_of_a_page() {
+fn chunks_are_read_to_the_start_of_a_page() {
     let (fixture, name, _) = stored();
     let mut stream = smol::block_on(fixture.store.open_blob(&name)).unwrap().unwrap().stream(0..SIZE as u64);
-    let piece = smol::block_on(stream.next()).unwrap().unwrap();
-    assert!(piece.as_ptr().addr().is_multiple_of(crate::base::pieces::PAGE_BYTES));
+    let chunk = smol::block_on(stream.next()).unwrap().unwrap();
+    assert!(chunk.as_ptr().addr().is_multiple_of(crate::base::chunks::PAGE_BYTES));
 }
 
 #[test]

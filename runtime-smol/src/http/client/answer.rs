@@ -48,7 +48,7 @@ impl AnswerFrame {
     /// # Errors
     /// [`ClientError`] if the bytes are not a valid answer.
     pub fn read(bytes: &[u8], to_head: bool) -> Result<Option<(Self, usize)>, ClientError> {
-        read(bytes, |head| understand(head, to_head, |frame, _| Ok(frame)))
+        read(bytes, |head| parse_head(head, to_head, |frame, _| Ok(frame)))
     }
 }
 
@@ -66,7 +66,7 @@ impl AnswerHead {
     /// Parses a whole head, including the empty line at its end. `to_head` means that the request was a HEAD, so no
     /// body follows.
     pub(super) fn parse(bytes: &[u8], to_head: bool) -> Result<Self, ClientError> {
-        understand(bytes, to_head, |frame, fields| {
+        parse_head(bytes, to_head, |frame, fields| {
             let AnswerFrame { status, content_length, body, keep_alive } = frame;
             Ok(Self { status, headers: fields.to_headers(), content_length, body, keep_alive })
         })
@@ -78,19 +78,19 @@ impl AnswerHead {
     }
 }
 
-/// Finds the head at the front of the bytes and passes it to `understood`. Returns the result and the length of the
+/// Finds the head at the front of the bytes and passes it to `parse`. Returns the result and the length of the
 /// head in bytes, or `None` if the head is incomplete.
 fn read<T>(
     bytes: &[u8],
-    understood: impl FnOnce(&[u8]) -> Result<T, ClientError>,
+    parse: impl FnOnce(&[u8]) -> Result<T, ClientError>,
 ) -> Result<Option<(T, usize)>, ClientError> {
     let found = HeadScanner::new(HeadLimits::default()).scan(bytes).map_err(refused)?;
     let Some(place) = found else { return Ok(None) };
     let end = place.end;
-    understood(bytes.get(place).unwrap_or_default()).map(|head| Some((head, end)))
+    parse(bytes.get(place).unwrap_or_default()).map(|head| Some((head, end)))
 }
 
-fn understand<T>(
+fn parse_head<T>(
     bytes: &[u8],
     to_head: bool,
     take: impl FnOnce(AnswerFrame, Fields<'_, '_>) -> Result<T, ClientError>,

@@ -41,7 +41,7 @@ pub enum ClientError {
     UploadLength {
         /// The announced length, in bytes.
         announced: u64,
-        /// The number of bytes that the caller wrote. If a piece exceeds the announced length, none of it is sent.
+        /// The number of bytes that the caller wrote. If a chunk exceeds the announced length, none of it is sent.
         given: u64,
     },
     /// The server closed or reset the connection before the first byte of its answer. It may or may not have carried
@@ -98,8 +98,8 @@ pub enum ClientError {
         /// The limit, in bytes.
         limit_bytes: usize,
     },
-    /// The upload failed or was cancelled in the middle of a piece. How much of that piece was sent is unknown.
-    #[error("this upload has failed: an earlier piece was not sent completely")]
+    /// The upload failed or was cancelled in the middle of a chunk. How much of that chunk was sent is unknown.
+    #[error("this upload has failed: an earlier chunk was not sent completely")]
     UploadOver,
     /// No byte of a body was sent or received within the time limit.
     #[error("the connection made no progress for {limit:?}")]

@@ -18,7 +18,7 @@ use super::request::Request;
 use super::{HttpClient, UPGRADE_REQUIRED};
 
 /// The longest time to wait for the server's part of the handshake.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 impl HttpClient {
     /// Opens a connection for a request with this head. Returns the head as it must be sent: with the proof for the
@@ -74,7 +74,7 @@ impl HttpClient {
         connection: Box<Connection>,
         nonce: &str,
     ) -> Result<(AnswerHead, Option<Box<Connection>>), ClientError> {
-        let limit = PATIENCE.min(self.pool.limits.head);
+        let limit = TIMEOUT.min(self.pool.limits.head);
         let request = Request::new(Method::Head, HANDSHAKE_TARGET).header(NONCE_HEADER, nonce).head_limit(limit);
         let head = request.encode_head(server, request.body_in_memory())?;
         let mut exchange = self.exchange(connection, server, &request);

@@ -109,11 +109,11 @@ fn get(server: &FakeServer) -> Result<(u16, String), ClientError> {
 }
 
 async fn read_all(response: &mut Response) -> Result<String, ClientError> {
-    let (mut body, mut piece) = (Vec::new(), [0; 777]);
+    let (mut body, mut chunk) = (Vec::new(), [0; 777]);
     loop {
-        match response.read_body(&mut piece).await? {
+        match response.read_body(&mut chunk).await? {
             0 => return Ok(String::from_utf8(body).unwrap()),
-            read => body.extend_from_slice(&piece[..read]),
+            read => body.extend_from_slice(&chunk[..read]),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A request body that the caller sends piece by piece.
+//! A request body that the caller sends chunk by chunk.
 
 use std::io::IoSlice;
 use std::mem;
@@ -11,15 +11,15 @@ use super::exchange::{Exchange, UploadState};
 use super::response::Response;
 
 /// A request whose body is being sent. Dropping it closes the connection, and the server sees a truncated body. So a
-/// caller that holds back the last piece can still cancel the request.
+/// caller that holds back the last chunk can still cancel the request.
 ///
-/// Nothing is sent before the first piece: the head goes out together with it.
+/// Nothing is sent before the first chunk: the head goes out together with it.
 #[derive(Debug)]
 pub struct Upload {
     exchange: Exchange,
     head: Vec<u8>,
     length: Length,
-    /// `None` after a piece was not sent completely.
+    /// `None` after a chunk was not sent completely.
     state: Option<UploadState>,
 }
 
@@ -43,19 +43,19 @@ impl Upload {
         self
     }
 
-    /// Sends a piece of the body, of any size. Returns when the system has accepted all of it. If the answer arrives
+    /// Sends a chunk of the body, of any size. Returns when the system has accepted all of it. If the answer arrives
     /// before the end of the body, the upload ends at once.
     ///
     /// # Errors
     ///
-    /// [`ClientError::UploadLength`] if the piece exceeds the announced length; none of it is sent. Otherwise any error
+    /// [`ClientError::UploadLength`] if the chunk exceeds the announced length; none of it is sent. Otherwise any error
     /// of the connection. After an error the upload is over. If this call is dropped before it completes, it is unknown
-    /// how much of the piece was sent, so drop the upload too.
-    pub async fn write(&mut self, piece: &[u8]) -> Result<UploadState, ClientError> {
+    /// how much of the chunk was sent, so drop the upload too.
+    pub async fn write(&mut self, chunk: &[u8]) -> Result<UploadState, ClientError> {
         // Take the state, so that the upload is over if this call fails or is cancelled half-way.
         let mut state = self.state.take().ok_or(ClientError::UploadOver)?;
-        if state == UploadState::Open && !piece.is_empty() {
-            state = self.send(piece).await?;
+        if state == UploadState::Open && !chunk.is_empty() {
+            state = self.send(chunk).await?;
         }
         self.state = Some(state);
         Ok(state)
@@ -107,20 +107,20 @@ impl Upload {
         Ok(self.exchange.into_response(answer))
     }
 
-    async fn send(&mut self, piece: &[u8]) -> Result<UploadState, ClientError> {
+    async fn send(&mut self, chunk: &[u8]) -> Result<UploadState, ClientError> {
         let head = mem::take(&mut self.head);
         match &mut self.length {
             Length::Announced { bytes, given } => {
-                let total = given.saturating_add(u64::try_from(piece.len()).unwrap_or(u64::MAX));
+                let total = given.saturating_add(u64::try_from(chunk.len()).unwrap_or(u64::MAX));
                 if total > *bytes {
                     return Err(ClientError::UploadLength { announced: *bytes, given: total });
                 }
                 *given = total;
-                self.exchange.send(&mut [IoSlice::new(&head), IoSlice::new(piece)]).await
+                self.exchange.send(&mut [IoSlice::new(&head), IoSlice::new(chunk)]).await
             }
             Length::Chunked => {
-                let size = format!("{:x}\r\n", piece.len());
-                let parts = [&head, size.as_bytes(), piece, b"\r\n"];
+                let size = format!("{:x}\r\n", chunk.len());
+                let parts = [&head, size.as_bytes(), chunk, b"\r\n"];
                 self.exchange.send(&mut parts.map(IoSlice::new)).await
             }
         }

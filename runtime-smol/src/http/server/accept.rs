@@ -118,8 +118,8 @@ struct Accepted {
 
 impl Accepted {
     async fn serve<H: Handler>(self, handler: Arc<H>) {
-        let patience = self.limits.idle;
-        match self.prepare(patience).await {
+        let timeout = self.limits.idle;
+        match self.prepare(timeout).await {
             Some((connection, None)) => session::run(connection, handler).await,
             Some((connection, Some(refusal))) => session::turn_away(connection, refusal, handler).await,
             None => {}
@@ -127,15 +127,15 @@ impl Accepted {
     }
 
     async fn turn_away<H: Handler>(self, handler: Arc<H>) {
-        let patience = self.limits.linger;
-        if let Some((connection, _)) = self.prepare(patience).await {
+        let timeout = self.limits.linger;
+        if let Some((connection, _)) = self.prepare(timeout).await {
             session::turn_away(connection, Refusal::too_many_connections(), handler).await;
         }
     }
 
     /// Returns the connection, and why none of its requests are served, if so. With TLS, the client must begin within
-    /// `patience`.
-    async fn prepare(self, patience: Duration) -> Option<(Connection, Option<Refusal>)> {
+    /// `timeout`.
+    async fn prepare(self, timeout: Duration) -> Option<(Connection, Option<Refusal>)> {
         let Self { stream, peer, limits, mut shutdown, tls, interrupt } = self;
         // Fails only if the connection is already closed, or if there are no more file descriptors.
         stream.set_nodelay(true).ok()?;
@@ -144,7 +144,7 @@ impl Accepted {
             return Some((Connection::new(Stream::Plain(socket), peer, limits, shutdown, interrupt), None));
         };
         // Boxed, because its memory is only needed for a moment.
-        let greeted = Box::pin(greet(&tls, socket, peer, (&limits, patience), &mut shutdown)).await?;
+        let greeted = Box::pin(greet(&tls, socket, peer, (&limits, timeout), &mut shutdown)).await?;
         let connection = Connection::new(greeted.stream, peer, limits, shutdown, interrupt).received(&greeted.received);
         Some((connection, greeted.refusal))
     }

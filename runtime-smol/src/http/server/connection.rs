@@ -177,15 +177,15 @@ impl Connection {
     }
 
     /// Writes all of `pieces` with as few system calls as possible.
-    pub(super) async fn write_all(&mut self, mut pieces: &mut [IoSlice<'_>]) -> Result<(), RespondError> {
-        IoSlice::advance_slices(&mut pieces, 0);
-        while !pieces.is_empty() {
+    pub(super) async fn write_all(&mut self, mut chunks: &mut [IoSlice<'_>]) -> Result<(), RespondError> {
+        IoSlice::advance_slices(&mut chunks, 0);
+        while !chunks.is_empty() {
             self.pause_if_due().await;
-            let count = self.write_some(pieces).await?;
+            let count = self.write_some(chunks).await?;
             if count == 0 {
                 return Err(RespondError::Io(io::ErrorKind::WriteZero.into()));
             }
-            IoSlice::advance_slices(&mut pieces, count);
+            IoSlice::advance_slices(&mut chunks, count);
             self.bytes_in_a_row += count;
             self.flush().await?;
         }
@@ -229,11 +229,11 @@ impl Connection {
         Ok(())
     }
 
-    async fn write_some(&mut self, pieces: &[IoSlice<'_>]) -> Result<usize, RespondError> {
+    async fn write_some(&mut self, chunks: &[IoSlice<'_>]) -> Result<usize, RespondError> {
         // The kernel reports a socket as writable only when a third of its send buffer is free. With a slow reader that
         // may take minutes, while a write succeeds as soon as there is any room. The deadline tries once more before it
         // gives up, and so distinguishes a slow client from a dead one.
-        let written = self.deadline.within(self.limits.write_stall, self.stream.write_vectored(pieces));
+        let written = self.deadline.within(self.limits.write_stall, self.stream.write_vectored(chunks));
         let written = self.interrupt.unless_raised(written).await;
         self.note_written(written)
     }
@@ -276,9 +276,9 @@ impl Connection {
     /// Answers the current request with a body that is in memory.
     pub(super) async fn respond(&mut self, mut head: ResponseHead, body: &[u8]) -> Result<(), RespondError> {
         // The handler only knows that the body did not arrive. We know why, so we choose the status.
-        if let Some(trouble) = self.turn.trouble.as_ref().filter(|_| head.status() == StatusCode::BadRequest) {
-            head = head.with_status(trouble.status);
-            if trouble.status == StatusCode::ServiceUnavailable {
+        if let Some(error) = self.turn.trouble.as_ref().filter(|_| head.status() == StatusCode::BadRequest) {
+            head = head.with_status(error.status);
+            if error.status == StatusCode::ServiceUnavailable {
                 head = head.header("retry-after", "1");
             }
         }

@@ -206,9 +206,9 @@ impl Exchange {
         self.connection.respond(head, body).await
     }
 
-    /// Starts an answer whose body is written piece by piece. `body_bytes` announces the length to the client, and the
+    /// Starts an answer whose body is written chunk by chunk. `body_bytes` announces the length to the client, and the
     /// handler must then write exactly that many bytes. With `None`, the body is sent in chunks; for an HTTP/1.0 client
-    /// it ends when the connection closes. The head is sent with the first piece, or by [`BodyWriter::flush`].
+    /// it ends when the connection closes. The head is sent with the first chunk, or by [`BodyWriter::flush`].
     ///
     /// # Errors
     /// [`RespondError::Head`].

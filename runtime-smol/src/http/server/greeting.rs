@@ -27,13 +27,13 @@ pub(super) struct Greeted {
     pub(super) refusal: Option<Refusal>,
 }
 
-/// Waits for the first bytes, at most for `patience`, and negotiates TLS. Returns `None` if the client is gone, too slow,
+/// Waits for the first bytes, at most for `timeout`, and negotiates TLS. Returns `None` if the client is gone, too slow,
 /// or does not speak TLS as this server does.
 pub(super) async fn greet(
     tls: &ServerTls,
     mut socket: Socket,
     peer: SocketAddr,
-    (limits, patience): (&Limits, Duration),
+    (limits, timeout): (&Limits, Duration),
     shutdown: &mut ShutdownWaiter,
 ) -> Option<Greeted> {
     let mut deadline = Deadline::new();
@@ -45,7 +45,7 @@ pub(super) async fn greet(
             futures::future::Either::Right(((), _)) => None,
         }
     };
-    let count = deadline.within(patience, first).await.ok().flatten()?;
+    let count = deadline.within(timeout, first).await.ok().flatten()?;
     received.truncate(count);
     if *received.first()? != TLS_HANDSHAKE {
         let refusal = tls.is_strict().then(Refusal::needs_tls);

@@ -91,18 +91,18 @@ impl Client {
         self.stream.write_all(bytes).unwrap();
     }
 
-    /// Sends the pieces with pauses, so that each arrives separately.
-    fn send_slowly<'a>(&mut self, pieces: impl IntoIterator<Item = &'a [u8]>) {
-        for piece in pieces {
-            self.send(piece);
+    /// Sends the chunks with pauses, so that each arrives separately.
+    fn send_slowly<'a>(&mut self, chunks: impl IntoIterator<Item = &'a [u8]>) {
+        for chunk in chunks {
+            self.send(chunk);
             std::thread::sleep(Duration::from_millis(3));
         }
     }
 
     fn receive(&mut self) -> io::Result<usize> {
-        let mut piece = vec![0; 64 * 1024];
-        let count = self.stream.read(&mut piece)?;
-        self.received.extend_from_slice(&piece[..count]);
+        let mut chunk = vec![0; 64 * 1024];
+        let count = self.stream.read(&mut chunk)?;
+        self.received.extend_from_slice(&chunk[..count]);
         Ok(count)
     }
 

@@ -1,4 +1,4 @@
-//! Writes the body of an answer piece by piece.
+//! Writes the body of an answer chunk by chunk.
 
 use std::io::IoSlice;
 use std::ops::Range;
@@ -18,7 +18,7 @@ use super::turn::{LARGE_BYTES, Sent};
 #[derive(Debug)]
 pub struct BodyWriter {
     connection: MutexGuardArc<Connection>,
-    /// The head, until it is sent together with the first piece.
+    /// The head, until it is sent together with the first chunk.
     head: Vec<u8>,
     coding: Coding,
     is_writing: bool,
@@ -66,28 +66,28 @@ impl BodyWriter {
         &self.connection.turn.noted
     }
 
-    /// Sends the next piece of the body. Returns when the kernel has accepted all of it. If the answer has no body
-    /// (HEAD, 204, 304), the piece is discarded.
+    /// Sends the next chunk of the body. Returns when the kernel has accepted all of it. If the answer has no body
+    /// (HEAD, 204, 304), the chunk is discarded.
     ///
     /// # Errors
     /// [`RespondError`]. The answer cannot be completed then.
-    pub async fn write_all(&mut self, piece: &[u8]) -> Result<(), RespondError> {
-        match self.frame(piece.len() as u64)? {
+    pub async fn write_all(&mut self, chunk: &[u8]) -> Result<(), RespondError> {
+        match self.frame(chunk.len() as u64)? {
             Some((before, after)) => {
                 self.connection.check_interrupt()?;
-                self.send([before.as_bytes(), piece, after]).await?;
-                self.connection.turn.sent_bytes += piece.len() as u64;
+                self.send([before.as_bytes(), chunk, after]).await?;
+                self.connection.turn.sent_bytes += chunk.len() as u64;
                 Ok(())
             }
             None => Ok(()),
         }
     }
 
-    /// Like [`BodyWriter::write_all`], for a piece of a file. The data is not copied. It should be in the page cache:
+    /// Like [`BodyWriter::write_all`], for a chunk of a file. The data is not copied. It should be in the page cache:
     /// if it has to be read from disk, this blocks the thread.
     ///
     /// # Errors
-    /// [`RespondError`], also if the file cannot be read or ends before the piece does. The answer cannot be completed
+    /// [`RespondError`], also if the file cannot be read or ends before the chunk does. The answer cannot be completed
     /// then.
     pub async fn send_file(&mut self, file: BorrowedFd<'_>, range: Range<u64>) -> Result<(), RespondError> {
         let bytes = range.end.saturating_sub(range.start);
@@ -100,7 +100,7 @@ impl BodyWriter {
         self.send([after, &[], &[]]).await
     }
 
-    /// Counts a piece of the body. Returns the bytes to send before and after it, or `None` if nothing is to be sent.
+    /// Counts a chunk of the body. Returns the bytes to send before and after it, or `None` if nothing is to be sent.
     fn frame(&mut self, bytes: u64) -> Result<Option<(String, &'static [u8])>, RespondError> {
         match &mut self.coding {
             _ if bytes == 0 => Ok(None),
@@ -115,7 +115,7 @@ impl BodyWriter {
         }
     }
 
-    /// Sends the head, if it was not sent yet, without waiting for the first piece of the body.
+    /// Sends the head, if it was not sent yet, without waiting for the first chunk of the body.
     ///
     /// # Errors
     /// [`RespondError`]. The answer cannot be completed then.
@@ -150,8 +150,8 @@ impl BodyWriter {
         self.is_writing = true;
         self.connection.turn.sent = Sent::Some;
         let head = std::mem::take(&mut self.head);
-        let mut pieces = [&head, first, second, third].map(IoSlice::new);
-        self.connection.write_all(&mut pieces).await?;
+        let mut chunks = [&head, first, second, third].map(IoSlice::new);
+        self.connection.write_all(&mut chunks).await?;
         self.is_writing = false;
         Ok(())
     }

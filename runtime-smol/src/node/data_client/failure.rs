@@ -49,7 +49,7 @@ pub(crate) fn broken_off(reason: &impl ToString) -> TransferFailure {
 }
 
 /// Treat an invalid response like no response.
-pub(crate) fn nonsense(error: &impl ToString) -> TransferFailure {
+pub(crate) fn invalid_response(error: &impl ToString) -> TransferFailure {
     TransferFailure::BrokenOff { reason: format!("its answer is invalid: {}", error.to_string()) }
 }
 

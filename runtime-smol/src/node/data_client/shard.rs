@@ -13,7 +13,7 @@ use lode_core::http::transfer::TransferFailure;
 use lode_core::object::{BlobId, Description};
 use lode_core::redundancy::erasure::ShardNote;
 
-use super::failure::{etag_of, failure_of_status, nonsense, transfer_failure};
+use super::failure::{etag_of, failure_of_status, invalid_response, transfer_failure};
 use super::{finish, target_of};
 use crate::http::client::{HttpClient, Request};
 
@@ -40,15 +40,15 @@ pub(crate) async fn is_usable(
     client: &HttpClient,
     server: &ServerAddress,
     name: &ObjectName,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<bool, TransferFailure> {
     let target = target_of(name);
-    let request = Request::new(Method::Head, &target).head_limit(patience);
+    let request = Request::new(Method::Head, &target).head_limit(timeout);
     let response = client.send(server, &request).await.map_err(|error| transfer_failure(&error))?;
     if response.status() != 200 {
         return Err(failure_of_status(response.status()));
     }
-    let notes = Notes::from_headers(name, response.headers().iter()).map_err(|error| nonsense(&error))?;
+    let notes = Notes::from_headers(name, response.headers().iter()).map_err(|error| invalid_response(&error))?;
     let stored = etag_of(&response).map(|etag| etag.checksum());
     finish(response).await;
     Ok(checked_note(notes.description.as_ref(), stored).is_some())

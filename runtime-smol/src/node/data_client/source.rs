@@ -24,7 +24,7 @@ pub(crate) struct Source {
     hasher: blake3::Hasher,
     left_bytes: u64,
     deadline: Deadline,
-    pub(crate) patience: Duration,
+    pub(crate) timeout: Duration,
 }
 
 /// Why a blob could not be read completely.
@@ -39,10 +39,10 @@ async fn open(
     client: &HttpClient,
     name: &ObjectName,
     from: &ServerAddress,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Source, SourceFault> {
     let target = target_of(name);
-    let request = Request::new(Method::Get, &target).head_limit(patience);
+    let request = Request::new(Method::Get, &target).head_limit(timeout);
     let response = client.send(from, &request).await.map_err(|error| SourceFault::Failed(transfer_failure(&error)))?;
     match response.status() {
         200 => {}
@@ -65,7 +65,7 @@ async fn open(
         (_, Some(checksum)) if has_changed(notes.description.as_ref(), checksum) => Err(SourceFault::NoSoundOne),
         (Some(size_bytes), Some(checksum)) => {
             let (hasher, left_bytes, deadline) = (blake3::Hasher::new(), size_bytes, Deadline::new());
-            Ok(Source { response, size_bytes, checksum, notes, hasher, left_bytes, deadline, patience })
+            Ok(Source { response, size_bytes, checksum, notes, hasher, left_bytes, deadline, timeout })
         }
         _ => Err(SourceFault::Failed(broken_off(&"it did not announce the length and checksum of its copy"))),
     }
@@ -77,9 +77,9 @@ impl Source {
         client: &HttpClient,
         blob: &CommittedBlob,
         from: &ServerAddress,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Self, SourceFault> {
-        let mut source = open(client, &blob.blob.name(), from, patience).await?;
+        let mut source = open(client, &blob.blob.name(), from, timeout).await?;
         // A blob from before descriptions existed has no label, and neither does its copy.
         source.notes.label = source.notes.description.as_ref().map(|_| blob.label());
         Ok(source)
@@ -89,13 +89,13 @@ impl Source {
         self.size_bytes.saturating_sub(self.left_bytes)
     }
 
-    /// Reads the next piece and returns its length, or `None` at the end. The last piece is returned only if the whole
+    /// Reads the next chunk and returns its length, or `None` at the end. The last chunk is returned only if the whole
     /// blob matches its checksum.
-    pub(crate) async fn next(&mut self, piece: &mut [u8]) -> Result<Option<usize>, SourceFault> {
+    pub(crate) async fn next(&mut self, chunk: &mut [u8]) -> Result<Option<usize>, SourceFault> {
         if self.left_bytes == 0 {
             return Ok(None);
         }
-        let count = match self.deadline.within(self.patience, self.response.read_body(piece)).await {
+        let count = match self.deadline.within(self.timeout, self.response.read_body(chunk)).await {
             Ok(Ok(0)) => return Err(SourceFault::Failed(broken_off(&"its body is shorter than announced"))),
             Ok(Ok(count)) => count,
             // If a server starts to send and then breaks off, it has hit a bad disk block or is gone, so other servers
@@ -103,7 +103,7 @@ impl Source {
             Ok(Err(error)) => return Err(SourceFault::Failed(transfer_failure(&error))),
             Err(_elapsed) => return Err(SourceFault::Failed(TransferFailure::TimedOut)),
         };
-        self.hasher.update(piece.get(..count).unwrap_or_default());
+        self.hasher.update(chunk.get(..count).unwrap_or_default());
         self.left_bytes = self.left_bytes.saturating_sub(count as u64);
         if self.left_bytes == 0 && Checksum::new(*self.hasher.finalize().as_bytes()) != self.checksum {
             return Err(SourceFault::NoSoundOne);

@@ -39,7 +39,7 @@ impl ReservedPort {
 
     /// Answers requests with 503 and this reason, and checks for life with 200. Ends only if the process has no more file
     /// descriptors. Dropping the future closes the connections.
-    pub async fn put_off(&self, reason: &'static str, tls: Option<ServerTls>) {
+    pub async fn serve_unavailable(&self, reason: &'static str, tls: Option<ServerTls>) {
         let Ok(listener) = self.listener.get_ref().try_clone().and_then(Async::new) else { return };
         let handler = move |exchange: Exchange| async move {
             let is_live = LIVE.iter().any(|path| exchange.target().path() == path.as_bytes());

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use futures::StreamExt as _;
 use lode_core::base::address::ServerAddress;
 use lode_core::catalog::rebuild::{FoundCopy, Rebuild};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, State, changes};

@@ -13,7 +13,7 @@ use lode_core::redundancy::erasure::Holder;
 use super::locks;
 use super::put_back::buckets_of;
 use crate::catalog::Catalog;
-use crate::recovery::error::{ReconcileError, nonsense};
+use crate::recovery::error::{ReconcileError, invalid_response};
 use crate::recovery::status::{for_each_version, servers_of};
 
 /// The changes that bring a stale catalog up to date.
@@ -163,7 +163,7 @@ async fn recorded_uploaders(
     last_commits: &[BlobId],
 ) -> Result<BTreeSet<Incarnation>, ReconcileError> {
     let answer = catalog.ask(CatalogRequest::Uploaders).await?;
-    let CatalogAnswer::Uploaders(registered) = answer else { return Err(nonsense(&answer)) };
+    let CatalogAnswer::Uploaders(registered) = answer else { return Err(invalid_response(&answer)) };
     Ok(registered.into_iter().chain(last_commits.iter().map(|blob| blob.uploader())).collect())
 }
 
@@ -173,7 +173,7 @@ async fn recorded_uploaders(
 /// If the catalog fails.
 pub async fn retentions(catalog: &dyn Catalog) -> Result<BTreeMap<Bucket, Retention>, ReconcileError> {
     let answer = catalog.ask(CatalogRequest::Buckets).await?;
-    let CatalogAnswer::Buckets(buckets) = answer else { return Err(nonsense(&answer)) };
+    let CatalogAnswer::Buckets(buckets) = answer else { return Err(invalid_response(&answer)) };
     Ok(buckets.into_iter().collect())
 }
 
@@ -184,7 +184,7 @@ async fn created_again(
     versions: impl Iterator<Item = &HeldBlob>,
 ) -> Result<BTreeMap<Bucket, WallTime>, ReconcileError> {
     let answer = catalog.ask(CatalogRequest::DescribeBuckets { bucket: None }).await?;
-    let CatalogAnswer::BucketRecords(records) = answer else { return Err(nonsense(&answer)) };
+    let CatalogAnswer::BucketRecords(records) = answer else { return Err(invalid_response(&answer)) };
     let recorded: BTreeMap<Bucket, Option<WallTime>> =
         records.into_iter().map(|record| (record.bucket, record.created)).collect();
     let mut created_again = BTreeMap::new();

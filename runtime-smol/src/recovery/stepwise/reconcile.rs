@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Fate, HeldBlob};
+use lode_core::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, HeldBlob};
 use lode_core::object::BlobId;
 
 use super::difference::{Difference, Renumbered};
 use super::locks;
 use super::put_back::{restore_buckets, restore_versioning};
 use crate::catalog::Catalog;
-use crate::recovery::error::{ReconcileError, nonsense};
+use crate::recovery::error::{ReconcileError, invalid_response};
 use crate::recovery::status::{PAGE, do_it, note_reading, renew};
 
 /// Restores missing versions, removes replaced ones, and gives the catalog a new ID. `read` contains the data servers
@@ -53,8 +53,8 @@ pub async fn reconcile(
         do_it(catalog, CatalogRequest::Restore { versions: page.to_vec() }).await?;
     }
     // Anything that is missing now would be deleted as soon as the catalog counts as up to date.
-    let fates = settle(catalog, &lost).await?;
-    let not_there = fates.values().filter(|fate| !matches!(fate, Fate::Kept(_))).count();
+    let outcomes = settle(catalog, &lost).await?;
+    let not_there = outcomes.values().filter(|outcome| !matches!(outcome, BlobOutcome::Kept(_))).count();
     if not_there > 0 {
         return Err(ReconcileError::NotBroughtBack(not_there));
     }
@@ -68,13 +68,13 @@ pub async fn reconcile(
 /// Returns the versions that the catalog does not know to have been removed. Also makes the catalog forget these blobs,
 /// which it may have classified as garbage of failed uploads.
 async fn never_committed(catalog: &dyn Catalog, versions: &[HeldBlob]) -> Result<Vec<HeldBlob>, ReconcileError> {
-    let fates = settle(catalog, versions).await?;
-    let is_lost = |blob: &BlobId| matches!(fates.get(blob), Some(Fate::Condemned | Fate::Forgotten));
+    let outcomes = settle(catalog, versions).await?;
+    let is_lost = |blob: &BlobId| matches!(outcomes.get(blob), Some(BlobOutcome::Condemned | BlobOutcome::Forgotten));
     // Garbage is forgotten only when no copy of it is recorded on any server.
     let mut after = None;
     loop {
         let answer = catalog.ask(CatalogRequest::Garbage { after, limit: PAGE }).await?;
-        let CatalogAnswer::Garbage(page) = answer else { return Err(nonsense(&answer)) };
+        let CatalogAnswer::Garbage(page) = answer else { return Err(invalid_response(&answer)) };
         let Some(last) = page.last() else { break };
         after = Some(last.blob);
         let mut noted_on: BTreeMap<ServerAddress, Vec<BlobId>> = BTreeMap::new();
@@ -91,13 +91,13 @@ async fn never_committed(catalog: &dyn Catalog, versions: &[HeldBlob]) -> Result
 }
 
 /// What the catalog knows about the blobs of these versions.
-async fn settle(catalog: &dyn Catalog, versions: &[HeldBlob]) -> Result<BTreeMap<BlobId, Fate>, ReconcileError> {
-    let mut fates = BTreeMap::new();
+async fn settle(catalog: &dyn Catalog, versions: &[HeldBlob]) -> Result<BTreeMap<BlobId, BlobOutcome>, ReconcileError> {
+    let mut outcomes = BTreeMap::new();
     for page in versions.chunks(PAGE) {
         let blobs = page.iter().map(|held| held.record.blob).collect();
         let answer = catalog.ask(CatalogRequest::Settle { blobs, held_on: None }).await?;
-        let CatalogAnswer::Settled(settled) = answer else { return Err(nonsense(&answer)) };
-        fates.extend(settled);
+        let CatalogAnswer::Settled(settled) = answer else { return Err(invalid_response(&answer)) };
+        outcomes.extend(settled);
     }
-    Ok(fates)
+    Ok(outcomes)
 }

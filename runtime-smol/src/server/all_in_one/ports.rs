@@ -19,7 +19,7 @@ const CONSOLE_PORT: u16 = 9001;
 
 /// Early clients wait this long, because set-up scripts take a live server for a ready one and do not try again. Then they are
 /// told to come back later: Kubernetes kills a server that has not answered for 30 s.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 const STARTING: &str = "The server is opening its disks or recovering its catalog. Its log shows the progress.";
 
@@ -46,13 +46,13 @@ impl Ports {
     /// Does the work, and answers clients if it takes long. Otherwise a supervisor would kill a server that recovers.
     pub(super) fn while_starting<T>(&self, settings: &Settings, work: impl FnOnce() -> T) -> T {
         let (finish, finished) = Shutdown::new();
-        let put_off = async {
-            Timer::after(PATIENCE).await;
-            let s3 = self.s3.put_off(STARTING, settings.tls.clone());
-            join(s3, self.console.put_off(STARTING, settings.console_tls.clone())).await;
+        let serve_unavailable = async {
+            Timer::after(TIMEOUT).await;
+            let s3 = self.s3.serve_unavailable(STARTING, settings.tls.clone());
+            join(s3, self.console.serve_unavailable(STARTING, settings.console_tls.clone())).await;
         };
         thread::scope(|scope| {
-            scope.spawn(|| smol::block_on(or(finished.requested(), put_off)));
+            scope.spawn(|| smol::block_on(or(finished.requested(), serve_unavailable)));
             let done = work();
             finish.request();
             done

@@ -11,7 +11,7 @@ use async_io::Timer;
 use lode_core::base::address::{DiskId, ServerAddress};
 use lode_core::catalog::CatalogRequest;
 use lode_core::catalog::settings_copy::FoundSettings;
-use lode_core::catalog::stale::{CatalogId, CatalogStanding};
+use lode_core::catalog::stale::{CatalogId, CatalogStatus};
 use lode_core::data_server::disk_set::{CatalogFile, CatalogLoss, CatalogStart, CatalogStep, OwnCatalog};
 use lode_core::object::Bucket;
 use lode_core::recovery::{Choices, Event, Options, Recovery, SettingsSource};
@@ -108,7 +108,7 @@ async fn fit(
             Some(loss) => Err(loss.clone()),
             None => open(store, own, client).await?,
         };
-        let file = opened.as_ref().map_or(CatalogFile::Lost, |(_, standing)| CatalogFile::Found(*standing));
+        let file = opened.as_ref().map_or(CatalogFile::Lost, |(_, status)| CatalogFile::Found(*status));
         let step = store.set.next_step(file, terms.copies, &store.attendance(terms.may_lack_objects));
         if start.checks_before(step) && check(store, start).await {
             continue;
@@ -151,7 +151,7 @@ pub(super) fn leave_drained_disk(store: &mut Store) -> Result<(), Failure> {
 /// # Errors
 /// If it has another catalog, or does not answer.
 pub(super) async fn assert_moved_to(catalog: &dyn Catalog, id: CatalogId) -> Result<(), Failure> {
-    if recovery::standing(catalog, None, &[]).await?.id == id {
+    if recovery::catalog_status(catalog, None, &[]).await?.id == id {
         return Ok(());
     }
     Err(Failure::Usage(format!(
@@ -173,7 +173,7 @@ async fn open(
     store: &Store,
     own: OwnCatalog,
     client: &HttpClient,
-) -> Result<Result<(SqliteCatalog, CatalogStanding), CatalogLoss>, Failure> {
+) -> Result<Result<(SqliteCatalog, CatalogStatus), CatalogLoss>, Failure> {
     let catalog = match store.home() {
         None => return Ok(Err(CatalogLoss::DiskGone)),
         Some(home) if home.dir.lacks_catalog() => return Ok(Err(CatalogLoss::FileGone)),
@@ -182,11 +182,11 @@ async fn open(
             opened => opened.map_err(not_opened)?,
         },
     };
-    let id = recovery::standing(&catalog, None, &[]).await?.id;
+    let id = recovery::catalog_status(&catalog, None, &[]).await?.id;
     let (memory, _) = recovery::memory_of_some(client, &store.servers(), id).await;
-    let standing = recovery::standing(&catalog, Some(id), &memory.commits).await?;
-    let loss = own.loss(standing, recovery::assert_new(&catalog).await.is_ok());
-    Ok(loss.map_or(Ok((catalog, standing)), Err))
+    let status = recovery::catalog_status(&catalog, Some(id), &memory.commits).await?;
+    let loss = own.loss(status, recovery::assert_new(&catalog).await.is_ok());
+    Ok(loss.map_or(Ok((catalog, status)), Err))
 }
 
 /// Makes the first catalog of a store.
@@ -338,7 +338,7 @@ fn begin(store: &Store) -> Result<(SqliteCatalog, DiskId, Dir), Failure> {
 
 /// Makes it the store's catalog. If the process dies before the last step, the next start makes another one.
 async fn finish(store: &mut Store, catalog: &SqliteCatalog, disk: DiskId, dir: &Dir) -> Result<(), Failure> {
-    store.set.rebuilt(disk, recovery::standing(catalog, None, &[]).await?.id, &store.working());
+    store.set.rebuilt(disk, recovery::catalog_status(catalog, None, &[]).await?.id, &store.working());
     store.save()?;
     dir.finish_catalog().map_err(not_written(dir))
 }

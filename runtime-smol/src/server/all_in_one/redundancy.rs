@@ -17,7 +17,7 @@ use crate::startup::args::ServerArgs;
 use crate::startup::failure::Failure;
 
 /// A server starts also while its shared catalog does not answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What the options and variables ask for.
 #[derive(Debug, Clone, Copy)]
@@ -88,7 +88,7 @@ impl Wish {
 
     /// Returns the setting of the store, and warns if it is not what was asked for.
     pub(super) async fn compare(self, store: &Store, catalog: &dyn Catalog) -> Option<Redundancy> {
-        let told = smol::future::or(read(catalog).map(Result::ok), Timer::after(PATIENCE).map(|_| None));
+        let told = smol::future::or(read(catalog).map(Result::ok), Timer::after(TIMEOUT).map(|_| None));
         let setting = told.await?.cluster;
         let (source, asked) = match self {
             Self::Copies(copies) => ("--copies", setting.and(Some(Redundancy::Copies(copies)))),

@@ -17,7 +17,7 @@ use lode_smol::catalog::settings::SettingsKey;
 use lode_smol::catalog::sqlite::SqliteCatalog;
 use lode_smol::http::client::HttpClient;
 use lode_smol::http::cluster_key::random_secret;
-use lode_smol::recovery::{recollection, tell_former};
+use lode_smol::recovery::{known_peers, tell_former};
 
 use super::disk_file::DiskFile;
 use super::folder::{DISK_FILE, Dir, ROOT_KEY, UNFILLED};
@@ -217,7 +217,7 @@ impl Store {
     pub(super) async fn drop_forgotten(&mut self, client: &HttpClient) {
         let mut gone = self.missing();
         if !gone.is_empty() {
-            let former = recollection(client, &self.servers()).await.0.former();
+            let former = known_peers(client, &self.servers()).await.0.former();
             gone.retain(|disk| former.contains(&(*disk).into()));
             self.has_dropped_disks = !gone.is_empty();
             self.set.remove(&gone);

@@ -17,7 +17,7 @@ use super::folder::{DISK_FILE, Dir, SYSTEM};
 use crate::startup::failure::Failure;
 
 /// A disk that sleeps answers within this time.
-const PATIENCE: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// What file systems and tools put into a folder that people call empty.
 const HARMLESS: [&str; 8] =
@@ -50,7 +50,7 @@ pub(super) fn all(folders: &[PathBuf]) -> Result<Vec<Surveyed>, Failure> {
         thread::spawn(move || tell.send(one(Dir::resolve(&given))).is_ok());
         told
     };
-    let (answers, deadline): (Vec<_>, _) = (folders.iter().map(start).collect(), Instant::now() + PATIENCE);
+    let (answers, deadline): (Vec<_>, _) = (folders.iter().map(start).collect(), Instant::now() + TIMEOUT);
     let wait = |(told, given): (mpsc::Receiver<_>, &PathBuf)| {
         told.recv_timeout(deadline.saturating_duration_since(Instant::now())).unwrap_or_else(|_| Ok(hung(given)))
     };
@@ -90,8 +90,8 @@ fn assert_apart(dirs: &[&Dir]) -> Result<(), Failure> {
 
 fn hung(given: &Path) -> Surveyed {
     let dir = Dir::unresolved(given);
-    let trouble = format!("{dir} has not answered for {} s: check its disk", PATIENCE.as_secs());
-    Surveyed::new(dir, String::new()).failing(trouble)
+    let error = format!("{dir} has not answered for {} s: check its disk", TIMEOUT.as_secs());
+    Surveyed::new(dir, String::new()).failing(error)
 }
 
 fn one(dir: Dir) -> Result<Surveyed, Refusal> {
@@ -177,13 +177,13 @@ impl Surveyed {
         Self { dir, folder, file: None, lock: None, buckets: Vec::new(), trouble: None, is_forbidden: false }
     }
 
-    fn failing(self, trouble: String) -> Self {
-        Self { trouble: Some(trouble), ..self }
+    fn failing(self, error: String) -> Self {
+        Self { trouble: Some(error), ..self }
     }
 
-    fn unwritable(mut self, exists: bool, trouble: String) -> Self {
+    fn unwritable(mut self, exists: bool, error: String) -> Self {
         self.folder.content = Content::Empty { exists, is_writable: false };
-        self.failing(trouble)
+        self.failing(error)
     }
 
     fn empty(mut self, exists: bool) -> Self {

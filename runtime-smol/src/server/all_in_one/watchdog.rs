@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use async_io::Timer;
 use futures::future::join;
 use lode_core::base::time;
-use lode_core::cluster::wire::DiskTrouble;
+use lode_core::cluster::wire::DiskFault;
 use lode_core::data_server::disk_set::{CatalogLoss, CatalogWatch, Sign, WatchStep};
 use lode_smol::api::Readiness;
 use lode_smol::base::shutdown::Shutdown;
@@ -106,7 +106,7 @@ impl Watchdog {
     }
 
     fn last_words(&self, loss: &CatalogLoss) -> String {
-        let hangs = *loss == CatalogLoss::DiskFailed(DiskTrouble::Stuck);
+        let hangs = *loss == CatalogLoss::DiskFailed(DiskFault::Stuck);
         let more = if hangs {
             ". The kernel keeps this process until the disk is thawed or taken offline, or the machine reboots"
         } else {

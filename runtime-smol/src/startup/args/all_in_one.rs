@@ -104,7 +104,7 @@ pub(crate) struct ServerArgs {
     #[command(flatten)]
     pub(crate) bounds: BoundsArgs,
 
-    /// Memory for uploads of up to 1 MiB, which are held until they are stored
+    /// Memory for uploads of up to 1 MiB, which are buffered until they are stored
     ///
     /// Reads that need parity may take four times as much.
     #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "256MiB", help_heading = "Bounds")]

@@ -130,14 +130,14 @@ pub(crate) struct ApiArgs {
     #[arg(long, value_name = "DURATION", default_value = "250ms", help_heading = "Timing")]
     pub(crate) ask_directly_after: Duration,
 
-    /// Uploads up to this size are held in memory until they are stored
+    /// Uploads up to this size are buffered in memory until they are stored
     ///
-    /// If a data server fails during the upload, the held body is sent to another one. Larger uploads are passed on as
+    /// If a data server fails during the upload, the buffered body is sent to another one. Larger uploads are passed on as
     /// they arrive: if too many of their data servers fail, the client gets 503 and has to send the body again.
     #[arg(long, value_name = "SIZE", value_parser = bytes, default_value = "1MiB", help_heading = "Bounds")]
     pub(crate) held_body: ByteSize,
 
-    /// Memory for all held uploads together
+    /// Memory for all buffered uploads together
     ///
     /// When it is used up, a further upload waits a moment and is then passed on as it arrives, like a larger one.
     /// Reads that need parity may take four times as much.
@@ -375,7 +375,7 @@ pub(crate) struct BusArgs {
 pub(crate) struct BoundsArgs {
     /// Largest number of requests served at the same time
     ///
-    /// Further requests get 503 with Retry-After. An API server shares these places fairly among keys, and among the
+    /// Further requests get 503 with Retry-After. An API server shares these slots fairly among keys, and among the
     /// addresses of clients without a key. Operators and health checks do not count.
     #[arg(long, value_name = "N", default_value_t = 4096, help_heading = "Bounds")]
     pub(crate) max_requests: usize,

@@ -16,8 +16,8 @@ async fn echo(mut exchange: Exchange) {
     let body = exchange.read_whole_body(u64::MAX).await.unwrap();
     let head = ResponseHead::new(StatusCode::Ok).header("x-tls", exchange.tls_version().unwrap_or("none"));
     let mut writer = exchange.start(head, Some(body.len() as u64)).unwrap();
-    for piece in body.chunks(100_000) {
-        writer.write_all(piece).await.unwrap();
+    for chunk in body.chunks(100_000) {
+        writer.write_all(chunk).await.unwrap();
     }
     writer.finish().await.unwrap();
 }

@@ -7,7 +7,7 @@ use lode_core::catalog::stale::{CatalogId, remember};
 use lode_core::cluster::inventory::{
     CommittedBlob, FullEntry, FullPage, InventoryEntry, InventoryPage, InventoryQuery,
 };
-use lode_core::cluster::wire::DiskTrouble;
+use lode_core::cluster::wire::DiskFault;
 use lode_core::data_server::messages::{Checked, Counts, DataInput, DataResponse, DescribedPage, DiskFailure};
 use lode_core::data_server::scrub::{SCRUB_PAGE, ScrubPart, ScrubPlace, ScrubRecord};
 use lode_core::http::refusal::Refusal;
@@ -107,7 +107,7 @@ impl World<'_> {
     /// read the middle of the files.
     fn look_at_blobs(&mut self, node: Node, blobs: &[CommittedBlob]) -> Vec<BlobId> {
         let machine = self.data(node).and_then(|data| data.machine.as_ref());
-        let has_failed = machine.is_some_and(|machine| machine.disk_trouble() == Some(DiskTrouble::Broken));
+        let has_failed = machine.is_some_and(|machine| machine.disk_trouble() == Some(DiskFault::Broken));
         let can_write = !self.faults.on(Kind::DiskWriteError, node);
         let numbered: Vec<_> = blobs.iter().map(|blob| (*blob, self.known_blob(&blob.blob.name()))).collect();
         let Some(data) = self.data_mut(node) else { return Vec::new() };

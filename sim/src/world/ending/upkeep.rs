@@ -22,7 +22,7 @@ use std::time::Duration;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::Instant;
 use lode_core::catalog::HeldBlob;
-use lode_core::cluster::wire::DiskTrouble;
+use lode_core::cluster::wire::DiskFault;
 use lode_core::data_server::DataServer;
 use lode_core::data_server::messages::{DataOperation, ScrubCommand};
 use lode_core::object::BlobId;
@@ -165,7 +165,7 @@ impl World<'_> {
         let datas = (1..=self.plan.cluster.datas).map(Node::Data).filter(|node| !self.is_outside(*node));
         let server = |node| {
             let machine: &DataServer = self.data(node)?.machine.as_ref()?;
-            let disk_has_failed = machine.disk_trouble() == Some(DiskTrouble::Broken);
+            let disk_has_failed = machine.disk_trouble() == Some(DiskFault::Broken);
             let (takes_objects, draining) = (machine.accepts_writes(), machine.is_draining());
             Some(Server { node, takes_objects, draining, disk_has_failed })
         };

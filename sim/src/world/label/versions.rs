@@ -5,7 +5,7 @@ use lode_core::api_server::messages::versions::{
 };
 use lode_core::base::address::ServerAddress;
 use lode_core::catalog::{
-    CatalogAnswer, CatalogFailure, CatalogRequest, Fate, LifecycleRequest, LockRequest, State, VersionRecord,
+    BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, LifecycleRequest, LockRequest, State, VersionRecord,
 };
 use lode_core::object::BlobId;
 
@@ -163,10 +163,10 @@ pub(super) fn catalog_answer(answer: &CatalogAnswer) -> String {
             format!("listed {}{}", keys.join(", "), if page.next.is_some() { ", and more" } else { "" })
         }
         CatalogAnswer::Settled(fates) => match fates.first() {
-            Some((_, Fate::Kept(version))) => format!("settled: version {version}"),
-            Some((_, Fate::Gone(version))) => format!("settled: was version {version}"),
-            Some((_, Fate::Condemned)) | None => "settled: condemned".to_owned(),
-            Some((_, Fate::Forgotten)) => "settled: forgotten".to_owned(),
+            Some((_, BlobOutcome::Kept(version))) => format!("settled: version {version}"),
+            Some((_, BlobOutcome::Gone(version))) => format!("settled: was version {version}"),
+            Some((_, BlobOutcome::Condemned)) | None => "settled: condemned".to_owned(),
+            Some((_, BlobOutcome::Forgotten)) => "settled: forgotten".to_owned(),
         },
         CatalogAnswer::Blobs(blobs) => format!("{} blobs", blobs.len()),
         CatalogAnswer::Garbage(garbage) => format!("{} blobs of garbage", garbage.len()),

@@ -14,7 +14,7 @@ use lode_core::catalog::model::Catalog;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, changes};
-use lode_core::cluster::wire::DiskTrouble;
+use lode_core::cluster::wire::DiskFault;
 use lode_core::object::BlobId;
 use lode_core::recovery::{BoxFuture, Choices, Driver, Event, Options, Recovery, RecoveryError, SettingsSource};
 
@@ -86,7 +86,7 @@ impl World<'_> {
         let datas = (1..=self.plan.cluster.datas).map(Node::Data);
         let is_broken = |node: &Node| {
             let machine = self.data(*node).and_then(|data| data.machine.as_ref());
-            machine.is_some_and(|machine| machine.disk_trouble() == Some(DiskTrouble::Broken))
+            machine.is_some_and(|machine| machine.disk_trouble() == Some(DiskFault::Broken))
         };
         datas.filter(is_broken).map(|node| self.address_of(node)).collect()
     }

@@ -1,4 +1,4 @@
-//! Which objects clients encrypt, and a model of the cipher: it has the segments and tags of the real one, and opens only with the
+//! Which objects clients encrypt, and a model of the cipher: it has the frames and tags of the real one, and opens only with the
 //! same key.
 //!
 //! Checker `s3_encryption`: an object with a key of its client is not sent for another key, or without one.
@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 use super::http::{HttpRequest, Sent};
 use crate::history::s3_log::Asked;
 
-const SEGMENT_BYTES: usize = 64 << 10;
+const FRAME_BYTES: usize = 64 << 10;
 const TAG_BYTES: usize = 16;
 
 /// Two keys of clients with their MD5, in Base64.
@@ -75,7 +75,7 @@ impl Protection {
     }
 }
 
-/// Encrypts or decrypts a segment. Returns its tag, if the bytes were not encrypted before.
+/// Encrypts or decrypts a frame. Returns its tag, if the bytes were not encrypted before.
 fn turn(key: &BlobKey, number: u64, is_last: bool, bytes: &mut [u8]) -> [u8; TAG_BYTES] {
     let nonce =
         Sha256::new().chain_update(key.expose()).chain_update(number.to_be_bytes()).chain_update([is_last.into()]);
@@ -87,27 +87,27 @@ fn turn(key: &BlobKey, number: u64, is_last: bool, bytes: &mut [u8]) -> [u8; TAG
 
 /// The blob for this content, and the tags that are apart.
 pub(super) fn seal(sealing: &Sealing, mut content: Vec<u8>) -> (Vec<u8>, Vec<u8>) {
-    let (mut blob, mut apart, count) = (Vec::new(), Vec::new(), content.len().div_ceil(SEGMENT_BYTES) as u64);
-    for (number, segment) in (0..).zip(content.chunks_mut(SEGMENT_BYTES)) {
-        let tag = turn(&sealing.key, number, number + 1 == count, segment);
-        blob.extend_from_slice(segment);
+    let (mut blob, mut apart, count) = (Vec::new(), Vec::new(), content.len().div_ceil(FRAME_BYTES) as u64);
+    for (number, frame) in (0..).zip(content.chunks_mut(FRAME_BYTES)) {
+        let tag = turn(&sealing.key, number, number + 1 == count, frame);
+        blob.extend_from_slice(frame);
         if sealing.tags == Tags::Apart { apart.extend(tag) } else { blob.extend(tag) }
     }
     (blob, apart)
 }
 
-/// The wanted bytes. `None` if the key, a tag or the place of a segment is wrong.
+/// The wanted bytes. `None` if the key, a tag or the place of a frame is wrong.
 pub(super) fn open(source: &EncryptedSource, mut stored: &[u8]) -> Option<Vec<u8>> {
     let (mut content, first, is_apart) = (Vec::new(), source.segments.first_number(), !source.tags.is_empty());
     let skipped = if is_apart { usize::try_from(first).ok()? } else { 0 };
-    stored.split_off(..skipped * SEGMENT_BYTES)?;
+    stored.split_off(..skipped * FRAME_BYTES)?;
     let mut apart = source.tags.chunks(TAG_BYTES).skip(skipped);
-    for (number, segment) in (first..).map_while(|number| Some((number, source.segments.segment(number)?))) {
-        let mut bytes = stored.split_off(..segment.length_bytes)?.to_vec();
+    for (number, frame) in (first..).map_while(|number| Some((number, source.segments.segment(number)?))) {
+        let mut bytes = stored.split_off(..frame.length_bytes)?.to_vec();
         let tag = if is_apart { apart.next()? } else { stored.split_off(..TAG_BYTES)? };
-        turn(&source.key, number, segment.is_last, &mut bytes);
-        content.extend_from_slice(&bytes[segment.wanted]);
-        (turn(&source.key, number, segment.is_last, &mut bytes) == tag).then_some(())?;
+        turn(&source.key, number, frame.is_last, &mut bytes);
+        content.extend_from_slice(&bytes[frame.wanted]);
+        (turn(&source.key, number, frame.is_last, &mut bytes) == tag).then_some(())?;
     }
     Some(content)
 }

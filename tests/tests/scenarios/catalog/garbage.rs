@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use lode_core::base::address::ServerAddress;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Fate, Garbage};
+use lode_core::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest, Garbage};
 use lode_core::object::{BlobId, Version};
 
 use super::races::{Handles, race};
@@ -27,7 +27,7 @@ pub(crate) fn the_oldest_is_forgotten_first(handles: Handles<'_>) {
     }
     assert_eq!(ask(catalog, forget(Duration::from_secs(1000), 2)), CatalogAnswer::Forgotten(0));
     assert_eq!(ask(catalog, forget(Duration::ZERO, 2)), CatalogAnswer::Forgotten(2));
-    let fates = [Fate::Forgotten, Fate::Gone(version), Fate::Forgotten].into_iter();
+    let fates = [BlobOutcome::Forgotten, BlobOutcome::Gone(version), BlobOutcome::Forgotten].into_iter();
     let settled = CatalogAnswer::Settled((1..).map(|number| blob(1, number)).zip(fates).collect());
     let blobs = (1..=3).map(|number| blob(1, number)).collect();
     assert_eq!(ask(catalog, CatalogRequest::Settle { blobs, held_on: None }), settled);
@@ -60,7 +60,7 @@ pub(crate) fn no_note_is_lost(handles: Handles<'_>, rounds: u64) {
                 CatalogRequest::Settle { blobs: blobs().into_iter().rev().collect(), held_on: Some(server(found)) }
             }
         });
-        let condemned = blobs().into_iter().rev().map(|blob| (blob, Fate::Condemned)).collect();
+        let condemned = blobs().into_iter().rev().map(|blob| (blob, BlobOutcome::Condemned)).collect();
         assert_eq!(answers[4], CatalogAnswer::Settled(condemned), "round {round}");
         let holders = vec![server(4), server(5)];
         let left = blobs().into_iter().map(|blob| Garbage { blob, holders: holders.clone() }).collect();

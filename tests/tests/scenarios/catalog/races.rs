@@ -8,7 +8,7 @@ use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::id::Incarnation;
 use lode_core::catalog::{
-    CatalogAnswer, CatalogRequest, Fate, Found, KeyAnswer, KeyRequest, LifecycleRequest, State, Written,
+    BlobOutcome, CatalogAnswer, CatalogRequest, Found, KeyAnswer, KeyRequest, LifecycleRequest, State, Written,
 };
 use lode_core::object::etag::ETag;
 use lode_core::object::{ObjectPath, Version};
@@ -133,7 +133,7 @@ pub(crate) fn a_commit_and_a_settlement_agree(handles: Handles<'_>, rounds: u64)
             _ => CatalogRequest::Settle { blobs: vec![blob], held_on: None },
         });
         let is_written = is_first(&answers[0]);
-        let settled = if is_written { Fate::Kept(Version::FIRST) } else { Fate::Condemned };
+        let settled = if is_written { BlobOutcome::Kept(Version::FIRST) } else { BlobOutcome::Condemned };
         for (racer, answer) in answers.iter().enumerate() {
             let agrees = match racer % 2 {
                 0 if is_written => is_first(answer),

@@ -8,7 +8,7 @@ use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::runs::{BlobRange, RunRequest};
 use lode_core::catalog::stale::{CatalogId, HeldVersion};
 use lode_core::catalog::upkeep::UpkeepAnswer;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, Fate};
+use lode_core::catalog::{BlobOutcome, CatalogAnswer, CatalogRequest};
 use lode_core::object::{Bucket, Retention, Version};
 use lode_smol::catalog::{Catalog, MemoryCatalog};
 
@@ -129,7 +129,7 @@ pub(crate) fn renumbers(catalog: &dyn Catalog) {
     renumber(3, 9);
     assert_eq!(versions(), [(5, blob(1, 2)), (1, blob(1, 1))]);
     let settled = ask(catalog, CatalogRequest::Settle { blobs: vec![blob(1, 2)], held_on: None });
-    assert_eq!(settled, CatalogAnswer::Settled(vec![(blob(1, 2), Fate::Kept(version(5)))]));
+    assert_eq!(settled, CatalogAnswer::Settled(vec![(blob(1, 2), BlobOutcome::Kept(version(5)))]));
     let (bucket, prefix) = (Bucket::objects(), String::new());
     let list = CatalogRequest::List(ListQuery { bucket, prefix, delimiter: None, after: None, limit: 9 });
     let CatalogAnswer::Listed(Some(page)) = ask(catalog, list) else { panic!("there is a bucket") };

@@ -6,7 +6,7 @@ use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
-use lode_core::catalog::pieces::Pieces;
+use lode_core::catalog::extents::Extents;
 use lode_core::catalog::share::{exchanging, part_of};
 use lode_core::catalog::uploads::single::single_upload;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, Commit, LockChange, LockRequest, State, Stored};
@@ -106,7 +106,7 @@ fn state(properties: &str, upload: Option<u64>) -> State {
     let mut properties: Properties = properties.parse().expect("properties");
     if let Some(upload) = upload {
         let upload = single_upload(WallTime::EPOCH, u128::from(upload + 1) << 32).expect("an ID");
-        properties = properties.with_pieces(&Pieces::new(100, 5, vec![upload]).expect("pieces")).expect("room");
+        properties = properties.with_pieces(&Extents::new(100, 5, vec![upload]).expect("pieces")).expect("room");
     }
     let mut metadata = Metadata::default().with_properties(properties);
     metadata.insert("m", "1").expect("metadata");

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::WallTime;
-use lode_core::catalog::pieces::{Pieces, parts_prefix, upload_path};
+use lode_core::catalog::extents::{Extents, parts_prefix, upload_path};
 use lode_core::catalog::stale::HeldVersion;
 use lode_core::catalog::uploads::single::single_upload;
 use lode_core::catalog::{
@@ -224,7 +224,7 @@ fn object_with(properties: Properties) -> State {
 
 /// The properties of an object with parts of these uploads, completed from the upload `made_by` if that is not zero.
 fn pieces_of(uploads: &[u64], made_by: u64) -> Properties {
-    let pieces = Pieces::new(100, 5, uploads.iter().map(|number| upload(*number)).collect()).expect("pieces");
+    let pieces = Extents::new(100, 5, uploads.iter().map(|number| upload(*number)).collect()).expect("pieces");
     let mut properties = Properties::default().with_pieces(&pieces).expect("properties");
     if made_by > 0 {
         properties.insert("s3-upload", upload(made_by).as_str()).expect("properties");

@@ -9,7 +9,7 @@ use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{ListQuery, Listed, Page};
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::{
-    CatalogAnswer, CatalogRequest, Fate, Found, Garbage, HeldBlob, KeyRequest, State, VersionRecord,
+    BlobOutcome, CatalogAnswer, CatalogRequest, Found, Garbage, HeldBlob, KeyRequest, State, VersionRecord,
 };
 use lode_core::object::Version;
 use lode_smol::catalog::Catalog as _;
@@ -78,7 +78,12 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
     let garbage = vec![Garbage { blob: blob(1, 1), holders: vec![holders[0].clone()] }];
     assert_eq!(answer(CatalogRequest::Garbage { after: None, limit: 10 }), CatalogAnswer::Garbage(garbage));
     let blobs = || (1..=4).map(|number| blob(1, number));
-    let fates = [Fate::Gone(version(1)), Fate::Kept(version(2)), Fate::Kept(version(1)), Fate::Condemned];
+    let fates = [
+        BlobOutcome::Gone(version(1)),
+        BlobOutcome::Kept(version(2)),
+        BlobOutcome::Kept(version(1)),
+        BlobOutcome::Condemned,
+    ];
     let settle = CatalogRequest::Settle { blobs: blobs().collect(), held_on: None };
     assert_eq!(answer(settle), CatalogAnswer::Settled(blobs().zip(fates).collect()));
     let (by, lasting) = (Incarnation::new(6), Duration::from_secs(1));

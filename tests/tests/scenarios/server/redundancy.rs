@@ -124,7 +124,7 @@ fn a_change_is_checked_logged_carried_out_and_shown() {
         let told = told(&store);
         told["stored"]["by_spare"] == json!({ "2": 1 }) && told["conversion"]["left"]["blobs"] == 0
     });
-    assert_says(&printed(&store.lode(&["status"])), &["usable, with the code 2+2", "1 version as 2+2, 1 with 2 spare"]);
+    assert_says(&printed(&store.lode(&["status"])), &["usable, with the code 2+2", "1 version as 2+2, 1 can lose 2"]);
     assert_says(&store.page("/metrics").text(), &["\nlode_coded_blobs 1\n", "\nlode_conversion_left_blobs 0\n"]);
     wait::until_true(LIMIT, "the audit log has the change", || store.printed().contains("to=2%2B2"));
 }

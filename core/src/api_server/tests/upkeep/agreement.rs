@@ -10,7 +10,7 @@ use crate::object::BlobId;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Five data servers and three copies. The blobs are on the servers 1, 2 and 3, and fill several pages of an audit.
+/// Five data servers and three copies. The blobs are on the servers 1, 2 and 3, and fill several pages of a check.
 fn cluster(apis: u64) -> (Cluster, Vec<BlobId>) {
     let mut cluster = Cluster::of(apis, 5, 3, &upkeep());
     let blobs = (0..12).map(|number| cluster.put(&format!("{number}"), &[1, 2, 3])).collect();

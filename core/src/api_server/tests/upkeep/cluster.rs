@@ -37,7 +37,7 @@ const HEARTBEAT: Duration = Duration::from_secs(5);
 
 /// How an effect fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(super) enum Fault {
     /// It succeeds.
     None,
     /// It is not carried out, and the API server receives the failure.
@@ -108,7 +108,7 @@ pub(super) struct Cluster {
     pending: Vec<(usize, ApiEffect)>,
     /// Which pending effect comes next, and how it goes. When the list is used up, the first effect comes next and
     /// succeeds.
-    pub(super) chance: Vec<(usize, Trouble)>,
+    pub(super) chance: Vec<(usize, Fault)>,
     ids: OperationIds,
     heartbeat_at: Instant,
 }
@@ -186,14 +186,14 @@ impl Cluster {
 
     pub(super) fn put_bytes(&mut self, key: &str, on: &[u8], size_bytes: u64) -> BlobId {
         let holders: Vec<_> = on.iter().copied().map(address).map(Holder::of_copy).collect();
-        self.put_pieces(key, &holders, size_bytes)
+        self.put_fragments(key, &holders, size_bytes)
     }
 
     /// Stores the first shards of a code on these servers.
     pub(super) fn put_shards(&mut self, key: &str, code: &str, on: &[u8]) -> BlobId {
         let shards = code.parse::<Code>().unwrap().shards().zip(on);
         let holders: Vec<_> = shards.map(|(shard, number)| Holder::of_shard(address(*number), shard)).collect();
-        self.put_pieces(key, &holders, SIZE)
+        self.put_fragments(key, &holders, SIZE)
     }
 
     /// Changes the setting of the cluster. The API servers have yet to read it.
@@ -208,7 +208,7 @@ impl Cluster {
         assert_eq!(self.catalog.answer(self.wall(), &request), CatalogAnswer::Done);
     }
 
-    pub(super) fn put_pieces(&mut self, key: &str, on: &[Holder], size_bytes: u64) -> BlobId {
+    pub(super) fn put_fragments(&mut self, key: &str, on: &[Holder], size_bytes: u64) -> BlobId {
         let blob = self.upload(&[]);
         for holder in on {
             self.disks.get_mut(&holder.server).unwrap().insert(holder.stored_id(blob), self.now);
@@ -235,8 +235,8 @@ impl Cluster {
     /// This data server has heard that the blob was committed to the catalog.
     pub(super) fn remembers(&mut self, number: u8, blob: BlobId) {
         let answer = self.catalog.answer(self.wall(), &CatalogRequest::Compare { catalog: None, commits: Vec::new() });
-        let CatalogAnswer::Compared(standing) = answer else { panic!("{answer:?}") };
-        self.remembered.insert((address(number), standing.id), alloc::vec![blob]);
+        let CatalogAnswer::Compared(status) = answer else { panic!("{answer:?}") };
+        self.remembered.insert((address(number), status.id), alloc::vec![blob]);
     }
 
     /// Further uploads come from another API server, which is registered in the catalog now.
@@ -319,7 +319,7 @@ impl Cluster {
     }
 
     /// The copies and shards of the blob on all disks.
-    pub(super) fn pieces(&self, blob: BlobId) -> Vec<Holder> {
+    pub(super) fn fragments(&self, blob: BlobId) -> Vec<Holder> {
         let all = self.disks.iter().flat_map(|(server, disk)| disk.keys().map(move |id| (server, id.split_shard())));
         all.filter(|(_, (whole, _))| *whole == blob)
             .map(|(server, (_, shard))| Holder { server: server.clone(), shard })
@@ -328,15 +328,15 @@ impl Cluster {
 
     /// The number of sound copies, or one more than that of spare shards, whichever is greater.
     pub(super) fn worth(&self, blob: BlobId) -> usize {
-        let mut pieces = self.pieces(blob);
-        pieces.retain(|holder| {
+        let mut fragments = self.fragments(blob);
+        fragments.retain(|holder| {
             let stored = (holder.server.clone(), holder.stored_id(blob));
             !self.rotten.contains(&stored) && !self.wrong.contains(&stored)
         });
-        let shards: BTreeSet<_> = pieces.iter().filter_map(|holder| holder.shard).collect();
+        let shards: BTreeSet<_> = fragments.iter().filter_map(|holder| holder.shard).collect();
         let worth =
             |code: Code| (code.shards().filter(|shard| shards.contains(shard)).count() + 1).saturating_sub(code.data());
-        let copies = pieces.iter().filter(|holder| holder.shard.is_none()).count();
+        let copies = fragments.iter().filter(|holder| holder.shard.is_none()).count();
         shards.iter().copied().map(Shard::code).map(worth).fold(copies, usize::max)
     }
 
@@ -402,16 +402,16 @@ impl Cluster {
 
     fn carry_out(&mut self, api: usize, effect: ApiEffect) {
         self.effects += 1;
-        let trouble = self.chance.pop().map_or(Trouble::None, |(_, trouble)| trouble);
+        let fault = self.chance.pop().map_or(Fault::None, |(_, fault)| fault);
         match effect {
             ApiEffect::Bus(_) => {}
             ApiEffect::Version(VersionEffect::AskCatalog { ask, what }) => {
-                let outcome = self.ask(&what, trouble);
+                let outcome = self.ask(&what, fault);
                 self.feed(api, VersionInput::Catalogued { ask, outcome }.into());
             }
             ApiEffect::Remove { removal, server, name, .. } => {
                 let blob: BlobId = name.as_str().parse().unwrap();
-                let outcome = self.remove(&server, blob, trouble);
+                let outcome = self.remove(&server, blob, fault);
                 self.feed(api, ApiInput::Removed { removal, outcome });
             }
             ApiEffect::AskDirectly { ask, server, .. } => {
@@ -422,7 +422,7 @@ impl Cluster {
                 };
                 self.feed(api, ApiInput::AnsweredDirectly { ask, answer });
             }
-            ApiEffect::Upkeep(effect) => self.keep_up(api, effect, trouble),
+            ApiEffect::Upkeep(effect) => self.keep_up(api, effect, fault),
             ApiEffect::Version(VersionEffect::StoreMarker { copies, blob, .. }) => {
                 for (upload, server) in copies {
                     self.disks.get_mut(&server).unwrap().insert(blob, self.now);
@@ -438,21 +438,21 @@ impl Cluster {
         }
     }
 
-    fn ask(&mut self, what: &CatalogRequest, trouble: Trouble) -> Result<CatalogAnswer, CatalogFailure> {
+    fn ask(&mut self, what: &CatalogRequest, fault: Fault) -> Result<CatalogAnswer, CatalogFailure> {
         let reason = "it was restarted".to_string();
-        match trouble {
-            Trouble::None => Ok(self.catalog.answer(self.wall(), what)),
-            Trouble::Fails => Err(CatalogFailure::Unavailable { reason }),
-            Trouble::AnswerLost => {
+        match fault {
+            Fault::None => Ok(self.catalog.answer(self.wall(), what)),
+            Fault::Fails => Err(CatalogFailure::Unavailable { reason }),
+            Fault::AnswerLost => {
                 self.catalog.answer(self.wall(), what);
                 Err(CatalogFailure::Unknown { reason })
             }
         }
     }
 
-    fn remove(&mut self, server: &ServerAddress, blob: BlobId, trouble: Trouble) -> RemoveOutcome {
+    fn remove(&mut self, server: &ServerAddress, blob: BlobId, fault: Fault) -> RemoveOutcome {
         let failed = RemoveOutcome::Failed(TransferFailure::TimedOut);
-        if trouble == Trouble::Fails || !self.works(server) {
+        if fault == Fault::Fails || !self.works(server) {
             return failed;
         }
         let was_there = self.disks.get_mut(server).unwrap().remove(&blob).is_some();
@@ -464,18 +464,18 @@ impl Cluster {
             self.fewest_copies = self.fewest_copies.min(worth);
             assert!(worth > 0, "the last sound copy of {blob} was removed");
         }
-        match (trouble, was_there) {
-            (Trouble::AnswerLost | Trouble::Fails, _) => failed,
-            (Trouble::None, true) => RemoveOutcome::Removed,
-            (Trouble::None, false) => RemoveOutcome::NotHeld,
+        match (fault, was_there) {
+            (Fault::AnswerLost | Fault::Fails, _) => failed,
+            (Fault::None, true) => RemoveOutcome::Removed,
+            (Fault::None, false) => RemoveOutcome::NotHeld,
         }
     }
 
-    fn keep_up(&mut self, api: usize, effect: UpkeepEffect, trouble: Trouble) {
+    fn keep_up(&mut self, api: usize, effect: UpkeepEffect, fault: Fault) {
         let works = |server: &&ServerAddress| !self.cut_off.contains(&(api, (*server).clone()));
         let working: BTreeSet<ServerAddress> = self.live.difference(&self.hung).filter(works).cloned().collect();
         let answers = |server: &ServerAddress, working: &BTreeSet<ServerAddress>| {
-            if trouble == Trouble::None && working.contains(server) { Ok(()) } else { Err(TransferFailure::TimedOut) }
+            if fault == Fault::None && working.contains(server) { Ok(()) } else { Err(TransferFailure::TimedOut) }
         };
         let input = match effect {
             UpkeepEffect::AskHeld { ask, server, blobs, .. } => {
@@ -503,21 +503,21 @@ impl Cluster {
                 UpkeepInput::ListedVersions { ask, outcome: answers(&server, &working).map(|()| page) }
             }
             UpkeepEffect::Copy { copy, blob, from, to, .. } => {
-                let outcome = self.copy(blob.blob, &from, &to, trouble);
+                let outcome = self.copy(blob.blob, &from, &to, fault);
                 if outcome != CopyOutcome::Copied {
                     self.feed(api, UpkeepInput::Transferred { transfer: copy, bytes: 0 }.into());
                 }
                 UpkeepInput::Copied { copy, outcome }
             }
             UpkeepEffect::CopyMany { copy, blobs, from, to, .. } => {
-                let outcomes = blobs.iter().map(|blob| self.copy(blob.blob, &from, &to, trouble)).collect();
+                let outcomes = blobs.iter().map(|blob| self.copy(blob.blob, &from, &to, fault)).collect();
                 UpkeepInput::CopiedMany { copy, outcomes }
             }
             UpkeepEffect::Recode { recode, blob, from, to, .. } => {
-                UpkeepInput::Recoded { recode, outcome: self.recode(blob.blob, &from, &to, trouble).into() }
+                UpkeepInput::Recoded { recode, outcome: self.recode(blob.blob, &from, &to, fault).into() }
             }
             UpkeepEffect::RemoveMany { removal, server, blobs, .. } => {
-                let outcomes = blobs.iter().map(|blob| self.remove(&server, *blob, trouble)).collect();
+                let outcomes = blobs.iter().map(|blob| self.remove(&server, *blob, fault)).collect();
                 UpkeepInput::RemovedMany { removal, outcomes }
             }
             UpkeepEffect::Verify { verify, blob, server, .. } => {
@@ -581,8 +581,8 @@ impl Cluster {
         self.disks[server].contains_key(&blob) && !self.damaged.contains(&(server.clone(), blob))
     }
 
-    /// If a target fails, those before it have stored their pieces.
-    fn recode(&mut self, blob: BlobId, from: &[Holder], to: &[Holder], trouble: Trouble) -> RecodeOutcome {
+    /// If a target fails, those before it have stored their fragments.
+    fn recode(&mut self, blob: BlobId, from: &[Holder], to: &[Holder], fault: Fault) -> RecodeOutcome {
         self.recodes.push((blob, to.len()));
         for source in from {
             if !self.works(&source.server) || self.unreadable.contains(&source.server) {
@@ -596,28 +596,26 @@ impl Cluster {
             return RecodeOutcome::Mismatch;
         }
         for target in to {
-            if !self.works(&target.server) || (trouble == Trouble::Fails && Some(target) == to.last()) {
+            if !self.works(&target.server) || (fault == Fault::Fails && Some(target) == to.last()) {
                 return RecodeOutcome::TargetFailed(target.clone(), TransferFailure::Full);
             }
             self.disks.get_mut(&target.server).unwrap().insert(target.stored_id(blob), self.now);
             self.is_replaced(&target.server, target.stored_id(blob));
         }
-        match trouble {
-            Trouble::None => RecodeOutcome::Done,
-            Trouble::Fails | Trouble::AnswerLost => {
-                RecodeOutcome::SourceFailed(from[0].clone(), TransferFailure::TimedOut)
-            }
+        match fault {
+            Fault::None => RecodeOutcome::Done,
+            Fault::Fails | Fault::AnswerLost => RecodeOutcome::SourceFailed(from[0].clone(), TransferFailure::TimedOut),
         }
     }
 
-    fn copy(&mut self, blob: BlobId, from: &ServerAddress, to: &ServerAddress, trouble: Trouble) -> CopyOutcome {
+    fn copy(&mut self, blob: BlobId, from: &ServerAddress, to: &ServerAddress, fault: Fault) -> CopyOutcome {
         if !self.works(from) || self.unreadable.contains(from) {
             return CopyOutcome::SourceFailed(TransferFailure::TimedOut);
         }
         if !self.verify(from, blob) {
             return CopyOutcome::SourceMissing;
         }
-        if trouble == Trouble::Fails || !self.works(to) {
+        if fault == Fault::Fails || !self.works(to) {
             return CopyOutcome::TargetFailed(TransferFailure::Full);
         }
         self.disks.get_mut(to).unwrap().insert(blob, self.now);
@@ -625,9 +623,9 @@ impl Cluster {
         if self.wrong.contains(&(from.clone(), blob)) {
             self.wrong.insert((to.clone(), blob));
         }
-        match trouble {
-            Trouble::None | Trouble::Fails => CopyOutcome::Copied,
-            Trouble::AnswerLost => CopyOutcome::TargetFailed(TransferFailure::TimedOut),
+        match fault {
+            Fault::None | Fault::Fails => CopyOutcome::Copied,
+            Fault::AnswerLost => CopyOutcome::TargetFailed(TransferFailure::TimedOut),
         }
     }
 }

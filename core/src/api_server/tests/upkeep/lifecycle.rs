@@ -238,13 +238,13 @@ fn a_stale_catalog_removes_nothing() {
     let mut cluster = cluster(1, &[&format!("<Filter/>{EXPIRATION}")]);
     cluster.put("a", &[1, 2]);
     cluster.pass(DAY / 10);
-    let CatalogAnswer::Compared(standing) =
+    let CatalogAnswer::Compared(status) =
         cluster.catalog.answer(cluster.wall(), &CatalogRequest::Compare { catalog: None, commits: Vec::new() })
     else {
         panic!()
     };
     let lost = cluster.upload(&[]);
-    let compare = CatalogRequest::Compare { catalog: Some(standing.id), commits: [lost].into() };
+    let compare = CatalogRequest::Compare { catalog: Some(status.id), commits: [lost].into() };
     cluster.catalog.answer(cluster.wall(), &compare);
     cluster.pass(DAY * 3);
     assert_eq!(versions(&mut cluster), ["a1"]);

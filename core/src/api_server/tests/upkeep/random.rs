@@ -8,7 +8,7 @@ use core::time::Duration;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::cluster::{Cluster, Trouble, upkeep};
+use super::cluster::{Cluster, Fault, upkeep};
 use crate::api_server::tests::bench::address;
 
 #[derive(Debug, Clone)]
@@ -42,8 +42,8 @@ fn event(servers: u8) -> impl Strategy<Value = Event> {
     ]
 }
 
-pub(super) fn trouble() -> impl Strategy<Value = Trouble> {
-    prop_oneof![5 => Just(Trouble::None), 1 => Just(Trouble::Fails), 1 => Just(Trouble::AnswerLost)]
+pub(super) fn fault() -> impl Strategy<Value = Fault> {
+    prop_oneof![5 => Just(Fault::None), 1 => Just(Fault::Fails), 1 => Just(Fault::AnswerLost)]
 }
 
 fn happens(cluster: &mut Cluster, event: Event) {
@@ -75,7 +75,7 @@ proptest! {
         apis in 1_u64..4,
         copies in 1_usize..4,
         events in vec(event(5), 1..40),
-        chance in vec((0_usize..20, trouble()), 0..600),
+        chance in vec((0_usize..20, fault()), 0..600),
     ) {
         let mut cluster = Cluster::of(apis, 5, copies, &upkeep());
         cluster.chance = chance;

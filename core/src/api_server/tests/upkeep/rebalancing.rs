@@ -153,7 +153,7 @@ fn shards_move_by_their_own_size() {
     cluster.sizes = (1..=7).map(|number| (address(number), 100 * FOOTPRINT)).collect();
     let shards = Code::new(4, 2).unwrap().shards();
     let holders: Vec<_> = (1..).zip(shards).map(|(number, shard)| Holder::of_shard(address(number), shard)).collect();
-    (0..70).for_each(|number| _ = cluster.put_pieces(&format!("o{number}"), &holders, 4 * 1024));
+    (0..70).for_each(|number| _ = cluster.put_fragments(&format!("o{number}"), &holders, 4 * 1024));
     cluster.pass(4 * MINUTE);
     assert!(held(&cluster).iter().all(|held| held.abs_diff(60) <= 3), "{:?}", held(&cluster));
     assert_eq!((copies_made(&cluster), cluster.fewest_copies), (held(&cluster)[6], 3));

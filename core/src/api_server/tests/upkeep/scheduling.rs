@@ -113,7 +113,7 @@ fn blobs_on_their_last_copy_are_repaired_first() {
     let mut cluster = with(5, 3, &slow);
     let short: Vec<_> = keys(30).map(|key| cluster.put(&key, &[1, 2])).collect();
     let last: Vec<_> = ["x", "y", "z"].map(|key| cluster.put(key, &[1])).into();
-    // The first audit takes less than a second. Each blob lacks two copies.
+    // The first check takes less than a second. Each blob lacks two copies.
     cluster.pass(90 * SECOND);
     assert!(last.iter().all(|blob| cluster.holders(*blob).len() == 3), "those on their last copy come first");
     let others = short.iter().filter(|blob| cluster.holders(**blob).len() == 3).count();

@@ -9,7 +9,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 
 use super::cluster::{Cluster, FOOTPRINT, upkeep};
-use super::random::trouble;
+use super::random::fault;
 use super::stories::{MINUTE, calm};
 use crate::api_server::tests::bench::address;
 use crate::cluster::config::UpkeepConfig;
@@ -23,12 +23,12 @@ const SECOND: Duration = Duration::from_secs(1);
 /// The blob has this form and nothing else, and the catalog knows where.
 #[track_caller]
 fn assert_form(cluster: &mut Cluster, blob: BlobId, form: &str) {
-    let (form, pieces): (Redundancy, _) = (form.parse().unwrap(), cluster.pieces(blob));
-    let servers: BTreeSet<_> = pieces.iter().map(|holder| &holder.server).collect();
-    assert!(pieces.iter().all(|holder| holder.shard.map(Shard::code) == form.code()), "{pieces:?}");
-    assert_eq!((pieces.len(), servers.len(), cluster.worth(blob)), (form.servers(), form.servers(), form.copies()));
+    let (form, fragments): (Redundancy, _) = (form.parse().unwrap(), cluster.fragments(blob));
+    let servers: BTreeSet<_> = fragments.iter().map(|holder| &holder.server).collect();
+    assert!(fragments.iter().all(|holder| holder.shard.map(Shard::code) == form.code()), "{fragments:?}");
+    assert_eq!((fragments.len(), servers.len(), cluster.worth(blob)), (form.servers(), form.servers(), form.copies()));
     let held = cluster.kept().into_iter().find(|held| held.record.blob == blob).unwrap();
-    assert_eq!((held.holders, held.retired), (pieces.iter().map(Holder::entry).collect(), Vec::new()));
+    assert_eq!((held.holders, held.retired), (fragments.iter().map(Holder::entry).collect(), Vec::new()));
 }
 
 fn wipe(cluster: &mut Cluster, number: u8) {
@@ -58,7 +58,7 @@ fn a_rotten_or_wrong_source_is_replaced_with_the_missing_shard() {
     for is_wrong in [false, true] {
         let mut cluster = calm(6);
         let blob = cluster.put_shards("a", "4+2", &SIX);
-        let bad = (address(2), cluster.pieces(blob)[1].stored_id(blob));
+        let bad = (address(2), cluster.fragments(blob)[1].stored_id(blob));
         if is_wrong { &mut cluster.wrong } else { &mut cluster.rotten }.insert(bad);
         wipe(&mut cluster, 4);
         cluster.pass(MINUTE);
@@ -74,9 +74,9 @@ fn a_drained_or_doubled_shard_is_copied_once_a_server_is_free() {
         cluster.stops(7);
         cluster.drained.insert(address(1));
         let blob = cluster.put_shards("a", "4+2", &on);
-        let before = cluster.pieces(blob);
+        let before = cluster.fragments(blob);
         cluster.pass(5 * MINUTE);
-        assert_eq!(cluster.pieces(blob), before);
+        assert_eq!(cluster.fragments(blob), before);
         assert_eq!(cluster.apis[0].coding().unwrap().tally.unwrap().lack_room, 1);
         cluster.starts(7);
         cluster.pass(MINUTE);
@@ -131,20 +131,20 @@ fn a_disk_that_has_only_its_reserve_left_is_not_tried_but_reported() {
 }
 
 #[test]
-fn a_conversion_waits_for_a_machine_that_restarts_and_has_no_piece() {
+fn a_conversion_waits_for_a_machine_that_restarts_and_has_no_fragment() {
     let mut cluster = Cluster::of(1, 5, 2, &upkeep());
     for (number, machine) in (1..).zip(["a", "a", "b", "b", "c"]) {
         let hardware = Hardware::new(machine.parse().unwrap(), format!("disk-{number}").parse().ok());
         cluster.hardware.insert(address(number), hardware);
     }
     let blob = cluster.put("a", &[1, 3]);
-    let before = cluster.pieces(blob);
+    let before = cluster.fragments(blob);
     cluster.pass(MINUTE);
     cluster.stops(5);
     cluster.pass(20 * SECOND);
     cluster.set_redundancy("2+1");
     cluster.pass(30 * SECOND);
-    assert_eq!(cluster.pieces(blob), before);
+    assert_eq!(cluster.fragments(blob), before);
     cluster.starts(5);
     cluster.pass(2 * MINUTE);
     assert_form(&mut cluster, blob, "2+1");
@@ -177,8 +177,8 @@ fn a_drain_of_copies_waits_for_a_server_that_is_full_or_restarts() {
 fn with_too_few_servers_copies_are_repaired_and_leftovers_go() {
     let mut cluster = calm(5);
     cluster.set_redundancy("4+2");
-    let pieces = [Holder::of_copy(address(1)), Holder::of_shard(address(2), "4+2.3".parse().unwrap())];
-    let blob = cluster.put_pieces("a", &pieces, 1000);
+    let fragments = [Holder::of_copy(address(1)), Holder::of_shard(address(2), "4+2.3".parse().unwrap())];
+    let blob = cluster.put_fragments("a", &fragments, 1000);
     cluster.pass(MINUTE);
     assert_form(&mut cluster, blob, "3");
 }
@@ -259,7 +259,7 @@ proptest! {
     fn conversions_that_are_disturbed_end_in_the_last_form(
         apis in 1_u64..4,
         rounds in vec((prop::sample::select(&["3", "2+2", "3+2", "4+2"][..]), 1_u8..8, 1_u32..150), 1..8),
-        chance in vec((0_usize..20, trouble()), 0..3000),
+        chance in vec((0_usize..20, fault()), 0..3000),
     ) {
         let mut cluster = Cluster::of(apis, 7, 3, &UpkeepConfig { repair_bytes_per_second: 200, ..upkeep() });
         let blobs = [cluster.put("a", &[1, 2, 3]), cluster.put_shards("b", "4+2", &SIX)];

@@ -15,7 +15,7 @@ use crate::api_server::tests::bench::address;
 use crate::base::id::RequestId;
 use crate::base::machine::{Effects, Machine as _};
 use crate::catalog::model::Catalog;
-use crate::catalog::stale::{CatalogId, CatalogStanding};
+use crate::catalog::stale::{CatalogId, CatalogStatus};
 use crate::catalog::{CatalogRequest, LockChange, LockRequest};
 use crate::http::refusal::Refusal;
 use crate::object::{Bucket, ObjectPath, Version};
@@ -34,7 +34,7 @@ fn while_the_catalog_is_stale_nothing_is_collected_or_written() {
         cluster.pass(10 * MINUTE);
         // If no data server knows of the commit, the blob looks like an aborted upload.
         assert_eq!(cluster.holders(lost).len(), if somebody_knows { 3 } else { 0 });
-        let obstacles: Vec<_> = cluster.apis.iter().map(|api| api.obstacle(cluster.now)).collect();
+        let obstacles: Vec<_> = cluster.apis.iter().map(|api| api.unready_reason(cluster.now)).collect();
         let expected = somebody_knows.then_some(Refusal::StaleCatalog);
         assert_eq!(obstacles, [expected.clone(), expected]);
     }
@@ -66,13 +66,13 @@ fn a_stale_catalog_that_is_taken_as_it_is_has_its_garbage_collected_again() {
     cluster.remembers(2, lost);
     cluster.restart_with(backup);
     cluster.pass(MINUTE);
-    assert_eq!(cluster.apis[1].obstacle(cluster.now), Some(Refusal::StaleCatalog));
+    assert_eq!(cluster.apis[1].unready_reason(cluster.now), Some(Refusal::StaleCatalog));
     let id = CatalogId::new(7);
     cluster.catalog.answer(cluster.wall(), &CatalogRequest::Renew { id });
     // Commits to the catalog under its former id do not matter any more.
     cluster.pass(10 * MINUTE);
-    assert_eq!(cluster.apis[1].catalog_standing(), Some(CatalogStanding { id, is_stale: false }));
-    assert_eq!((cluster.apis[1].obstacle(cluster.now), cluster.holders(lost).len()), (None, 0));
+    assert_eq!(cluster.apis[1].catalog_status(), Some(CatalogStatus { id, is_stale: false }));
+    assert_eq!((cluster.apis[1].unready_reason(cluster.now), cluster.holders(lost).len()), (None, 0));
 }
 
 /// The servers have counted the empty catalog, and the next regular count is far off.
@@ -86,7 +86,7 @@ fn a_recovered_catalog_is_counted_and_repaired_at_once() {
         cluster.restart_with(Catalog::new());
         cluster.pass(MINUTE / 2);
         assert_eq!(
-            (cluster.apis[0].obstacle(cluster.now), cluster.holders(blob).len()),
+            (cluster.apis[0].unready_reason(cluster.now), cluster.holders(blob).len()),
             (Some(Refusal::LostCatalog), 2)
         );
         cluster.catalog.answer(cluster.wall(), &CatalogRequest::Restore { versions });
@@ -120,11 +120,11 @@ fn a_server_that_was_not_read_for_the_catalog_makes_it_stale_if_it_has_more_and_
         backup.answer(cluster.wall(), &CatalogRequest::NoteReading { servers });
         cluster.restart_with(backup);
         cluster.pass(MINUTE);
-        assert_eq!(cluster.apis[0].obstacle(cluster.now), None);
+        assert_eq!(cluster.apis[0].unready_reason(cluster.now), None);
         [3, 4].into_iter().for_each(|number| cluster.starts(number));
         cluster.pass(10 * MINUTE);
         let is_stale = has_more && !was_read;
-        assert_eq!(cluster.apis[0].obstacle(cluster.now), is_stale.then_some(Refusal::StaleCatalog));
+        assert_eq!(cluster.apis[0].unready_reason(cluster.now), is_stale.then_some(Refusal::StaleCatalog));
         // A catalog that was read from all data servers knows that any blob it lacks is garbage.
         let left = (cluster.holders(lost).is_empty(), cluster.holders(unfinished).is_empty());
         assert_eq!(left, (was_read, was_read), "{has_more}");
@@ -155,10 +155,10 @@ fn a_server_that_was_not_read_makes_the_catalog_stale_if_it_remembers_an_unknown
         }
         cluster.restart_with(backup);
         cluster.pass(MINUTE);
-        assert_eq!(cluster.apis[0].obstacle(cluster.now), None);
+        assert_eq!(cluster.apis[0].unready_reason(cluster.now), None);
         cluster.starts(4);
         cluster.pass(MINUTE);
-        assert_eq!(cluster.apis[0].obstacle(cluster.now), (!is_registered).then_some(Refusal::StaleCatalog));
+        assert_eq!(cluster.apis[0].unready_reason(cluster.now), (!is_registered).then_some(Refusal::StaleCatalog));
     }
 }
 
@@ -174,7 +174,7 @@ fn nothing_is_written_before_the_data_servers_were_asked() {
     let mut refusals = BTreeSet::new();
     for _ in 0..200 {
         cluster.pass(Duration::from_millis(50));
-        refusals.insert(cluster.apis[0].obstacle(cluster.now).map(|refusal| refusal.code()));
+        refusals.insert(cluster.apis[0].unready_reason(cluster.now).map(|refusal| refusal.code()));
     }
     assert!(refusals.contains(&Some("stale_catalog")) && !refusals.contains(&None), "{refusals:?}");
 }
@@ -184,7 +184,7 @@ fn a_data_server_that_hangs_does_not_keep_others_from_writing_for_long() {
     let mut cluster = Cluster::of(1, 3, 3, &upkeep());
     cluster.hung.insert(address(1));
     cluster.pass(Duration::from_secs(4));
-    assert_eq!(cluster.apis[0].obstacle(cluster.now), None);
+    assert_eq!(cluster.apis[0].unready_reason(cluster.now), None);
 }
 
 #[test]
@@ -197,10 +197,10 @@ fn data_servers_that_never_answer_do_not_hide_that_the_catalog_was_reconciled() 
         cluster.hung.extend((1..=failing).map(address));
         cluster.restart_with(backup);
         cluster.pass(MINUTE);
-        assert!(cluster.apis[0].catalog_standing().is_some_and(|standing| standing.is_stale));
+        assert!(cluster.apis[0].catalog_status().is_some_and(|status| status.is_stale));
         let id = CatalogId::new(7);
         cluster.catalog.answer(cluster.wall(), &CatalogRequest::Renew { id });
         cluster.pass(Duration::from_secs(10));
-        assert_eq!(cluster.apis[0].catalog_standing(), Some(CatalogStanding { id, is_stale: false }), "{failing}");
+        assert_eq!(cluster.apis[0].catalog_status(), Some(CatalogStatus { id, is_stale: false }), "{failing}");
     }
 }

@@ -4,7 +4,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::cluster::{Cluster, Trouble, upkeep};
+use super::cluster::{Cluster, Fault, upkeep};
 use crate::api_server::ApiServer;
 use crate::api_server::tests::bench::address;
 use crate::api_server::upkeep::report::{ForeignCopies, TaskState};
@@ -24,7 +24,7 @@ pub(super) fn calm(servers: u8) -> Cluster {
     cluster
 }
 
-/// A cluster that checks nothing again after the first audit, unless there is a reason.
+/// A cluster that checks nothing again after the first check, unless there is a reason.
 fn rarely_audited(servers: u8) -> Cluster {
     let rare = UpkeepConfig { audit_every: 100 * MINUTE, garbage_age: 100 * MINUTE, ..upkeep() };
     let mut cluster = Cluster::of(1, servers, 3, &rare);
@@ -98,7 +98,7 @@ fn the_only_copy_that_stays_is_not_one_with_rot_that_nobody_has_found() {
     }
 }
 
-/// The next full audit is two minutes away.
+/// The next full check is two minutes away.
 #[test]
 fn what_a_scrub_has_found_damaged_is_replaced_soon() {
     let mut cluster = calm(3);
@@ -168,7 +168,7 @@ fn who_holds_what_its_holders_do_not_is_found_by_asking_everybody() {
 }
 
 #[test]
-fn what_is_known_to_be_short_of_a_copy_does_not_wait_for_the_next_audit() {
+fn what_is_known_to_be_short_of_a_copy_does_not_wait_for_the_next_check() {
     let mut cluster = rarely_audited(3);
     cluster.pass(MINUTE);
     let blob = cluster.put("a", &[1, 2]);
@@ -179,7 +179,7 @@ fn what_is_known_to_be_short_of_a_copy_does_not_wait_for_the_next_audit() {
     assert_eq!(cluster.holders(blob).len(), 3);
 }
 
-/// All servers but the first die when the first audit is about to start, and no API server knows it yet.
+/// All servers but the first die when the first check is about to start, and no API server knows it yet.
 fn about_to_copy_in_vain(servers: u8) -> (Cluster, BlobId) {
     let mut cluster = rarely_audited(servers);
     let blob = cluster.put("a", &[1]);
@@ -317,7 +317,7 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_is_noticed_but_a_rebuilt_one_is_n
         cluster.restart_with(catalog);
         cluster.pass(MINUTE);
         assert_eq!(
-            cluster.apis[0].obstacle(cluster.now),
+            cluster.apis[0].unready_reason(cluster.now),
             (!was_rebuilt).then_some(crate::http::refusal::Refusal::LostCatalog)
         );
         if !was_rebuilt {
@@ -329,7 +329,7 @@ fn an_empty_catalog_in_the_place_of_a_lost_one_is_noticed_but_a_rebuilt_one_is_n
             assert_eq!(foreign_copies(&cluster), if was_rebuilt { [0, 0] } else { [6, 6] });
         }
         assert_eq!(blobs.map(|blob| cluster.holders(blob).len()), [3, 3]);
-        assert_eq!(cluster.apis[0].obstacle(cluster.now), None);
+        assert_eq!(cluster.apis[0].unready_reason(cluster.now), None);
         // Another cluster writes to the same data servers.
         let foreign = BlobId::of_upload(OperationIds::new(Incarnation::new(55)).fresh());
         cluster.disks.get_mut(&address(1)).unwrap().insert(foreign, cluster.now);
@@ -385,7 +385,7 @@ fn repair_keeps_to_its_pace() {
 }
 
 #[test]
-fn an_audit_tells_how_many_copies_there_are() {
+fn an_check_tells_how_many_copies_there_are() {
     let mut cluster = calm(3);
     for (key, on) in [("a", &[1, 2, 3][..]), ("b", &[1, 2]), ("c", &[3])] {
         cluster.put(key, on);
@@ -399,7 +399,7 @@ fn an_audit_tells_how_many_copies_there_are() {
 }
 
 #[test]
-fn an_audit_tells_how_far_it_is() {
+fn an_check_tells_how_far_it_is() {
     let mut cluster = calm(3);
     for number in 0..9 {
         cluster.put(&alloc::format!("o{number}"), &[1, 2, 3]);
@@ -416,7 +416,7 @@ fn an_audit_tells_how_far_it_is() {
 fn a_repair_that_fails_is_tried_elsewhere_and_again_later() {
     let mut cluster = calm(4);
     let blob = cluster.put("a", &[1]);
-    cluster.chance = alloc::vec![(0, Trouble::Fails); 40];
+    cluster.chance = alloc::vec![(0, Fault::Fails); 40];
     cluster.pass(4 * MINUTE);
     assert_eq!(cluster.holders(blob).len(), 3);
 }
@@ -424,10 +424,10 @@ fn a_repair_that_fails_is_tried_elsewhere_and_again_later() {
 #[test]
 fn a_server_that_has_just_started_is_not_ready_before_it_knows_a_quorum_or_that_there_is_none() {
     let mut cluster = calm(1);
-    let obstacle = |cluster: &Cluster| cluster.apis[0].obstacle(cluster.now);
-    assert_eq!(obstacle(&cluster), Some(Refusal::TooFewDataServers { known: 1, needed: 2 }));
+    let unready_reason = |cluster: &Cluster| cluster.apis[0].unready_reason(cluster.now);
+    assert_eq!(unready_reason(&cluster), Some(Refusal::TooFewDataServers { known: 1, needed: 2 }));
     cluster.pass(MINUTE);
-    assert_eq!(obstacle(&cluster), None);
+    assert_eq!(unready_reason(&cluster), None);
 }
 
 #[test]
@@ -460,7 +460,7 @@ fn tasks_tell_their_state_their_progress_and_their_last_error() {
     cluster.pass(MINUTE);
     let errors: Vec<_> = cluster.apis[0].tasks().into_iter().filter_map(|task| task.last_error).collect();
     assert!(!errors.is_empty() && errors.iter().all(|(_, error)| error.starts_with(address(2).as_str())), "{errors:?}");
-    cluster.chance = alloc::vec![(0, Trouble::Fails); 10_000];
+    cluster.chance = alloc::vec![(0, Fault::Fails); 10_000];
     cluster.pass(MINUTE / 2);
     assert!(task(&cluster, "garbage collection").last_error.unwrap().1.contains("it was restarted"));
 }

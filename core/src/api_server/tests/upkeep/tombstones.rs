@@ -56,10 +56,7 @@ fn nothing_is_left_of_a_deleted_object_but_its_numbers_are_not_used_again() {
     assert!(cluster.kept().is_empty() && cluster.disks.values().all(|disk| disk.is_empty()));
     let versions = alloc::vec![HeldVersion { path: path("photos"), version, blob }];
     let compared = ask(&mut cluster, &CatalogRequest::CompareVersions { versions });
-    assert!(
-        matches!(compared, CatalogAnswer::Compared(standing) if !standing.is_stale),
-        "a forgotten copy is no alarm"
-    );
+    assert!(matches!(compared, CatalogAnswer::Compared(status) if !status.is_stale), "a forgotten copy is no alarm");
     assert!(put(&mut cluster, "photos").1 > version);
 }
 

@@ -11,7 +11,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 fn assert_damaged(cluster: &Cluster, how: &str) {
     assert!(cluster.apis.iter().any(|api| api.catalog_damage().is_some_and(|damage| damage.contains(how))));
-    assert!(cluster.apis.iter().all(|api| api.obstacle(cluster.now) == Some(Refusal::StaleCatalog)));
+    assert!(cluster.apis.iter().all(|api| api.unready_reason(cluster.now) == Some(Refusal::StaleCatalog)));
 }
 
 #[test]
@@ -22,7 +22,7 @@ fn a_blob_that_the_index_has_lost_is_found_by_its_key() {
     cluster.pass(MINUTE);
     cluster.catalog.damage_index(blob);
     cluster.pass(10 * MINUTE);
-    assert_eq!(cluster.pieces(blob).len(), 6);
+    assert_eq!(cluster.fragments(blob).len(), 6);
     assert_damaged(&cluster, "objects/a has the blob");
 }
 

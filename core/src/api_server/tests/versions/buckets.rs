@@ -1,6 +1,6 @@
 //! Buckets and how many old versions they keep.
 
-use super::cluster::{Cluster, SIZE, Trouble};
+use super::cluster::{Cluster, Fault, SIZE};
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
 use crate::catalog::{CatalogAnswer, CatalogRequest, KEYS_CLEARED_AT_A_TIME};
@@ -147,7 +147,7 @@ fn a_bucket_goes_in_steps_where_much_was_deleted() {
 fn nothing_is_sent_before_the_bucket_is_known() {
     let mut cluster = Cluster::of(3);
     ask(&mut cluster, CatalogRequest::CreateBucket { bucket: photos() });
-    cluster.asks.push_back(Trouble::Fails);
+    cluster.asks.push_back(Fault::Fails);
     put(&mut cluster, "a");
     assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }));
     assert!(cluster.stored.is_empty());
@@ -156,7 +156,7 @@ fn nothing_is_sent_before_the_bucket_is_known() {
 #[test]
 fn a_setting_that_may_be_lost_is_said_to_be() {
     let mut cluster = Cluster::of(3);
-    cluster.asks.push_back(Trouble::RequestLost);
+    cluster.asks.push_back(Fault::RequestLost);
     set(&mut cluster, "objects", Retention::Unlimited);
     assert!(matches!(cluster.last_refusal(), Refusal::OutcomeUnknown { .. }));
 }

@@ -40,7 +40,7 @@ pub(super) const LAST_COPY_WAIT: Duration = Duration::from_secs(2);
 
 /// How an operation fails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Trouble {
+pub(super) enum Fault {
     None,
     /// It fails, and the body can be sent again.
     Fails,
@@ -66,10 +66,10 @@ pub(super) struct Cluster {
     /// The checksum of each stored copy.
     pub(super) stored: BTreeMap<(ServerAddress, ObjectName), Checksum>,
     /// How the next uploads, fetches, relays and catalog requests go, in this order.
-    pub(super) uploads: VecDeque<Trouble>,
-    pub(super) fetches: VecDeque<Trouble>,
-    pub(super) relays: VecDeque<Trouble>,
-    pub(super) asks: VecDeque<Trouble>,
+    pub(super) uploads: VecDeque<Fault>,
+    pub(super) fetches: VecDeque<Fault>,
+    pub(super) relays: VecDeque<Fault>,
+    pub(super) asks: VecDeque<Fault>,
     /// The requests to the catalog, in this order.
     pub(super) asked: Vec<CatalogRequest>,
     /// Properties that are learned while the next body passes.
@@ -297,11 +297,11 @@ impl Cluster {
                 alloc::vec![VersionInput::Catalogued { ask, outcome: self.ask(&what) }.into()]
             }
             ApiEffect::Version(VersionEffect::Fetch { fetch, server, blob, first, length_bytes, checksum, .. }) => {
-                let trouble = self.fetches.pop_front().unwrap_or(Trouble::None);
-                let is_late = trouble == Trouble::Late;
+                let fault = self.fetches.pop_front().unwrap_or(Fault::None);
+                let is_late = fault == Fault::Late;
                 let lies_there = self.stored.get(&(server.clone(), blob.name()));
-                let outcome = match (trouble, lies_there) {
-                    (Trouble::None | Trouble::Late, Some(sum)) if *sum == checksum => {
+                let outcome = match (fault, lies_there) {
+                    (Fault::None | Fault::Late, Some(sum)) if *sum == checksum => {
                         self.fetched = Some((server, first, length_bytes));
                         FetchOutcome::Part {
                             first,
@@ -310,8 +310,8 @@ impl Cluster {
                             etag: None,
                         }
                     }
-                    (Trouble::None | Trouble::Late, _) => FetchOutcome::Missing,
-                    (Trouble::RequestLost, _) => FetchOutcome::Failed(TransferFailure::TimedOut),
+                    (Fault::None | Fault::Late, _) => FetchOutcome::Missing,
+                    (Fault::RequestLost, _) => FetchOutcome::Failed(TransferFailure::TimedOut),
                     (_, _) => FetchOutcome::Failed(unreachable_server()),
                 };
                 let input = ApiInput::Fetched { fetch, outcome };
@@ -322,8 +322,8 @@ impl Cluster {
                 alloc::vec![input]
             }
             ApiEffect::Version(VersionEffect::Relay { relay, .. }) => {
-                let trouble = self.relays.pop_front().unwrap_or(Trouble::None);
-                alloc::vec![VersionInput::Relayed { relay, outcome: self.relay(trouble) }.into()]
+                let fault = self.relays.pop_front().unwrap_or(Fault::None);
+                alloc::vec![VersionInput::Relayed { relay, outcome: self.relay(fault) }.into()]
             }
             ApiEffect::Remove { removal, server, name, .. } => {
                 let was_there = self.stored.remove(&(server, name)).is_some();
@@ -377,23 +377,23 @@ impl Cluster {
         server: ServerAddress,
         name: ObjectName,
     ) -> Option<ApiInput> {
-        let trouble = self.uploads.pop_front().unwrap_or(Trouble::None);
+        let fault = self.uploads.pop_front().unwrap_or(Fault::None);
         let failed = |resendable| UploadOutcome::Failed { failure: TransferFailure::TimedOut, resendable };
-        let checksum = if trouble == Trouble::Mangles { Checksum::new([0xee; 32]) } else { self.checksum() };
-        let outcome = match trouble {
-            Trouble::None | Trouble::Mangles | Trouble::Late => {
+        let checksum = if fault == Fault::Mangles { Checksum::new([0xee; 32]) } else { self.checksum() };
+        let outcome = match fault {
+            Fault::None | Fault::Mangles | Fault::Late => {
                 self.stored.insert((server, name), checksum);
                 UploadOutcome::Stored { size_bytes: self.size_bytes, checksum: Some(checksum) }
             }
-            Trouble::AnswerLost => {
+            Fault::AnswerLost => {
                 self.stored.insert((server, name), checksum);
                 failed(true)
             }
-            Trouble::Fails | Trouble::RequestLost => failed(true),
-            Trouble::FailsForGood | Trouble::BreaksOffAfter(_) => failed(false),
+            Fault::Fails | Fault::RequestLost => failed(true),
+            Fault::FailsForGood | Fault::BreaksOffAfter(_) => failed(false),
         };
         let input = ApiInput::Uploaded { upload, outcome };
-        if trouble == Trouble::Late {
+        if fault == Fault::Late {
             self.late.push(input);
             return None;
         }
@@ -409,35 +409,35 @@ impl Cluster {
         }
         self.asked.push(what.clone());
         let reason = "it was restarted".to_string();
-        match self.asks.pop_front().unwrap_or(Trouble::None) {
-            Trouble::AnswerLost => {
+        match self.asks.pop_front().unwrap_or(Fault::None) {
+            Fault::AnswerLost => {
                 self.catalog.answer(self.clock, what);
                 Err(CatalogFailure::Unknown { reason })
             }
-            Trouble::RequestLost => Err(CatalogFailure::Unknown { reason }),
-            Trouble::Fails | Trouble::FailsForGood | Trouble::BreaksOffAfter(_) => {
+            Fault::RequestLost => Err(CatalogFailure::Unknown { reason }),
+            Fault::Fails | Fault::FailsForGood | Fault::BreaksOffAfter(_) => {
                 Err(CatalogFailure::Unavailable { reason })
             }
-            Trouble::None | Trouble::Mangles | Trouble::Late => Ok(self.catalog.answer(self.clock, what)),
+            Fault::None | Fault::Mangles | Fault::Late => Ok(self.catalog.answer(self.clock, what)),
         }
     }
 
-    fn relay(&mut self, trouble: Trouble) -> Result<(), BrokenRelay> {
+    fn relay(&mut self, fault: Fault) -> Result<(), BrokenRelay> {
         let (server, first, length_bytes) = self.fetched.take().expect("something was fetched");
-        match trouble {
-            Trouble::BreaksOffAfter(bytes) => {
+        match fault {
+            Fault::BreaksOffAfter(bytes) => {
                 let passed_on_bytes = bytes.min(length_bytes - 1);
                 self.received.push((server, first, passed_on_bytes));
                 let failure = RelayFailure::Server(TransferFailure::TimedOut);
                 Err(BrokenRelay { failure, passed_on_bytes })
             }
-            Trouble::Fails => Err(BrokenRelay { failure: RelayFailure::Client, passed_on_bytes: 0 }),
-            Trouble::None
-            | Trouble::FailsForGood
-            | Trouble::AnswerLost
-            | Trouble::RequestLost
-            | Trouble::Mangles
-            | Trouble::Late => {
+            Fault::Fails => Err(BrokenRelay { failure: RelayFailure::Client, passed_on_bytes: 0 }),
+            Fault::None
+            | Fault::FailsForGood
+            | Fault::AnswerLost
+            | Fault::RequestLost
+            | Fault::Mangles
+            | Fault::Late => {
                 self.received.push((server, first, length_bytes));
                 Ok(())
             }

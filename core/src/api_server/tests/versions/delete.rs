@@ -1,6 +1,6 @@
 //! DELETE of objects and versions.
 
-use super::cluster::{Cluster, Trouble, path};
+use super::cluster::{Cluster, Fault, path};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
 use crate::catalog::{CatalogRequest, State};
@@ -68,17 +68,17 @@ fn an_unknown_outcome_is_settled() {
     let mut cluster = Cluster::of(3);
     cluster.put("a", &[]);
     // The first request to the catalog reads the object.
-    cluster.asks.extend([Trouble::None, Trouble::RequestLost]);
+    cluster.asks.extend([Fault::None, Fault::RequestLost]);
     delete(&mut cluster, &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }));
-    cluster.asks.extend([Trouble::None, Trouble::AnswerLost]);
+    cluster.asks.extend([Fault::None, Fault::AnswerLost]);
     delete(&mut cluster, &[]);
     assert_eq!(cluster.last_version_response(), &deleted(2));
-    cluster.asks.extend([Trouble::None, Trouble::AnswerLost]);
+    cluster.asks.extend([Fault::None, Fault::AnswerLost]);
     remove(&mut cluster, 2);
     assert_eq!(cluster.last_version_response(), &VersionResponse::Removed);
     cluster.put("a", &[]);
-    cluster.asks.extend([Trouble::None, Trouble::RequestLost, Trouble::Fails]);
+    cluster.asks.extend([Fault::None, Fault::RequestLost, Fault::Fails]);
     delete(&mut cluster, &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::OutcomeUnknown { .. }));
 }
@@ -88,13 +88,13 @@ fn a_removal_that_is_unknown_twice_is_told_to_be() {
     let mut cluster = Cluster::of(3);
     cluster.put("a", &[]);
     // Each list has one entry more than is used. It would show a third attempt.
-    cluster.asks.extend([Trouble::None, Trouble::AnswerLost, Trouble::AnswerLost, Trouble::AnswerLost]);
+    cluster.asks.extend([Fault::None, Fault::AnswerLost, Fault::AnswerLost, Fault::AnswerLost]);
     remove(&mut cluster, 1);
     assert!(matches!(cluster.last_refusal(), Refusal::OutcomeUnknown { .. }));
     assert_eq!(cluster.asks.len(), 1, "it is not asked a third time");
     cluster.asks.clear();
     cluster.put("a", &[]);
-    cluster.asks.extend([Trouble::None, Trouble::RequestLost, Trouble::RequestLost, Trouble::RequestLost]);
+    cluster.asks.extend([Fault::None, Fault::RequestLost, Fault::RequestLost, Fault::RequestLost]);
     delete(&mut cluster, &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::OutcomeUnknown { .. }));
     assert_eq!(cluster.asks.len(), 1, "it is not asked a third time");
@@ -106,12 +106,12 @@ fn a_removal_that_is_unknown_twice_is_told_to_be() {
 fn a_version_that_does_not_exist_yet_is_not_asked_to_be_removed() {
     let mut cluster = Cluster::of(3);
     cluster.put("a", &[]);
-    cluster.asks.extend([Trouble::None, Trouble::AnswerLost, Trouble::None]);
+    cluster.asks.extend([Fault::None, Fault::AnswerLost, Fault::None]);
     remove(&mut cluster, 2);
     assert_eq!(cluster.last_refusal(), &Refusal::NoSuchVersion);
     assert_eq!(cluster.asks.len(), 2, "the catalog is read, and nothing else is asked of it");
     cluster.asks.clear();
-    cluster.asks.push_back(Trouble::Fails);
+    cluster.asks.push_back(Fault::Fails);
     remove(&mut cluster, 1);
     assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }));
 }
@@ -120,13 +120,13 @@ fn a_version_that_does_not_exist_yet_is_not_asked_to_be_removed() {
 fn a_tombstone_needs_a_quorum_as_an_object_does() {
     let mut cluster = Cluster::of(3);
     cluster.put("a", &[]);
-    cluster.uploads.extend([Trouble::Fails, Trouble::None, Trouble::Fails]);
+    cluster.uploads.extend([Fault::Fails, Fault::None, Fault::Fails]);
     delete(&mut cluster, &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::NotStored { .. }));
     assert_eq!(cluster.read("a").unwrap().record.version, Version::FIRST);
     let object = cluster.read("a").unwrap().record.blob.name();
     assert!(cluster.stored.keys().all(|(_, name)| *name == object));
-    cluster.uploads.extend([Trouble::Fails, Trouble::None, Trouble::None]);
+    cluster.uploads.extend([Fault::Fails, Fault::None, Fault::None]);
     delete(&mut cluster, &[]);
     assert_eq!(cluster.last_version_response(), &deleted(2));
 }
@@ -174,7 +174,7 @@ fn a_tombstone_stays_if_the_catalog_fails_meanwhile_and_the_object_is_deleted() 
         cluster.put("a", &[]);
         let object = cluster.read("a").unwrap().record.blob.name();
         fill(&mut cluster, 1..=3);
-        cluster.asks.extend([Trouble::None; 6].into_iter().take(before).chain([Trouble::Fails]));
+        cluster.asks.extend([Fault::None; 6].into_iter().take(before).chain([Fault::Fails]));
         delete(&mut cluster, &[]);
         assert_eq!(cluster.last_version_response(), &deleted(2));
         assert!(cluster.stored.keys().all(|(_, name)| *name != object), "of the object nothing is left");

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::bench::{address, of_ours};
-use super::cluster::{Cluster, Trouble, path};
+use super::cluster::{Cluster, Fault, path};
 use crate::api_server::messages::versions::{VersionEffect, VersionOperation, VersionResponse};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiResponse};
 use crate::base::id::Incarnation;
@@ -96,7 +96,7 @@ fn a_lock_file_is_not_created_twice() {
 #[test]
 fn an_upload_that_began_before_the_failover_is_not_committed_after_it() {
     let (mut cluster, standby) = with_lagging_standby();
-    cluster.uploads.extend([Trouble::Late; 3]);
+    cluster.uploads.extend([Fault::Late; 3]);
     cluster.put("new", &[]);
     cluster.fails_over_to(standby);
     cluster.get("old", None);
@@ -110,7 +110,7 @@ fn a_commit_whose_answer_was_lost_counts_too() {
     let mut cluster = Cluster::kept_up(3);
     cluster.put("old", &[]);
     let standby = cluster.catalog.clone();
-    cluster.asks.push_back(Trouble::AnswerLost);
+    cluster.asks.push_back(Fault::AnswerLost);
     cluster.put("new", &[]);
     assert!(is_written(&cluster));
     cluster.fails_over_to(standby);
@@ -217,7 +217,7 @@ fn an_empty_catalog_beside_objects_serves_nothing_until_it_is_started_afresh() {
     cluster.pass(2 * SECOND);
     cluster.put("a", &[]);
     assert_eq!(cluster.last_refusal(), &Refusal::LostCatalog);
-    assert_eq!(cluster.bench.server.obstacle(cluster.bench.now), Some(Refusal::LostCatalog));
+    assert_eq!(cluster.bench.server.unready_reason(cluster.bench.now), Some(Refusal::LostCatalog));
     cluster.catalog.answer(cluster.clock, &CatalogRequest::Register { uploader: Incarnation::new(77) });
     cluster.pass(SECOND);
     cluster.put("a", &[]);
@@ -233,7 +233,7 @@ fn a_data_server_that_joins_later_shows_that_the_catalog_is_lost_unless_that_is_
         cluster.catalog = Catalog::new();
         cluster.restart(2);
         cluster.pass(SECOND);
-        assert_eq!(cluster.bench.server.obstacle(cluster.bench.now), None);
+        assert_eq!(cluster.bench.server.unready_reason(cluster.bench.now), None);
         if is_in_use {
             cluster.catalog.answer(cluster.clock, &CatalogRequest::Register { uploader: Incarnation::new(77) });
         }

@@ -1,6 +1,6 @@
 //! GET of versions, from the catalog and from any server that sends the content.
 
-use super::cluster::{Cluster, SIZE, Trouble, path};
+use super::cluster::{Cluster, Fault, SIZE, path};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
 use crate::http::conditions::Conditions;
@@ -71,7 +71,7 @@ fn nobody_is_asked_for_nothing() {
 #[test]
 fn a_body_that_breaks_off_goes_on_from_other_copies() {
     let mut cluster = stored();
-    cluster.relays.extend([Trouble::BreaksOffAfter(10), Trouble::BreaksOffAfter(50)]);
+    cluster.relays.extend([Fault::BreaksOffAfter(10), Fault::BreaksOffAfter(50)]);
     cluster.get("a", None);
     assert!(is_whole(&cluster));
     let servers: alloc::collections::BTreeSet<_> = cluster.received.iter().map(|(server, ..)| server).collect();
@@ -83,7 +83,7 @@ fn a_body_that_nobody_can_end_is_broken_off() {
     let mut cluster = stored();
     // Each holder stalls, and sends nothing however often it is asked again.
     const PLENTY: usize = 100;
-    cluster.relays.extend([10; 3].into_iter().chain([0; PLENTY]).map(Trouble::BreaksOffAfter));
+    cluster.relays.extend([10; 3].into_iter().chain([0; PLENTY]).map(Fault::BreaksOffAfter));
     cluster.get("a", None);
     assert!(!is_whole(&cluster));
     assert_eq!((cluster.broken_off, cluster.bench.server.requests_under_way()), (1, 0));
@@ -161,7 +161,7 @@ fn a_date_is_held_against_the_version_that_is_read() {
 #[test]
 fn without_the_catalog_nothing_is_read() {
     let mut cluster = stored();
-    cluster.asks.push_back(Trouble::RequestLost);
+    cluster.asks.push_back(Fault::RequestLost);
     cluster.get("a", None);
     assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }));
 }

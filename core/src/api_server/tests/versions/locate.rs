@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::cluster::{Cluster, Trouble, path};
+use super::cluster::{Cluster, Fault, path};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionOperation;
 use crate::api_server::tests::bench::address;
@@ -107,10 +107,10 @@ fn what_is_overwritten_meanwhile_is_looked_for_as_what_it_is_then() {
 
 #[test]
 fn without_the_catalog_it_is_503() {
-    for trouble in [Trouble::Fails, Trouble::RequestLost] {
+    for fault in [Fault::Fails, Fault::RequestLost] {
         let mut cluster = Cluster::of(3);
         cluster.put("a", &[]);
-        cluster.asks.push_back(trouble);
+        cluster.asks.push_back(fault);
         let response = locate(&mut cluster, Collect::First);
         assert!(matches!(response, ApiResponse::Refused(Refusal::CatalogUnavailable { .. })), "{response:?}");
     }

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::bench::{address, of_ours};
-use super::cluster::{Cluster, Trouble};
+use super::cluster::{Cluster, Fault};
 use crate::api_server::messages::{ApiEffect, ApiInput};
 use crate::base::id::Incarnation;
 use crate::catalog::CatalogRequest;
@@ -101,8 +101,8 @@ fn listed_copies_speak_for_another_owner_only_at_the_upgrade() {
 #[test]
 fn disks_that_another_api_server_claims_for_us_stay_members_while_the_catalog_is_slow() {
     let mut cluster = Cluster::kept_up(3);
-    let own = cluster.bench.server.catalog_standing().and_then(|standing| standing.id.as_owner()).unwrap();
-    cluster.asks.extend([Trouble::RequestLost; 10]);
+    let own = cluster.bench.server.catalog_status().and_then(|status| status.id.as_owner()).unwrap();
+    cluster.asks.extend([Fault::RequestLost; 10]);
     hear(&mut cluster, 1, DiskOwner::Store(own));
     assert_eq!(members(&cluster), [1, 2, 3]);
 }

@@ -5,7 +5,7 @@ use alloc::string::ToString as _;
 use alloc::vec::Vec;
 
 use super::super::bench::{Bench, address, of_ours};
-use super::cluster::{Cluster, LAST_COPY_WAIT, SIZE, Trouble, path};
+use super::cluster::{Cluster, Fault, LAST_COPY_WAIT, SIZE, path};
 use crate::api_server::ApiServer;
 use crate::api_server::messages::upkeep::{UpkeepEffect, UpkeepInput};
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
@@ -118,7 +118,7 @@ fn a_server_that_is_to_be_emptied_gets_no_copy() {
 #[test]
 fn each_copy_says_what_it_is_of() {
     let mut cluster = Cluster::of(6);
-    cluster.uploads.push_back(Trouble::Fails);
+    cluster.uploads.push_back(Fault::Fails);
     cluster.put("a", &[]);
     let expected = "object objects a".parse().ok();
     assert_eq!((written(&cluster), &cluster.description), (1, &expected));
@@ -127,7 +127,7 @@ fn each_copy_says_what_it_is_of() {
 #[test]
 fn two_of_three_are_enough_after_two_seconds_and_the_late_one_is_noted() {
     let mut cluster = Cluster::of(3);
-    cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::None]);
+    cluster.uploads.extend([Fault::None, Fault::Late, Fault::None]);
     cluster.put("a", &[]);
     cluster.pass(LAST_COPY_WAIT / 10 * 9);
     assert_eq!(cluster.responses, []);
@@ -140,11 +140,11 @@ fn two_of_three_are_enough_after_two_seconds_and_the_late_one_is_noted() {
 
 #[test]
 fn a_small_put_writes_to_the_catalog_once() {
-    for third in [Trouble::None, Trouble::Late] {
+    for third in [Fault::None, Fault::Late] {
         let mut cluster = Cluster::of(3);
         cluster.put("first", &[]);
         cluster.asked.clear();
-        cluster.uploads.extend([Trouble::None, Trouble::None, third]);
+        cluster.uploads.extend([Fault::None, Fault::None, third]);
         cluster.put("a", &[]);
         cluster.late_ones_end();
         assert!(matches!(cluster.asked[..], [CatalogRequest::Commit(_)]), "{:?}", cluster.asked);
@@ -154,9 +154,9 @@ fn a_small_put_writes_to_the_catalog_once() {
 
 #[test]
 fn a_last_copy_that_fails_or_differs_is_not_recorded() {
-    for third in [Trouble::FailsForGood, Trouble::Mangles, Trouble::Late] {
+    for third in [Fault::FailsForGood, Fault::Mangles, Fault::Late] {
         let mut cluster = Cluster::of(3);
-        cluster.uploads.extend([Trouble::None, Trouble::None, third]);
+        cluster.uploads.extend([Fault::None, Fault::None, third]);
         cluster.put("a", &[]);
         for input in cluster.take_late() {
             let ApiInput::Uploaded { upload, .. } = input else { panic!("{input:?}") };
@@ -171,7 +171,7 @@ fn a_last_copy_that_fails_or_differs_is_not_recorded() {
 #[test]
 fn a_last_copy_that_is_slow_goes_to_another_server_before_the_answer() {
     let mut cluster = Cluster::of(6);
-    cluster.uploads.extend([Trouble::None, Trouble::None, Trouble::Late, Trouble::Late]);
+    cluster.uploads.extend([Fault::None, Fault::None, Fault::Late, Fault::Late]);
     cluster.put("a", &[]);
     cluster.bench.feed(ApiInput::BodyHeld { request: cluster.bench.last_request() });
     cluster.pass(LAST_COPY_WAIT / 4);
@@ -185,7 +185,7 @@ fn copies_that_are_late_count_among_what_is_served() {
     let mut cluster = Cluster::of(3);
     cluster.bench.server.config.max_requests = 2;
     for _ in 0..2 {
-        cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::None]);
+        cluster.uploads.extend([Fault::None, Fault::Late, Fault::None]);
         cluster.put("a", &[]);
     }
     cluster.pass(LAST_COPY_WAIT);
@@ -199,7 +199,7 @@ fn copies_that_are_late_count_among_what_is_served() {
 #[test]
 fn a_late_copy_of_what_was_not_written_is_removed() {
     let mut cluster = Cluster::of(3);
-    cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::None]);
+    cluster.uploads.extend([Fault::None, Fault::Late, Fault::None]);
     cluster.overwritten_before_commits = 1;
     cluster.put("a", &[("If-None-Match", "*")]);
     cluster.pass(LAST_COPY_WAIT);
@@ -221,7 +221,7 @@ fn a_body_is_not_sent_in_vain() {
         ([("If-Match", first.as_str())], false),
         ([("If-None-Match", first.as_str())], true),
     ] {
-        cluster.uploads.extend([Trouble::None; 3]);
+        cluster.uploads.extend([Fault::None; 3]);
         cluster.put("a", &conditions);
         if is_written {
             assert!(written(&cluster) > 1 && cluster.uploads.is_empty(), "{conditions:?}");
@@ -311,12 +311,12 @@ fn who_writes_between_the_judgement_and_the_commit_is_not_overwritten() {
 
 #[test]
 fn what_cannot_be_judged_is_not_sent() {
-    for trouble in [Trouble::Fails, Trouble::RequestLost, Trouble::AnswerLost] {
+    for fault in [Fault::Fails, Fault::RequestLost, Fault::AnswerLost] {
         let mut cluster = Cluster::of(3);
-        cluster.asks.push_back(trouble);
-        cluster.uploads.extend([Trouble::None; 3]);
+        cluster.asks.push_back(fault);
+        cluster.uploads.extend([Fault::None; 3]);
         cluster.put("a", &[("If-None-Match", "*")]);
-        assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }), "{trouble:?}");
+        assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }), "{fault:?}");
         assert_eq!((cluster.uploads.len(), cluster.stored.len()), (3, 0));
     }
 }
@@ -324,7 +324,7 @@ fn what_cannot_be_judged_is_not_sent() {
 #[test]
 fn servers_that_fail_are_replaced_while_the_body_is_held() {
     let mut cluster = Cluster::of(6);
-    cluster.uploads.extend([Trouble::Fails, Trouble::Fails, Trouble::None, Trouble::Fails]);
+    cluster.uploads.extend([Fault::Fails, Fault::Fails, Fault::None, Fault::Fails]);
     cluster.put("a", &[]);
     assert_eq!(written(&cluster), 1);
     assert!(cluster.holders("a").len() >= 2);
@@ -333,7 +333,7 @@ fn servers_that_fail_are_replaced_while_the_body_is_held() {
 #[test]
 fn a_body_that_is_gone_is_sent_to_nobody_else() {
     let mut cluster = Cluster::of(6);
-    cluster.uploads.extend([Trouble::None, Trouble::FailsForGood, Trouble::Fails, Trouble::None, Trouble::None]);
+    cluster.uploads.extend([Fault::None, Fault::FailsForGood, Fault::Fails, Fault::None, Fault::None]);
     cluster.put("a", &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::NotStored { attempts } if attempts.len() == 2));
     assert_eq!((cluster.uploads.len(), cluster.stored.len()), (2, 0));
@@ -342,7 +342,7 @@ fn a_body_that_is_gone_is_sent_to_nobody_else() {
 #[test]
 fn no_more_servers_are_tried_than_allowed() {
     let mut cluster = Cluster::of(20);
-    cluster.uploads.extend([Trouble::Fails; 20]);
+    cluster.uploads.extend([Fault::Fails; 20]);
     cluster.put("a", &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::NotStored { attempts } if attempts.len() == 7));
     // After six failures no further server is tried. Two uploads were still running, and the PUT does not wait for the
@@ -353,7 +353,7 @@ fn no_more_servers_are_tried_than_allowed() {
 #[test]
 fn fewer_than_a_quorum_are_503_and_leave_nothing_behind() {
     let mut cluster = Cluster::of(3);
-    cluster.uploads.extend([Trouble::None, Trouble::Fails, Trouble::Fails]);
+    cluster.uploads.extend([Fault::None, Fault::Fails, Fault::Fails]);
     cluster.put("a", &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::NotStored { attempts } if attempts.len() == 2));
     assert!(cluster.stored.is_empty() && cluster.read("a").is_none());
@@ -408,7 +408,7 @@ fn who_has_just_started_does_not_take_those_it_knows_for_all_there_are() {
 fn nothing_is_uploaded_before_the_catalog_knows_whose_it_is() {
     let mut cluster = Cluster::kept_up(3);
     // The lease of the run comes first.
-    cluster.asks.extend([Trouble::None, Trouble::Fails]);
+    cluster.asks.extend([Fault::None, Fault::Fails]);
     cluster.put("a", &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }));
     assert!(cluster.stored.is_empty());
@@ -465,7 +465,7 @@ fn there_are_loose_ends_until_the_holders_know_what_they_hold() {
 #[test]
 fn a_copy_that_differs_does_not_count_and_is_removed() {
     let mut cluster = Cluster::of(3);
-    cluster.uploads.extend([Trouble::None, Trouble::Mangles, Trouble::None]);
+    cluster.uploads.extend([Fault::None, Fault::Mangles, Fault::None]);
     cluster.put("a", &[]);
     assert_eq!(written(&cluster), 1);
     assert_eq!((cluster.holders("a").len(), cluster.stored.len()), (2, 2));
@@ -473,11 +473,11 @@ fn a_copy_that_differs_does_not_count_and_is_removed() {
 
 #[test]
 fn an_unknown_outcome_is_settled() {
-    for (trouble, is_written) in [(Trouble::AnswerLost, true), (Trouble::RequestLost, false)] {
+    for (fault, is_written) in [(Fault::AnswerLost, true), (Fault::RequestLost, false)] {
         let mut cluster = Cluster::of(3);
-        cluster.asks.push_back(trouble);
+        cluster.asks.push_back(fault);
         cluster.put("a", &[]);
-        assert_eq!(cluster.read("a").is_some(), is_written, "{trouble:?}");
+        assert_eq!(cluster.read("a").is_some(), is_written, "{fault:?}");
         if is_written {
             assert_eq!((written(&cluster), cluster.holders("a").len()), (1, 3));
         } else {
@@ -490,7 +490,7 @@ fn an_unknown_outcome_is_settled() {
 #[test]
 fn what_cannot_be_settled_is_said_to_be_unknown_and_left_alone() {
     let mut cluster = Cluster::of(3);
-    cluster.asks.extend([Trouble::AnswerLost, Trouble::Fails]);
+    cluster.asks.extend([Fault::AnswerLost, Fault::Fails]);
     cluster.put("a", &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::OutcomeUnknown { .. }));
     assert_eq!(cluster.holders("a").len(), 3);
@@ -499,7 +499,7 @@ fn what_cannot_be_settled_is_said_to_be_unknown_and_left_alone() {
 #[test]
 fn without_the_catalog_nothing_is_stored() {
     let mut cluster = Cluster::of(3);
-    cluster.asks.push_back(Trouble::Fails);
+    cluster.asks.push_back(Fault::Fails);
     cluster.put("a", &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::CatalogUnavailable { .. }));
     assert!(cluster.stored.is_empty());
@@ -510,7 +510,7 @@ fn without_the_catalog_nothing_is_stored() {
 #[test]
 fn who_has_failed_gets_no_copy_while_there_are_others_enough() {
     let mut cluster = Cluster::of(4);
-    cluster.uploads.push_back(Trouble::Fails);
+    cluster.uploads.push_back(Fault::Fails);
     cluster.put("a", &[]);
     let holders = cluster.holders("a");
     assert_eq!(holders.len(), 3);

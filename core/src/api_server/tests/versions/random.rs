@@ -5,37 +5,37 @@ use alloc::vec::Vec;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::cluster::{Cluster, SIZE, Trouble};
+use super::cluster::{Cluster, Fault, SIZE};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::VersionResponse;
 use crate::base::checksum::Checksum;
 use crate::catalog::{CatalogRequest, State};
 
-fn trouble_with_uploads() -> impl Strategy<Value = Trouble> {
+fn trouble_with_uploads() -> impl Strategy<Value = Fault> {
     prop_oneof![
-        6 => Just(Trouble::None),
-        1 => Just(Trouble::Fails),
-        1 => Just(Trouble::FailsForGood),
-        1 => Just(Trouble::AnswerLost),
-        1 => Just(Trouble::Late),
+        6 => Just(Fault::None),
+        1 => Just(Fault::Fails),
+        1 => Just(Fault::FailsForGood),
+        1 => Just(Fault::AnswerLost),
+        1 => Just(Fault::Late),
     ]
 }
 
-fn trouble_with_the_catalog() -> impl Strategy<Value = Trouble> {
+fn trouble_with_the_catalog() -> impl Strategy<Value = Fault> {
     prop_oneof![
-        8 => Just(Trouble::None),
-        1 => Just(Trouble::Fails),
-        1 => Just(Trouble::AnswerLost),
-        1 => Just(Trouble::RequestLost),
+        8 => Just(Fault::None),
+        1 => Just(Fault::Fails),
+        1 => Just(Fault::AnswerLost),
+        1 => Just(Fault::RequestLost),
     ]
 }
 
-fn trouble_with_reads() -> impl Strategy<Value = Trouble> {
-    prop_oneof![3 => Just(Trouble::None), 1 => Just(Trouble::Fails)]
+fn trouble_with_reads() -> impl Strategy<Value = Fault> {
+    prop_oneof![3 => Just(Fault::None), 1 => Just(Fault::Fails)]
 }
 
-fn trouble_with_relays() -> impl Strategy<Value = Trouble> {
-    prop_oneof![3 => Just(Trouble::None), 2 => (0..SIZE).prop_map(Trouble::BreaksOffAfter)]
+fn trouble_with_relays() -> impl Strategy<Value = Fault> {
+    prop_oneof![3 => Just(Fault::None), 2 => (0..SIZE).prop_map(Fault::BreaksOffAfter)]
 }
 
 fn current(cluster: &mut Cluster) -> Option<Checksum> {
@@ -86,7 +86,7 @@ proptest! {
         }
         prop_assert_eq!(cluster.bench.server.late_copies_under_way(), 0);
         // Each listed holder has a copy, unless the catalog has failed to strike it off. Nobody is struck off either if it
-        // stays unknown whether the version was written: that is left to the audit.
+        // stays unknown whether the version was written: that is left to the check.
         let is_in_doubt = |response: &ApiResponse| matches!(response, ApiResponse::Refused(why) if why.code() == "outcome_unknown");
         if let Some(found) = cluster.read("a").filter(|_| !cluster.responses.iter().any(is_in_doubt)) {
             let holders = cluster.holders("a");
@@ -113,7 +113,7 @@ proptest! {
         let mut cluster = Cluster::of(servers);
         cluster.put("a", &[]);
         let copies = cluster.holders("a").len();
-        let failures = fetches.iter().chain(&relays).filter(|trouble| **trouble != Trouble::None).count();
+        let failures = fetches.iter().chain(&relays).filter(|fault| **fault != Fault::None).count();
         cluster.fetches.extend(fetches);
         cluster.relays.extend(relays);
         let answers = cluster.responses.len();

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::cluster::{Cluster, SIZE, Trouble, path};
+use super::cluster::{Cluster, Fault, SIZE, path};
 use crate::api_server::messages::upkeep::UpkeepInput;
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
 use crate::api_server::messages::{ApiInput, ApiResponse};
@@ -52,7 +52,7 @@ fn newest_blob(cluster: &Cluster) -> BlobId {
 
 /// Stores copies whose confirmations do not arrive yet.
 fn begin_put(cluster: &mut Cluster, key: &str) -> BlobId {
-    cluster.uploads = [Trouble::Late; 3].into();
+    cluster.uploads = [Fault::Late; 3].into();
     cluster.put(key, &[]);
     newest_blob(cluster)
 }
@@ -101,7 +101,7 @@ fn a_stale_catalog_settles_nothing() {
     (cluster.catalog, cluster.is_alone) = (backup, true);
     cluster.restart(3);
     pass(&mut cluster, 60);
-    assert_eq!(cluster.bench.server.obstacle(cluster.bench.now), Some(Refusal::StaleCatalog));
+    assert_eq!(cluster.bench.server.unready_reason(cluster.bench.now), Some(Refusal::StaleCatalog));
     assert!(!is_void(&mut cluster, lost));
 }
 
@@ -143,7 +143,7 @@ fn a_failed_write_is_void_at_once_if_a_copy_may_be_left() {
     let mut cluster = Cluster::kept_up(3);
     cluster.put("a", &[]);
     let kept = newest_blob(&cluster);
-    cluster.uploads = [Trouble::AnswerLost; 3].into();
+    cluster.uploads = [Fault::AnswerLost; 3].into();
     cluster.put("a", &[]);
     assert!(matches!(cluster.last_refusal(), Refusal::NotStored { .. }));
     assert_eq!([kept, kept.after().unwrap()].map(|blob| is_void(&mut cluster, blob)), [false, true]);
@@ -152,7 +152,7 @@ fn a_failed_write_is_void_at_once_if_a_copy_may_be_left() {
 #[test]
 fn a_replaced_version_is_void_if_a_copy_may_be_left_without_a_label() {
     let mut cluster = Cluster::kept_up(3);
-    cluster.uploads = [Trouble::AnswerLost].into();
+    cluster.uploads = [Fault::AnswerLost].into();
     cluster.put("a", &[]);
     let replaced = newest_blob(&cluster);
     cluster.put("a", &[]);

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::cluster::{Cluster, SIZE, Trouble};
+use super::cluster::{Cluster, Fault, SIZE};
 use crate::api_server::messages::ApiInput;
 use crate::api_server::messages::versions::VersionResponse;
 use crate::base::id::RequestId;
@@ -25,7 +25,7 @@ fn received(cluster: &Cluster) -> u64 {
 fn a_read_that_stands_still_is_begun_elsewhere_and_the_first_that_sends_is_taken() {
     let mut cluster = Cluster::of(5);
     cluster.put("a", &[]);
-    cluster.fetches.push_back(Trouble::Late);
+    cluster.fetches.push_back(Fault::Late);
     cluster.get("a", None);
     assert_eq!(received(&cluster), 0);
     cluster.pass(HALF_A_SECOND);
@@ -39,7 +39,7 @@ fn a_read_that_stands_still_is_begun_elsewhere_and_the_first_that_sends_is_taken
 fn one_that_sends_late_is_still_taken_if_nobody_else_does() {
     let mut cluster = Cluster::of(5);
     cluster.put("a", &[]);
-    cluster.fetches.extend([Trouble::Late, Trouble::Fails, Trouble::Fails]);
+    cluster.fetches.extend([Fault::Late, Fault::Fails, Fault::Fails]);
     cluster.get("a", None);
     cluster.pass(HALF_A_SECOND + HALF_A_SECOND / 2);
     assert_eq!((received(&cluster), cluster.bench.server.requests_under_way()), (0, 1));
@@ -53,7 +53,7 @@ fn what_lies_on_hung_servers_alone_is_waited_for_until_their_heartbeats_stop() {
     cluster.put("a", &[]);
     let holders = cluster.holders("a");
     cluster.silent.extend(holders.iter().cloned());
-    cluster.fetches.extend([Trouble::Late; 3]);
+    cluster.fetches.extend([Fault::Late; 3]);
     cluster.responses.clear();
     cluster.get("a", None);
     cluster.pass(14 * HALF_A_SECOND);
@@ -68,7 +68,7 @@ fn what_lies_on_hung_servers_alone_is_waited_for_until_their_heartbeats_stop() {
 fn a_holder_that_was_given_up_early_is_asked_again_if_the_others_fail() {
     let mut cluster = Cluster::of(3);
     cluster.put("a", &[]);
-    cluster.fetches.extend([Trouble::RequestLost, Trouble::Fails, Trouble::Fails]);
+    cluster.fetches.extend([Fault::RequestLost, Fault::Fails, Fault::Fails]);
     cluster.get("a", None);
     assert_eq!(received(&cluster), SIZE);
 }
@@ -77,7 +77,7 @@ fn a_holder_that_was_given_up_early_is_asked_again_if_the_others_fail() {
 fn a_late_holder_is_asked_again_only_once() {
     let mut cluster = Cluster::of(1);
     cluster.put("a", &[]);
-    cluster.fetches.extend([Trouble::RequestLost; 3]);
+    cluster.fetches.extend([Fault::RequestLost; 3]);
     cluster.get("a", None);
     assert!(matches!(cluster.last_refusal(), Refusal::NoCopy { .. }));
     assert_eq!(cluster.fetches.len(), 1);
@@ -87,7 +87,7 @@ fn a_late_holder_is_asked_again_only_once() {
 fn a_body_that_stalls_on_the_only_copy_goes_on_there() {
     let mut cluster = Cluster::of(1);
     cluster.put("a", &[]);
-    cluster.relays.extend([Trouble::BreaksOffAfter(10), Trouble::BreaksOffAfter(10)]);
+    cluster.relays.extend([Fault::BreaksOffAfter(10), Fault::BreaksOffAfter(10)]);
     cluster.get("a", None);
     assert_eq!((received(&cluster), cluster.broken_off), (SIZE, 0));
 }
@@ -95,7 +95,7 @@ fn a_body_that_stalls_on_the_only_copy_goes_on_there() {
 #[test]
 fn copies_that_stand_still_are_replaced_once_the_body_is_held() {
     let mut cluster = Cluster::of(6);
-    cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::Late]);
+    cluster.uploads.extend([Fault::None, Fault::Late, Fault::Late]);
     cluster.put("a", &[]);
     cluster.pass(4 * HALF_A_SECOND);
     assert!(cluster.responses.is_empty(), "the client may still be sending");
@@ -112,7 +112,7 @@ fn copies_that_stand_still_are_replaced_once_the_body_is_held() {
 #[test]
 fn a_copy_that_replaces_a_late_one_is_replaced_as_well() {
     let mut cluster = Cluster::of(6);
-    cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::Late, Trouble::Late, Trouble::Late]);
+    cluster.uploads.extend([Fault::None, Fault::Late, Fault::Late, Fault::Late, Fault::Late]);
     cluster.put("a", &[]);
     cluster.bench.feed(ApiInput::BodyHeld { request: RequestId(1) });
     cluster.pass(HALF_A_SECOND);
@@ -125,7 +125,7 @@ fn a_copy_that_replaces_a_late_one_is_replaced_as_well() {
 fn a_write_that_needs_a_hung_server_is_refused_once_its_heartbeats_stop() {
     let mut cluster = Cluster::of(3);
     cluster.bench.server.config.copies = Copies::Exactly(4);
-    cluster.uploads.extend([Trouble::None, Trouble::None, Trouble::Late]);
+    cluster.uploads.extend([Fault::None, Fault::None, Fault::Late]);
     cluster.put("a", &[]);
     cluster.bench.feed(ApiInput::BodyHeld { request: RequestId(1) });
     cluster.pass(18 * HALF_A_SECOND);
@@ -143,7 +143,7 @@ fn a_write_that_needs_a_hung_server_is_refused_once_its_heartbeats_stop() {
 fn copies_that_are_late_keep_nobody_from_reading() {
     let mut cluster = Cluster::of(3);
     cluster.bench.server.config.max_requests = 1;
-    cluster.uploads.extend([Trouble::None, Trouble::Late, Trouble::None]);
+    cluster.uploads.extend([Fault::None, Fault::Late, Fault::None]);
     cluster.put("a", &[]);
     cluster.pass(4 * HALF_A_SECOND);
     cluster.get("a", None);
@@ -155,7 +155,7 @@ fn copies_that_are_late_keep_nobody_from_reading() {
 #[test]
 fn nobody_is_doubted_for_the_body_of_a_client() {
     let mut cluster = Cluster::of(3);
-    cluster.uploads.extend([Trouble::Late; 3]);
+    cluster.uploads.extend([Fault::Late; 3]);
     cluster.put("a", &[]);
     for input in cluster.take_late() {
         let ApiInput::Uploaded { upload, .. } = input else { panic!("{input:?}") };

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::bench::address;
-use super::cluster::{Cluster, LAST_COPY_WAIT, Trouble};
+use super::cluster::{Cluster, Fault, LAST_COPY_WAIT};
 use crate::base::address::ServerAddress;
 use crate::catalog::stale::COMMITS_PER_RUN;
 use crate::object::BlobId;
@@ -33,7 +33,7 @@ fn put_many(cluster: &mut Cluster, count: usize) {
 fn all_holders_of_the_latest_commit_are_told_also_if_a_copy_is_late() {
     let mut cluster = Cluster::kept_up(3);
     for key in ["first", "second"] {
-        cluster.uploads.extend([Trouble::None, Trouble::None, Trouble::Late]);
+        cluster.uploads.extend([Fault::None, Fault::None, Fault::Late]);
         cluster.put(key, &[]);
         cluster.late_ones_end();
         let expected = all_know(&mut cluster, (1..=3).map(address).collect(), key);
@@ -44,7 +44,7 @@ fn all_holders_of_the_latest_commit_are_told_also_if_a_copy_is_late() {
 #[test]
 fn a_late_copy_of_an_old_commit_does_not_make_it_the_latest() {
     let mut cluster = Cluster::kept_up(3);
-    cluster.uploads.extend([Trouble::None, Trouble::None, Trouble::Late]);
+    cluster.uploads.extend([Fault::None, Fault::None, Fault::Late]);
     cluster.put("old", &[]);
     cluster.pass(LAST_COPY_WAIT);
     put_many(&mut cluster, COMMITS_PER_RUN);

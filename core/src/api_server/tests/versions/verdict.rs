@@ -4,12 +4,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::bench::{address, of_ours};
-use super::cluster::{Cluster, LAST_COPY_WAIT, Trouble};
+use super::cluster::{Cluster, Fault, LAST_COPY_WAIT};
 use crate::api_server::messages::ApiInput;
 use crate::api_server::verdict::{Cause, Observed};
 use crate::base::id::Incarnation;
 use crate::cluster::bus::BusEvent;
-use crate::cluster::wire::DiskTrouble;
+use crate::cluster::wire::DiskFault;
 use crate::s3::health::HealthCheck;
 
 fn causes(cluster: &Cluster, observed: &Observed) -> Vec<Cause> {
@@ -21,7 +21,7 @@ fn a_failed_disk_is_not_called_full_and_can_be_forgotten() {
     let (mut cluster, mut heartbeat) = (Cluster::kept_up(4), of_ours(1));
     heartbeat.details.as_mut().unwrap().accepts_writes = false;
     let mut heartbeat = heartbeat.to_message();
-    DiskTrouble::Broken.tell(&mut heartbeat);
+    DiskFault::Broken.tell(&mut heartbeat);
     let heartbeat = ApiInput::Bus(BusEvent::Heartbeat(heartbeat.into()));
     cluster.bench.feed(heartbeat.clone());
     assert_eq!(causes(&cluster, &Observed::default()), [Cause::DiskFailed]);
@@ -44,7 +44,7 @@ fn a_full_catalog_fails_only_the_check_of_writes_and_the_bus_fails_none() {
 #[test]
 fn a_write_without_its_last_copy_is_told() {
     let mut cluster = Cluster::kept_up(3);
-    cluster.uploads.push_back(Trouble::Late);
+    cluster.uploads.push_back(Fault::Late);
     cluster.put("a", &[]);
     cluster.pass(LAST_COPY_WAIT);
     assert_eq!(causes(&cluster, &Observed::default()).first(), Some(&Cause::WeakWrites));

@@ -42,12 +42,12 @@ pub(super) struct Candidate {
     pub(super) written: WallTime,
     /// `None` for a delete marker.
     pub(super) content: Option<ListedContent>,
-    pub(super) standing: Standing,
+    pub(super) status: Status,
 }
 
 /// What a version is to its key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum Status {
     /// The current object, or a delete marker that is the only version.
     Current,
     /// It was replaced at this time, and so many objects after it.
@@ -59,12 +59,12 @@ impl Candidate {
     pub(super) fn expires(&self, rules: &Lifecycle, tags: Option<&Tags>, calendar: Calendar) -> Option<WallTime> {
         let key = self.path.key.as_str();
         let content = self.content.map(|content| Content { size_bytes: content.size_bytes, tags });
-        match (self.standing, content) {
-            (Standing::Current, Some(content)) => {
+        match (self.status, content) {
+            (Status::Current, Some(content)) => {
                 rules.expiry(key, content, self.written, calendar).map(|expiry| expiry.at)
             }
-            (Standing::Current, None) => rules.marker_expiry(key, self.written, calendar),
-            (Standing::Replaced { since, newer }, content) => {
+            (Status::Current, None) => rules.marker_expiry(key, self.written, calendar),
+            (Status::Replaced { since, newer }, content) => {
                 rules.noncurrent_expiry(key, content, since, newer, calendar)
             }
         }
@@ -119,7 +119,7 @@ impl Visit {
             version: listed.version,
             written: listed.written,
             content: Some(content),
-            standing: Standing::Current,
+            status: Status::Current,
         });
         objects.collect()
     }
@@ -133,18 +133,18 @@ impl Visit {
         while let Some(listed) = versions.next() {
             let later = self.last.take().filter(|last| last.key == listed.key);
             let has_older = versions.peek().is_some_and(|next| next.key == listed.key);
-            let standing = match &later {
-                _ if listed.is_latest => (listed.content.is_some() || !has_older).then_some(Standing::Current),
-                Some(Last { written, replaced, .. }) => Some(Standing::Replaced { since: *written, newer: *replaced }),
+            let status = match &later {
+                _ if listed.is_latest => (listed.content.is_some() || !has_older).then_some(Status::Current),
+                Some(Last { written, replaced, .. }) => Some(Status::Replaced { since: *written, newer: *replaced }),
                 // It was deleted before the bucket kept versions, so there is no delete marker.
-                None => self.record.versioning.map(|set| Standing::Replaced { since: set.since, newer: 0 }),
+                None => self.record.versioning.map(|set| Status::Replaced { since: set.since, newer: 0 }),
             };
             let is_replaced_object = !listed.is_latest && listed.content.is_some();
             let replaced = later.map_or(0, |later| later.replaced) + u32::from(is_replaced_object);
             self.last = Some(Last { key: listed.key.clone(), written: listed.written, replaced });
-            if let Some(standing) = standing {
+            if let Some(status) = status {
                 let (version, written, content) = (listed.version, listed.written, listed.content);
-                candidates.push(Candidate { path: self.path(listed.key), version, written, content, standing });
+                candidates.push(Candidate { path: self.path(listed.key), version, written, content, status });
             }
         }
         candidates
@@ -171,7 +171,7 @@ mod tests {
     use crate::object::Retention;
     use crate::object::etag::s3::S3ETag;
 
-    fn visit(page_ends: &[usize], versions: &[(&str, u64, bool)]) -> Vec<(u64, Standing)> {
+    fn visit(page_ends: &[usize], versions: &[(&str, u64, bool)]) -> Vec<(u64, Status)> {
         let rule = "<Rule><ID>a</ID><Filter/><Status>Enabled</Status><Expiration><Days>1</Days></Expiration></Rule>";
         let document = format!("<LifecycleConfiguration>{rule}</LifecycleConfiguration>");
         let record = BucketRecord::new(Bucket::objects(), Retention::Unlimited, None);
@@ -196,7 +196,7 @@ mod tests {
         let mut from = 0;
         for &end in page_ends.iter().chain([&versions.len()]) {
             let page = VersionPage { versions: (from..end).map(listed).collect(), ..VersionPage::default() };
-            found.extend(visit.versions(page).into_iter().map(|found| (found.version.number(), found.standing)));
+            found.extend(visit.versions(page).into_iter().map(|found| (found.version.number(), found.status)));
             from = end;
         }
         found
@@ -205,20 +205,15 @@ mod tests {
     /// Wherever a page ends.
     #[test]
     fn versions_are_replaced_by_the_next_one() {
-        let replaced = |since, newer| Standing::Replaced { since: WallTime::from_millis(since), newer };
+        let replaced = |since, newer| Status::Replaced { since: WallTime::from_millis(since), newer };
         // The key `a` is deleted, and was before.
         let versions =
             [("a", 9, false), ("a", 7, true), ("a", 6, false), ("a", 4, true), ("b", 3, true), ("b", 2, true)];
-        let expected = [
-            (7, replaced(9, 0)),
-            (6, replaced(7, 1)),
-            (4, replaced(6, 1)),
-            (3, Standing::Current),
-            (2, replaced(3, 0)),
-        ];
+        let expected =
+            [(7, replaced(9, 0)), (6, replaced(7, 1)), (4, replaced(6, 1)), (3, Status::Current), (2, replaced(3, 0))];
         for page_ends in [&[][..], &[2], &[3], &[4], &[5], &[2, 3, 4, 5]] {
             assert_eq!(visit(page_ends, &versions), expected, "{page_ends:?}");
         }
-        assert_eq!(visit(&[], &[("a", 1, false), ("b", 1, true)]), [(1, Standing::Current), (1, Standing::Current)]);
+        assert_eq!(visit(&[], &[("a", 1, false), ("b", 1, true)]), [(1, Status::Current), (1, Status::Current)]);
     }
 }

@@ -147,7 +147,7 @@ fn a_retired_copy_is_removed_once_the_others_are_enough_and_until_then_can_be_co
 }
 
 impl World {
-    /// The counts that an audit has of the copies.
+    /// The counts that a check has of the copies.
     fn counts(&self) -> CopyCounts {
         let is_live = |address: &&ServerAddress| self.live.iter().any(|(live, _, _)| live == *address);
         CopyCounts {
@@ -164,7 +164,7 @@ fn some_servers() -> impl Strategy<Value = BTreeSet<u8>> {
 }
 
 proptest! {
-    /// An audit decides by counts alone, and skips exactly the blobs that need nothing.
+    /// A check decides by counts alone, and skips exactly the blobs that need nothing.
     #[test]
     fn numbers_tell_whether_a_blob_needs_nothing(
         copies in 1_usize..5,

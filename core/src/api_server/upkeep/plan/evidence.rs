@@ -3,7 +3,7 @@
 //! A wrong shard has a valid checksum of its own, so only the checksum of the whole blob shows that one of `k` is wrong. It is in
 //! each set that fails. So the next set is made of the shards that have failed least often.
 //!
-//! | a piece is | in a set that matches | in a set that does not | the only unproven one of such a set |
+//! | a fragment is | in a set that matches | in a set that does not | the only unproven one of such a set |
 //! |------------|-----------------------|------------------------|-------------------------------------|
 //! | unknown    | → proven              | → suspect              | -                                   |
 //! | suspect    | → proven              | stays                  | → wrong, once another set matches   |
@@ -23,13 +23,13 @@ pub(in crate::api_server::upkeep) struct Evidence {
     proven: BTreeSet<Holder>,
     suspects: BTreeSet<Holder>,
     mismatches: Vec<Vec<Holder>>,
-    /// The source of each piece that was copied.
+    /// The source of each fragment that was copied.
     origins: BTreeMap<Holder, Holder>,
     has_distrusted: bool,
 }
 
 impl Evidence {
-    /// These sources gave the blob, and these pieces were made of it. New parity has yet to show that it decodes.
+    /// These sources gave the blob, and these fragments were made of it. New parity has yet to show that it decodes.
     pub(in crate::api_server::upkeep) fn matched(&mut self, from: &[Holder], to: &[Holder]) {
         to.iter().for_each(|holder| self.forget(holder));
         self.suspects.retain(|holder| !from.contains(holder));
@@ -55,12 +55,12 @@ impl Evidence {
         self.forget(holder);
     }
 
-    /// A duplicate of a wrong piece may be wrong, too. Recoding checks the content, and copying does not.
+    /// A duplicate of a wrong fragment may be wrong, too. Recoding checks the content, and copying does not.
     pub(super) fn may_copy(&self, holder: &Holder) -> bool {
         !self.has_distrusted || self.is_proven(holder)
     }
 
-    /// This piece is damaged, or was replaced.
+    /// This fragment is damaged, or was replaced.
     pub(in crate::api_server::upkeep) fn forget(&mut self, holder: &Holder) {
         self.proven.remove(holder);
         self.suspects.remove(holder);
@@ -103,7 +103,7 @@ impl Evidence {
         sources.iter().find_map(|first| self.untried_with(first, sources))
     }
 
-    /// Such a set with this piece in it.
+    /// Such a set with this fragment in it.
     pub(super) fn untried_with(&self, first: &Holder, sources: &[Holder]) -> Option<Vec<Holder>> {
         let form = Form::of(first);
         let tries = self.mismatches.iter().filter(|set| form.is_readable(set)).count();

@@ -1,4 +1,4 @@
-//! Chooses the pieces that count, if a shard exists twice or a server has two.
+//! Chooses the fragments that count, if a shard exists twice or a server has two.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use crate::base::address::ServerAddress;
 use crate::redundancy::erasure::{Holder, Shard};
 
-/// As many pieces of one form as possible, with no server twice and no shard twice. Earlier ones are preferred.
+/// As many fragments of one form as possible, with no server twice and no shard twice. Earlier ones are preferred.
 pub(super) fn one_a_server<'a>(holders: impl IntoIterator<Item = &'a Holder>) -> Vec<Holder> {
     let (all, mut chosen): (Vec<_>, Vec<&Holder>) = (holders.into_iter().collect(), Vec::new());
     for holder in &all {

@@ -1,7 +1,7 @@
-//! Where the pieces of a form stay, and where new ones go.
+//! Where the fragments of a form stay, and where new ones go.
 //!
 //! A placement is better if it survives the loss of more zones, then machines, then disks. Among equals, the less crowded one is
-//! better. That is one order of all placements, so pieces that move to better places never go round in circles.
+//! better. That is one order of all placements, so fragments that move to better places never go round in circles.
 
 use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
@@ -16,7 +16,7 @@ use crate::redundancy::placement::position::Position;
 #[derive(Debug, Clone, Copy)]
 pub(in crate::api_server::upkeep) struct Site<'a> {
     pub(in crate::api_server::upkeep) position: Position<'a>,
-    /// It is neither drained nor given up, so its pieces count.
+    /// It is neither drained nor given up, so its fragments count.
     pub(in crate::api_server::upkeep) stays: bool,
     /// `None` if it takes nothing now.
     pub(in crate::api_server::upkeep) free_bytes: Option<u64>,
@@ -29,21 +29,21 @@ impl<'a> Situation<'a> {
         self.sites.iter().filter(|site| site.stays).map(|site| site.position).collect()
     }
 
-    /// The servers that would take a piece of this form.
+    /// The servers that would take a fragment of this form.
     pub(super) fn takers(&self, form: Form) -> Vec<Position<'a>> {
-        let bytes = form.piece_bytes(self.size_bytes);
+        let bytes = form.fragment_bytes(self.size_bytes);
         let with_room = self.sites.iter().filter(|site| site.stays && site.free_bytes >= Some(bytes));
         let answers = |place: &Position<'_>| form.among(&self.awaited).all(|holder| holder.server != *place.address());
         with_room.map(|site| site.position).filter(answers).collect()
     }
 
-    /// The pieces on servers that stay, best place first.
+    /// The fragments on servers that stay, best place first.
     pub(super) fn staying(&self, form: Form) -> impl Iterator<Item = &Holder> {
         let servers = self.sites.iter().filter(|site| site.stays).map(|site| site.position.address());
         servers.flat_map(move |server| form.among(&self.held).filter(move |holder| holder.server == *server))
     }
 
-    /// The pieces of a form that are worth keeping: different ones, on different servers that stay.
+    /// The fragments of a form that are worth keeping: different ones, on different servers that stay.
     pub(super) fn kept(&self, form: Form) -> Vec<Holder> {
         let mut all: Vec<_> = self.staying(form).collect();
         all.sort_by_key(|holder| self.wanted_move.is_some_and(|wanted| wanted.from == holder.server));
@@ -55,7 +55,7 @@ impl<'a> Situation<'a> {
         keep
     }
 
-    /// The index of a kept piece that is the same as `twin`, but in a worse place.
+    /// The index of a kept fragment that is the same as `twin`, but in a worse place.
     fn replaced_by(&self, twin: &Holder, keep: &[Holder]) -> Option<usize> {
         if keep.iter().any(|kept| kept.server == twin.server) {
             return None;
@@ -65,7 +65,7 @@ impl<'a> Situation<'a> {
             .find(|at| keep[*at].shard == twin.shard && compare_move(Form::of(twin), &positions, *at, to).is_gt())
     }
 
-    /// Places for up to `count` more pieces.
+    /// Places for up to `count` more fragments.
     pub(super) fn new_places(
         &self,
         form: Form,
@@ -85,7 +85,7 @@ impl<'a> Situation<'a> {
         takers
     }
 
-    /// Where the pieces of a form would be, apart from awaited ones. `None` if there is no room for all.
+    /// Where the fragments of a form would be, apart from awaited ones. `None` if there is no room for all.
     pub(super) fn completed(&self, form: Form) -> Option<Vec<Position<'a>>> {
         let keep = self.kept(form);
         let missing = self.missing(form, &keep).len();
@@ -94,7 +94,7 @@ impl<'a> Situation<'a> {
         (new.len() == missing).then(|| self.stayers().into_iter().filter(is_kept).chain(new).collect())
     }
 
-    /// Whether pieces in these places can be spread well enough to replace the old ones.
+    /// Whether fragments in these places can be spread well enough to replace the old ones.
     pub(super) fn is_spread<'s>(&'s self, form: Form, mut all: Vec<Position<'s>>, old: &[Holder]) -> bool {
         improve(form, &mut all, 0, &self.takers(form));
         guards::is_spread_over_machines(self, form, &all, old)
@@ -107,7 +107,7 @@ fn improve<'a>(form: Form, all: &mut [Position<'a>], fixed: usize, targets: &[Po
     }
 }
 
-/// The index of a piece that is better off on one of the targets, and that target. The first `fixed` pieces stay.
+/// The index of a fragment that is better off on one of the targets, and that target. The first `fixed` fragments stay.
 pub(super) fn better_place<'a>(
     form: Form,
     all: &[Position<'_>],
@@ -125,7 +125,7 @@ pub(super) fn better_place<'a>(
     })
 }
 
-/// `Greater` if the placement is better with the piece of this index on `to`.
+/// `Greater` if the placement is better with the fragment of this index on `to`.
 pub(in crate::api_server::upkeep) fn compare_move<'a>(
     form: Form,
     all: &[Position<'a>],

@@ -1,4 +1,4 @@
-//! Plans are followed to their end in random clusters, from random pieces.
+//! Plans are followed to their end in random clusters, from random fragments.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -38,11 +38,11 @@ impl World {
         self.servers[at % self.servers.len()].get().address().clone()
     }
 
-    fn pieces(&self, form: &str, on: impl IntoIterator<Item = usize>) -> Vec<Holder> {
+    fn fragments(&self, form: &str, on: impl IntoIterator<Item = usize>) -> Vec<Holder> {
         let form: Redundancy = form.parse().unwrap();
-        let piece =
+        let fragment =
             |(index, at)| Holder { server: self.server(at), shard: form.code().and_then(|code| code.shard(index)) };
-        (0..form.servers()).zip(on).map(piece).collect()
+        (0..form.servers()).zip(on).map(fragment).collect()
     }
 
     fn situation(&self) -> Situation<'_> {
@@ -93,7 +93,7 @@ impl World {
         assert!(form.is_exactly(keep, self.wanted.copies) && !keep.contains(&holder), "{keep:?}");
         assert!(keep.iter().all(|kept| self.listed.contains(kept)));
         let was_listed = self.listed.remove(&holder);
-        // Pieces that were not read are only as good as they seem. Those that replace another form are all read.
+        // Fragments that were not read are only as good as they seem. Those that replace another form are all read.
         if self.wrong.is_empty() || !form.has(&holder) {
             assert!(self.worth() >= before.min(form.worth(keep)), "{holder} for {keep:?}");
         }
@@ -157,7 +157,7 @@ fn any_world() -> impl Strategy<Value = World> {
             let (drained, full, silent, retired, wrong) = faults;
             let mut world =
                 World { drained, full, silent: Vec::from_iter(silent), ..World::new(servers(&places), setting) };
-            let all: Vec<_> = forms.into_iter().flat_map(|(form, on)| world.pieces(form, on)).collect();
+            let all: Vec<_> = forms.into_iter().flat_map(|(form, on)| world.fragments(form, on)).collect();
             let pick = |which: Vec<usize>| which.into_iter().filter_map(|at| all.get(at).cloned()).collect();
             (world.retired, world.wrong) = (pick(retired), pick(wrong));
             world.listed = all.into_iter().filter(|holder| !world.retired.contains(holder)).collect();
@@ -207,9 +207,9 @@ proptest! {
     fn a_wrong_source_is_found_in_any_code(data in 2_usize..13, parity in 2_usize..5, which in 0_usize..12) {
         let code = alloc::format!("{data}+{parity}");
         let mut world = on(&"a".repeat(data + parity), &code);
-        let pieces = world.pieces(&code, 0..data + parity - 1);
-        let wrong = pieces[which % data].clone();
-        (world.listed, world.wrong) = (pieces.into_iter().collect(), [wrong.clone()].into());
+        let fragments = world.fragments(&code, 0..data + parity - 1);
+        let wrong = fragments[which % data].clone();
+        (world.listed, world.wrong) = (fragments.into_iter().collect(), [wrong.clone()].into());
         let (rest, steps) = world.run();
         prop_assert!(rest == Rest::Done && steps.contains(&Plan::Distrust([wrong].into())));
         prop_assert!(world.listed.is_disjoint(&world.wrong) && steps.len() <= data + 8, "{steps:?}");
@@ -219,7 +219,7 @@ proptest! {
 #[test]
 fn copies_go_after_one_decoding_with_all_parity() {
     let mut world = on("aabbcc", "4+2");
-    world.listed.extend(world.pieces("3", [0, 2, 4]));
+    world.listed.extend(world.fragments("3", [0, 2, 4]));
     let (_, steps) = world.run();
     let [Plan::Recode { to: made, .. }, Plan::Recode { from, to }, Plan::Retire { .. }, ..] = &steps[..] else {
         panic!("{steps:?}")
@@ -230,9 +230,9 @@ fn copies_go_after_one_decoding_with_all_parity() {
 #[test]
 fn copies_stay_while_the_machine_that_shards_need_is_full() {
     let mut world = World { full: [6, 7].into(), ..on("aaabbbcc", "4+2") };
-    world.listed.extend(world.pieces("3", [0, 3, 6]));
+    world.listed.extend(world.fragments("3", [0, 3, 6]));
     assert_eq!(world.run(), (Rest::Room, Vec::new()));
-    world.listed.extend(world.pieces("4+2", 0..6));
+    world.listed.extend(world.fragments("4+2", 0..6));
     assert_eq!(world.run(), (Rest::Room, Vec::new()));
     world.full.clear();
     assert_eq!((world.run().0, world.machines_to_lose(Form(Code::for_disks(6)))), (Rest::Done, 2));
@@ -241,7 +241,7 @@ fn copies_stay_while_the_machine_that_shards_need_is_full() {
 #[test]
 fn a_shard_that_leaves_a_drained_server_is_not_copied_and_retired_in_turns() {
     let mut world = World { drained: [1].into(), full: [2].into(), ..on("abcad", "3") };
-    world.listed.extend(world.pieces("2+2", [2, 1, 4, 3]));
+    world.listed.extend(world.fragments("2+2", [2, 1, 4, 3]));
     let (rest, steps) = world.run();
     let moves = steps.iter().filter(|step| matches!(step, Plan::Copy { to, .. } if to.shard.is_some()));
     assert_eq!((rest, moves.count(), world.listed.len(), world.worth()), (Rest::Done, 1, 3, 3));
@@ -251,7 +251,7 @@ fn a_shard_that_leaves_a_drained_server_is_not_copied_and_retired_in_turns() {
 fn a_copy_on_unknown_hardware_does_not_hide_what_the_others_survive() {
     let places = ["", "m", "n", "n", "n"].map(|machine| ["", machine, ""]);
     let mut world = World { full: [1].into(), ..World::new(servers(&places), Some("2+2")) };
-    let copies = world.pieces("3", 0..3);
+    let copies = world.fragments("3", 0..3);
     world.listed.extend(copies.clone());
     assert_eq!((world.run().0, Vec::from_iter(world.listed)), (Rest::Room, copies));
 }
@@ -260,8 +260,8 @@ fn a_copy_on_unknown_hardware_does_not_hide_what_the_others_survive() {
 fn a_drain_waits_for_a_sick_server_that_is_the_only_other_place() {
     let mut world = World { drained: [0].into(), ..on("ab", "2+1") };
     world.wanted.copies = Copies::UpTo(2);
-    world.listed.extend(world.pieces("2", 0..2));
-    world.evidence.matched(&world.pieces("1", [1]), &[]);
+    world.listed.extend(world.fragments("2", 0..2));
+    world.evidence.matched(&world.fragments("1", [1]), &[]);
     assert!(matches!(world.situation().plan(), Plan::Retire { .. }));
     assert_eq!(Situation { sick_servers: 1, ..world.situation() }.plan(), Plan::Rest(Rest::Room));
 }
@@ -270,7 +270,7 @@ fn a_drain_waits_for_a_sick_server_that_is_the_only_other_place() {
 fn a_zone_with_one_machine_gets_no_more_shards_than_may_be_lost() {
     let places = [["a", "m"], ["a", "m"], ["a", "m"], ["b", "n"], ["b", "n"], ["b", "o"], ["b", "o"]];
     let mut world = World::new(servers(&places.map(|[zone, machine]| [zone, machine, ""])), None);
-    world.listed.extend(world.pieces("4+2", 0..6));
+    world.listed.extend(world.fragments("4+2", 0..6));
     assert_eq!((world.run().0, world.machines_to_lose(Form(Code::for_disks(6)))), (Rest::Done, 2));
 }
 
@@ -278,9 +278,9 @@ fn a_zone_with_one_machine_gets_no_more_shards_than_may_be_lost() {
 #[test]
 fn a_shard_that_seems_to_be_missing_is_not_removed_for_a_weaker_form() {
     let mut world = World { full: [5].into(), ..on("aaaaaa", "4+2") };
-    let mut shards = world.pieces("4+2", 0..6);
+    let mut shards = world.fragments("4+2", 0..6);
     world.spoilt.extend(shards.pop());
-    world.listed.extend([shards, world.pieces("2+1", 0..3)].concat());
+    world.listed.extend([shards, world.fragments("2+1", 0..3)].concat());
     assert_eq!(world.run(), (Rest::Room, Vec::new()));
     world.full.clear();
     assert_eq!((world.run().0, world.listed.len(), world.spoilt.len()), (Rest::Done, 6, 0));
@@ -289,7 +289,7 @@ fn a_shard_that_seems_to_be_missing_is_not_removed_for_a_weaker_form() {
 #[test]
 fn nothing_is_blamed_if_nothing_matches() {
     let mut world = on("aaa", "2+1");
-    world.listed.extend(world.pieces("3", 0..3));
+    world.listed.extend(world.fragments("3", 0..3));
     world.wrong = world.listed.clone();
     assert_eq!((world.run().0, world.listed.len()), (Rest::Undecodable, 3));
 }
@@ -298,8 +298,8 @@ fn nothing_is_blamed_if_nothing_matches() {
 fn of_a_shard_that_exists_twice_the_right_one_stays() {
     for at in [2, 3] {
         let mut world = on("aaaa", "2+1");
-        world.listed.extend([2, 3].map(|last| world.pieces("2+1", [0, 1, last])).concat());
-        world.wrong.extend(world.pieces("2+1", [0, 1, at]).pop());
+        world.listed.extend([2, 3].map(|last| world.fragments("2+1", [0, 1, last])).concat());
+        world.wrong.extend(world.fragments("2+1", [0, 1, at]).pop());
         assert_eq!((world.run().0, world.listed.len(), world.worth()), (Rest::Done, 3, 2));
     }
 }
@@ -307,7 +307,7 @@ fn of_a_shard_that_exists_twice_the_right_one_stays() {
 #[test]
 fn a_wrong_shard_is_not_copied_again_and_again() {
     let mut world = World { drained: [0].into(), ..on("aaaa", "2+1") };
-    let shards = world.pieces("2+1", 0..3);
+    let shards = world.fragments("2+1", 0..3);
     let moved = Holder { server: world.server(3), ..shards[0].clone() };
     world.evidence.copied(shards[0].clone(), moved.clone());
     world.evidence.mismatched([moved.clone(), shards[1].clone()].into());

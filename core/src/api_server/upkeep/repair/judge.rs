@@ -1,4 +1,4 @@
-//! Tells the audit what a blob with shards is worth, and whether a repair can do something for it.
+//! Tells the check what a blob with shards is worth, and whether a repair can do something for it.
 
 use alloc::vec::Vec;
 
@@ -42,7 +42,7 @@ pub(in crate::api_server::upkeep) fn is_planned(held: &HeldBlob, wanted: &Wanted
     wanted.code.is_some() || has_shards(held.holders.iter().chain(&held.retired))
 }
 
-/// Judges a blob by the pieces that servers have `confirmed`, and those on servers that are `awaited`.
+/// Judges a blob by the fragments that servers have `confirmed`, and those on servers that are `awaited`.
 pub(in crate::api_server::upkeep) fn judge(
     held: &HeldBlob,
     wanted: &Wanted,
@@ -56,8 +56,8 @@ pub(in crate::api_server::upkeep) fn judge(
     let goal = if wanted.is_set { Form(wanted.code) } else { form };
     let usual = || usual_copies(wanted.copies, context.membership, &context.state.absent_holders);
     let full = |Form(code)| code.map_or_else(usual, |code| code.parity() + 1);
-    let pieces = form.distinct(confirmed);
-    let positions: Vec<_> = pieces.iter().map(|holder| context.membership.position(&holder.server)).collect();
+    let fragments = form.distinct(confirmed);
+    let positions: Vec<_> = fragments.iter().map(|holder| context.membership.position(&holder.server)).collect();
     let mut judgement = Judgement {
         worth,
         full_worth: full(form).min(full(goal)),
@@ -89,7 +89,7 @@ pub(in crate::api_server::upkeep) fn judge(
         away_servers: context.away_servers(),
         sick_servers: context.sick_servers(),
     };
-    let bytes_of = |holder: &Holder| Form::of(holder).piece_bytes(situation.size_bytes);
+    let bytes_of = |holder: &Holder| Form::of(holder).fragment_bytes(situation.size_bytes);
     let bytes = match situation.plan() {
         Plan::Rest(rest) => return Judgement { lacks_room: rest == Rest::Room, ..judgement },
         Plan::Recode { to, .. } => to.iter().map(bytes_of).sum(),

@@ -33,9 +33,9 @@ pub(super) struct Known {
     spoilt: BTreeSet<ServerAddress>,
     /// Servers whose copy this repair has written or read completely.
     sound: BTreeSet<ServerAddress>,
-    /// Pieces that are not what they should be, although their servers may confirm them.
+    /// Fragments that are not what they should be, although their servers may confirm them.
     wrong: BTreeSet<ServerAddress>,
-    /// The targets of a transfer that has failed. Some may have stored their piece.
+    /// The targets of a transfer that has failed. Some may have stored their fragment.
     unsure: BTreeSet<ServerAddress>,
 }
 
@@ -62,7 +62,7 @@ impl Known {
         &self.spoilt
     }
 
-    /// Whether the confirmed pieces give the blob.
+    /// Whether the confirmed fragments give the blob.
     pub(super) fn is_readable(&self) -> bool {
         Form::is_any_readable(&self.held.iter().map(Holder::of).collect::<Vec<_>>())
     }
@@ -136,7 +136,7 @@ impl Known {
         self.denied.insert(server);
     }
 
-    /// This piece counts as damaged until it is written again.
+    /// This fragment counts as damaged until it is written again.
     pub(super) fn is_wrong(&mut self, entry: ServerAddress) {
         self.wrong.insert(entry.clone());
         self.has_no_sound_one(entry);

@@ -22,21 +22,21 @@ pub(in crate::api_server::upkeep) struct Movable {
     is_planned: bool,
 }
 
-/// `None` for a blob with too few or too many pieces. That is left to the audit.
+/// `None` for a blob with too few or too many fragments. That is left to the check.
 pub(in crate::api_server::upkeep) fn movable(held: &HeldBlob, context: &UpkeepContext<'_>) -> Option<Movable> {
     let is_live = |holder: &Holder| context.live(&holder.server).is_some();
     let holders: Vec<_> = held.holders.iter().map(Holder::of).filter(is_live).collect();
     let (form, wanted) = (Form::of(holders.first()?), wanted_for(held, context));
     form.is_exactly(&holders, wanted.copies).then(|| Movable {
         servers: holders.into_iter().map(|holder| holder.server).collect(),
-        bytes: form.piece_bytes(size_of(held)),
+        bytes: form.fragment_bytes(size_of(held)),
         form,
         is_planned: is_planned(held, &wanted),
     })
 }
 
 impl Movable {
-    /// Whether `to` takes the piece of `from`, and the pieces are no closer together then.
+    /// Whether `to` takes the fragment of `from`, and the fragments are no closer together then.
     pub(in crate::api_server::upkeep) fn allows(
         &self,
         from: &ServerAddress,

@@ -107,6 +107,6 @@ impl Repair {
 
     /// The length of a copy or a shard.
     pub(super) fn bytes_of(&self, holder: &Holder) -> u64 {
-        Form::of(holder).piece_bytes(self.what.blob_bytes)
+        Form::of(holder).fragment_bytes(self.what.blob_bytes)
     }
 }

@@ -23,7 +23,7 @@ use crate::base::id::OperationId;
 use crate::catalog::changes::KEPT_FOR;
 use crate::catalog::runs::{BlobRange, RunRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Fate, State, VersionRecord, share};
+use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, State, VersionRecord, share};
 use crate::cluster::inventory::FullPage;
 use crate::object::{BlobId, ObjectPath};
 
@@ -96,7 +96,7 @@ impl Inquiry {
         self.go_on(context)
     }
 
-    pub(super) fn catalogued(
+    pub(super) fn catalog_answered(
         &mut self,
         ask: OperationId,
         outcome: Result<CatalogAnswer, CatalogFailure>,
@@ -113,10 +113,10 @@ impl Inquiry {
                 }
             }
             (Some(_), Ok(_) | Err(_)) => self.has_failed = true,
-            (None, Ok(CatalogAnswer::Settled(fates))) => {
+            (None, Ok(CatalogAnswer::Settled(outcomes))) => {
                 // It was asked twice, because a recovery may have restored the version in between.
-                if let (Some((blob, path)), [(_, Fate::Condemned | Fate::Forgotten)]) =
-                    (&self.contradiction, &fates[..])
+                if let (Some((blob, path)), [(_, BlobOutcome::Condemned | BlobOutcome::Forgotten)]) =
+                    (&self.contradiction, &outcomes[..])
                 {
                     context.catalog_is_damaged(format!(
                         "{path} has the blob {blob}, which the catalog does not find by its id"

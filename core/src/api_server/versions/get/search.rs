@@ -46,7 +46,7 @@ impl GetVersion {
             NextRead::GiveUp if sending.head.is_some() => {
                 let failing = sending.out_of_reach();
                 if failing.is_empty() {
-                    // After a restore it may have a code that is neither listed nor set. The audit knows more codes.
+                    // After a restore it may have a code that is neither listed nor set. The check knows more codes.
                     context.look_at_blob(sending.blob);
                 }
                 self.refuse(Refusal::NoCopy { failing: failing.into_iter().collect() }, context);
@@ -159,7 +159,7 @@ impl GetVersion {
         let (Some(sending), Ok(CatalogAnswer::Blobs(blobs))) = (&mut self.sending, outcome) else { return };
         let has_time = sending.late.time_left(context) >= context.config.short_patience;
         let Some(entries) = sending.entries_in(blobs).filter(|_| has_time) else { return };
-        // A repair often puts a piece back where it was, and then the record looks the same.
+        // A repair often puts a copy or a shard back where it was, and then the record looks the same.
         for holder in entries.iter().map(Holder::of) {
             // More failures would make a doubted server sick.
             if context.trust(&holder.server) == Trust::Healthy || !sending.out_of_reach().contains(&holder.server) {
@@ -172,7 +172,7 @@ impl GetVersion {
 }
 
 impl Sending {
-    /// Lets this holder be asked again, if it has failed or lacked its piece.
+    /// Lets this holder be asked again, if it has failed or lacked its copy or shard.
     fn forgive(&mut self, Holder { server, shard }: Holder) {
         let was_out = match shard {
             Some(shard) => self.shards.forgive(shard, &server),
@@ -181,7 +181,7 @@ impl Sending {
         self.late.forgiven.extend(was_out.then_some(server));
     }
 
-    /// This server turns out to lack its piece during the wait. If that is news, the blob may have been replaced or converted.
+    /// This server turns out to lack what it should hold during the wait. If that is news, the blob may have been replaced or converted.
     pub(super) fn waited_in_vain(&mut self, server: &ServerAddress) {
         if !self.late.forgiven.contains(server) {
             self.read.may_locate_again();

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{GetVersion, Sending, Step, patience_with_others};
+use super::{GetVersion, Sending, Step, timeout_with_others};
 use crate::api_server::context::Context;
 use crate::api_server::messages::RelayFailure;
 use crate::api_server::messages::versions::{BrokenRelay, VersionEffect};
@@ -22,7 +22,7 @@ impl GetVersion {
             let (shard, server) = part.place.clone();
             let note = ShardNote { shard, size_bytes: sending.size_bytes, checksum: sending.checksum };
             let (first, length_bytes) = (part.bytes.start, part.bytes.end - part.bytes.start);
-            let patience = sending.patience_with(&server, self.step, context);
+            let patience = sending.timeout_with(&server, self.step, context);
             sending.shards.asked(fetch, part);
             sending.shards_asked.get_or_insert(context.now);
             let effect =
@@ -88,7 +88,7 @@ impl GetVersion {
         sending.passed_on(passed_on_bytes, context);
         // A shard is not read while the client takes the cells of the others. If the client is slow, the data server closes
         // the idle connection. So an old connection that breaks is opened again, and only that attempt counts.
-        let is_old = sending.shards_asked.is_some_and(|at| context.now - at >= patience_with_others(context.config));
+        let is_old = sending.shards_asked.is_some_and(|at| context.now - at >= timeout_with_others(context.config));
         if is_old && matches!(failure, TransferFailure::BrokenOff { .. }) && !sending.late.has_reopened {
             sending.late.has_reopened = true;
         } else if failure == TransferFailure::GivenUp {
@@ -114,14 +114,13 @@ impl GetVersion {
         sending.withdraw_all_but(&fetches, context);
         sending.read.none_is_used();
         let servers = fetches.iter().filter_map(|fetch| sending.shards.server_of(*fetch));
-        let patience =
-            servers.map(|server| sending.patience_with(server, self.step, context)).max().unwrap_or_default();
+        let patience = servers.map(|server| sending.timeout_with(server, self.step, context)).max().unwrap_or_default();
         let is_replaceable = |fetch: &&OperationId| {
             let server = sending.shards.server_of(**fetch);
             server.is_some_and(|server| sending.shards.does_well_without(server, |other| context.trust(other)))
         };
-        // A read loses nothing by a change, so it has less patience than a write.
-        let may_lag = patience_with_others(context.config) / 2;
+        // A read loses nothing by a change, so it has a shorter timeout than a write.
+        let may_lag = timeout_with_others(context.config) / 2;
         let replaceable = fetches.iter().filter(is_replaceable).map(|fetch| (*fetch, may_lag)).collect();
         self.step = Step::Relaying;
         let (request, relay, head) = (self.request, context.await_for(self.request), sending.head.clone());
@@ -143,12 +142,12 @@ impl GetVersion {
 
 impl Sending {
     /// How long this holder of a shard may stall.
-    fn patience_with(&self, server: &ServerAddress, step: Step, context: &Context<'_>) -> Duration {
+    fn timeout_with(&self, server: &ServerAddress, step: Step, context: &Context<'_>) -> Duration {
         let is_other = |other: &ServerAddress| other != server && context.membership.member(other).is_some();
         if step == Step::Waiting {
             self.late.time_left(context).max(context.config.short_patience)
         } else if self.read.knows_more() || self.shards.can_do_with(is_other) {
-            patience_with_others(context.config)
+            timeout_with_others(context.config)
         } else {
             context.config.short_patience
         }

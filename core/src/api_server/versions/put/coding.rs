@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 
 use super::PutVersion;
 use crate::api_server::context::Context;
-use crate::api_server::versions::context::patience_with_others;
+use crate::api_server::versions::context::timeout_with_others;
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
 use crate::object::{MAX_PROPERTIES_BYTES, OWN_PROPERTIES_BYTES};
@@ -57,11 +57,11 @@ impl PutVersion {
         let is_awaited = |server: &&ServerAddress| self.write.taken().any(|taken| taken == *server);
         let Some(server) = self.uploads.get(&upload).filter(is_awaited) else { return };
         // If no server has answered, the cause is probably not this one.
-        let patience = match self.write.stored_alike() {
+        let timeout = match self.write.stored_alike() {
             0 => context.config.short_patience,
-            _ => patience_with_others(context.config),
+            _ => timeout_with_others(context.config),
         };
-        let is_overdue = context.pending.lasts(context.now, upload) >= Some(patience);
+        let is_overdue = context.pending.lasts(context.now, upload) >= Some(timeout);
         let has_substitute = self.may_send_again(context) && !self.targets().next(1, context).is_empty();
         if is_overdue || (has_substitute && context.may_try_beside(server)) {
             // From now on the delay counts against the server, so that the next uploads avoid it.

@@ -1,7 +1,7 @@
 //! Sends the copies or shards of a new version, until all are stored or no more can be.
 //!
 //! If a copy stalls, the body is sent to another server as well, as long as it is held in memory. If there is no other server,
-//! the request waits for the stalled ones. With a quorum it waits [two seconds](patience_with_others). Without one it waits while
+//! the request waits for the stalled ones. With a quorum it waits [two seconds](timeout_with_others). Without one it waits while
 //! their processes live: their disks may be spinning up.
 
 use alloc::vec::Vec;
@@ -11,7 +11,7 @@ use crate::api_server::context::Context;
 use crate::api_server::messages::versions::VersionEffect;
 use crate::api_server::messages::{ApiEffect, UploadTerms};
 use crate::api_server::readiness::copies_now;
-use crate::api_server::versions::context::patience_with_others;
+use crate::api_server::versions::context::timeout_with_others;
 use crate::api_server::versions::targets::{Targets, has_room};
 use crate::base::address::ServerAddress;
 use crate::base::id::OperationId;
@@ -98,8 +98,8 @@ impl PutVersion {
         }
         let has_quorum = self.write.can_succeed_with(0);
         let Some(server) = self.uploads.get(&upload).filter(|_| self.resendable || has_quorum) else { return };
-        let patience = if has_quorum { patience_with_others(context.config) } else { context.config.short_patience };
-        let is_overdue = context.pending.lasts(context.now, upload) >= Some(patience);
+        let timeout = if has_quorum { timeout_with_others(context.config) } else { context.config.short_patience };
+        let is_overdue = context.pending.lasts(context.now, upload) >= Some(timeout);
         if matches!(self.state, Progress::Sending) && (is_overdue || context.may_try_beside(server)) {
             if is_overdue {
                 context.membership.suspect(context.now, server);
@@ -114,10 +114,10 @@ impl PutVersion {
 
     /// Refuses the request if a quorum depends on servers whose heartbeats have stopped.
     fn give_up_on_dead(&mut self, context: &mut Context<'_>) {
-        let patience = context.membership.probe_patience();
+        let timeout = context.membership.probe_timeout();
         let has_failed = |(upload, server): &(&OperationId, &ServerAddress)| {
             let lasts = context.pending.lasts(context.now, **upload).unwrap_or_default();
-            lasts >= patience && context.membership.member(server).is_none()
+            lasts >= timeout && context.membership.member(server).is_none()
         };
         let failed: Vec<_> = self.uploads.iter().filter(has_failed).map(|(_, server)| server.clone()).collect();
         if self.write.can_succeed_with(self.uploads.len() - failed.len()) {
@@ -161,7 +161,7 @@ impl PutVersion {
             return step;
         }
         let is_due = |upload: &OperationId| {
-            context.pending.lasts(context.now, *upload) < Some(patience_with_others(context.config))
+            context.pending.lasts(context.now, *upload) < Some(timeout_with_others(context.config))
         };
         if may_send && self.write.missing() > 0 && (self.is_body_held || self.is_tombstone()) {
             NextWrite::Send
@@ -235,7 +235,7 @@ impl PutVersion {
     }
 
     fn terms(&self, context: &Context<'_>) -> UploadTerms {
-        let standstill_patience = patience_with_others(context.config);
+        let standstill_patience = timeout_with_others(context.config);
         // Any copy may turn out to be needed. One that stalls is replaced long before this time is over.
         let held_patience = context.config.last_patience();
         UploadTerms { held_patience, standstill_patience, ..UploadTerms::of(self.declared_bytes, context.config) }

@@ -42,7 +42,7 @@ fn delete_markers_keep_a_bucket_and_tombstones_go_with_it() {
     assert_eq!(catalog.answer(NOW, &delete), CatalogAnswer::BucketNotEmpty);
     catalog.answer(NOW, &set(Retention::Old(0)));
     assert_eq!(catalog.answer(NOW, &delete), CatalogAnswer::BucketDeleted);
-    let settled = CatalogAnswer::Settled(vec![(blob(1), Fate::Gone(Version::new(2).unwrap()))]);
+    let settled = CatalogAnswer::Settled(vec![(blob(1), BlobOutcome::Gone(Version::new(2).unwrap()))]);
     assert_eq!(catalog.answer(NOW, &CatalogRequest::Settle { blobs: vec![blob(1)], held_on: None }), settled);
     assert_eq!(catalog.answer(NOW, &set(Retention::Old(0))), CatalogAnswer::NoSuchBucket);
     let objects = CatalogRequest::DeleteBucket { bucket: Bucket::objects() };

@@ -1,7 +1,7 @@
 //! What is removed later: parts of dead uploads, and old versions that a bucket no longer keeps.
 
 use super::*;
-use crate::catalog::pieces::{Pieces, parts_prefix, upload_path};
+use crate::catalog::extents::{Extents, parts_prefix, upload_path};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::{UNFINISHED_FOR, single_upload};
 use alloc::string::String;
@@ -29,9 +29,9 @@ fn begin(catalog: &mut Catalog, of: u8, number: usize) {
 }
 
 /// The properties of an object with parts of this upload, completed from it or copied.
-fn pieces_of(of: u8, is_copy: bool) -> String {
-    let pieces = Pieces::new(100, 5, vec![upload(of)]).unwrap();
-    let properties = crate::object::Properties::default().with_pieces(&pieces).unwrap();
+fn extents_of(of: u8, is_copy: bool) -> String {
+    let extents = Extents::new(100, 5, vec![upload(of)]).unwrap();
+    let properties = crate::object::Properties::default().with_pieces(&extents).unwrap();
     if is_copy { properties.to_string() } else { alloc::format!("{properties} s3-upload={}", upload(of).as_str()) }
 }
 
@@ -55,11 +55,11 @@ fn parts_live_as_long_as_an_object_needs_them() {
     let mut catalog = Catalog::new();
     begin(&mut catalog, 1, 0);
     assert_eq!(store(&mut catalog, part(1), 1, ""), written(1, &[]));
-    assert_eq!(store(&mut catalog, path("copy"), 2, &pieces_of(1, true)), CatalogAnswer::NoSuchUpload);
-    assert_eq!(store(&mut catalog, path("a"), 3, &pieces_of(1, false)), written(1, &[]));
+    assert_eq!(store(&mut catalog, path("copy"), 2, &extents_of(1, true)), CatalogAnswer::NoSuchUpload);
+    assert_eq!(store(&mut catalog, path("a"), 3, &extents_of(1, false)), written(1, &[]));
     assert_eq!(store(&mut catalog, part(1), 4, ""), CatalogAnswer::NoSuchUpload, "nobody replaces a part now");
-    assert_eq!(store(&mut catalog, path("b"), 5, &pieces_of(1, false)), CatalogAnswer::NoSuchUpload);
-    assert_eq!(store(&mut catalog, path("copy"), 6, &pieces_of(1, true)), written(1, &[]));
+    assert_eq!(store(&mut catalog, path("b"), 5, &extents_of(1, false)), CatalogAnswer::NoSuchUpload);
+    assert_eq!(store(&mut catalog, path("copy"), 6, &extents_of(1, true)), written(1, &[]));
     end(&mut catalog, upload_path(&upload(1)).unwrap(), 1);
     end(&mut catalog, path("a"), 1);
     assert_eq!(clear(&mut catalog, 9), CatalogAnswer::Cleared(false));
@@ -68,7 +68,7 @@ fn parts_live_as_long_as_an_object_needs_them() {
     assert!(is_kept(&mut catalog, &part(1)));
     assert_eq!(clear(&mut catalog, 9), CatalogAnswer::Cleared(false));
     assert!(!is_kept(&mut catalog, &part(1)));
-    assert_eq!(store(&mut catalog, path("copy"), 7, &pieces_of(1, true)), CatalogAnswer::NoSuchUpload);
+    assert_eq!(store(&mut catalog, path("copy"), 7, &extents_of(1, true)), CatalogAnswer::NoSuchUpload);
     assert_eq!(store(&mut catalog, part(1), 8, ""), CatalogAnswer::NoSuchUpload);
 }
 
@@ -83,14 +83,14 @@ fn parts_can_stay_for_a_while() {
     let mut catalog = Catalog::new();
     begin(&mut catalog, 1, 0);
     assert_eq!(store(&mut catalog, part(1), 1, ""), written(1, &[]));
-    assert_eq!(store(&mut catalog, path("a"), 2, &pieces_of(1, false)), written(1, &[]));
+    assert_eq!(store(&mut catalog, path("a"), 2, &extents_of(1, false)), written(1, &[]));
     end(&mut catalog, upload_path(&upload(1)).unwrap(), 1);
     end(&mut catalog, path("a"), 1);
     for minutes in [0, 1, 59] {
         clear_at(&mut catalog, NOW + hour / 60 * minutes);
         assert!(is_kept(&mut catalog, &part(1)), "{minutes}");
     }
-    assert_eq!(store(&mut catalog, path("copy"), 3, &pieces_of(1, true)), CatalogAnswer::NoSuchUpload);
+    assert_eq!(store(&mut catalog, path("copy"), 3, &extents_of(1, true)), CatalogAnswer::NoSuchUpload);
     let mut hasty = catalog.clone();
     clear_at(&mut catalog, NOW + hour);
     assert!(!is_kept(&mut catalog, &part(1)));
@@ -122,7 +122,7 @@ fn the_part_of_a_single_upload_waits_a_day_for_its_object() {
     };
     let object = |upload: &UploadId| {
         let properties = crate::object::Properties::default();
-        let properties = properties.with_pieces(&Pieces::new(100, 5, vec![upload.clone()]).unwrap()).unwrap();
+        let properties = properties.with_pieces(&Extents::new(100, 5, vec![upload.clone()]).unwrap()).unwrap();
         alloc::format!("{properties} s3-upload={}", upload.as_str())
     };
     assert_eq!(store(&mut catalog, path("a"), 0, &object(&finished)), CatalogAnswer::NoSuchUpload);

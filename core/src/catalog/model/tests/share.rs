@@ -1,7 +1,7 @@
 //! Sharing the blob of a version.
 
 use super::*;
-use crate::catalog::pieces::Pieces;
+use crate::catalog::extents::Extents;
 use crate::catalog::share::part_of;
 use crate::catalog::uploads::single::single_upload;
 use crate::catalog::{LockChange, LockRequest};
@@ -23,8 +23,8 @@ fn catalog_with(properties: &str) -> Catalog {
 /// The manifest with this blob, for an object `a` with these properties.
 fn manifest(number: usize, properties: &str) -> Commit {
     let upload = single_upload(NOW, (number as u128) << 32).unwrap();
-    let pieces = Pieces::new(100, 5, vec![upload]).unwrap().with_content(checksum(1), checksum(2));
-    let state = state(properties.parse::<Properties>().unwrap().with_pieces(&pieces).unwrap());
+    let extents = Extents::new(100, 5, vec![upload]).unwrap().with_content(checksum(1), checksum(2));
+    let state = state(properties.parse::<Properties>().unwrap().with_pieces(&extents).unwrap());
     Commit { path: path("a"), blob: blob(number), state, holders: vec![server(2)], conditions: Conditions::default() }
 }
 
@@ -39,7 +39,7 @@ fn remove(catalog: &mut Catalog, key: &str) -> CatalogAnswer {
     removed
 }
 
-fn fate(catalog: &Catalog, number: usize) -> Option<Fate> {
+fn fate(catalog: &Catalog, number: usize) -> Option<BlobOutcome> {
     catalog.blobs.fate(blob(number))
 }
 
@@ -69,10 +69,10 @@ fn the_blob_stays_until_the_last_copy_is_gone() {
     remove(&mut catalog, "a");
     assert_eq!(
         [0, 1].map(|number| fate(&catalog, number)),
-        [Fate::Kept, Fate::Gone].map(|is| Some(is(Version::FIRST)))
+        [BlobOutcome::Kept, BlobOutcome::Gone].map(|is| Some(is(Version::FIRST)))
     );
     remove(&mut catalog, "copy");
-    assert_eq!(fate(&catalog, 0), Some(Fate::Gone(Version::FIRST)));
+    assert_eq!(fate(&catalog, 0), Some(BlobOutcome::Gone(Version::FIRST)));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_version_that_has_changed_is_not_shared_and_a_lock_holds() {
     assert_eq!((current(&mut catalog, "a"), fate(&catalog, 1)), (Some(blob(0)), None));
     assert_eq!(share(&mut catalog, &manifest(2, "s3-legal-hold=ON")), written(1, &[]));
     assert_eq!(remove(&mut catalog, "a"), CatalogAnswer::Locked);
-    assert_eq!(fate(&catalog, 0), Some(Fate::Kept(version)));
+    assert_eq!(fate(&catalog, 0), Some(BlobOutcome::Kept(version)));
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn a_disk_that_hangs_for_a_minute_ends_the_server_unless_it_is_the_only_one() {
     for has_other_disks in [true, false] {
         let mut watch = CatalogWatch::new(at(0), None, has_other_disks);
         let end = (0..200).find(|second| {
-            watch.note(at(*second), Sign::Disk((*second != 50).then_some(DiskTrouble::Stuck)));
+            watch.note(at(*second), Sign::Disk((*second != 50).then_some(DiskFault::Stuck)));
             matches!(watch.step(at(*second)), Some(WatchStep::End(_)))
         });
         assert_eq!(end, has_other_disks.then_some(111));
@@ -64,7 +64,7 @@ fn events() -> impl Strategy<Value = Event> {
     prop_oneof![
         1 => Just(Event::Sign(Sign::FileGone)),
         1 => Just(Event::Sign(Sign::Contradiction("two answers".into()))),
-        1 => Just(Event::Sign(Sign::Disk(Some(DiskTrouble::Broken)))),
+        1 => Just(Event::Sign(Sign::Disk(Some(DiskFault::Broken)))),
         8 => Just(Event::Sign(Sign::RequestFailed)),
         8 => any::<bool>().prop_map(Event::Scrub),
         16 => prop::bool::weighted(0.1).prop_map(Event::Done),

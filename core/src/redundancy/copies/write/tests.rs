@@ -124,7 +124,7 @@ proptest! {
         let mut sent = 0;
         let mut ended = 0;
         let mut stored = [0_usize; 3];
-        let mut standing = Vec::new();
+        let mut status = Vec::new();
         loop {
             let may_send = sent < ends.len() && (resendable || ended == 0);
             match write.next_step(may_send) {
@@ -135,7 +135,7 @@ proptest! {
                 NextWrite::Wait => {
                     prop_assert!(write.sending() + write.stalled() > 0, "it waits for something");
                     if write.sending() == 0 {
-                        let late = standing.pop().expect("one that stands still");
+                        let late = status.pop().expect("one that stands still");
                         stored[1] += 1;
                         write.stored(&server(late), 7, sum(1));
                         continue;
@@ -143,7 +143,7 @@ proptest! {
                     match ends[ended] {
                         End::StandsStill => {
                             write.stalls(&server(ended));
-                            standing.push(ended);
+                            status.push(ended);
                         }
                         End::Stored(of) => {
                             stored[usize::from(of)] += 1;
@@ -161,7 +161,7 @@ proptest! {
                 NextWrite::GiveUp => {
                     prop_assert!(stored[1].max(stored[2]) * 2 <= copies);
                     prop_assert!(!may_send);
-                    prop_assert_eq!(write.touched().count(), ended - standing.len());
+                    prop_assert_eq!(write.touched().count(), ended - status.len());
                     break;
                 }
             }

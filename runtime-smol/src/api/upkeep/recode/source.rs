@@ -7,7 +7,7 @@ use lode_core::object::Description;
 use lode_core::redundancy::erasure::Holder;
 
 use super::Recode;
-use crate::base::pieces::Buffer;
+use crate::base::chunks::Buffer;
 use crate::data::local::LocalBody;
 use crate::node::data_client::failure::broken_off;
 use crate::node::data_client::shard::checked_note;
@@ -33,11 +33,11 @@ impl<'a> Source<'a> {
     async fn open_checked(recode: &'a Recode, holder: &'a Holder) -> Result<Self, SourceFault> {
         let stored = CommittedBlob { blob: holder.stored_id(recode.blob.blob), ..recode.blob };
         let (size_bytes, checksum, body) = if let Some(disk) = recode.local.find(&holder.server) {
-            let read = disk.read(stored.blob.name(), recode.patience).await.map_err(SourceFault::Failed)?;
+            let read = disk.read(stored.blob.name(), recode.timeout).await.map_err(SourceFault::Failed)?;
             let (head, body) = read.ok_or(SourceFault::NoSoundOne)?;
             (head.content.size_bytes(), head.etag.map(|etag| etag.checksum()), Body::Local(body))
         } else {
-            let body = RemoteBody::open(&recode.client, &stored, &holder.server, recode.patience).await?;
+            let body = RemoteBody::open(&recode.client, &stored, &holder.server, recode.timeout).await?;
             (Some(body.size_bytes), Some(body.checksum), Body::Remote(Box::new(body)))
         };
         let source = Self { recode, holder, body };
@@ -68,14 +68,14 @@ impl<'a> Source<'a> {
             filled += match &mut self.body {
                 Body::Remote(body) => body.next(into).await?.ok_or_else(cut_short)?,
                 Body::Local(body) => {
-                    let piece = body.next(into.len(), self.recode.patience).await.map_err(SourceFault::Failed)?;
-                    match piece.len() {
+                    let chunk = body.next(into.len(), self.recode.timeout).await.map_err(SourceFault::Failed)?;
+                    match chunk.len() {
                         0 if body.is_damaged() => return Err(SourceFault::NoSoundOne),
                         0 => return Err(cut_short()),
-                        count if count == bytes => return Ok(piece),
-                        count => into[..count].copy_from_slice(&piece),
+                        count if count == bytes => return Ok(chunk),
+                        count => into[..count].copy_from_slice(&chunk),
                     }
-                    piece.len()
+                    chunk.len()
                 }
             };
         }

@@ -11,7 +11,7 @@ use lode_core::object::{Description, Properties};
 use lode_core::redundancy::erasure::{Holder, ShardNote};
 use smol::channel::Sender;
 
-use super::super::copy::{SYNC_PATIENCE, begin_upload};
+use super::super::copy::{SYNC_TIMEOUT, begin_upload};
 use super::Recode;
 use crate::api::ask::check_stored;
 use crate::data::local::{Answer, Body, Chunk, Request};
@@ -55,7 +55,7 @@ impl<'a> Target<'a> {
             hasher.update(cell);
         }
         let mut way = self.take_way();
-        let failure = match self.deadline.within(self.recode.patience, way.write(cell)).await {
+        let failure = match self.deadline.within(self.recode.timeout, way.write(cell)).await {
             Ok(Ok(UploadState::Open)) => {
                 self.way = Some(way);
                 return Ok(());
@@ -94,8 +94,7 @@ impl Way {
         let Some(disk) = recode.local.find(&holder.server) else {
             let (notes, has_trailer) = (Notes { description, label }, holder.shard.is_some());
             let upload =
-                begin_upload(&recode.client, &holder.server, &name, &notes, bytes, has_trailer, recode.patience)
-                    .await?;
+                begin_upload(&recode.client, &holder.server, &name, &notes, bytes, has_trailer, recode.timeout).await?;
             return Ok(Self::Remote(Box::new(upload)));
         };
         let ((chunks, body), digests) = (smol::channel::bounded(WAITING_CELLS), RequestedDigests::default());
@@ -119,9 +118,9 @@ impl Way {
         }
         match self {
             Self::Local(chunks, request) => {
-                let end = within(recode.patience, chunks.send(Chunk::End(checksum, added)));
+                let end = within(recode.timeout, chunks.send(Chunk::End(checksum, added)));
                 let _the_answer_tells_why_not = end.await.map_err(|_| TransferFailure::TimedOut)?;
-                match request.answer(recode.patience.max(SYNC_PATIENCE)).await? {
+                match request.answer(recode.timeout.max(SYNC_TIMEOUT)).await? {
                     Answer::Response(DataResponse::Stored { .. }) => Ok(()),
                     Answer::Response(_) | Answer::Blob(..) => unreachable!("a blob is stored or refused"),
                 }

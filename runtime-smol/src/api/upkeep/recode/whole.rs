@@ -11,8 +11,8 @@ use lode_core::redundancy::erasure::Code;
 
 use super::source::Source;
 use super::{Recode, code_of};
+use crate::base::chunks::Buffer;
 use crate::base::codec::Decoder;
-use crate::base::pieces::Buffer;
 
 pub(super) struct Whole<'a> {
     recode: &'a Recode,
@@ -46,15 +46,15 @@ impl<'a> Whole<'a> {
 
     /// The next bytes, with zeros after the end of the blob. Its last byte comes only if the checksum is right.
     pub(super) async fn take(&mut self, bytes: usize) -> Result<Bytes, RecodeOutcome> {
-        let mut piece = self.take_some(bytes).await?;
-        if piece.len() == bytes {
-            return Ok(piece);
+        let mut chunk = self.take_some(bytes).await?;
+        if chunk.len() == bytes {
+            return Ok(chunk);
         }
         let (mut joined, mut filled) = (Buffer::new(bytes), 0);
-        while !piece.is_empty() {
-            joined[filled..][..piece.len()].copy_from_slice(&piece);
-            filled += piece.len();
-            piece = self.take_some(bytes - filled).await?;
+        while !chunk.is_empty() {
+            joined[filled..][..chunk.len()].copy_from_slice(&chunk);
+            filled += chunk.len();
+            chunk = self.take_some(bytes - filled).await?;
         }
         joined[filled..].fill(0);
         Ok(joined.freeze(bytes))

@@ -34,7 +34,7 @@ async fn copy_and_remove(client: &HttpClient, servers: [&Server; 2], [from, to]:
     for (blob, size) in blobs.iter().zip(sizes) {
         put(client, servers[0], blob, &bytes(size)).await;
     }
-    let transfer = Transfer { client, from, to, patience: LONG };
+    let transfer = Transfer { client, from, to, timeout: LONG };
     assert_eq!(transfer.many(&[1, 9, 2, 3, 4].map(committed)).await, [Copied, SourceMissing, Copied, Copied, Copied]);
     assert_eq!(transfer.one(committed(5), &mut 0).await, Copied);
     assert_eq!(transfer.one(committed(9), &mut 0).await, SourceMissing);
@@ -126,7 +126,7 @@ fn only_who_knows_the_key_makes_a_server_connect_and_strangers_get_only_the_hand
     let (open, closed) = (Server::start(), Server::start_with(|server| server.cluster_key(key(KeyMode::Require))));
     let asked = |client: &HttpClient, target: &Server| {
         with_older(&open, async |from| {
-            let transfer = Transfer { client, from, to: &target.address, patience: LONG };
+            let transfer = Transfer { client, from, to: &target.address, timeout: LONG };
             for _ in 0..2 {
                 transfer.pull(&[committed(1)], &mut 0).await.unwrap_err();
             }
@@ -150,7 +150,7 @@ fn other_bytes_are_not_stored_and_a_draining_server_takes_none() {
         assert_eq!(get(&client, &target, &committed(1), Method::Get).await.0.status(), 404);
         assert_eq!(post("/drain", b"").await.status(), 200);
         put(&client, &source, &committed(1), b"bytes").await;
-        let transfer = Transfer { client: &client, from: &source.address, to: &target.address, patience: LONG };
+        let transfer = Transfer { client: &client, from: &source.address, to: &target.address, timeout: LONG };
         let outcomes = transfer.many(&[1, 2].map(committed)).await;
         assert!(matches!(outcomes[..], [TargetFailed(TransferFailure::Refused { .. }), SourceMissing]), "{outcomes:?}");
     });

@@ -47,7 +47,7 @@ impl Disk {
         let (size_bytes, checksum) = (self.content.len() as u64, Checksum::new(blake3::hash(&self.content).into()));
         let (client, local) = (self.client.clone(), self.local.clone());
         let description = Box::new(DESCRIPTION.parse().unwrap());
-        Recode { client, local, blob: committed(1), size_bytes, checksum, description, from, to, patience: LONG }
+        Recode { client, local, blob: committed(1), size_bytes, checksum, description, from, to, timeout: LONG }
     }
 
     fn recode(&self, from: &str, to: &str) -> RecodeOutcome {

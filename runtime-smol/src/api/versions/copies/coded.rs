@@ -12,10 +12,10 @@ use lode_core::redundancy::erasure::{Code, Layout, Shard, ShardNote};
 use super::super::copy::{Sent, failed};
 use super::super::incoming::Incoming;
 use super::super::streams::{End, StreamTerms, Streams};
-use super::super::striping::{CELL, StripeRoom, cells_of_pieces};
+use super::super::striping::{CELL, StripeRoom, cells_of_chunks};
 use super::{CopiesBody, CopiesWanted};
 use crate::api::node::Node;
-use crate::api::places::client_of;
+use crate::api::slots::client_of;
 use crate::http::server::Exchange;
 use crate::node::engine::Engine;
 
@@ -90,11 +90,11 @@ impl CopiesWanted {
 async fn pass_on(incoming: &mut Incoming<'_>, code: Code, streams: &mut Streams<'_>) -> Result<Vec<Sent>, BodyFault> {
     let mut checksums = vec![blake3::Hasher::new(); code.total()];
     while !incoming.has_ended() && streams.may_count() {
-        let mut pieces = Vec::with_capacity(code.total());
-        while pieces.len() < code.data() && !incoming.has_ended() {
-            pieces.push(incoming.next(CELL, Duration::MAX).await?);
+        let mut chunks = Vec::with_capacity(code.total());
+        while chunks.len() < code.data() && !incoming.has_ended() {
+            chunks.push(incoming.next(CELL, Duration::MAX).await?);
         }
-        let cells = cells_of_pieces(code, pieces);
+        let cells = cells_of_chunks(code, chunks);
         checksums.iter_mut().zip(&cells).for_each(|(checksum, cell)| _ = checksum.update(cell));
         streams.give(&cells).await;
         drop(cells);

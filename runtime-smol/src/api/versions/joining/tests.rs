@@ -7,7 +7,7 @@ use super::super::fetch::too_short;
 use super::*;
 use crate::base::codec::Encoder;
 
-/// Sends pieces of random lengths, and often has to be waited for.
+/// Sends chunks of random lengths, and often has to be waited for.
 struct Fitful {
     left: bytes::Bytes,
     is_local: bool,
@@ -74,16 +74,16 @@ proptest! {
             *fetch
         });
         let mut joining = Joining::new(layout, range.clone(), open, Duration::MAX);
-        let (mut expected, mut piece, mut blamed) = (&blob[index(range.start)..index(range.end)], vec![0; 400_000], None);
+        let (mut expected, mut chunk, mut blamed) = (&blob[index(range.start)..index(range.end)], vec![0; 400_000], None);
         while !expected.is_empty() && blamed.is_none() {
-            let into = &mut piece[..random.usize(1..400_000)];
+            let into = &mut chunk[..random.usize(1..400_000)];
             // Each call that has to wait is dropped.
             let poured = joining.pour(&mut Sink::Buffer(into), expected.len() as u64).now_or_never();
             let held: usize = joining.held.iter().map(|held| held.filled_bytes).sum();
             let restored: usize = joining.restored.iter().map(|(_, cell)| cell.len()).sum();
             prop_assert!(joining.decoder.is_none() || held + restored <= joining.decoding_bytes());
             match poured {
-                Some(Ok(count)) => prop_assert!(expected.split_off(..count) == Some(&piece[..count])),
+                Some(Ok(count)) => prop_assert!(expected.split_off(..count) == Some(&chunk[..count])),
                 Some(Err(_)) => blamed = Some(joining.last_read().unwrap()),
                 None => {}
             }

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::super::session::Session;
-use super::super::trouble::Trouble;
+use crate::catalog::postgres::error::DbError;
 
 /// How often both connections are checked alternately. Once is enough with a pooler that has no other clients. With a
 /// busy one, each statement may by chance use the same connection as the previous one.
@@ -69,7 +69,7 @@ impl Drop for Mark {
 ///
 /// # Errors
 /// If one has lost its mark or does not answer.
-pub(super) async fn look_at(first: &mut Session, second: &mut Session) -> Result<(), Trouble> {
+pub(super) async fn look_at(first: &mut Session, second: &mut Session) -> Result<(), DbError> {
     for _ in 0..ROUNDS {
         // Check each twice in a row: a pooler that uses its connections in rotation may have exactly two.
         for session in [&mut *first, &mut *second] {
@@ -82,11 +82,11 @@ pub(super) async fn look_at(first: &mut Session, second: &mut Session) -> Result
 }
 
 /// The error that explains the problem with such a pooler.
-pub(super) fn refusal() -> Trouble {
+pub(super) fn refusal() -> DbError {
     let reason = "a connection pooler between this server and PostgreSQL shares its connections among clients, as \
                   PgBouncer does in the mode `transaction`, and would mix up their statements: set it to the mode \
                   `session`, or use the address of PostgreSQL itself";
-    Trouble::Refused(reason.to_owned())
+    DbError::Refused(reason.to_owned())
 }
 
 #[cfg(test)]

@@ -17,8 +17,8 @@ use std::time::{Duration, Instant};
 use super::super::limits::STALL_LIMIT_MS;
 use super::super::row::Reading;
 use super::super::session::Session;
-use super::super::trouble::Trouble;
 use super::super::turns::Turn;
+use crate::catalog::postgres::error::DbError;
 
 /// A login that has taken another role (`ALTER ROLE … SET role`) does not see what its own processes do.
 const AS_LOGIN: &str = "SELECT set_config('role', 'none', true)";
@@ -83,7 +83,7 @@ impl Stall {
     }
 
     /// Asks PostgreSQL, and frees the turns of processes that have ended.
-    pub(super) async fn look(&self, session: &mut Session) -> Result<Commits, Trouble> {
+    pub(super) async fn look(&self, session: &mut Session) -> Result<Commits, DbError> {
         let asked = Instant::now();
         session.begin_reading().await?;
         session.rows(sqlx::query(AS_LOGIN)).await?;

@@ -12,7 +12,7 @@ use futures::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use sqlx::postgres::PgConnectOptions;
 
 /// The size of a TLS record.
-const PIECE_BYTES: usize = 16 * 1024;
+const CHUNK_BYTES: usize = 16 * 1024;
 
 /// Dropping it closes the stream.
 #[derive(Debug)]
@@ -46,12 +46,12 @@ async fn relay(listener: Async<UnixListener>, stream: impl AsyncRead + AsyncWrit
     smol::future::or(copy(from_server, &local), copy(&local, to_server)).await
 }
 
-/// Flushes after each piece, because the other side answers only when it has the whole message.
+/// Flushes after each chunk, because the other side answers only when it has the whole message.
 async fn copy(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin) -> io::Result<()> {
-    let mut piece = vec![0; PIECE_BYTES];
+    let mut chunk = vec![0; CHUNK_BYTES];
     loop {
-        let count = from.read(&mut piece).await?;
-        let Some(bytes @ [_, ..]) = piece.get(..count) else { return Ok(()) };
+        let count = from.read(&mut chunk).await?;
+        let Some(bytes @ [_, ..]) = chunk.get(..count) else { return Ok(()) };
         to.write_all(bytes).await?;
         to.flush().await?;
     }

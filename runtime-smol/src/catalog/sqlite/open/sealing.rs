@@ -13,13 +13,13 @@ use super::super::failure::reason;
 use super::super::room::free_bytes;
 use super::super::seal::PAGE_BYTES;
 use super::super::vfs::{self, Seals};
-use super::{MIGRATION_TIMEOUT, Trouble, assert_whole, is_busy};
+use super::{DbError, MIGRATION_TIMEOUT, assert_whole, is_busy};
 
 /// `VACUUM` first builds a copy. Up to this size that is in memory, so a new catalog needs no folder for temporary files.
 const IN_MEMORY_BYTES: u64 = 8 << 20;
 
 /// Seals the catalog at `path`, or warns why it cannot. Unless it `is_checked`, checks it first: seals would vouch for its damage.
-pub(super) fn seal(connection: &Connection, path: &Path, is_checked: bool) -> Result<(), Trouble> {
+pub(super) fn seal(connection: &Connection, path: &Path, is_checked: bool) -> Result<(), DbError> {
     let number = |name| connection.pragma_query_value(None, name, |row| row.get::<_, u32>(0)).map(u64::from);
     let (page_bytes, pages) = (number("page_size")?, number("page_count")?);
     let size_bytes = pages * page_bytes;

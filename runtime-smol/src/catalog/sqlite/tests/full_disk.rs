@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::small_disk::{run_again_on_a_small_disk, small_disk};
-use lode_core::catalog::Fate;
+use lode_core::catalog::BlobOutcome;
 use std::fs;
 use std::process::Command;
 
@@ -195,7 +195,7 @@ fn what_can_be_neither_written_nor_overwritten_is_not_known_until_it_is_settled(
     assert!(is_there(&catalog, "a"), "reads go on");
     fs::remove_file(&filler).unwrap();
     let settle = CatalogRequest::Settle { blobs: vec![blob(1)], held_on: None };
-    let condemned = CatalogAnswer::Settled(vec![(blob(1), Fate::Condemned)]);
+    let condemned = CatalogAnswer::Settled(vec![(blob(1), BlobOutcome::Condemned)]);
     assert_eq!(ask(&catalog, settle), Ok(condemned));
     assert!(is_written(&ask(&catalog, commit("c", 2, 1))));
     drop(catalog);

@@ -5,8 +5,10 @@ use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::{ListQuery, Listed};
-use lode_core::catalog::stale::{CatalogId, CatalogStanding};
-use lode_core::catalog::{Fate, Found, Garbage, HeldBlob, KeyAnswer, KeyRequest, LifecycleRequest, VersionRecord};
+use lode_core::catalog::stale::{CatalogId, CatalogStatus};
+use lode_core::catalog::{
+    BlobOutcome, Found, Garbage, HeldBlob, KeyAnswer, KeyRequest, LifecycleRequest, VersionRecord,
+};
 use lode_core::object::BucketSize;
 use lode_core::redundancy::erasure::Holder;
 use rusqlite::params;
@@ -68,8 +70,14 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
     assert_eq!(answer(on()), CatalogAnswer::Blobs(vec![held]));
     let garbage = vec![Garbage { blob: blob(1), holders: vec![holders[0].clone()] }];
     assert_eq!(answer(CatalogRequest::Garbage { after: None, limit: 10 }), CatalogAnswer::Garbage(garbage));
-    let fates = [Fate::Gone(version(1)), Fate::Kept(version(2)), Fate::Kept(version(1)), Fate::Condemned].into_iter();
-    let settled = CatalogAnswer::Settled((1..).map(blob).zip(fates).collect());
+    let outcomes = [
+        BlobOutcome::Gone(version(1)),
+        BlobOutcome::Kept(version(2)),
+        BlobOutcome::Kept(version(1)),
+        BlobOutcome::Condemned,
+    ]
+    .into_iter();
+    let settled = CatalogAnswer::Settled((1..).map(blob).zip(outcomes).collect());
     assert_eq!(answer(CatalogRequest::Settle { blobs: (1..=4).map(blob).collect(), held_on: None }), settled);
     let claim = CatalogRequest::ClaimRepair { blob: blob(2), by: Incarnation::new(6), lasting: Duration::from_secs(1) };
     assert_eq!(answer(claim), CatalogAnswer::Claimed(None));
@@ -138,7 +146,7 @@ fn what_schema_5_kept_in_special_rows_still_holds() {
     let catalog = open(&file);
     let answer = |request| ask(&catalog, request).unwrap();
 
-    let standing = CatalogStanding { id: CatalogId::new(42), is_stale: true };
+    let standing = CatalogStatus { id: CatalogId::new(42), is_stale: true };
     assert_eq!(answer(CatalogRequest::Compare { catalog: None, commits: vec![] }), CatalogAnswer::Compared(standing));
     let sizes = vec![(Bucket::objects(), BucketSize::new(1, 7))];
     assert_eq!(answer(CatalogRequest::BucketSizes), CatalogAnswer::BucketSizes(Some(sizes)));

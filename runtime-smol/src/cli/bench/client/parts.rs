@@ -1,6 +1,6 @@
 //! Stores an object of an S3 store in parts, one after another.
 
-use super::{Client, Failed, Trouble};
+use super::{Client, Failed, FailureKind};
 use crate::cli::bench::answer::{Answered, Body};
 use crate::cli::bench::content::Content;
 use crate::cli::bench::s3::S3;
@@ -80,7 +80,7 @@ fn element(document: &[u8], name: &str) -> Option<String> {
 }
 
 fn not_understood(answered: &Answered) -> Failed {
-    Trouble::Malformed.because(String::from_utf8_lossy(&answered.kept))
+    FailureKind::Malformed.because(String::from_utf8_lossy(&answered.kept))
 }
 
 #[cfg(test)]

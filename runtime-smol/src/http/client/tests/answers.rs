@@ -159,7 +159,7 @@ fn a_head_that_ends_early_is_an_error() {
 }
 
 #[test]
-fn a_head_may_come_in_any_pieces() {
+fn a_head_may_come_in_any_chunks() {
     let answer = "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nwhole";
     for cut in 1..answer.len() {
         let server = FakeServer::start(move |_, mut stream| {

@@ -22,10 +22,10 @@ fn a_truncated_body_is_an_error_and_not_an_end() {
     smol::block_on(async {
         let client = client();
         let mut response = client.send(&server.address, &Request::new(Method::Get, "/")).await.unwrap();
-        let mut piece = [0; 10];
-        assert_eq!(response.read_body(&mut piece).await.unwrap(), 3);
+        let mut chunk = [0; 10];
+        assert_eq!(response.read_body(&mut chunk).await.unwrap(), 3);
         for _ in 0..2 {
-            let cut = response.read_body(&mut piece).await;
+            let cut = response.read_body(&mut chunk).await;
             assert!(matches!(cut, Err(ClientError::BodyCutShort { received: 3, expected: Some(10) })), "{cut:?}");
         }
         assert_eq!(client.open_connections(), 0);

@@ -169,8 +169,8 @@ fn a_response_dropped_within_its_body_closes_the_connection() {
     let server = FakeServer::start(move |_, mut stream| {
         read_head(&mut stream);
         stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 1000000000\r\n\r\n").unwrap();
-        let piece = [0; 65_536];
-        while stream.write_all(&piece).is_ok() {}
+        let chunk = [0; 65_536];
+        while stream.write_all(&chunk).is_ok() {}
         sender.send(()).unwrap();
     });
     // The older system that Lode replaces (the seed) leaked a connection between the servers for each client that

@@ -33,8 +33,8 @@ async fn put(client: &HttpClient, server: &FakeServer, bytes: Option<u64>) -> Up
 
 /// Writes until the server has answered.
 async fn write_without_end(upload: &mut Upload) -> Result<(), ClientError> {
-    let piece = vec![7; 256 * 1024];
-    while upload.write(&piece).await? == UploadState::Open {}
+    let chunk = vec![7; 256 * 1024];
+    while upload.write(&chunk).await? == UploadState::Open {}
     Ok(())
 }
 
@@ -46,8 +46,8 @@ fn chunks_are_exactly_right_on_the_wire() {
     smol::block_on(async {
         let client = client();
         let mut upload = put(&client, &server, None).await;
-        for piece in ["first", "", "abcdefghijklmnopqrstuvwxyz", &large] {
-            assert_eq!(upload.write(piece.as_bytes()).await.unwrap(), UploadState::Open);
+        for chunk in ["first", "", "abcdefghijklmnopqrstuvwxyz", &large] {
+            assert_eq!(upload.write(chunk.as_bytes()).await.unwrap(), UploadState::Open);
         }
         assert_eq!(upload.finish().await.unwrap().status(), 201);
         assert_eq!(client.idle_connections(), 1);
@@ -65,8 +65,8 @@ fn an_upload_of_known_length_is_exactly_right_on_the_wire() {
     smol::block_on(async {
         let client = client();
         let mut upload = put(&client, &server, Some(300_005)).await;
-        for piece in ["first", "", &large] {
-            assert_eq!(upload.write(piece.as_bytes()).await.unwrap(), UploadState::Open);
+        for chunk in ["first", "", &large] {
+            assert_eq!(upload.write(chunk.as_bytes()).await.unwrap(), UploadState::Open);
         }
         assert_eq!(upload.finish().await.unwrap().status(), 201);
         assert_eq!(client.idle_connections(), 1);
@@ -150,15 +150,15 @@ fn an_early_403_to_a_body_in_memory_is_the_answer() {
 #[test]
 fn an_early_403_that_comes_while_the_caller_is_busy_is_the_answer() {
     for (what, server) in refusals() {
-        early_403_between_pieces(what, &server);
+        early_403_between_chunks(what, &server);
     }
 }
 
-fn early_403_between_pieces(what: &str, server: &FakeServer) {
+fn early_403_between_chunks(what: &str, server: &FakeServer) {
     smol::block_on(async {
         let client = client();
         let mut upload = put(&client, server, Some(1 << 20)).await;
-        // These pieces never fill a buffer, so no write waits for the server.
+        // These chunks never fill a buffer, so no write waits for the server.
         let began = Instant::now();
         while upload.write(&[7]).await.unwrap() == UploadState::Open {
             assert!(began.elapsed() < LONG / 2, "{what}");
@@ -272,7 +272,7 @@ fn an_upload_that_is_too_short_is_a_cut_body_and_an_error() {
 }
 
 #[test]
-fn a_piece_that_goes_too_far_is_not_sent() {
+fn a_chunk_that_goes_too_far_is_not_sent() {
     let (server, seen) = recording(10);
     smol::block_on(async {
         let mut upload = put(&client(), &server, Some(10)).await;

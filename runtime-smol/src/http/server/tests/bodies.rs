@@ -224,13 +224,13 @@ fn an_answer_to_a_body_that_did_not_come_says_why() {
 #[test]
 fn a_large_body_arrives_byte_for_byte() {
     let server = Server::start(Limits::default(), async |mut exchange: Exchange| {
-        let (mut hasher, mut piece) = (blake3::Hasher::new(), vec![0; 256 * 1024]);
+        let (mut hasher, mut chunk) = (blake3::Hasher::new(), vec![0; 256 * 1024]);
         loop {
-            let count = exchange.read_body(&mut piece).await.unwrap();
+            let count = exchange.read_body(&mut chunk).await.unwrap();
             if count == 0 {
                 break;
             }
-            hasher.update(&piece[..count]);
+            hasher.update(&chunk[..count]);
         }
         let hash = hasher.finalize().to_hex();
         exchange.respond(ResponseHead::new(StatusCode::Ok), hash.as_bytes()).await.unwrap();
@@ -242,9 +242,9 @@ fn a_large_body_arrives_byte_for_byte() {
     client.send(&body);
     assert_eq!(client.answer().body, expected);
     client.send(&put("Transfer-Encoding: chunked", ""));
-    for piece in body.chunks(32 * 1024 + 7) {
-        client.send(format!("{:x}\r\n", piece.len()).as_bytes());
-        client.send(piece);
+    for chunk in body.chunks(32 * 1024 + 7) {
+        client.send(format!("{:x}\r\n", chunk.len()).as_bytes());
+        client.send(chunk);
         client.send(b"\r\n");
     }
     client.send(b"0\r\n\r\n");

@@ -9,7 +9,7 @@ use crate::redundancy::erasure::Holder;
 /// Each survives two lost disks.
 const FORMS: [&str; 3] = ["3", "4+2", "2+2"];
 
-/// The catalog as it is, and as it would be with one piece of its blob retired. A later conversion may make that piece again.
+/// The catalog as it is, and as it would be with one fragment of its blob retired. A later conversion may make that fragment again.
 fn backups(cluster: &mut Cluster) -> [Catalog; 2] {
     let (held, mut retiring) = (cluster.kept().remove(0), cluster.catalog.clone());
     let (blob, by) = (held.record.blob, Incarnation::new(77));
@@ -40,8 +40,8 @@ fn no_blob_gets_weaker_and_the_catalog_heals_whatever_it_lists_and_wants() {
             cluster.set_redundancy(wanted);
             cluster.pass(4 * MINUTE);
             assert!(cluster.fewest_copies >= 3 && cluster.worth(blob) == 3, "{case:?}");
-            let (pieces, held) = (cluster.pieces(blob), cluster.kept().remove(0));
-            assert_eq!(held.holders, Vec::from_iter(pieces.iter().map(Holder::entry)), "{case:?}");
+            let (fragments, held) = (cluster.fragments(blob), cluster.kept().remove(0));
+            assert_eq!(held.holders, Vec::from_iter(fragments.iter().map(Holder::entry)), "{case:?}");
         }
     }
 }

@@ -233,7 +233,7 @@ impl World {
         }
     }
 
-    fn fetch(&mut self, fetch: OperationId, holder: Holder, bytes: Range<u64>, patience: Duration) {
+    fn fetch(&mut self, fetch: OperationId, holder: Holder, bytes: Range<u64>, timeout: Duration) {
         assert!(!holder.server.as_str().contains('/') && !bytes.is_empty());
         let (now, sent) = (self.bench.now, FetchOutcome::Whole { size_bytes: None, etag: None });
         let answer = if self.stored.contains(&holder) { sent } else { FetchOutcome::Missing };
@@ -241,8 +241,8 @@ impl World {
         let (at, outcome) = match self.faults.get(&holder.server) {
             None | Some(Fault::Wiped | Fault::Lags) => (now, answer),
             Some(Fault::Refuses) => (now, FetchOutcome::Failed(unreachable_server())),
-            Some(Fault::Sleeps(seconds)) if wakes(seconds) <= now + patience => (wakes(seconds), answer),
-            Some(Fault::Sleeps(_) | Fault::Dead) => (now + patience, FetchOutcome::Failed(TransferFailure::TimedOut)),
+            Some(Fault::Sleeps(seconds)) if wakes(seconds) <= now + timeout => (wakes(seconds), answer),
+            Some(Fault::Sleeps(_) | Fault::Dead) => (now + timeout, FetchOutcome::Failed(TransferFailure::TimedOut)),
         };
         self.due.push((at, ApiInput::Fetched { fetch, outcome }));
         self.asked.push((holder.clone(), bytes.clone()));

@@ -1,4 +1,4 @@
-//! The audit counts copies and shards. It reads the blobs of all versions from the catalog, page by page, and asks the
+//! The check counts copies and shards. It reads the blobs of all versions from the catalog, page by page, and asks the
 //! data servers which of them they hold.
 //!
 //! | state   | deadline  | page     | empty page, catalog error | all servers have answered or failed      |
@@ -11,7 +11,7 @@
 //! them lost, it reads the page again: a client may have replaced them meanwhile.
 //!
 //! `agenda.rs` decides what to check, and in which order. `page.rs` asks, and `verdict.rs` judges; for a blob that
-//! needs nothing this takes a few comparisons. All other blobs are queued for repair. If the queue is full, the audit
+//! needs nothing this takes a few comparisons. All other blobs are queued for repair. If the queue is full, the check
 //! continues anyway, so that it soon finds blobs with only one copy left, and comes back to the others later.
 //!
 //! New settings of redundancy start the count over, and so does a recovery of the catalog. It queues the blobs to convert like repairs.
@@ -42,7 +42,7 @@ use self::verdict::Verdict;
 use super::context::UpkeepContext;
 use super::job::Next;
 use super::leases::{Duty, Turn};
-use super::report::{Audited, CodingReport, CodingTally};
+use super::report::{CheckReport, CodingReport, CodingTally};
 use super::state::{News, UpkeepState};
 use super::task::{CatalogOutcome, Task};
 use super::throttle::{Priority, least_period};
@@ -62,9 +62,9 @@ const TIMES_AS_LONG: u32 = 10;
 /// The minimum delay between a change and the next count, because many data servers may come or go at once.
 const RECOUNT_AFTER: Duration = Duration::from_secs(2);
 
-/// The state of the audit.
+/// The state of the check.
 #[derive(Debug, Clone)]
-pub(super) struct Audit {
+pub(super) struct CopyCheck {
     step: Step,
     agenda: Agenda,
     /// The running count of all blobs, if any.
@@ -100,11 +100,11 @@ struct Count {
     is_outdated: bool,
 }
 
-impl Task for Audit {
+impl Task for CopyCheck {
     const ID: TaskId = page::TASK;
 
     fn next_step(&self, state: &UpkeepState) -> Option<Instant> {
-        let (Step::Resting { until }, true) = (&self.step, state.audit_writes.is_empty()) else { return None };
+        let (Step::Resting { until }, true) = (&self.step, state.check_writes.is_empty()) else { return None };
         if !self.turns.is_empty() || self.starts_over {
             return Some(*until);
         }
@@ -114,7 +114,7 @@ impl Task for Audit {
 
     /// Requests the next page if it is due.
     fn step(&mut self, context: &mut UpkeepContext<'_>) {
-        if context.state.audit_writes.is_empty() && self.silent.as_ref().is_some_and(|(_, until)| *until <= context.now)
+        if context.state.check_writes.is_empty() && self.silent.as_ref().is_some_and(|(_, until)| *until <= context.now)
         {
             self.figures_change(context.now);
         }
@@ -134,10 +134,10 @@ impl Task for Audit {
             self.count =
                 Some(Count { began: context.now, census: Census::default(), repairs_before: None, is_outdated: false });
             let max_age = (context.now - self.changed_at).min(context.state.config.audit_every / 2);
-            context.pass_begins(Duty::Audit(None), max_age);
+            context.pass_begins(Duty::CopyCheck(None), max_age);
         } else if let Scope::On(server, None) = &scope {
             // API servers hear the same heartbeat at slightly different times.
-            context.pass_begins(Duty::Audit(Some(server.clone())), RECOUNT_AFTER);
+            context.pass_begins(Duty::CopyCheck(Some(server.clone())), RECOUNT_AFTER);
         }
         self.page_began = context.now;
         let (on, after) = scope.place();
@@ -147,8 +147,8 @@ impl Task for Audit {
     }
 
     /// The catalog has returned a page.
-    fn catalogued(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
-        if context.state.audit_writes.remove(&ask) {
+    fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        if context.state.check_writes.remove(&ask) {
             return;
         }
         if let Step::Asking(_, page) = &mut self.step {
@@ -164,7 +164,7 @@ impl Task for Audit {
         context.state.uploaders.extend(blobs.iter().map(|held| held.record.blob.uploader()));
         let is_last = blobs.len() < context.state.config.page;
         if !is_last && matches!(scope, Scope::All(_) | Scope::On(..)) {
-            context.pass_advances(&Duty::Audit(scope.place().0));
+            context.pass_advances(&Duty::CopyCheck(scope.place().0));
         }
         for deleted in self.agenda.turned(&scope, &mut blobs, is_last) {
             self.censuses().for_each(|census| census.correct(deleted, None));
@@ -199,8 +199,8 @@ impl Task for Audit {
     }
 }
 
-impl Audit {
-    /// Creates the audit. It first runs at this time.
+impl CopyCheck {
+    /// Creates the check. It first runs at this time.
     pub(super) fn new(first_at: Instant) -> Self {
         Self {
             step: Step::Resting { until: first_at },
@@ -222,7 +222,7 @@ impl Audit {
     }
 
     /// Schedules a check of this blob, because a copy may be missing. If `most` blobs are already waiting, the request
-    /// is dropped: the next full audit checks the blob anyway.
+    /// is dropped: the next full check checks the blob anyway.
     pub(super) fn look_at_blob(&mut self, blob: BlobId, most: usize) {
         self.agenda.add_blob(blob, most);
     }
@@ -302,9 +302,9 @@ impl Audit {
     }
 
     /// The result of the last full count.
-    pub(super) fn last(&self) -> Option<Audited> {
+    pub(super) fn last(&self) -> Option<CheckReport> {
         let (Count { began, census, is_outdated, .. }, at) = self.last.as_ref()?;
-        Some(Audited { at: *at, took: *at - *began, tally: census.tally(), is_outdated: *is_outdated })
+        Some(CheckReport { at: *at, took: *at - *began, tally: census.tally(), is_outdated: *is_outdated })
     }
 
     pub(super) fn coding(&self) -> CodingReport {
@@ -385,7 +385,7 @@ impl Audit {
     fn release(&mut self, on: Option<ServerAddress>, findings: Option<Value>, context: &mut UpkeepContext<'_>) {
         self.turns.retain(|(other, _)| *other != on);
         self.agenda.suspend(on.clone(), false);
-        context.pass_ends(&Duty::Audit(on), findings);
+        context.pass_ends(&Duty::CopyCheck(on), findings);
     }
 
     fn count_when_all_have_answered(&mut self, context: &mut UpkeepContext<'_>) {

@@ -1,10 +1,10 @@
-//! Objects that consist of pieces: the driver gets their head and their manifest, and reads the pieces itself.
+//! Objects that consist of extents: the driver gets their head and their manifest, and reads the extents itself.
 
 use super::cluster::{Cluster, SIZE, path};
 use crate::api_server::messages::ApiResponse;
-use crate::api_server::messages::versions::{NewVersion, ObjectInPieces, VersionOperation, VersionResponse};
+use crate::api_server::messages::versions::{NewVersion, ObjectInExtents, VersionOperation, VersionResponse};
 use crate::catalog::CatalogRequest;
-use crate::catalog::pieces::{Pieces, upload_path};
+use crate::catalog::extents::{Extents, upload_path};
 use crate::cluster::locate::Collect;
 use crate::http::conditions::Conditions;
 use crate::http::range::ByteRange;
@@ -30,8 +30,8 @@ fn stored() -> Cluster {
     cluster.request(VersionOperation::AskCatalog(CatalogRequest::CreateBucket { bucket: Bucket::uploads() }));
     let upload = UploadId::read(&"07".repeat(24)).unwrap();
     put(&mut cluster, upload_path(&upload).unwrap(), Metadata::default());
-    let pieces = Pieces::new(TOTAL_BYTES, SIZE, alloc::vec![upload.clone()]).unwrap();
-    let metadata = kept::of_upload(Metadata::default(), upload.as_str(), &TAG, None, Some(&pieces)).unwrap();
+    let extents = Extents::new(TOTAL_BYTES, SIZE, alloc::vec![upload.clone()]).unwrap();
+    let metadata = kept::of_upload(Metadata::default(), upload.as_str(), &TAG, None, Some(&extents)).unwrap();
     put(&mut cluster, path("a"), metadata);
     assert!(matches!(cluster.last_version_response(), VersionResponse::Written { .. }));
     cluster
@@ -43,7 +43,7 @@ fn get(cluster: &mut Cluster, selection: Selection) -> VersionResponse {
 }
 
 #[test]
-fn the_driver_sends_the_pieces() {
+fn the_driver_sends_the_extents() {
     let mut cluster = stored();
     let part = Content::Part { first: TOTAL_BYTES - 5, last: TOTAL_BYTES - 1, size_bytes: TOTAL_BYTES };
     for (range, content) in
@@ -51,7 +51,7 @@ fn the_driver_sends_the_pieces() {
     {
         let selection = Selection { range, ..Selection::default() };
         let VersionResponse::Pieces(found) = get(&mut cluster, selection.clone()) else { panic!("it has pieces") };
-        let ObjectInPieces { path: of, version, selection: same, head } = *found;
+        let ObjectInExtents { path: of, version, selection: same, head } = *found;
         assert_eq!((of, version, same, head.object.content.clone()), (path("a"), None, selection, content));
         assert_eq!((head.tag(), head.s3_tag()), (Some(TAG), Some(TAG)));
     }
@@ -60,7 +60,7 @@ fn the_driver_sends_the_pieces() {
 }
 
 #[test]
-fn there_is_no_need_for_pieces_without_a_body() {
+fn there_is_no_need_for_extents_without_a_body() {
     let mut cluster = stored();
     let head = Selection { head_only: true, ..Selection::default() };
     let behind = Selection { range: Some(ByteRange::starting_at(TOTAL_BYTES)), ..Selection::default() };

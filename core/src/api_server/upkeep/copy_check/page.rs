@@ -23,20 +23,20 @@ pub(super) const TASK: TaskId = TaskId("copy check");
 const MOST_ASKED: usize = 50;
 
 /// The index of a blob of the page, with one of its shards or `None` for a copy.
-type Piece = (usize, Option<Shard>);
+type Fragment = (usize, Option<Shard>);
 
 /// The blobs of the page, and the questions to data servers about them.
 #[derive(Debug, Clone)]
 pub(super) struct Page {
     blobs: Vec<Answers>,
-    asked: BTreeMap<OperationId, (ServerAddress, Vec<Piece>)>,
+    asked: BTreeMap<OperationId, (ServerAddress, Vec<Fragment>)>,
     /// What servers are asked next.
-    to_ask: BTreeMap<ServerAddress, Vec<Piece>>,
+    to_ask: BTreeMap<ServerAddress, Vec<Fragment>>,
     /// Servers to ask for the blobs that cannot be read from their listed holders. `None` until it is known which
     /// blobs these are.
     others: Option<Vec<ServerAddress>>,
     /// All that may exist of these blobs.
-    sought: Vec<Piece>,
+    sought: Vec<Fragment>,
     /// Servers that have confirmed a copy or a shard.
     confirming: BTreeSet<ServerAddress>,
     /// Members that are listed as holders, but are sick or have not answered.
@@ -47,7 +47,7 @@ pub(super) struct Page {
 impl Page {
     /// Determines which servers to ask.
     pub(super) fn of(page: Vec<HeldBlob>, context: &mut UpkeepContext<'_>) -> Self {
-        let mut to_ask: BTreeMap<ServerAddress, Vec<Piece>> = BTreeMap::new();
+        let mut to_ask: BTreeMap<ServerAddress, Vec<Fragment>> = BTreeMap::new();
         let (mut blobs, mut unheard) = (Vec::with_capacity(page.len()), BTreeSet::new());
         for (number, held) in page.into_iter().enumerate() {
             let (mut awaited, mut is_noted_on_lost) = (Vec::new(), false);
@@ -80,9 +80,9 @@ impl Page {
         outcome: Result<Vec<BlobId>, TransferFailure>,
         context: &mut UpkeepContext<'_>,
     ) {
-        let Some((server, pieces)) = self.asked.remove(&ask) else { return };
+        let Some((server, fragments)) = self.asked.remove(&ask) else { return };
         let is_noted = self.others.is_none();
-        let holders = pieces.into_iter().map(|(number, shard)| (number, Holder { server: server.clone(), shard }));
+        let holders = fragments.into_iter().map(|(number, shard)| (number, Holder { server: server.clone(), shard }));
         let Ok(held) = outcome else {
             if is_noted && context.awaits(&server) {
                 holders.for_each(|(number, holder)| self.blobs[number].awaited.push(holder));
@@ -108,7 +108,7 @@ impl Page {
             self.confirming.insert(server);
         }
         for (entry, blobs) in found {
-            context.write_for_audit(TASK, CatalogRequest::Settle { blobs, held_on: Some(entry) });
+            context.write_for_check(TASK, CatalogRequest::Settle { blobs, held_on: Some(entry) });
         }
     }
 
@@ -119,34 +119,34 @@ impl Page {
             self.others = Some(self.who_else_may_hold_them(context));
         }
         while self.asked.len() < MOST_ASKED
-            && let Some((server, mut pieces)) = self.to_ask.pop_first().or_else(|| self.next_other(context))
+            && let Some((server, mut fragments)) = self.to_ask.pop_first().or_else(|| self.next_other(context))
         {
-            if pieces.len() > MAX_BLOBS_AT_A_TIME {
-                self.to_ask.insert(server.clone(), pieces.split_off(MAX_BLOBS_AT_A_TIME));
+            if fragments.len() > MAX_BLOBS_AT_A_TIME {
+                self.to_ask.insert(server.clone(), fragments.split_off(MAX_BLOBS_AT_A_TIME));
             }
-            if !pieces.is_empty() {
-                let stored = pieces.iter().map(|piece| self.as_stored(*piece)).collect();
-                self.asked.insert(context.ask_held(TASK, server.clone(), stored), (server, pieces));
+            if !fragments.is_empty() {
+                let stored = fragments.iter().map(|fragment| self.as_stored(*fragment)).collect();
+                self.asked.insert(context.ask_held(TASK, server.clone(), stored), (server, fragments));
             }
         }
         self.asked.is_empty()
     }
 
-    fn as_stored(&self, (number, shard): Piece) -> CommittedBlob {
+    fn as_stored(&self, (number, shard): Fragment) -> CommittedBlob {
         let whole = committed(&self.blobs[number].held.record);
         shard.map_or(whole, |shard| CommittedBlob { blob: whole.blob.of_shard(shard), ..whole })
     }
 
     /// The next server to search, with what is not known of it yet.
-    fn next_other(&mut self, context: &UpkeepContext<'_>) -> Option<(ServerAddress, Vec<Piece>)> {
+    fn next_other(&mut self, context: &UpkeepContext<'_>) -> Option<(ServerAddress, Vec<Fragment>)> {
         let server = self.others.as_mut()?.pop()?;
         let was_asked = context.is_asked(&server);
-        let is_known = |&(number, shard): &Piece| {
+        let is_known = |&(number, shard): &Fragment| {
             let (held, entry) = (&self.blobs[number].held, Holder { server: server.clone(), shard }.entry());
             was_asked && (held.holders.contains(&entry) || held.retired.contains(&entry))
         };
-        let pieces = self.sought.iter().copied().filter(|piece| !is_known(piece)).collect();
-        Some((server, pieces))
+        let fragments = self.sought.iter().copied().filter(|fragment| !is_known(fragment)).collect();
+        Some((server, fragments))
     }
 
     /// Returns no server if each blob can be read from its listed holders.

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// A kind of failure. Failures are counted by kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-pub(super) enum Trouble {
+pub(super) enum FailureKind {
     /// No connection could be made.
     #[error("no connection")]
     NoConnection,
@@ -34,12 +34,12 @@ pub(super) enum Trouble {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{trouble}: {detail}")]
 pub(super) struct Failed {
-    pub(super) trouble: Trouble,
+    pub(super) trouble: FailureKind,
     /// The error message.
     pub(super) detail: String,
 }
 
-impl Trouble {
+impl FailureKind {
     pub(super) fn because(self, detail: impl Into<String>) -> Failed {
         Failed { trouble: self, detail: detail.into() }
     }
@@ -55,7 +55,7 @@ impl Trouble {
 
 /// Classifies an error of an established connection.
 pub(super) fn broken(error: &io::Error) -> Failed {
-    let trouble = if error.kind() == io::ErrorKind::TimedOut { Trouble::TimedOut } else { Trouble::Lost };
+    let trouble = if error.kind() == io::ErrorKind::TimedOut { FailureKind::TimedOut } else { FailureKind::Lost };
     trouble.because(error.to_string())
 }
 
@@ -68,7 +68,7 @@ pub(super) struct Count {
 }
 
 impl Count {
-    pub(super) fn to_json(&self, trouble: Trouble) -> Value {
+    pub(super) fn to_json(&self, trouble: FailureKind) -> Value {
         json!({ "kind": trouble.to_string(), "count": self.times, "first": self.first })
     }
 }

@@ -15,14 +15,14 @@ const OPEN: &[&str] = &["/healthz", "/readyz", "/metrics"];
 /// The same for disks behind one listener, whose monitoring goes through an API server.
 const OPEN_OF_DISKS: &[&str] = &["/healthz"];
 
-pub(super) struct Door {
+pub(super) struct Auth {
     credentials: Credentials,
     /// The address under which others know this server.
     address: ServerAddress,
     open: &'static [&'static str],
 }
 
-impl Door {
+impl Auth {
     pub(super) const fn new(credentials: Credentials, address: ServerAddress) -> Self {
         Self { credentials, address, open: OPEN }
     }
@@ -107,9 +107,9 @@ mod tests {
         let credentials = Credentials::new(ClusterGuard::new(keys, KeyMode::Require)).unwrap();
         let listener = Async::<TcpListener>::bind(([127, 0, 0, 1], 0)).unwrap();
         let address: ServerAddress = listener.get_ref().local_addr().unwrap().to_string().parse().unwrap();
-        let door = Arc::new(Door::new(credentials.clone(), address.clone()));
+        let auth = Arc::new(Auth::new(credentials.clone(), address.clone()));
         let handler = move |mut exchange: Exchange| {
-            let reply = door.answer(&mut exchange).unwrap_or_else(|| Reply::empty(StatusCode::Ok));
+            let reply = auth.answer(&mut exchange).unwrap_or_else(|| Reply::empty(StatusCode::Ok));
             request::respond(exchange, reply)
         };
         let (executor, (_trigger, shutdown)) = (Arc::new(Executor::new()), Shutdown::new());

@@ -22,7 +22,7 @@ const POOLER_REFUSALS: [&str; 8] = [
 
 /// Why an attempt failed.
 #[derive(Debug)]
-pub(super) enum Trouble {
+pub(super) enum DbError {
     /// Another request was faster. Nothing was done; the next attempt will see the other's changes.
     Overtaken(String),
     /// The connection is unusable. Nothing was done; another connection may work.
@@ -37,7 +37,7 @@ pub(super) enum Trouble {
     Unanswered(String),
 }
 
-impl Trouble {
+impl DbError {
     /// Classifies an error while a connection is opened. A server that is starting, stopping or out of connections may
     /// accept one in a moment. A wrong password is a permanent error.
     pub(super) fn in_opening(error: &Error) -> Self {
@@ -173,29 +173,29 @@ mod tests {
     #[test]
     fn a_broken_connection_leaves_only_a_write_unknown() {
         let broken = Error::Io(io::ErrorKind::ConnectionReset.into());
-        assert!(matches!(Trouble::before_the_write(&broken), Trouble::Lost(_)));
-        assert!(matches!(Trouble::in_the_write(&broken), Trouble::Unanswered(_)));
+        assert!(matches!(DbError::before_the_write(&broken), DbError::Lost(_)));
+        assert!(matches!(DbError::in_the_write(&broken), DbError::Unanswered(_)));
     }
 
     #[test]
     fn an_answer_that_cannot_be_read_leaves_a_write_unknown() {
         let unreadable = Error::ColumnNotFound("blob".to_owned());
-        assert!(matches!(Trouble::before_the_write(&unreadable), Trouble::Refused(_)));
-        assert!(matches!(Trouble::in_the_write(&unreadable), Trouble::Unanswered(_)));
+        assert!(matches!(DbError::before_the_write(&unreadable), DbError::Refused(_)));
+        assert!(matches!(DbError::in_the_write(&unreadable), DbError::Unanswered(_)));
     }
 
     #[test]
     fn only_what_was_sent_and_not_answered_is_unknown() {
         let reason = || "why".to_owned();
-        for trouble in [
-            Trouble::Overtaken(reason()),
-            Trouble::Lost(reason()),
-            Trouble::Unreachable(reason()),
-            Trouble::Refused(reason()),
+        for error in [
+            DbError::Overtaken(reason()),
+            DbError::Lost(reason()),
+            DbError::Unreachable(reason()),
+            DbError::Refused(reason()),
         ] {
-            assert_eq!(trouble.into_failure(), CatalogFailure::Unavailable { reason: reason() });
+            assert_eq!(error.into_failure(), CatalogFailure::Unavailable { reason: reason() });
         }
-        assert_eq!(Trouble::Full(reason()).into_failure(), CatalogFailure::Full { reason: reason() });
-        assert_eq!(Trouble::Unanswered(reason()).into_failure(), CatalogFailure::Unknown { reason: reason() });
+        assert_eq!(DbError::Full(reason()).into_failure(), CatalogFailure::Full { reason: reason() });
+        assert_eq!(DbError::Unanswered(reason()).into_failure(), CatalogFailure::Unknown { reason: reason() });
     }
 }

@@ -1,12 +1,12 @@
-//! The places for the requests of an API server. [`lode_core::auth::fair_share`] decides who gets one.
+//! The slots for the requests of an API server. [`lode_core::auth::fair_share`] decides who gets one.
 //!
-//! | request | its place |
+//! | request | its slot |
 //! |---|---|
 //! | about objects, and everything of S3 | one of those for clients, after its key and rights were checked |
 //! | any other of the plain interface: keys, buckets, status, metrics | one of those for operators |
 //! | a health check, a file or login of the console, or one that is refused | none, so it never lacks one and never takes one from anybody |
 //!
-//! The places also tell which requests a key has, so that they end when it is disabled.
+//! The slots also tell which requests a key has, so that they end when it is disabled.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,7 +30,7 @@ use crate::node::metrics::Figures;
 const FOR_OPERATORS: usize = 256;
 
 /// How many requests to the state machine a slow request of a client has at a time: it may read one object, or two of its
-/// pieces, and write another.
+/// chunks, and write another.
 const STEPS_AT_A_TIME: usize = 4;
 
 /// How often the catalog is asked about the keys of requests that have lasted at least as long.
@@ -39,16 +39,16 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// About how many keys it is asked at a time.
 const KEYS_AT_A_TIME: usize = 8;
 
-/// Whose places a request uses.
+/// Whose slots a request uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Class {
     Client,
     Operator,
 }
 
-/// The places of one API server. Both interfaces share those for requests.
+/// The slots of one API server. Both interfaces share those for requests.
 #[derive(Debug)]
-pub(crate) struct Places {
+pub(crate) struct Slots {
     clients: Pool,
     operators: Pool,
     pub(super) plain_connections: Arc<Crowd>,
@@ -61,7 +61,7 @@ pub(crate) struct Places {
 
 type Pool = Mutex<RequestShares<Running>>;
 
-/// A request that has a place.
+/// A request that has a slot.
 #[derive(Debug)]
 struct Running {
     interrupt: Arc<Interrupt>,
@@ -70,9 +70,9 @@ struct Running {
     since: Instant,
 }
 
-/// The place of one request, until this is dropped.
+/// The slot of one request, until this is dropped.
 #[derive(Debug)]
-pub(crate) struct Place<'a> {
+pub(crate) struct Slot<'a> {
     pool: &'a Pool,
     interrupt: Arc<Interrupt>,
     ticket: Option<Ticket>,
@@ -86,14 +86,14 @@ pub(super) fn client_of(exchange: &Exchange) -> Client {
     }
 }
 
-/// How many requests the state machine must take beyond `max_requests`, so that it does not refuse one that has a place.
+/// How many requests the state machine must take beyond `max_requests`, so that it does not refuse one that has a slot.
 /// Besides, each connection at the three addresses may be looking up a key.
 pub(super) const fn headroom(max_requests: usize, max_connections: usize) -> usize {
-    let of_places = max_requests.saturating_add(FOR_OPERATORS).saturating_mul(STEPS_AT_A_TIME);
-    (of_places - max_requests).saturating_add(max_connections.saturating_mul(3))
+    let of_slots = max_requests.saturating_add(FOR_OPERATORS).saturating_mul(STEPS_AT_A_TIME);
+    (of_slots - max_requests).saturating_add(max_connections.saturating_mul(3))
 }
 
-impl Places {
+impl Slots {
     /// `max_connections` is the limit of each interface.
     pub(super) fn new(max_requests: usize, max_connections: usize) -> Self {
         // Requests never occupy all connections, so that there is always one to close for a newcomer.
@@ -110,11 +110,11 @@ impl Places {
         }
     }
 
-    /// Gives the request a place, and interrupts another one if it must make room.
+    /// Gives the request a slot, and interrupts another one if it must make room.
     ///
     /// # Errors
     /// [`Refusal::Busy`].
-    pub(crate) fn take(&self, class: Class, exchange: &Exchange) -> Result<Place<'_>, Refusal> {
+    pub(crate) fn take(&self, class: Class, exchange: &Exchange) -> Result<Slot<'_>, Refusal> {
         let pool = match class {
             Class::Client => &self.clients,
             Class::Operator => &self.operators,
@@ -123,7 +123,7 @@ impl Places {
         if !interrupt.begin() {
             return Err(Refusal::Busy);
         }
-        let mut place = Place { pool, interrupt: Arc::clone(interrupt), ticket: None };
+        let mut slot = Slot { pool, interrupt: Arc::clone(interrupt), ticket: None };
         let key = exchange.noted().login().filter(|login| !login.is_root).map(|login| Arc::clone(&login.key));
         let (client, running) =
             (client_of(exchange), Running { interrupt: Arc::clone(interrupt), key, since: Instant::now() });
@@ -137,16 +137,16 @@ impl Places {
             self.displaced.fetch_add(1, Ordering::Relaxed);
         }
         drop(shares);
-        place.ticket = Some(admission.ticket);
-        Ok(place)
+        slot.ticket = Some(admission.ticket);
+        Ok(slot)
     }
 
-    /// How many requests got no place.
+    /// How many requests got no slot.
     pub(super) fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
-    /// Adds the other metrics of the places.
+    /// Adds the other metrics of the slots.
     pub(super) fn add_to(&self, figures: Figures) -> Figures {
         let taken = lock(&self.clients).taken() as u64;
         figures
@@ -182,7 +182,7 @@ impl Places {
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for Slot<'_> {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket.take() {
             lock(self.pool).release(ticket);
@@ -197,20 +197,20 @@ pub(super) async fn watch_keys(node: &Node) {
         let before = Instant::now();
         Timer::after(PERIOD).await;
         let mut ids = BTreeSet::new();
-        node.places.for_each_keyed(before, |key, _| _ = ids.insert(key.id.clone()));
+        node.slots.for_each_keyed(before, |key, _| _ = ids.insert(key.id.clone()));
         // A request that begins after the question may have a key that was enabled again.
         let asked = Instant::now();
         let answers = futures::stream::iter(ids).map(|id| read_key(node, id)).buffer_unordered(KEYS_AT_A_TIME);
         let keys: BTreeMap<_, _> = answers.filter_map(std::future::ready).collect().await;
         let mut ended = BTreeMap::<KeyId, u64>::new();
-        node.places.for_each_keyed(asked, |key, interrupt| {
+        node.slots.for_each_keyed(asked, |key, interrupt| {
             let is_revoked = keys.get(&key.id).is_some_and(|current| key.is_revoked_by(current.as_ref()));
             if is_revoked && interrupt.raise(Cause::Revoked) {
                 *ended.entry(key.id.clone()).or_default() += 1;
             }
         });
         for (key, requests) in ended {
-            node.places.revoked.fetch_add(requests, Ordering::Relaxed);
+            node.slots.revoked.fetch_add(requests, Ordering::Relaxed);
             tracing::info!(%key, requests, "a key was disabled or deleted, so its running requests end");
         }
     }

@@ -1,4 +1,4 @@
-//! Sends a held body as shards. They are made once, and count against the memory for held bodies.
+//! Sends a buffered body as shards. They are made once, and count against the memory for buffered bodies.
 
 use std::sync::Arc;
 
@@ -13,19 +13,19 @@ use super::super::striping::shards_of;
 use super::super::traffic::Traffic;
 use super::coded::noted;
 use super::{CopiesBody, CopiesWanted, extended};
-use crate::api::held::Reserved;
+use crate::api::buffered::Reserved;
 use crate::api::node::Node;
 use crate::node::engine::Engine;
 
-/// The shards of a held body. Each upload keeps them, because it may outlive its request.
-pub(super) struct HeldShards {
+/// The shards of a buffered body. Each upload keeps them, because it may outlive its request.
+pub(super) struct BufferedShards {
     code: Code,
     shards: Vec<Bytes>,
     _reserved: Reserved,
 }
 
 impl CopiesBody {
-    pub(super) async fn send_held_shards(
+    pub(super) async fn send_buffered_shards(
         &mut self,
         client: Option<Client>,
         engine: &Engine<Node>,
@@ -35,25 +35,25 @@ impl CopiesBody {
         let made = match self.shards.take().filter(|made| made.code == code) {
             Some(made) => made,
             None => {
-                // This comes first: once the body is held, a delay counts against the data servers.
+                // This comes first: once the body is buffered, a delay counts against the data servers.
                 let bytes = bytes_beside_body(Layout::new(code, self.buffered_bytes() as u64));
                 let Some(reserved) = engine.own.held.reserve(client, bytes).await else {
                     return wanted.lack_memory(engine);
                 };
                 let shards = shards_of(code, self.keep_whole(engine, wanted.request).bytes.slice(..));
-                Arc::new(HeldShards { code, shards, _reserved: reserved })
+                Arc::new(BufferedShards { code, shards, _reserved: reserved })
             }
         };
-        let held = self.keep_whole(engine, wanted.request);
-        let (whole, patience) = (held.sent, wanted.terms.held_patience);
+        let buffered = self.keep_whole(engine, wanted.request);
+        let (whole, timeout) = (buffered.sent, wanted.terms.held_patience);
         for (upload, server, shard) in wanted.targets {
             let shard = shard.unwrap_or_else(|| unreachable!("each target of a coded upload gets a shard"));
             let sent = Sent::of(&made.shards[shard.index()]);
-            let description = extended(wanted.description.clone(), &noted(&held.properties, shard, sent, whole));
+            let description = extended(wanted.description.clone(), &noted(&buffered.properties, shard, sent, whole));
             let (blob, made) = (NewBlob::new(wanted.blob.of_shard(shard).name(), description), Arc::clone(&made));
             engine.spawn(move |engine| async move {
                 let bytes = Arc::new(made.shards[shard.index()].clone());
-                let outcome = blob.store(&engine.own, &server, Some(&bytes), sent, patience).await;
+                let outcome = blob.store(&engine.own, &server, Some(&bytes), sent, timeout).await;
                 if matches!(outcome, UploadOutcome::Stored { .. }) {
                     Traffic::of(&server).add(bytes.len());
                 }
@@ -64,8 +64,8 @@ impl CopiesBody {
     }
 
     fn buffered_bytes(&self) -> usize {
-        let held = self.held.as_ref().map_or(0, |held| held.bytes.len());
-        self.beginning.as_ref().map_or(held, |whole| whole.bytes().len())
+        let buffered = self.held.as_ref().map_or(0, |buffered| buffered.bytes.len());
+        self.beginning.as_ref().map_or(buffered, |whole| whole.bytes().len())
     }
 }
 

@@ -19,7 +19,7 @@ const METADATA_PREFIX: &str = "x-lode-meta-";
 ///
 /// # Errors
 /// If the request is invalid.
-pub(in super::super) fn understand(exchange: &Exchange) -> Result<VersionOperation, Misunderstood> {
+pub(in super::super) fn parse(exchange: &Exchange) -> Result<VersionOperation, Misunderstood> {
     match VersionResource::parse(exchange.target().as_bytes())? {
         Some(VersionResource::Object { path, version }) => object(exchange, path, version),
         Some(VersionResource::Locate { path, all }) => {

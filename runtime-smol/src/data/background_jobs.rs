@@ -10,20 +10,20 @@ use futures::{FutureExt as _, StreamExt as _};
 use smol::channel::{self, Sender};
 
 /// The queue of the thread. The machine limits how much work is in progress, so the queue needs no limit.
-pub(super) struct Errands(Sender<BoxFuture<'static, ()>>);
+pub(super) struct BackgroundJobs(Sender<BoxFuture<'static, ()>>);
 
-impl Errands {
+impl BackgroundJobs {
     /// Starts the thread. It ends when this is closed or dropped and all work is done.
     pub(super) fn start() -> io::Result<Self> {
-        let (sender, errands) = channel::unbounded::<BoxFuture<'static, ()>>();
-        let work = errands.for_each_concurrent(None, |errand| errand);
+        let (sender, background_jobs) = channel::unbounded::<BoxFuture<'static, ()>>();
+        let work = background_jobs.for_each_concurrent(None, |job| job);
         thread::Builder::new().name("lode-disk".to_owned()).spawn(move || smol::future::block_on(work))?;
         Ok(Self(sender))
     }
 
     /// Starts the work, after all that was added earlier has started.
-    pub(super) fn add(&self, errand: impl Future + Send + 'static) {
-        let _refused_after_the_server_stopped = self.0.try_send(errand.map(drop).boxed());
+    pub(super) fn add(&self, job: impl Future + Send + 'static) {
+        let _refused_after_the_server_stopped = self.0.try_send(job.map(drop).boxed());
     }
 
     /// Takes no more work.

@@ -1,4 +1,4 @@
-//! Shards are counted, found and collected, and the audit feeds conversions.
+//! Shards are counted, found and collected, and the check feeds conversions.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -43,7 +43,7 @@ fn put_copies(cluster: &mut Cluster, count: usize) -> Vec<BlobId> {
 }
 
 fn is_listed_as_stored(cluster: &mut Cluster) -> bool {
-    cluster.kept().iter().all(|held| held.holders.iter().map(Holder::of).eq(cluster.pieces(held.record.blob)))
+    cluster.kept().iter().all(|held| held.holders.iter().map(Holder::of).eq(cluster.fragments(held.record.blob)))
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn a_conversion_ends_for_all_api_servers_and_its_work_grows_with_the_blobs() {
         cluster.questions = 0;
         cluster.set_redundancy("4+2");
         cluster.pass(2 * MINUTE);
-        assert!(blobs.iter().all(|blob| cluster.holders(*blob).is_empty() && cluster.pieces(*blob).len() == 6));
+        assert!(blobs.iter().all(|blob| cluster.holders(*blob).is_empty() && cluster.fragments(*blob).len() == 6));
         assert_eq!([0, 1].map(|api| conversion(&cluster, api)[0]), [0; 2]);
         let questions = cluster.questions;
         cluster.pass(5 * MINUTE);
@@ -157,7 +157,7 @@ fn a_drain_that_lacks_a_server_says_so_and_ends_when_one_comes() {
 }
 
 #[test]
-fn shards_share_the_fate_of_their_blob() {
+fn shards_share_the_outcome_of_their_blob() {
     let mut cluster = Cluster::of(1, 6, 3, &UpkeepConfig { set_aside_for: 5 * MINUTE, ..upkeep() });
     let [old, kept] = ["a"; 2].map(|key| cluster.put_shards(key, "4+2", &SIX));
     let aborted = cluster.upload(&[1]);
@@ -166,7 +166,7 @@ fn shards_share_the_fate_of_their_blob() {
     }
     for set_aside in [3, 0] {
         cluster.pass(4 * MINUTE);
-        assert_eq!([old, kept, aborted].map(|blob| cluster.pieces(blob).len()), [0, 6, set_aside]);
+        assert_eq!([old, kept, aborted].map(|blob| cluster.fragments(blob).len()), [0, 6, set_aside]);
         assert_eq!(cluster.apis[0].upkeep().unwrap().set_aside.copies, set_aside as u64);
     }
     let garbage = cluster.catalog.answer(cluster.wall(), &CatalogRequest::Garbage { after: None, limit: 9 });
@@ -200,8 +200,8 @@ fn a_shard_proves_a_catalog_stale_only_if_that_lacks_its_blob() {
         catalog.answer(cluster.wall(), &CatalogRequest::NoteReading { servers: (1..=3).map(address).collect() });
         cluster.restart_with(catalog);
         cluster.pass(3 * MINUTE);
-        assert_eq!(cluster.apis[0].obstacle(cluster.now), (!is_known).then_some(Refusal::StaleCatalog));
-        assert_eq!(cluster.pieces(blob).len(), 3);
+        assert_eq!(cluster.apis[0].unready_reason(cluster.now), (!is_known).then_some(Refusal::StaleCatalog));
+        assert_eq!(cluster.fragments(blob).len(), 3);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Decides what the audit checks next.
+//! Decides what the check checks next.
 //!
 //! There are five reasons to check blobs. They take turns, one page each, so that no reason has to wait for another to
 //! finish.
@@ -31,7 +31,7 @@ type Position = Option<BlobId>;
 pub(super) struct Agenda {
     blobs: BTreeSet<BlobId>,
     blobs_later: BTreeSet<(Instant, BlobId)>,
-    /// The same by blob. Each has one time, or every audit would add a series of retries for a blob that cannot be repaired.
+    /// The same by blob. Each has one time, or every check would add a series of retries for a blob that cannot be repaired.
     due: BTreeMap<BlobId, Instant>,
     servers: BTreeMap<ServerAddress, Option<BlobId>>,
     /// The position of the running full count.
@@ -277,7 +277,7 @@ impl Agenda {
         Vec::new()
     }
 
-    /// The repair queue had no room for this blob. The audit resumes here later. A single blob is checked again at
+    /// The repair queue had no room for this blob. The check resumes here later. A single blob is checked again at
     /// `again_at`.
     pub(super) fn leave_out(&mut self, scope: &Scope, blob: BlobId, again_at: Instant, most: usize) {
         match scope {
@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn the_audit_goes_on_where_the_first_blob_found_no_room() {
+    fn the_check_goes_on_where_the_first_blob_found_no_room() {
         let mut agenda = Agenda::new(NOW);
         let scope = Scope::On(server(1), None);
         for number in [7, 5, 6] {

@@ -1,9 +1,9 @@
-//! Sends objects that consist of pieces, or are encrypted.
+//! Sends objects that consist of extents, or are encrypted.
 
 use std::sync::Arc;
 
 use http_types::StatusCode;
-use lode_core::api_server::messages::versions::{ObjectInPieces, VersionHead};
+use lode_core::api_server::messages::versions::{ObjectInExtents, VersionHead};
 use lode_core::auth::fair_share;
 use lode_core::http::refusal::Refusal;
 use lode_core::s3_service::{Entrance, Head, Service, Source};
@@ -23,7 +23,7 @@ pub(super) async fn send_plainly(
     engine: &Arc<Engine<Node>>,
     service: &Service,
     exchange: Box<Exchange>,
-    found: Box<ObjectInPieces>,
+    found: Box<ObjectInExtents>,
 ) {
     let head_of = |found: &VersionHead| {
         let head = replies::version_head(found);

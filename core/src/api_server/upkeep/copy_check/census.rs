@@ -2,7 +2,7 @@
 //!
 //! A count also meets blobs whose last copy is still on its way, or that another API server is repairing. Nothing that
 //! this server does later would start a new count for them. So the blobs with too few copies are remembered, and their
-//! figures are corrected whenever the audit sees them again.
+//! figures are corrected whenever the check sees them again.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -11,7 +11,7 @@ use core::str::FromStr;
 
 use serde_json::{Value, from_value, json};
 
-use super::verdict::{Sighting, Verdict};
+use super::verdict::{BlobStatus, Verdict};
 use crate::api_server::upkeep::context::UpkeepContext;
 use crate::api_server::upkeep::report::{Amount, CodingTally, Tally};
 use crate::base::address::ServerAddress;
@@ -27,7 +27,7 @@ const MOST_REMEMBERED: usize = 10_000;
 /// If more blobs need a repair, the other API servers count for themselves, and so take part in the repairs.
 const MOST_SHARED: usize = 100;
 
-impl Sighting {
+impl BlobStatus {
     fn to_json(self) -> Value {
         let Self { copies, wanted, awaits_others, spread: Domains { disks, machines, zones }, code, lacks_room } = self;
         json!([copies, wanted, awaits_others, disks, machines, zones, code.map(|code| code.to_string()), lacks_room])
@@ -44,13 +44,13 @@ impl Sighting {
 #[derive(Debug, Clone, Default)]
 pub(super) struct Census {
     /// The number of blobs, by what was seen of them. None is zero.
-    sightings: BTreeMap<Sighting, u64>,
+    statuses: BTreeMap<BlobStatus, u64>,
     /// The servers that have confirmed copies.
     holders: BTreeMap<ServerAddress, OwnedPosition>,
     /// Members that were sick or did not answer, so that their copies are not counted.
     pub(super) unheard: BTreeSet<ServerAddress>,
     /// Blobs with too few copies, and whether a second look was scheduled for each.
-    short: BTreeMap<BlobId, (Sighting, bool)>,
+    short: BTreeMap<BlobId, (BlobStatus, bool)>,
     /// How many blobs need a repair, and their size.
     pub(super) to_repair: u64,
     pub(super) bytes_to_repair: u64,
@@ -66,7 +66,7 @@ pub(super) struct Census {
 impl Census {
     pub(super) fn tally(&self) -> Tally {
         let mut tally = Tally::default();
-        for (Sighting { copies, wanted, awaits_others, .. }, blobs) in &self.sightings {
+        for (BlobStatus { copies, wanted, awaits_others, .. }, blobs) in &self.statuses {
             tally.blobs += blobs;
             *tally.by_copies.entry(*copies).or_default() += blobs;
             tally.short += blobs * u64::from(copies < wanted);
@@ -78,7 +78,7 @@ impl Census {
 
     pub(super) fn coding(&self) -> CodingTally {
         let mut tally = CodingTally::default();
-        for (seen, blobs) in &self.sightings {
+        for (seen, blobs) in &self.statuses {
             tally.lack_room += blobs * u64::from(seen.lacks_room);
             let Some(code) = seen.code else { continue };
             *tally.by_code.entry(code).or_default() += blobs;
@@ -115,12 +115,12 @@ impl Census {
         fn texts<T: ToString>(values: impl IntoIterator<Item = T>) -> Value {
             values.into_iter().map(|value| value.to_string()).collect()
         }
-        let sightings: Value = self.sightings.iter().map(|(seen, blobs)| json!([seen.to_json(), blobs])).collect();
+        let statuses: Value = self.statuses.iter().map(|(seen, blobs)| json!([seen.to_json(), blobs])).collect();
         let short =
             self.suspects.iter().filter_map(|blob| Some(json!([blob.to_string(), self.short.get(blob)?.0.to_json()])));
         let conversion = [self.to_convert, self.blocked].map(|amount| [amount.blobs, amount.bytes]);
         json!({
-            "sightings": sightings, "short": short.collect::<Value>(), "suspects": texts(&self.suspects),
+            "sightings": statuses, "short": short.collect::<Value>(), "suspects": texts(&self.suspects),
             "holders": texts(self.holders.keys()), "absent": texts(&context.state.absent_holders),
             "uploaders": texts(&context.state.uploaders), "conversion": conversion,
         })
@@ -135,10 +135,10 @@ impl Census {
         let conversion: [[u64; 2]; 2] = from_value(findings["conversion"].clone()).ok()?;
         [census.to_convert, census.blocked] = conversion.map(|[blobs, bytes]| Amount { blobs, bytes });
         for pair in findings["sightings"].as_array()? {
-            census.sightings.insert(Sighting::from_json(&pair[0])?, pair[1].as_u64().filter(|blobs| *blobs > 0)?);
+            census.statuses.insert(BlobStatus::from_json(&pair[0])?, pair[1].as_u64().filter(|blobs| *blobs > 0)?);
         }
         for pair in findings["short"].as_array()? {
-            census.short.insert(pair[0].as_str()?.parse().ok()?, (Sighting::from_json(&pair[1])?, false));
+            census.short.insert(pair[0].as_str()?.parse().ok()?, (BlobStatus::from_json(&pair[1])?, false));
         }
         let membership = context.membership;
         parsed(&findings["holders"])?.iter().for_each(|holder| census.note_holder(membership.position(holder)));
@@ -170,11 +170,11 @@ impl Census {
         }
     }
 
-    /// The audit has seen this blob again. `None`: it belongs to no version any more.
-    pub(super) fn correct(&mut self, blob: BlobId, seen: Option<Sighting>) {
+    /// The check has seen this blob again. `None`: it belongs to no version any more.
+    pub(super) fn correct(&mut self, blob: BlobId, seen: Option<BlobStatus>) {
         let Some((before, is_scheduled)) = self.short.remove(&blob) else { return };
-        self.sightings.entry(before).and_modify(|blobs| *blobs -= 1);
-        self.sightings.retain(|_, blobs| *blobs > 0);
+        self.statuses.entry(before).and_modify(|blobs| *blobs -= 1);
+        self.statuses.retain(|_, blobs| *blobs > 0);
         let Some(seen) = seen else { return };
         self.add(seen);
         if seen.copies < seen.wanted {
@@ -192,7 +192,7 @@ impl Census {
     /// have failed since the count are assumed to have hit the same blob.
     pub(super) fn least_spread(&self, now: Instant, membership: &Membership) -> Option<Domains> {
         let least =
-            self.sightings.keys().filter(|seen| seen.copies > 0).map(|seen| seen.spread).reduce(Domains::least)?;
+            self.statuses.keys().filter(|seen| seen.copies > 0).map(|seen| seen.spread).reduce(Domains::least)?;
         let has_failed = |server: &ServerAddress| {
             let member = membership.member(server);
             member.is_none_or(|member| {
@@ -204,7 +204,7 @@ impl Census {
         Some(least.without(Domains::at_most(&failed)))
     }
 
-    fn add(&mut self, seen: Sighting) {
-        *self.sightings.entry(seen).or_default() += 1;
+    fn add(&mut self, seen: BlobStatus) {
+        *self.statuses.entry(seen).or_default() += 1;
     }
 }

@@ -24,8 +24,8 @@ use crate::redundancy::erasure::Holder;
 pub(super) const TASK: TaskId = TaskId("labels");
 
 #[derive(Debug, Clone, Default)]
-pub(in crate::api_server::upkeep) struct HeldAnswers {
-    answers: BTreeMap<RequestId, HeldAnswer>,
+pub(in crate::api_server::upkeep) struct DeferredAnswers {
+    answers: BTreeMap<RequestId, DeferredAnswer>,
     /// The first of these is held; the others may be sent already.
     deadlines: VecDeque<(Instant, RequestId)>,
     /// For each server with a request in progress, the labels for the next one.
@@ -35,7 +35,7 @@ pub(in crate::api_server::upkeep) struct HeldAnswers {
 
 /// The answer to a write.
 #[derive(Debug, Clone)]
-pub(in crate::api_server) struct HeldAnswer {
+pub(in crate::api_server) struct DeferredAnswer {
     pub(in crate::api_server) response: ApiResponse,
     /// How many more holders must confirm the label.
     pub(in crate::api_server) needed: usize,
@@ -43,11 +43,11 @@ pub(in crate::api_server) struct HeldAnswer {
     pub(in crate::api_server) awaited: usize,
 }
 
-impl HeldAnswers {
+impl DeferredAnswers {
     /// Sends the label to these entries of the catalog, and holds the answer until `until` at most.
     pub(in crate::api_server::upkeep) fn hold(
         &mut self,
-        (request, answer): (RequestId, HeldAnswer),
+        (request, answer): (RequestId, DeferredAnswer),
         (blob, holders): (CommittedBlob, &[ServerAddress]),
         until: Instant,
         context: &mut UpkeepContext<'_>,
@@ -86,7 +86,7 @@ impl HeldAnswers {
     }
 
     /// The client of this request is gone.
-    pub(in crate::api_server::upkeep) fn forget(&mut self, request: RequestId) -> Option<HeldAnswer> {
+    pub(in crate::api_server::upkeep) fn forget(&mut self, request: RequestId) -> Option<DeferredAnswer> {
         let answer = self.answers.remove(&request);
         while self.deadlines.pop_front_if(|(_, request)| !self.answers.contains_key(request)).is_some() {}
         answer
@@ -114,7 +114,7 @@ impl HeldAnswers {
     }
 
     fn respond(&mut self, request: RequestId, context: &mut UpkeepContext<'_>) {
-        if let Some(HeldAnswer { response, .. }) = self.forget(request) {
+        if let Some(DeferredAnswer { response, .. }) = self.forget(request) {
             context.effects.push(ApiEffect::Respond { request, response });
         }
     }

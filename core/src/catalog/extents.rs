@@ -1,7 +1,7 @@
-//! Objects that consist of pieces: the parts of uploads that stay where they are.
+//! Objects that consist of extents: the parts of uploads that stay where they are.
 //!
-//! Such an object is a version whose blob is a *manifest*, a list of the pieces. The property
-//! [`Properties::PIECES`] says so, and names the uploads that the pieces belong to. So the catalog can keep the parts of
+//! Such an object is a version whose blob is a *manifest*, a list of the extents. The property
+//! [`Properties::PIECES`] says so, and names the uploads that the extents belong to. So the catalog can keep the parts of
 //! these [uploads](super::uploads) as long as an object needs them, without reading the manifest.
 
 use alloc::vec::Vec;
@@ -17,17 +17,17 @@ use crate::object::{Properties, PropertiesError};
 
 /// The most uploads that one object can list. All of them fit into the space that is reserved for Lode's own properties. It
 /// keeps further ones through parts of these that have the property themselves.
-pub const MAX_PIECE_UPLOADS: usize = 16;
+pub const MAX_EXTENT_UPLOADS: usize = 16;
 
 /// Length of the ID of an upload: 32 digits of time and chance, and 16 of a hash of the object's path.
 pub(super) const ID_BYTES: usize = 48;
 
-/// What is known of an object with pieces besides its manifest.
+/// What is known of an object with extents besides its manifest.
 ///
 /// *Text format*: `TOTAL_BYTES MANIFEST_BYTES ID[,ID…]`, and a space and 64 hexadecimal digits if the checksum of the
 /// content is known. Each value has exactly one text; the parser refuses any other spelling.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Pieces {
+pub struct Extents {
     total_bytes: u64,
     manifest_bytes: u64,
     uploads: Vec<UploadId>,
@@ -35,19 +35,19 @@ pub struct Pieces {
     difference: Option<Checksum>,
 }
 
-impl Pieces {
+impl Extents {
     /// The uploads keep their order.
     ///
     /// # Errors
-    /// If there is no upload, if there are more than [`MAX_PIECE_UPLOADS`], if one occurs twice, or if an ID is not one
+    /// If there is no upload, if there are more than [`MAX_EXTENT_UPLOADS`], if one occurs twice, or if an ID is not one
     /// that [`is_upload_id`] accepts.
-    pub fn new(total_bytes: u64, manifest_bytes: u64, uploads: Vec<UploadId>) -> Result<Self, PiecesError> {
-        if !(1..=MAX_PIECE_UPLOADS).contains(&uploads.len()) {
-            return Err(PiecesError::Count { uploads: uploads.len() });
+    pub fn new(total_bytes: u64, manifest_bytes: u64, uploads: Vec<UploadId>) -> Result<Self, ExtentsError> {
+        if !(1..=MAX_EXTENT_UPLOADS).contains(&uploads.len()) {
+            return Err(ExtentsError::Count { uploads: uploads.len() });
         }
         let is_repeated = |(at, upload): (usize, &UploadId)| uploads.iter().take(at).any(|before| before == upload);
         if !uploads.iter().all(|upload| is_upload_id(upload.as_str())) || uploads.iter().enumerate().any(is_repeated) {
-            return Err(PiecesError::Text);
+            return Err(ExtentsError::Text);
         }
         Ok(Self { total_bytes, manifest_bytes, uploads, difference: None })
     }
@@ -72,7 +72,7 @@ impl Pieces {
         self.difference.map_or_else(|| of_manifest(checksum), |difference| differing_bits(checksum, difference))
     }
 
-    /// Length of the object: of all its pieces together.
+    /// Length of the object: of all its extents together.
     #[must_use]
     pub const fn total_bytes(&self) -> u64 {
         self.total_bytes
@@ -84,14 +84,14 @@ impl Pieces {
         self.manifest_bytes
     }
 
-    /// The uploads that the pieces belong to, or whose parts keep those; at least one, and none twice.
+    /// The uploads that the extents belong to, or whose parts keep those; at least one, and none twice.
     #[must_use]
     pub fn uploads(&self) -> &[UploadId] {
         &self.uploads
     }
 }
 
-impl fmt::Display for Pieces {
+impl fmt::Display for Extents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {} ", self.total_bytes, self.manifest_bytes)?;
         for (at, upload) in self.uploads.iter().enumerate() {
@@ -101,45 +101,45 @@ impl fmt::Display for Pieces {
     }
 }
 
-impl FromStr for Pieces {
-    type Err = PiecesError;
+impl FromStr for Extents {
+    type Err = ExtentsError;
 
-    fn from_str(text: &str) -> Result<Self, PiecesError> {
+    fn from_str(text: &str) -> Result<Self, ExtentsError> {
         let mut fields = text.splitn(4, ' ');
-        let mut number = || fields.next().and_then(decimal::read).ok_or(PiecesError::Text);
+        let mut number = || fields.next().and_then(decimal::read).ok_or(ExtentsError::Text);
         let (total_bytes, manifest_bytes) = (number()?, number()?);
-        let uploads = fields.next().ok_or(PiecesError::Text)?.split(',').take(MAX_PIECE_UPLOADS + 1);
-        let uploads = uploads.map(|text| UploadId::new(text).ok_or(PiecesError::Text));
-        let pieces = Self::new(total_bytes, manifest_bytes, uploads.collect::<Result<_, _>>()?)?;
-        let difference = fields.next().map(str::parse).transpose().map_err(|_| PiecesError::Text)?;
-        Ok(Self { difference, ..pieces })
+        let uploads = fields.next().ok_or(ExtentsError::Text)?.split(',').take(MAX_EXTENT_UPLOADS + 1);
+        let uploads = uploads.map(|text| UploadId::new(text).ok_or(ExtentsError::Text));
+        let extents = Self::new(total_bytes, manifest_bytes, uploads.collect::<Result<_, _>>()?)?;
+        let difference = fields.next().map(str::parse).transpose().map_err(|_| ExtentsError::Text)?;
+        Ok(Self { difference, ..extents })
     }
 }
 
-/// Why something does not describe the pieces of an object.
+/// Why something does not describe the extents of an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum PiecesError {
-    #[error("the pieces of an object belong to {uploads} uploads: 1 to {MAX_PIECE_UPLOADS} are possible")]
+pub enum ExtentsError {
+    #[error("the extents of an object belong to {uploads} uploads: 1 to {MAX_EXTENT_UPLOADS} are possible")]
     Count { uploads: usize },
-    #[error("the pieces of an object are not described as Lode does it")]
+    #[error("the extents of an object are not described as Lode does it")]
     Text,
 }
 
 impl Properties {
-    /// The object consists of [`Pieces`], and its blob is the manifest.
+    /// The object consists of [`Extents`], and its blob is the manifest.
     pub const PIECES: &str = "pieces";
 
-    /// Records that the object consists of pieces.
+    /// Records that the object consists of extents.
     ///
     /// # Errors
     /// If the text would be longer than [`MAX_PROPERTIES_BYTES`](crate::object::MAX_PROPERTIES_BYTES).
-    pub fn with_pieces(mut self, pieces: &Pieces) -> Result<Self, PropertiesError> {
-        self.set(Self::PIECES, &alloc::format!("{pieces}")).map(|()| self)
+    pub fn with_pieces(mut self, extents: &Extents) -> Result<Self, PropertiesError> {
+        self.set(Self::PIECES, &alloc::format!("{extents}")).map(|()| self)
     }
 
-    /// The pieces of the object, if it consists of pieces.
+    /// The extents of the object, if it consists of extents.
     #[must_use]
-    pub fn pieces(&self) -> Option<Pieces> {
+    pub fn pieces(&self) -> Option<Extents> {
         self.get(Self::PIECES).and_then(|text| text.parse().ok())
     }
 }
@@ -158,7 +158,7 @@ fn differing_bits(one: Checksum, other: Checksum) -> Checksum {
     Checksum::new(bits)
 }
 
-/// Whether this can be the ID of an upload whose parts are pieces of objects: 48 lower-case hexadecimal digits.
+/// Whether this can be the ID of an upload whose parts are extents of objects: 48 lower-case hexadecimal digits.
 #[must_use]
 pub fn is_upload_id(text: &str) -> bool {
     text.len() == ID_BYTES && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
@@ -177,15 +177,15 @@ mod tests {
     }
 
     #[test]
-    fn pieces_are_read_as_they_are_written() {
-        let pieces = Pieces::new(10, 2, alloc::vec![id(2), id(1)]).unwrap();
-        assert_eq!(pieces.to_string(), alloc::format!("10 2 {:048x},{:048x}", 2, 1));
-        assert_eq!(pieces.to_string().parse(), Ok(pieces.clone()));
-        let properties = Properties::default().with_pieces(&pieces).unwrap();
-        assert_eq!(properties.to_string().parse::<Properties>().unwrap().pieces(), Some(pieces.clone()));
+    fn extents_are_read_as_they_are_written() {
+        let extents = Extents::new(10, 2, alloc::vec![id(2), id(1)]).unwrap();
+        assert_eq!(extents.to_string(), alloc::format!("10 2 {:048x},{:048x}", 2, 1));
+        assert_eq!(extents.to_string().parse(), Ok(extents.clone()));
+        let properties = Properties::default().with_pieces(&extents).unwrap();
+        assert_eq!(properties.to_string().parse::<Properties>().unwrap().pieces(), Some(extents.clone()));
         assert_eq!(Properties::default().pieces(), None);
         let [content, manifest] = [[1; 32], [3; 32]].map(Checksum::new);
-        let known = pieces.with_content(content, manifest);
+        let known = extents.with_content(content, manifest);
         assert_eq!(known.to_string(), alloc::format!("10 2 {:048x},{:048x} {}", 2, 1, "02".repeat(32)));
         assert_eq!(known.to_string().parse(), Ok(known.clone()));
         assert_eq!((known.exchanged(manifest), known.exchanged(content)), (content, manifest));
@@ -208,11 +208,11 @@ mod tests {
             alloc::format!("1 2 {id} {} ", "0".repeat(64)),
             alloc::format!("1 2 {}", "A".repeat(48)),
         ] {
-            assert!(text.parse::<Pieces>().is_err(), "{text:?}");
+            assert!(text.parse::<Extents>().is_err(), "{text:?}");
         }
-        assert_eq!(Pieces::new(1, 1, Vec::new()), Err(PiecesError::Count { uploads: 0 }));
+        assert_eq!(Extents::new(1, 1, Vec::new()), Err(ExtentsError::Count { uploads: 0 }));
         let uploads = (0..17).map(super::tests::id).collect();
-        assert_eq!(Pieces::new(1, 1, uploads), Err(PiecesError::Count { uploads: 17 }));
+        assert_eq!(Extents::new(1, 1, uploads), Err(ExtentsError::Count { uploads: 17 }));
     }
 
     #[test]
@@ -225,19 +225,19 @@ mod tests {
         let plain = stored(&Properties::default());
         assert_eq!((plain.size_bytes, plain.checksum), (2, checksum));
         assert_eq!((plain.blob_bytes(), plain.blob_checksum()), (2, checksum));
-        let pieces = Pieces::new(10, 2, alloc::vec![id(1)]).unwrap();
-        let object = stored(&Properties::default().with_pieces(&pieces).unwrap());
+        let extents = Extents::new(10, 2, alloc::vec![id(1)]).unwrap();
+        let object = stored(&Properties::default().with_pieces(&extents).unwrap());
         assert_eq!(object.size_bytes, 10);
         assert_ne!(object.checksum, checksum);
         assert_eq!((object.blob_bytes(), object.blob_checksum()), (2, checksum));
     }
 
-    /// So an object with the longest headers and tags can still have pieces.
+    /// So an object with the longest headers and tags can still have extents.
     #[test]
-    fn the_longest_pieces_fit_into_the_reserved_space() {
+    fn the_longest_extents_fit_into_the_reserved_space() {
         let uploads = (0..16).map(id).collect();
-        let pieces = Pieces::new(u64::MAX, u64::MAX, uploads).unwrap();
-        let mut properties = Properties::default().with_pieces(&pieces).unwrap();
+        let extents = Extents::new(u64::MAX, u64::MAX, uploads).unwrap();
+        let mut properties = Properties::default().with_pieces(&extents).unwrap();
         properties = properties.of_bucket(WallTime::from_millis(1_800_000_000_000)).unwrap();
         let mut others = Properties::default();
         others.insert("s3-etag", &alloc::format!("{}-10000", "0".repeat(32))).unwrap();

@@ -1,7 +1,7 @@
 //! Tasks that move a large body let other tasks go first.
 //!
 //! A task that has moved enough data in a row waits here, and not in the queue of its executor. Each time a few other
-//! tasks have run, one of the waiting tasks gets its turn. So a small request waits for one piece of one large body at
+//! tasks have run, one of the waiting tasks gets its turn. So a small request waits for one chunk of one large body at
 //! most, however many large bodies are being moved.
 
 use std::cell::RefCell;

@@ -33,7 +33,7 @@ pub(super) struct Answers {
 /// What follows from the answers.
 pub(super) struct Verdict {
     pub(super) blob: BlobId,
-    pub(super) seen: Sighting,
+    pub(super) seen: BlobStatus,
     /// The size of the blob, if it is to be converted.
     pub(super) bytes_to_convert: Option<u64>,
     pub(super) job: Option<RepairJob>,
@@ -77,7 +77,7 @@ impl<'a> Verdicts<'a> {
 
     fn of_coded(&self, Answers { held, confirmed, awaited, .. }: &Answers, wanted: Wanted) -> Verdict {
         let judged = judge(held, &wanted, confirmed, awaited, self.context);
-        let seen = Sighting {
+        let seen = BlobStatus {
             copies: judged.worth,
             wanted: judged.full_worth,
             awaits_others: !awaited.is_empty(),
@@ -112,7 +112,7 @@ impl<'a> Verdicts<'a> {
         };
         self.on.clear();
         self.on.extend(servers.map(|server| membership.position(server)));
-        let seen = Sighting {
+        let seen = BlobStatus {
             copies: counts.held,
             // Copies are missing even if no server is left to take them.
             wanted: wanted.max(usual),
@@ -146,9 +146,9 @@ impl<'a> Verdicts<'a> {
     }
 }
 
-/// What the audit has seen of one blob.
+/// What the check has seen of one blob.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Sighting {
+pub(super) struct BlobStatus {
     /// How many live servers have confirmed a copy. Shards count as in the `Tally`.
     pub(super) copies: usize,
     pub(super) wanted: usize,

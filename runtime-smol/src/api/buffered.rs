@@ -1,7 +1,7 @@
 //! Request bodies that are buffered in memory until they are stored, and the limit on their total size.
 //!
 //! The buffer of a body grows with the received data, not with the declared length, so a client that sends nothing uses
-//! no memory. If there is no memory for the next piece of a body, we wait briefly, since most uploads are short, and
+//! no memory. If there is no memory for the next chunk of a body, we wait briefly, since most uploads are short, and
 //! read nothing from the client in the meantime. After that the body is streamed, like a longer one. It is still
 //! stored, but if a data server fails during the transfer, the client has to send the body again.
 //!
@@ -13,15 +13,15 @@ use std::time::Duration;
 use async_io::Timer;
 use lode_core::auth::fair_share::{Client, MemoryShares};
 
-use crate::base::pieces::PIECE_BYTES;
+use crate::base::chunks::CHUNK_BYTES;
 
 /// Default limit for all buffered bodies together.
 pub(super) const DEFAULT_BYTES: u64 = 256 << 20;
 
 /// The limit for all reads that decode, beside this one for bodies. It is higher, because a read without memory fails. The
 /// default is enough for 680 reads of 4+2.
-pub(super) fn decoding_bytes(held_bytes: u64) -> u64 {
-    held_bytes.saturating_mul(4).max(64 << 20)
+pub(super) fn decoding_bytes(buffered_bytes: u64) -> u64 {
+    buffered_bytes.saturating_mul(4).max(64 << 20)
 }
 
 /// Initial size of a body's buffer, unless the body is shorter.
@@ -37,12 +37,12 @@ const PAUSE_MS: std::ops::Range<u64> = 100..400;
 
 /// The memory budget for the bodies of all requests to one server.
 #[derive(Debug)]
-pub(super) struct HeldMemory(Mutex<MemoryShares>);
+pub(super) struct BufferMemory(Mutex<MemoryShares>);
 
 /// The buffer of one body. Dropping it returns its memory to the budget.
 #[derive(Debug)]
-pub(super) struct HeldBody {
-    memory: Arc<HeldMemory>,
+pub(super) struct BufferedBody {
+    memory: Arc<BufferMemory>,
     client: Option<Client>,
     /// Only the first [`received`](Self::received) bytes contain data.
     bytes: Vec<u8>,
@@ -52,7 +52,7 @@ pub(super) struct HeldBody {
 /// A part of a budget, for buffers that are kept elsewhere. Dropping it gives it back.
 #[derive(Debug)]
 pub(super) struct Reserved {
-    memory: Arc<HeldMemory>,
+    memory: Arc<BufferMemory>,
     client: Option<Client>,
     bytes: usize,
 }
@@ -69,7 +69,7 @@ impl Drop for Reserved {
     }
 }
 
-impl HeldMemory {
+impl BufferMemory {
     /// Creates a budget of this size.
     pub(super) fn new(most_bytes: u64) -> Arc<Self> {
         let most_bytes = usize::try_from(most_bytes).unwrap_or(usize::MAX);
@@ -97,9 +97,9 @@ impl HeldMemory {
     }
 }
 
-impl HeldBody {
+impl BufferedBody {
     /// Creates an empty buffer for a body that this client sends, if any does.
-    pub(super) const fn new(memory: Arc<HeldMemory>, client: Option<Client>) -> Self {
+    pub(super) const fn new(memory: Arc<BufferMemory>, client: Option<Client>) -> Self {
         Self { memory, client, bytes: Vec::new(), received: 0 }
     }
 
@@ -108,7 +108,7 @@ impl HeldBody {
         self.bytes.get(..self.received).unwrap_or_default()
     }
 
-    /// Waits for a short time until there is space for the next piece.
+    /// Waits for a short time until there is space for the next chunk.
     pub(super) async fn wait_for_room(&mut self, left_bytes: Option<u64>) {
         for _ in 0..LOOKS {
             if self.room(left_bytes).is_some() {
@@ -118,7 +118,7 @@ impl HeldBody {
         }
     }
 
-    /// Returns space for the next piece, or `None` if there is no memory for it. `left_bytes` is the length of the data
+    /// Returns space for the next chunk, or `None` if there is no memory for it. `left_bytes` is the length of the data
     /// to come, if known.
     pub(super) fn room(&mut self, left_bytes: Option<u64>) -> Option<&mut [u8]> {
         if self.received == self.bytes.len() {
@@ -130,7 +130,7 @@ impl HeldBody {
             self.bytes.reserve_exact(growth);
             self.bytes.resize(self.received + growth, 0);
         }
-        let end = self.bytes.len().min(self.received + PIECE_BYTES);
+        let end = self.bytes.len().min(self.received + CHUNK_BYTES);
         self.bytes.get_mut(self.received..end)
     }
 
@@ -146,13 +146,13 @@ impl HeldBody {
     }
 }
 
-impl AsRef<[u8]> for HeldBody {
+impl AsRef<[u8]> for BufferedBody {
     fn as_ref(&self) -> &[u8] {
         self.bytes()
     }
 }
 
-impl Drop for HeldBody {
+impl Drop for BufferedBody {
     fn drop(&mut self) {
         self.clear();
     }
@@ -162,7 +162,7 @@ impl Drop for HeldBody {
 mod tests {
     use super::*;
 
-    fn receive(body: &mut HeldBody, left_bytes: Option<u64>, most: usize) -> Option<usize> {
+    fn receive(body: &mut BufferedBody, left_bytes: Option<u64>, most: usize) -> Option<usize> {
         let count = body.room(left_bytes)?.len().min(most);
         body.received(count);
         Some(count)
@@ -170,8 +170,8 @@ mod tests {
 
     #[test]
     fn memory_grows_with_what_has_come() {
-        let memory = HeldMemory::new(u64::MAX);
-        let mut body = HeldBody::new(Arc::clone(&memory), None);
+        let memory = BufferMemory::new(u64::MAX);
+        let mut body = BufferedBody::new(Arc::clone(&memory), None);
         assert_eq!(memory.taken_bytes(), 0);
         for _ in 0..1000 {
             receive(&mut body, Some(1 << 20), 1).unwrap();
@@ -190,7 +190,7 @@ mod tests {
     #[test]
     fn a_reservation_waits_until_another_is_given_back() {
         use futures::FutureExt as _;
-        let memory = HeldMemory::new(100);
+        let memory = BufferMemory::new(100);
         let first = memory.reserve(None, 60).now_or_never().flatten().unwrap();
         assert!(memory.reserve(None, 60).now_or_never().is_none());
         drop(first);
@@ -199,8 +199,8 @@ mod tests {
 
     #[test]
     fn one_client_leaves_memory_for_the_next() {
-        let memory = HeldMemory::new(16 * FIRST_BYTES as u64);
-        let body = |host| HeldBody::new(Arc::clone(&memory), Some(Client::of_address([10, 0, 0, host].into())));
+        let memory = BufferMemory::new(16 * FIRST_BYTES as u64);
+        let body = |host| BufferedBody::new(Arc::clone(&memory), Some(Client::of_address([10, 0, 0, host].into())));
         let mut greedy = [1; 20].map(body);
         assert_eq!(greedy.iter_mut().filter_map(|body| receive(body, None, 1)).count(), 14);
         assert!(body(2).room(None).is_some());
@@ -208,15 +208,15 @@ mod tests {
 
     #[test]
     fn all_together_never_have_more_than_the_bound() {
-        let memory = HeldMemory::new(3 * FIRST_BYTES as u64);
-        let mut bodies = [(); 5].map(|()| HeldBody::new(Arc::clone(&memory), None));
-        let held = bodies.iter_mut().filter_map(|body| receive(body, None, usize::MAX)).count();
-        assert_eq!((held, memory.taken_bytes()), (3, 3 * FIRST_BYTES));
+        let memory = BufferMemory::new(3 * FIRST_BYTES as u64);
+        let mut bodies = [(); 5].map(|()| BufferedBody::new(Arc::clone(&memory), None));
+        let buffered = bodies.iter_mut().filter_map(|body| receive(body, None, usize::MAX)).count();
+        assert_eq!((buffered, memory.taken_bytes()), (3, 3 * FIRST_BYTES));
         assert!(bodies[0].room(None).is_none(), "nor does one that was begun get more");
         bodies[1].clear();
         assert!(bodies[0].room(None).is_some(), "what one gives back another gets");
         drop(bodies);
-        let mut bodies = [(); 4].map(|()| HeldBody::new(Arc::clone(&memory), None));
+        let mut bodies = [(); 4].map(|()| BufferedBody::new(Arc::clone(&memory), None));
         let [first, others @ ..] = &mut bodies;
         assert!(others.iter_mut().all(|body| body.room(None).is_some()));
         let one_ends = async {
