@@ -1,11 +1,10 @@
 //! The API server tracks which data servers are alive, finds objects, and directs the transfer of bodies between
 //! clients and data servers.
 //!
-//! This floor uses those up to `s3`. Its background tasks are in [`upkeep`].
+//! This floor may use those up to `s3`. Its background tasks are in [`upkeep`].
 //!
-//! Each request is a small state machine of its own (`put`, `get`, `delete`, `locate`; each file starts with
-//! its state table). This module holds the members, runs the locate queries and passes each completion to the request
-//! that waits for it.
+//! Each request is a small state machine of its own in `versions`, or without a catalog in `put`, `get`, `delete` and `locate`.
+//! This module holds the members, runs the locate queries and passes each completion to the request that waits for it.
 //!
 //! Clusters with and without a catalog have separate request machines (`versions` and the four above). Without a
 //! catalog, an object is found by asking the data servers, and storing it under its final name is what commits it. With

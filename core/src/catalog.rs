@@ -1,6 +1,6 @@
 //! The catalog: a database of which objects exist, their versions, and the order in which they were written.
 //!
-//! This floor uses those up to `auth`. It knows nothing of the S3 protocol.
+//! This floor may use those up to `auth`. It parses no S3.
 //!
 //! An API server sends a [`CatalogRequest`] and receives a [`CatalogAnswer`], or a [`CatalogFailure`] if the catalog
 //! failed. Two kinds of catalog implement this interface. The runtime uses a real database (SQLite or PostgreSQL). The
@@ -41,13 +41,14 @@
 //!
 //! 1. **Write the logic once.** For a few small rows, that is a [`records::Procedure`] on a new kind of record, like
 //!    [`records::access_keys`]. For many rows, it is an `async fn` over a small trait, like [`clearing::Tables`]. The
-//!    [`model`] and the two databases in `runtime-smol/src/catalog` implement only that trait.
-//! 2. **Add the request and its answer** to enums that are `#[non_exhaustive]`, such as [`upkeep::LeaseRequest`] and
-//!    [`upkeep::UpkeepAnswer`]. Programs match on [`CatalogRequest`] itself, so it cannot grow.
+//!    [`model`] and the two databases in `runtime-smol/src/catalog` implement that trait. A record needs no new table.
+//! 2. **Add the request and its answer** to [`upkeep::LeaseRequest`] and [`upkeep::UpkeepAnswer`], whatever it is about: programs
+//!    match on [`CatalogRequest`] itself, so that cannot grow. Each catalog calls the logic from its `upkeep.rs`.
 //! 3. **Pair the two in [`query`].** New callers use that function, and never match on a [`CatalogAnswer`].
 //! 4. **Say in `profile.rs`** whether it writes, and whether it may be repeated.
-//! 5. **Migrate.** Each database gets a numbered script, and one that undoes it. What must survive a lost catalog goes into the
-//!    log of [`changes`], and the [`recovery`](crate::recovery) puts it back.
+//! 5. **Migrate.** Each database gets a script in its `MIGRATIONS`, and one that undoes it. Name the table in `sqlite/export.rs`
+//!    and `postgres/import.rs`, which move a catalog, and in `postgres/schema/missing.sql`. What must survive a lost catalog
+//!    goes into the log of [`changes`], and the [`recovery`](crate::recovery) puts it back.
 //! 6. **Test** it in `tests/tests/scenarios/catalog`, which compares both databases with the model.
 
 mod access_keys;

@@ -1,7 +1,7 @@
 //! How servers find each other, and what they say to each other.
 //!
 //! This floor decides when to send a [`heartbeat`], when a data server expires ([`membership`]), whether it can be relied on
-//! ([`health`]), and who holds an object ([`locate`]). It uses the floors up to `redundancy`.
+//! ([`health`]), and who holds an object ([`locate`]). It may use the floors up to `redundancy`.
 
 pub mod bus;
 pub mod cluster_key;

@@ -1,7 +1,7 @@
 //! The data server: it stores objects and blobs on one disk, sends and removes them, answers who holds what, and sends
 //! heartbeats.
 //!
-//! This floor also has the [`segments`] of small blobs, and the [`disk_set`] of one process. It uses those up to `catalog`.
+//! This floor also has the [`segments`] of small blobs, and the [`disk_set`] of one process. It may use those up to `catalog`.
 //!
 //! This is how it handles a request:
 //!

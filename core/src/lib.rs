@@ -38,14 +38,14 @@
 //!
 //! ## The contract, on one page
 //!
-//! *Between a [`Machine`](machine::Machine) and its driver:*
+//! *Between a [`Machine`](base::machine::Machine) and its driver:*
 //!
-//! 1. **One way in.** [`handle(now, input, effects)`](machine::Machine::handle) is the only call that changes the
+//! 1. **One way in.** [`handle(now, input, effects)`](base::machine::Machine::handle) is the only call that changes the
 //!    machine.
-//! 2. **Time** comes in as `now`, an [`Instant`](time::Instant) that the driver makes and that never goes back. The
+//! 2. **Time** comes in as `now`, an [`Instant`](base::time::Instant) that the driver makes and that never goes back. The
 //!    machine has no other source of time: no wall clock, no ticks.
-//! 3. **Timers are not effects.** The driver sleeps until [`next_deadline`](machine::Machine::next_deadline) and then
-//!    feeds [`deadline_reached`](machine::Machine::deadline_reached). It must never do so early. It may do so late, and
+//! 3. **Timers are not effects.** The driver sleeps until [`next_deadline`](base::machine::Machine::next_deadline) and then
+//!    feeds [`deadline_reached`](base::machine::Machine::deadline_reached). It must never do so early. It may do so late, and
 //!    `now` then shows the delay. Timers that are due fire before the machine looks at the input of the same instant.
 //!    After `handle`, the next deadline is in the future (asserted).
 //! 4. **Effects come out where they are caused.** All of them are in the sink when `handle` returns, in the order in
@@ -59,12 +59,12 @@
 //!    "stored, 1,048,576 bytes, checksum …" or "broke off".
 //! 7. **Determinism.** The same inputs at the same instants give the same effects, bit for bit. The machines use only
 //!    ordered collections and no randomness. The driver passes in what must be unique, as an
-//!    [`Incarnation`](id::Incarnation).
-//! 8. **Bounded.** [`config`] sets limits for requests, lookups, members and questions in progress. Above a limit, the
-//!    answer is [`Busy`](refusal::Refusal::Busy), or the message is dropped and counted. It is never queued.
+//!    [`Incarnation`](base::id::Incarnation).
+//! 8. **Bounded.** [`cluster::config`] sets limits for requests, lookups, members and questions in progress. Above a limit, the
+//!    answer is [`Busy`](http::refusal::Refusal::Busy), or the message is dropped and counted. It is never queued.
 //! 9. **Errors.** A mistake of a peer is an outcome: it is counted, and refused with a message. A failure of the
 //!    environment is an input. A bug of our own is an assertion, in release builds too. Data from outside is parsed
-//!    into types that cannot hold invalid values ([`name`], [`address`], [`wire`]), so machines never see it raw.
+//!    into types that cannot hold invalid values ([`base::name`], [`base::address`], [`cluster::wire`]), so machines never see it raw.
 //!
 //! ## Example: which servers are alive?
 //!

@@ -1,6 +1,6 @@
-//! Parsing of request targets: which resource a request is about.
+//! Lode's own HTTP routes, apart from S3: which resource a request is about.
 //!
-//! This floor also decides who may use a route ([`access`]). It uses those up to `api_server`.
+//! This floor also decides who may use a route ([`access`]). It may use those up to `api_server`.
 
 pub mod access;
 pub mod console;

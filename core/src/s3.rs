@@ -1,6 +1,6 @@
 //! The Amazon S3 protocol: parses requests, checks signatures and permissions, and writes responses.
 //!
-//! This floor uses those up to `catalog`. It knows nothing of the API server.
+//! This floor may use those up to `catalog`. It knows nothing of the API server.
 //!
 //! Its modules can be used on their own: bytes and times come in, typed calls and response bodies come out. The
 //! [S3 service](crate::s3_service) uses them as follows for each request:
@@ -28,7 +28,7 @@
 //!   this by the payload alone, because not every client sends `Content-Encoding: aws-chunked`.
 //! - [`BodyCheck`](body_check::BodyCheck) hashes the content while it passes. At the end, it compares the result with
 //!   what the request says: the signed hash, `Content-MD5`, and a checksum in a header or after the body. Documents may
-//!   have these too. It also returns the MD5 for the [`S3ETag`](etag::S3ETag), and the checksum to store with the
+//!   have these too. It also returns the MD5 for the [`S3ETag`](crate::object::etag::s3::S3ETag), and the checksum to store with the
 //!   object.
 //! - [`encryption`] says how to encrypt an object, and who can read it.
 //! - [`UploadHeaders`](upload::UploadHeaders) contains the other metadata of an object. [`kept`] defines how it is
@@ -40,7 +40,7 @@
 //!
 //! ## Response headers
 //!
-//! Every response has `x-amz-request-id`. `ETag` is an [`S3ETag`](etag::S3ETag) in quotes. `x-amz-version-id` is
+//! Every response has `x-amz-request-id`. `ETag` is an [`S3ETag`](crate::object::etag::s3::S3ETag) in quotes. `x-amz-version-id` is
 //! present if the bucket keeps versions. A checksum is included if the request has `x-amz-checksum-mode: ENABLED`. The
 //! error response to a HEAD request has no body, only the status. Use [`conditions`] to read conditions and
 //! [`ByteRange`](crate::http::range::ByteRange) to read ranges. For settings that have never been set, or cannot be set yet,

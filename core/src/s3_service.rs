@@ -1,6 +1,6 @@
 //! The rules of S3: a [`Service`] takes a request from its signature to its response.
 //!
-//! This floor uses those up to `routes`.
+//! This floor may use those up to `routes`.
 //!
 //! The rules are `async` functions, because most of them are a row of questions to the state machine. They still do no
 //! I/O, and need no particular executor: they wait only for the futures of a [`Host`] and an [`Exchange`], which the driver

@@ -1,6 +1,6 @@
 //! The message bus, on which the servers of a cluster send each other short messages.
 //!
-//! This floor uses those up to `http`.
+//! This floor may use those up to `http`.
 //!
 //! A server connects to a [`Bus`] in a certain role. It gets a [`BusLink`] for sending, and a future that does the work
 //! and must be spawned. Incoming messages go to the server's [`EventSink`]. There are two implementations:

@@ -1,6 +1,6 @@
 //! The catalog in a real database: carries out the requests that [`lode_core::catalog`] defines.
 //!
-//! This floor also has the export of its [`settings`]. It uses those up to `disk`.
+//! This floor also has the export of its [`settings`]. It may use those up to `disk`.
 //!
 //! The implementations make no decisions of their own. [`lode_core::catalog::write`] decides what may be written and
 //! [`lode_core::catalog::listing`] what a page shows. Both databases are tested against

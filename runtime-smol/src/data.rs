@@ -1,7 +1,7 @@
 //! The data server. It stores files on a disk, serves them over HTTP, and sends heartbeats and answers over the bus.
 //! The state machine of the core connects these parts.
 //!
-//! This floor uses those up to `node`.
+//! This floor may use those up to `node`.
 
 mod advertised;
 mod auth;

@@ -1,6 +1,6 @@
 //! What API servers and data servers share: the start, the engine around their machine, requests, replies and metrics.
 //!
-//! This floor uses those up to `catalog`.
+//! This floor may use those up to `catalog`.
 
 pub mod audit;
 pub(crate) mod data_client;

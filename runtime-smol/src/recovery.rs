@@ -1,7 +1,7 @@
 //! Carries out what the core's [recovery](lode_core::recovery) needs: reads the data servers, and sorts in a
 //! temporary file.
 //!
-//! This floor also finds out whether a catalog needs that. It uses those up to `data`.
+//! This floor also finds out whether a catalog needs that. It may use those up to `data`.
 
 mod error;
 mod find;

@@ -29,7 +29,7 @@ pub(super) struct KnownSettings {
     asking: Asking,
     retry_after: Duration,
     is_catalog_trusted: bool,
-    /// Whether the check has yet to hear of a change.
+    /// Whether the copy check has yet to hear of a change.
     has_changed: bool,
     pub(super) coded_from_bytes: u64,
 }

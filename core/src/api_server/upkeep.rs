@@ -198,17 +198,17 @@ impl Upkeep {
 
     /// Why the catalog cannot be relied on: it has lost commits, is lost itself, or has not been checked yet.
     pub(super) fn refusal(&self) -> Option<Refusal> {
-        let Tasks { staleness, catalog: check, .. } = &self.tasks;
+        let Tasks { staleness, catalog, .. } = &self.tasks;
         if staleness.is_stale() {
             return Some(Refusal::StaleCatalog);
         }
         if self.state.ownership.is_catalog_lost() {
             return Some(Refusal::LostCatalog);
         }
-        match check.verdict() {
+        match catalog.verdict() {
             Verdict::Checked => None,
             Verdict::Lost => Some(Refusal::LostCatalog),
-            Verdict::Unchecked => Some(Refusal::CatalogUnavailable { reason: check.delay().into() }),
+            Verdict::Unchecked => Some(Refusal::CatalogUnavailable { reason: catalog.delay().into() }),
         }
     }
 

@@ -7,7 +7,7 @@
 //!
 //! No byte moves, and clients see no difference. The blob keeps its id, its holders and its repair claim, and the part gets the
 //! number and the time of the version. So reads, repairs and labels that are under way stay right, and so does the
-//! [fate](super::BlobOutcome) of the blob. Its copies on the data servers go on describing it by the path of the version.
+//! [outcome](super::BlobOutcome) of the blob. Its copies on the data servers go on describing it by the path of the version.
 
 use super::extents::Extents;
 use super::uploads::single::{is_single, part_path, upload_sharing};

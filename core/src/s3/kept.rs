@@ -117,7 +117,7 @@ pub fn upload_base(properties: &Properties) -> Option<u64> {
     properties.get(UPLOAD_BASE).and_then(crate::base::decimal::read)
 }
 
-/// The metadata of an object created by a multipart upload, based on the metadata of the upload. `pieces` describes the
+/// The metadata of an object created by a multipart upload, based on the metadata of the upload. `extents` describes the
 /// parts that the object refers to; `None` if their data is copied.
 ///
 /// # Errors

@@ -40,11 +40,7 @@ pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure
     }
     let body = response.read_whole(VIEW_BYTES).await.map_err(Failure::Broken)?;
     let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
-    if args.tasks && !output.is_json() {
-        return print(
-            &serde_json::from_slice::<tasks::Tasks>(&body).map_err(invalid_response)?.render(colours(&io::stdout())),
-        );
-    }
+
     if output.is_json() {
         // Print the answer unchanged: a newer server may send fields that this version does not know.
         let raw: Box<RawValue> = serde_json::from_slice(&body).map_err(invalid_response)?;
@@ -52,7 +48,8 @@ pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure
     }
     let view: View = serde_json::from_slice(&body).map_err(invalid_response)?;
     let colours = colours(&io::stdout());
-    print(&(view.verdict.as_ref().map(|verdict| verdict.render(colours)).unwrap_or_default() + &view.render(colours)))
+    let rest = if args.tasks { view.render_tasks(colours) } else { view.render(colours) };
+    print(&(view.verdict.as_ref().map(|verdict| verdict.render(colours)).unwrap_or_default() + &rest))
 }
 
 /// The answer to `GET /cluster`.
@@ -80,6 +77,8 @@ struct View {
     shortfall: Option<Shortfall>,
     /// `None` if the cluster requires no key, and from older servers that know none.
     strangers: Option<Strangers>,
+    /// `None` from older servers.
+    tasks: Option<Vec<tasks::Task>>,
 }
 
 /// New versions get fewer copies than usual.

@@ -165,7 +165,7 @@ impl HttpClient {
     }
 
     /// Starts a request whose body the caller sends chunk by chunk. `bytes` is the length of the body; if it is `None`,
-    /// the body is sent in chunks. Such a request is never retried.
+    /// the body has chunked encoding. Such a request is never retried.
     ///
     /// # Errors
     ///

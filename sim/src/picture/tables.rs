@@ -82,7 +82,7 @@ fn upkeep_rows(upkeep: &UpkeepSetup) -> Vec<(&'static str, String)> {
         ("Copies are replaced when a data server has been gone for", time(upkeep.repair_after_us)),
         ("Bytes per second that repairs may copy", count(upkeep.repair_bytes_per_second, "byte")),
         ("Blobs repaired at the same time", upkeep.max_repairs.to_string()),
-        ("Time between audits", time(upkeep.audit_every_us)),
+        ("Time between checks", time(upkeep.audit_every_us)),
         ("Age at which garbage is removed", time(upkeep.garbage_age_us)),
         ("Time between searches for garbage", time(upkeep.garbage_every_us)),
         ("A claim on a repair lasts", time(upkeep.claim_lasts_us)),

@@ -166,6 +166,7 @@ impl<'a> UpkeepContext<'a> {
     pub(super) fn catalog_is_damaged(&mut self, how: String) {
         let Some(id) = self.state.last_commits.catalog() else { return };
         self.state.damage = Some((id, how));
+        // No task needs the answer, but the status in it must be seen.
         self.ask_catalog(
             TaskId("nobody"),
             CatalogRequest::Compare { catalog: Some(id), commits: alloc::vec![id.as_entry()] },

@@ -1,4 +1,4 @@
-//! The check counts copies and shards. It reads the blobs of all versions from the catalog, page by page, and asks the
+//! The copy check counts copies and shards. It reads the blobs of all versions from the catalog, page by page, and asks the
 //! data servers which of them they hold.
 //!
 //! | state   | deadline  | page     | empty page, catalog error | all servers have answered or failed      |
@@ -7,8 +7,8 @@
 //! | listing | -         | → asking | → resting                 | -                                        |
 //! | asking  | -         | -        | -                         | → resting; → asking once more, see below |
 //!
-//! If some blobs of the page cannot be read from their listed holders, all other servers are asked once. Before a count calls
-//! them lost, it reads the page again: a client may have replaced them meanwhile.
+//! If some blobs of the page cannot be read from their listed holders, all other servers are asked once. Before it calls
+//! them lost, it asks the catalog again: a client may have replaced them meanwhile.
 //!
 //! `agenda.rs` decides what to check, and in which order. `page.rs` asks, and `verdict.rs` judges; for a blob that
 //! needs nothing this takes a few comparisons. All other blobs are queued for repair. If the queue is full, the check
@@ -153,7 +153,9 @@ impl Task for CopyCheck {
         }
         if let Step::Asking(_, page) = &mut self.step {
             if let Ok(CatalogAnswer::Blobs(listed)) = outcome {
-                page.keep_listed(&listed, listed.len() < context.state.config.page);
+                for deleted in page.take_unlisted(&listed, listed.len() < context.state.config.page) {
+                    self.censuses().for_each(|census| census.correct(deleted, None));
+                }
             }
             return self.count_when_all_have_answered(context);
         }
@@ -222,7 +224,7 @@ impl CopyCheck {
     }
 
     /// Schedules a check of this blob, because a copy may be missing. If `most` blobs are already waiting, the request
-    /// is dropped: the next full check checks the blob anyway.
+    /// is dropped: the next full count meets the blob anyway.
     pub(super) fn look_at_blob(&mut self, blob: BlobId, most: usize) {
         self.agenda.add_blob(blob, most);
     }
@@ -394,9 +396,7 @@ impl CopyCheck {
         if !page.all_have_answered(context) {
             return;
         }
-        if let Scope::All(after) = *scope
-            && page.needs_second_listing()
-        {
+        if let Some(after) = page.take_first_denied().map(BlobId::before) {
             context.ask_catalog(Self::ID, CatalogRequest::Blobs { on: None, after, limit: context.state.config.page });
             return;
         }

@@ -2,7 +2,7 @@
 //!
 //! The messages are sent some seconds after the commit, many blobs at a time. Sent one by one, they would double the
 //! number of requests per PUT. Only a client that gets a version id waits for them (`deferred_answers`). If a message is lost, the next
-//! check repeats it.
+//! copy check repeats it.
 
 mod deferred_answers;
 

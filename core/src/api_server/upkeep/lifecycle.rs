@@ -177,9 +177,8 @@ impl Task for Lifecycles {
         self.pass.is_some()
     }
 
-    fn progress(&self, _: &UpkeepState) -> Option<String> {
-        let done = self.pass.as_ref().map_or(self.last, |pass| pass.done);
-        Some(format!("buckets: {}, expired: {}", done.buckets, done.objects + done.versions + done.uploads))
+    fn progress(&self, UpkeepState { counters, .. }: &UpkeepState) -> Option<String> {
+        Some(format!("expired: {}", counters.objects_expired + counters.versions_expired + counters.uploads_expired))
     }
 }
 

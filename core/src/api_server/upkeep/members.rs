@@ -1,6 +1,7 @@
 //! What the upkeep does when data servers come, go, or stay sick.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::Tasks;
 use super::context::UpkeepContext;
@@ -9,6 +10,9 @@ use super::telling::Telling;
 use crate::base::address::ServerAddress;
 use crate::cluster::membership::Trust;
 use crate::redundancy::placement::domains::Domains;
+
+/// How long a member may report damage before it is looked at again. The pauses then double.
+const DAMAGE_PAUSE: Duration = Duration::from_secs(20);
 
 impl Tasks {
     /// A data server was removed from the members because its heartbeats stopped.
@@ -21,6 +25,7 @@ impl Tasks {
             None => self.check.figures_change(context.now),
         }
         self.telling.forget(&server);
+        context.state.damaged.remove(&server);
         if context.state.sick.forget(&server) {
             context.state.absences.expired_given_up(server);
         } else {
@@ -80,6 +85,7 @@ impl Tasks {
     /// Copies on this server must be replaced elsewhere, because it is being drained or has found damage.
     pub(in crate::api_server) fn is_to_be_moved(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
         self.check.look_at(server.clone());
+        context.state.damaged.remove(server);
         // At its end, `lode drain` asks this server whom to tell. It may not have heard of those that joined after it.
         let leaves = context.is_asked(server) && !context.stays(server);
         if let Some(catalog) = context.state.last_commits.catalog().filter(|_| leaves) {
@@ -101,6 +107,7 @@ impl Tasks {
         if context.membership.trust(context.now, server) == Trust::Healthy {
             self.check.works(server, context.now);
         }
+        self.follow_damage(server, context);
         let found_since = context.membership.found_sick_since(server);
         context.state.agreement.finds(server, found_since.is_some());
         let Some((gone_at, word)) = context.gone_at(server, found_since) else {
@@ -121,6 +128,22 @@ impl Tasks {
         if context.state.sick.gives_up(server, context.membership.len(), word) {
             self.check.look_at(server.clone());
             self.check.figures_change(context.now);
+        }
+    }
+
+    /// Damage makes reads fail, so its server may be sick just when the repair comes. That repair may also take the copy off the
+    /// catalog's list. Then only a count misses it, and only a sweep finds it.
+    fn follow_damage(&mut self, server: &ServerAddress, context: &mut UpkeepContext<'_>) {
+        if context.live(server).is_none_or(|member| member.damaged_blobs() == 0) {
+            context.state.damaged.remove(server);
+            return;
+        }
+        let now = context.now;
+        let (since, again_at) = context.state.damaged.entry(server.clone()).or_insert((now, now + DAMAGE_PAUSE));
+        if *again_at <= now && !context.state.queue.has_repairs() {
+            *again_at = now + (now - *since);
+            self.check.figures_change(now);
+            self.sweep.look_at(server.clone());
         }
     }
 }

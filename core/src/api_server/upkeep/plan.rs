@@ -3,17 +3,17 @@
 //! The *goal* is the wanted form, if that can be completed now. Otherwise it is the best form that the blob has, so a blob that
 //! cannot be converted is still repaired. A *fragment* is a copy or a shard. The first line that fits decides:
 //!
-//! | the blob                                                     | step                                       |
-//! |--------------------------------------------------------------|--------------------------------------------|
-//! | cannot be read                                               | wait, or it is lost                        |
-//! | has fragments that did not give its checksum                    | check other sets, then distrust some       |
-//! | has an old form, and the goal passes the [`guards`]          | retire a fragment of the old form             |
-//! | lacks fragments of the goal, each on its own server that stays  | recode; copy a fragment that is intact        |
-//! | has a retired fragment                                          | remove it                                  |
-//! | has a damaged or a superfluous fragment                         | retire it                                  |
-//! | could be spread better                                       | copy a fragment, which makes one superfluous  |
-//! | has an old form                                              | check the goal                             |
-//! | is to move                                                   | copy a fragment, which makes one superfluous  |
+//! | the blob                                                       | step                                         |
+//! |----------------------------------------------------------------|----------------------------------------------|
+//! | cannot be read                                                 | wait, or it is lost                          |
+//! | has fragments that did not give its checksum                   | check other sets, then distrust some         |
+//! | has an old form, and the goal passes the [`guards`]            | retire a fragment of the old form            |
+//! | lacks fragments of the goal, each on its own server that stays | recode; copy a fragment that is intact       |
+//! | has a retired fragment                                         | remove it                                    |
+//! | has a damaged or a superfluous fragment                        | retire it                                    |
+//! | could be spread better                                         | copy a fragment, which makes one superfluous |
+//! | has an old form                                                | check the goal                               |
+//! | is to move                                                     | copy a fragment, which makes one superfluous |
 //!
 //! Nothing is retired until the goal is complete without it. So a shard stays on a drained server while each other server has one.
 

@@ -187,7 +187,8 @@ impl Task for Rebalance {
     }
 
     fn progress(&self, _: &UpkeepState) -> Option<String> {
-        self.report().map(|report| report.state.as_str().into())
+        let state = self.report()?.state.as_str();
+        Some(if matches!(self.step, Step::Settling { .. }) { "waits for the freed space" } else { state }.into())
     }
 }
 

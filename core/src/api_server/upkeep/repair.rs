@@ -1,20 +1,20 @@
 //! Repairs one blob. The repair claims the blob in the catalog, asks its holders, and then makes or removes copies
 //! until the blob has the copies that it should have.
 //!
-//! | state     | event                             | next                           |
-//! |-----------|-----------------------------------|--------------------------------|
-//! | claiming  | the claim is granted              | asking                         |
-//! | claiming  | the claim is refused              | over                           |
-//! | asking    | all servers have answered         | noting                         |
-//! | noting    | the catalog has updated its notes | depends on the need, see below |
-//! | reading   | the catalog has told the settings | depends on the need            |
-//! | pacing    | its turn for bandwidth has come   | copying, recoding or verifying |
+//! | state     | event                                | next                           |
+//! |-----------|--------------------------------------|--------------------------------|
+//! | claiming  | the claim is granted                 | asking                         |
+//! | claiming  | the claim is refused                 | over                           |
+//! | asking    | all servers have answered            | noting                         |
+//! | noting    | the catalog has updated its notes    | depends on the need, see below |
+//! | reading   | the catalog has told the settings    | depends on the need            |
+//! | pacing    | its turn for bandwidth has come      | copying, recoding or verifying |
 //! | recoding  | the fragments were made, or it fails | noting                         |
-//! | copying   | the copy was made, or failed      | noting                         |
-//! | verifying | the copy was read, or failed      | noting                         |
-//! | retiring  | the catalog has retired the copy  | removing                       |
-//! | retiring  | the catalog refuses               | over                           |
-//! | removing  | the copy was removed              | noting                         |
+//! | copying   | the copy was made, or failed         | noting                         |
+//! | verifying | the copy was read, or failed         | noting                         |
+//! | retiring  | the catalog has retired the copy     | removing                       |
+//! | retiring  | the catalog refuses                  | over                           |
+//! | removing  | the copy was removed                 | noting                         |
 //!
 //! If the catalog fails, the repair ends, and the blob is checked again later.
 //!

@@ -111,7 +111,7 @@ impl Task for Repairs {
 
     fn progress(&self, UpkeepState { queue, counters, .. }: &UpkeepState) -> Option<String> {
         let queued = queue.under_way() + queue.waiting();
-        Some(format!("blobs queued: {queued}, copies and shards made: {}", counters.copies_made))
+        Some(format!("queued: {queued}, made or moved: {}, failed: {}", counters.copies_made, counters.copies_failed))
     }
 }
 

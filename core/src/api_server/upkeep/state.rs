@@ -67,6 +67,8 @@ pub(in crate::api_server) struct UpkeepState {
     pub(super) trust: CatalogTrust,
     /// Since when no copies have changed; `None` until they are counted.
     pub(super) calm_since: Option<Instant>,
+    /// For each member with damaged blobs: since when it has them, and when to look at them again.
+    pub(super) damaged: BTreeMap<ServerAddress, (Instant, Instant)>,
     /// The process of each data server when its blobs were last checked.
     pub(super) processes: BTreeMap<ServerAddress, Incarnation>,
     pub(super) backoff: Backoff,
@@ -135,6 +137,7 @@ impl UpkeepState {
             errors: BTreeMap::new(),
             trust: CatalogTrust::None,
             calm_since: None,
+            damaged: BTreeMap::new(),
             processes: BTreeMap::new(),
             check_writes: BTreeSet::new(),
             backoff: Backoff::default(),

@@ -1,7 +1,7 @@
 //! The shape of a background task.
 //!
 //! A task knows no other. It shares the [`UpkeepState`] with them, and tells them [`News`](super::state::News). A new one needs a
-//! file like `clearing.rs`, and a row in `tasks.rs`.
+//! file like `clearing.rs`, and a row in `tasks.rs`. If it removes anything, it needs `Full` trust there.
 
 use alloc::string::String;
 
@@ -36,9 +36,13 @@ pub(super) trait Task {
     /// Like [`wake`](Self::wake), for a page or a batch. Such work yields to clients: the `throttle` delays it.
     fn step(&mut self, _: &mut UpkeepContext<'_>) {}
 
-    fn catalog_answered(&mut self, _: OperationId, _: CatalogOutcome, _: &mut UpkeepContext<'_>) {}
+    fn catalog_answered(&mut self, _: OperationId, _: CatalogOutcome, _: &mut UpkeepContext<'_>) {
+        unreachable!("{:?} asks no such question", Self::ID)
+    }
 
-    fn server_answered(&mut self, _: UpkeepInput, _: &mut UpkeepContext<'_>) {}
+    fn server_answered(&mut self, _: UpkeepInput, _: &mut UpkeepContext<'_>) {
+        unreachable!("{:?} asks no such question", Self::ID)
+    }
 
     /// Whether it counts as running even while it waits for no answer.
     fn is_in_pass(&self) -> bool {

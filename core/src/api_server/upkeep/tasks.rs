@@ -95,7 +95,7 @@ tasks! { |first_at, config|
     // Batches come before pages, because they make room for what pages find.
     repairs:    Repairs      = Repairs::default(),        needs None;
     rebalance:  Rebalance    = Rebalance::new(first_at),  needs None;
-    check:      CopyCheck        = CopyCheck::new(first_at),      needs None;
+    check:      CopyCheck    = CopyCheck::new(first_at),  needs None;
     sweep:      Sweep        = Sweep::new(first_at + config.page_pause), needs Full;
     collection: Collection   = Collection::new(first_at), needs Full;
 }

@@ -4,7 +4,7 @@
 //! | step        | event                                          | next                                           |
 //! |-------------|------------------------------------------------|------------------------------------------------|
 //! | reading     | the version is found                           | fetching; done, if only the headers are needed |
-//! | (re)reading | it consists of extents, or is encrypted         | done: the driver sends it                      |
+//! | (re)reading | it consists of extents, or is encrypted        | done: the driver sends it                      |
 //! | fetching    | a server sends the blob                        | relaying                                       |
 //! | fetching    | the last server being asked has failed         | fetching elsewhere; rereading, if none is left |
 //! | fetching    | a server takes too long                        | another one is asked as well                   |

@@ -359,7 +359,7 @@ impl PutVersion {
                 wanted.code.is_some()
             }
         };
-        // The check makes the label that a lost answer of the catalog has left out.
+        // The copy check makes the label that a lost answer of the catalog has left out.
         if note.is_none() || is_wrong_form || self.write.is_short() || self.targets().are_too_close(context) {
             context.look_at_blob(blob);
         }

@@ -83,5 +83,5 @@ impl Catalog {
 
 /// Whether the version must stay, whatever the bucket keeps.
 pub(super) fn is_locked(now: WallTime, path: &ObjectPath, record: &VersionRecord) -> bool {
-    lock::kept_until(path, record).is_some_and(|until| until > now)
+    Remover::Client.is_locked_out(path, record, now)
 }

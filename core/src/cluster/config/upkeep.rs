@@ -81,7 +81,7 @@ impl UpkeepConfig {
         }
         let periods = [
             ("delay of repair", self.repair_after),
-            ("period of checks", self.audit_every),
+            ("period of audits", self.audit_every),
             ("age of garbage", self.garbage_age),
             ("period of collection", self.garbage_every),
             ("claim on a repair", self.claim_lasts),

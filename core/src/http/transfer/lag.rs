@@ -2,11 +2,11 @@
 //!
 //! The measurement starts when a body waits only for this server. It ends as soon as one of these rows applies:
 //!
-//! | since then                                          | the server                                              |
-//! |-----------------------------------------------------|---------------------------------------------------------|
-//! | a quarter of the timeout went on something else    | is cleared: the client, its peers or we are slow, too   |
-//! | it has moved enough bytes, for all bodies together  | is cleared: it is busy                                  |
-//! | the body has waited for it for the whole timeout   | lags                                                    |
+//! | since then                                         | the server                                            |
+//! |----------------------------------------------------|-------------------------------------------------------|
+//! | a quarter of the timeout went on something else    | is cleared: the client, its peers or we are slow, too |
+//! | it has moved enough bytes, for all bodies together | is cleared: it is busy                                |
+//! | the body has waited for it for the whole timeout   | lags                                                  |
 //!
 //! To compare servers is not enough. Under load all bodies queue at the slowest disk, even if it is hardly slower than the rest.
 

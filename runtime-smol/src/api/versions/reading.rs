@@ -1,4 +1,4 @@
-//! Reads one version for this server itself, or as one chunk of a response.
+//! Reads one version for this server itself, or as one part of a response.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -42,7 +42,7 @@ impl StripeRoom {
     }
 }
 
-/// One cell for each shard. `pieces` are the bytes of a stripe. They are not copied if they are its full cells.
+/// One cell for each shard. `chunks` are the bytes of a stripe. They are not copied if they are its full cells.
 pub(super) fn cells_of_chunks(code: Code, chunks: Vec<Bytes>) -> Vec<Bytes> {
     if chunks.len() == code.data() && chunks.iter().all(|chunk| chunk.len() == CELL) {
         return with_parity(code, chunks);

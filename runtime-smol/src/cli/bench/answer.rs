@@ -294,7 +294,7 @@ mod tests {
             (b"SSH-2.0\r\n\r\n", FailureKind::Malformed),
         ] {
             let failed = read(Body::Compare(content), bytes, bytes.len()).unwrap_err();
-            assert_eq!(failed.trouble, error, "{}", bytes.escape_ascii());
+            assert_eq!(failed.kind, error, "{}", bytes.escape_ascii());
         }
         assert!(read(Body::Measure(content), b"HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\n\0\0\0\0\0", 9).is_ok());
     }

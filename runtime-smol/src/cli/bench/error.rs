@@ -32,16 +32,16 @@ pub(super) enum FailureKind {
 
 /// One failure.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{trouble}: {detail}")]
+#[error("{kind}: {detail}")]
 pub(super) struct Failed {
-    pub(super) trouble: FailureKind,
+    pub(super) kind: FailureKind,
     /// The error message.
     pub(super) detail: String,
 }
 
 impl FailureKind {
     pub(super) fn because(self, detail: impl Into<String>) -> Failed {
-        Failed { trouble: self, detail: detail.into() }
+        Failed { kind: self, detail: detail.into() }
     }
 
     /// Whether the store returned wrong data.
@@ -55,8 +55,8 @@ impl FailureKind {
 
 /// Classifies an error of an established connection.
 pub(super) fn broken(error: &io::Error) -> Failed {
-    let trouble = if error.kind() == io::ErrorKind::TimedOut { FailureKind::TimedOut } else { FailureKind::Lost };
-    trouble.because(error.to_string())
+    let kind = if error.kind() == io::ErrorKind::TimedOut { FailureKind::TimedOut } else { FailureKind::Lost };
+    kind.because(error.to_string())
 }
 
 /// The number of failures of one kind.
@@ -68,7 +68,7 @@ pub(super) struct Count {
 }
 
 impl Count {
-    pub(super) fn to_json(&self, trouble: FailureKind) -> Value {
-        json!({ "kind": trouble.to_string(), "count": self.times, "first": self.first })
+    pub(super) fn to_json(&self, kind: FailureKind) -> Value {
+        json!({ "kind": kind.to_string(), "count": self.times, "first": self.first })
     }
 }

@@ -69,13 +69,13 @@ mod tests {
                 numbers.iter().map(|number| format!(r#"{{"name":"x-{number:08}","size":1}}"#)).collect();
             format!(r#"{{"objects":[{}],"next":null}}"#, entries.join(","))
         };
-        let told = |numbers: &[u32]| check(page(numbers).as_bytes(), &objects, 1).map_err(|failed| failed.trouble);
+        let told = |numbers: &[u32]| check(page(numbers).as_bytes(), &objects, 1).map_err(|failed| failed.kind);
         assert_eq!(told(&[2, 3, 4]), Ok(()));
         assert_eq!(told(&[2, 3]), Err(FailureKind::WrongLength));
         assert_eq!(told(&[2, 4, 3]), Err(FailureKind::WrongContent));
         assert_eq!(check(page(&[]).as_bytes(), &objects, 4), Ok(()));
-        assert_eq!(check(b"<html>", &objects, 4).unwrap_err().trouble, FailureKind::Malformed);
-        let of_s3 = |keys: &str| check_s3(keys.as_bytes(), &objects, 2).map_err(|failed| failed.trouble);
+        assert_eq!(check(b"<html>", &objects, 4).unwrap_err().kind, FailureKind::Malformed);
+        let of_s3 = |keys: &str| check_s3(keys.as_bytes(), &objects, 2).map_err(|failed| failed.kind);
         assert_eq!(of_s3("<Contents><Key>x-00000003</Key></Contents><Key>x-00000004</Key>"), Ok(()));
         assert_eq!(of_s3("<Key>x-00000003</Key><Key>x-00000003</Key>"), Err(FailureKind::WrongContent));
     }

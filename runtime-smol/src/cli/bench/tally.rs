@@ -61,7 +61,7 @@ impl Tally {
     /// Records a failed request.
     pub(super) fn failed(&mut self, operation: Operation, ended: Instant, failed: Failed) {
         self.ended = self.ended.max(ended);
-        let count = self.of(operation).failed.entry(failed.trouble);
+        let count = self.of(operation).failed.entry(failed.kind);
         count.or_insert(Count { times: 0, first: failed.detail }).times += 1;
     }
 

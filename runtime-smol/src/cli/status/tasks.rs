@@ -2,16 +2,11 @@
 
 use serde::Deserialize;
 
-use super::duration;
+use super::{DataServer, View, duration};
 use crate::cli::table::{Cell, Table, Tone};
 
-#[derive(Debug, Deserialize)]
-pub(super) struct Tasks {
-    tasks: Option<Vec<Task>>,
-}
-
-#[derive(Debug, Deserialize)]
-struct Task {
+#[derive(Debug, Clone, Deserialize)]
+pub(super) struct Task {
     name: String,
     state: String,
     due_in_ms: Option<u64>,
@@ -20,9 +15,11 @@ struct Task {
     last_error_ms: Option<u64>,
 }
 
-impl Tasks {
-    pub(super) fn render(self, colours: bool) -> String {
-        let Some(mut tasks) = self.tasks else { return "This API server is too old to list its tasks.\n".into() };
+impl View {
+    pub(super) fn render_tasks(&self, colours: bool) -> String {
+        let Some(mut tasks) = self.tasks.clone() else {
+            return "This API server is too old to list its tasks.\n".into();
+        };
         if tasks.is_empty() {
             return "This API server has no catalog, and so no background tasks.\n".into();
         }
@@ -30,9 +27,11 @@ impl Tasks {
         let (mut table, mut note) = (Table::new(&["TASK", "STATE", "NEXT IN", "PROGRESS", "LAST ERROR"]), "");
         for Task { name, state, due_in_ms, progress, last_error, last_error_ms } in tasks {
             if state == "blocked" {
-                note = "\nBlocked tasks wait until the catalog can be relied on. `lode status` says what it lacks.\n";
+                note = "\nBlocked tasks wait until the catalog can be relied on.\n";
             }
-            let error = last_error.zip(last_error_ms).map(|(error, ms)| format!("{} ago: {error}", duration(ms)));
+            let error = last_error
+                .zip(last_error_ms)
+                .map(|(error, ms)| format!("{} ago: {}", duration(ms), self.with_folder(&error)));
             table.row(vec![
                 Cell::left(name),
                 Cell::left(state),
@@ -42,5 +41,13 @@ impl Tasks {
             ]);
         }
         table.render(colours) + note
+    }
+
+    /// An error of a disk begins with its id, but operators know its folder.
+    fn with_folder(&self, error: &str) -> String {
+        let named = |disk: &DataServer| {
+            Some(format!("{} ({}){}", disk.address, disk.folder.as_ref()?, error.strip_prefix(&disk.address)?))
+        };
+        self.data_servers.iter().find_map(named).unwrap_or_else(|| error.to_owned())
     }
 }

@@ -176,7 +176,7 @@ impl Connection {
         result
     }
 
-    /// Writes all of `pieces` with as few system calls as possible.
+    /// Writes all of `chunks` with as few system calls as possible.
     pub(super) async fn write_all(&mut self, mut chunks: &mut [IoSlice<'_>]) -> Result<(), RespondError> {
         IoSlice::advance_slices(&mut chunks, 0);
         while !chunks.is_empty() {

@@ -113,6 +113,9 @@ pub(crate) struct LocateArgs {
 #[command(after_long_help = EXIT_STATUS_HELP)]
 pub(crate) struct StatusArgs {
     /// List the background tasks of the API server instead, each with its progress and last error
+    ///
+    /// What was made, removed or expired counts from its start. The page "Metrics, alerts and logs" of the manual explains each
+    /// task. Disks scrub on their own: see `lode scrub`.
     #[arg(long)]
     pub(crate) tasks: bool,
 

@@ -134,6 +134,34 @@ fn a_version_that_is_removed_while_it_is_counted_is_not_called_lost() {
 }
 
 #[test]
+fn a_short_version_that_is_removed_during_a_later_look_is_not_called_lost() {
+    let mut cluster = rarely_audited(3);
+    let blob = cluster.put("a", &[1, 2]);
+    cluster.unreadable.extend([1, 2].map(address));
+    cluster.pass(MINUTE / 2);
+    let tally = |cluster: &Cluster| cluster.apis[0].upkeep().unwrap().audited.unwrap().tally;
+    assert_eq!(tally(&cluster).short, 1);
+    cluster.removed_when_asked = Some(blob);
+    cluster.apis[0].upkeep.as_mut().unwrap().look_at_blob(blob);
+    cluster.feed(0, crate::api_server::messages::ApiInput::DeadlineReached);
+    cluster.pass(Duration::from_secs(1));
+    assert_eq!((cluster.removed_when_asked, tally(&cluster).blobs), (None, 0));
+}
+
+#[test]
+fn damage_is_mended_although_its_server_did_not_answer_the_first_look() {
+    let mut cluster = rarely_audited(3);
+    let blob = cluster.put("a", &[1, 2, 3]);
+    cluster.pass(MINUTE / 2);
+    cluster.damaged.insert((address(3), blob));
+    cluster.hung.insert(address(3));
+    cluster.pass(Duration::from_secs(6));
+    cluster.hung.clear();
+    cluster.pass(MINUTE / 2);
+    assert_eq!((cluster.damaged.len(), cluster.holders(blob).len()), (0, 3));
+}
+
+#[test]
 fn a_damaged_copy_of_garbage_is_removed() {
     let mut cluster = calm(3);
     let orphan = cluster.upload(&[1]);
@@ -385,7 +413,7 @@ fn repair_keeps_to_its_pace() {
 }
 
 #[test]
-fn an_check_tells_how_many_copies_there_are() {
+fn a_check_tells_how_many_copies_there_are() {
     let mut cluster = calm(3);
     for (key, on) in [("a", &[1, 2, 3][..]), ("b", &[1, 2]), ("c", &[3])] {
         cluster.put(key, on);
@@ -399,7 +427,7 @@ fn an_check_tells_how_many_copies_there_are() {
 }
 
 #[test]
-fn an_check_tells_how_far_it_is() {
+fn a_check_tells_how_far_it_is() {
     let mut cluster = calm(3);
     for number in 0..9 {
         cluster.put(&alloc::format!("o{number}"), &[1, 2, 3]);

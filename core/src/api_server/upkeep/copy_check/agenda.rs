@@ -1,4 +1,4 @@
-//! Decides what the check checks next.
+//! Decides what the copy check looks at next.
 //!
 //! There are five reasons to check blobs. They take turns, one page each, so that no reason has to wait for another to
 //! finish.

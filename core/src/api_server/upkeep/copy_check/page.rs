@@ -41,7 +41,7 @@ pub(super) struct Page {
     confirming: BTreeSet<ServerAddress>,
     /// Members that are listed as holders, but are sick or have not answered.
     unheard: BTreeSet<ServerAddress>,
-    is_listed_again: bool,
+    listed_again_from: Option<BlobId>,
 }
 
 impl Page {
@@ -70,7 +70,7 @@ impl Page {
             blobs.push(Answers { held, confirmed: Vec::new(), awaited, is_noted_wrongly: false, is_noted_on_lost });
         }
         let (asked, confirming) = (BTreeMap::new(), BTreeSet::new());
-        Self { blobs, asked, to_ask, others: None, sought: Vec::new(), confirming, unheard, is_listed_again: false }
+        Self { blobs, asked, to_ask, others: None, sought: Vec::new(), confirming, unheard, listed_again_from: None }
     }
 
     /// A data server has reported which of the blobs it holds, or has failed to answer.
@@ -166,20 +166,28 @@ impl Page {
         context.membership.members().map(|(server, _)| server).filter(may_answer).cloned().collect()
     }
 
-    /// Whether holders deny a blob that cannot be read, so that it may have become garbage. This is true only once.
-    pub(super) fn needs_second_listing(&mut self) -> bool {
-        !core::mem::replace(&mut self.is_listed_again, true)
-            && self.sought.iter().any(|(number, _)| self.blobs[*number].is_noted_wrongly)
+    /// The first blob that cannot be read and that holders deny, so that it may have become garbage. It is told only once.
+    pub(super) fn take_first_denied(&mut self) -> Option<BlobId> {
+        if self.listed_again_from.is_some() {
+            return None;
+        }
+        let denied =
+            self.sought.iter().map(|(number, _)| &self.blobs[*number]).find(|answers| answers.is_noted_wrongly);
+        self.listed_again_from = denied.map(|answers| answers.held.record.blob);
+        self.listed_again_from
     }
 
-    /// Drops the blobs that are missing from their place in a second listing of the page.
-    pub(super) fn keep_listed(&mut self, listed: &[HeldBlob], is_last: bool) {
-        self.blobs.retain(|answers| {
-            match listed.binary_search_by_key(&answers.held.record.blob, |held| held.record.blob) {
-                Ok(_) => true,
-                Err(at) => at == listed.len() && !is_last,
-            }
-        });
+    /// Takes out the blobs that are missing from their place in a listing from that blob on.
+    pub(super) fn take_unlisted(&mut self, listed: &[HeldBlob], is_last: bool) -> Vec<BlobId> {
+        let is_gone = |blob| {
+            let place = listed.binary_search_by_key(&blob, |held| held.record.blob);
+            Some(blob) >= self.listed_again_from && place.is_err_and(|at| at < listed.len() || is_last)
+        };
+        self.sought.clear();
+        self.blobs
+            .extract_if(.., |answers| is_gone(answers.held.record.blob))
+            .map(|gone| gone.held.record.blob)
+            .collect()
     }
 
     /// Whether all servers are asked for some blobs.

@@ -4,10 +4,10 @@
 //! each set that fails. So the next set is made of the shards that have failed least often.
 //!
 //! | a fragment is | in a set that matches | in a set that does not | the only unproven one of such a set |
-//! |------------|-----------------------|------------------------|-------------------------------------|
-//! | unknown    | → proven              | → suspect              | -                                   |
-//! | suspect    | → proven              | stays                  | → wrong, once another set matches   |
-//! | proven     | stays                 | stays                  | -                                   |
+//! |---------------|-----------------------|------------------------|-------------------------------------|
+//! | unknown       | → proven              | → suspect              | -                                   |
+//! | suspect       | → proven              | stays                  | → wrong, once another set matches   |
+//! | proven        | stays                 | stays                  | -                                   |
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
