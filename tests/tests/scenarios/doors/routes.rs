@@ -36,7 +36,7 @@ pub(super) fn in_source() -> BTreeSet<String> {
             // The program `lode` is a client.
             if name.ends_with(".rs")
                 && !name.ends_with("tests.rs")
-                && !["/tests/", "/cli/"].iter().any(|part| name.contains(part))
+                && !["/tests/", "/src/cli/", "/src/server/", "/src/startup/"].iter().any(|part| name.contains(part))
             {
                 found.extend(words_after(&code_of(&path), "\"/").filter(|word| !word.is_empty()).map(str::to_owned));
             }
