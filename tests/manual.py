@@ -1,6 +1,7 @@
 """Runs the commands of the guide as they are printed, and checks the manual's links and length: tests/run manual.
 
-Scenarios run those that need other servers: the commands of tls.md, proxies.md, console.md, minio.md and cluster.md.
+Scenarios run those that need other servers: the commands of machines.md, backup.md, tls.md, proxies.md, console.md, minio.md
+and cluster.md.
 """
 
 import os
@@ -86,6 +87,7 @@ class Guide(unittest.TestCase):
         log = self.folder / "log"
         server = self.enterContext(self.spawn(f"exec {command}", self.enterContext(log.open("w"))))
         self.addCleanup(server.kill)
+        self.server = server
         deadline = time.monotonic() + 60
         while "Root key:" not in log.read_text() or self.spawn("lode health --writes", subprocess.DEVNULL).wait():
             self.assertTrue(server.poll() is None and time.monotonic() < deadline, log.read_text())
@@ -112,6 +114,16 @@ class Guide(unittest.TestCase):
         self.start(blocks("server.md")[0].splitlines()[1])
         self.shell(*blocks("disks.md"))
         self.assertIn("3+2", self.shell("lode redundancy"))
+
+    def test_the_way_back(self):
+        starts, first_object = blocks("server.md")
+        self.start(starts.splitlines()[0])
+        self.shell(first_object)
+        self.server.terminate()
+        self.assertEqual(self.server.wait(), 0)
+        self.shell(*(block.replace("DIR…", starts.split()[2]) for block in blocks("upgrade.md")))
+        self.assertTrue(any(path.is_file() for path in self.folder.glob("**/lode.sys/data/blobs/**/*")))
+        self.assertEqual(list(self.folder.glob("**/lode.sys/data/segments/*")), [])
 
     def test_encryption(self):
         setup, *uses = blocks("encryption.md")

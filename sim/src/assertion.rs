@@ -1,5 +1,7 @@
 //! Turns panics into violations. The state machines of `lode-core` contain assertions, in release builds too. A run
 //! that ends in such an assertion counts as a failed run like any other: it is counted, replayed and shrunk.
+//!
+//! This floor may use those up to `check`.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{self, AssertUnwindSafe, PanicHookInfo};

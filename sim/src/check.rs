@@ -1,6 +1,8 @@
 //! The checkers that judge a whole run after it has ended: were the answers to clients true, and did the cluster
 //! recover?
 //!
+//! This floor may use those up to `history`.
+//!
 //! Each checker is a pure function in a file of the same name. The file begins with the rule in words and its source.
 //! There is a list of checkers for each mode of the store. [`ALL`] is for `--catalog none`: the name of the object is
 //! the name of the blob, there is one copy, the placement ranks the data servers that are believed alive, and an object

@@ -1,5 +1,7 @@
 //! Draws plans, from a seed or from the bytes of a fuzzer.
 //!
+//! This floor may use those up to `plan`.
+//!
 //! Drawing starts with the general properties: first the cluster and a profile of the run (which kinds of faults there
 //! are, what clients do and how often). Then come all faults, and then the operations, many of which are placed near
 //! faults, where they are most interesting. Bugs that need a different workload are not found by more seeds, so each

@@ -1,5 +1,7 @@
 //! The requests of clients with their answers, and the true state at that time: everything that the checkers need to
 //! know about a run.
+//!
+//! This floor may use those up to `draw`.
 
 pub(crate) mod outcome;
 pub mod s3;

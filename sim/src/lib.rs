@@ -28,7 +28,7 @@
 //! draws, and by the purpose ([`base::chance`]).
 //!
 //! ```
-//! use lode_sim::{draw, run, trace::Keep};
+//! use lode_sim::{base::trace::Keep, draw, run};
 //!
 //! let plan = draw::from_seed(42);
 //! let (once, again) = (run::run(&plan, Keep::Hash), run::run(&plan, Keep::Hash));

@@ -1,5 +1,7 @@
 //! A run as a picture: one HTML file with a space-time diagram, for readers who do not know the code.
 //!
+//! This floor may use those up to `scenario`.
+//!
 //! The file needs no other files. It contains the data of the run as one block of JSON (`data`), and scripts that draw
 //! it, so that the reader can zoom, filter and search. The parts that need no drawing (the story, the legend, the
 //! tables of the plan) are written as HTML here, so they also work without scripts.

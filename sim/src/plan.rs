@@ -1,5 +1,7 @@
 //! The input of a run, written down before the run begins: the cluster, the operations of its clients, and every fault.
 //!
+//! This floor may use those up to `base`.
+//!
 //! A plan is data. It is drawn from a seed ([`crate::draw`]) or written by hand ([`crate::scenario`]), and can be saved
 //! as JSON and replayed. [`crate::shrink`] removes entries from it. Everything random during the run (the delay of a
 //! message, whether a lossy link drops it) comes from streams that are keyed by [`Plan::seed`], by the node that draws,

@@ -1,4 +1,6 @@
 //! Runs a plan and returns the result.
+//!
+//! This floor may use those up to `world`.
 
 use crate::base::trace::Keep;
 pub use crate::history::outcome::{Flow, Run, Traffic};

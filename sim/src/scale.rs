@@ -1,6 +1,8 @@
 //! How much heartbeats and locates cost and how long they take in clusters of 6 to 1,000 data servers. This gives the
 //! table and the plot of the README. Time is virtual, so the results do not depend on the machine.
 //!
+//! This floor may use those up to `swarm`.
+//!
 //! The measurements for each size, each in its own runs ([`plans`]):
 //!
 //! | what | how |

@@ -1,6 +1,8 @@
 //! Named plans with a story: what happens, how the seed (the Go system that Lode started from) behaved, and what Lode
 //! must do.
 //!
+//! This floor may use those up to `run`.
+//!
 //! Every run checks the rules that hold in all runs. A scenario also checks the result of this particular run, so it is
 //! both a test and a page of the handbook. [`ALL`] lists the scenarios; `lode-sim --scenarios` prints their stories.
 //!

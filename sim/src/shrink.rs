@@ -1,5 +1,7 @@
 //! Finds the smallest plan that still fails in the same way.
 //!
+//! This floor may use those up to `picture`.
+//!
 //! First, delta debugging (`ddmin`) removes entries from the plan, and then unneeded servers are removed. After that,
 //! the remaining entries are simplified (`simplify`), which may make more of them unnecessary. Each change is only kept
 //! after a run with it has failed, so the result is a plan that was seen to fail.

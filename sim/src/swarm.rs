@@ -1,5 +1,7 @@
 //! Runs many seeds on all cores.
 //!
+//! This floor may use those up to `shrink`.
+//!
 //! The seeds that are run, the counts and the reported failure depend only on the seeds, not on the number of threads
 //! or on which run ends first. For this, runs are counted in the order of their seeds (`ledger`), and nothing after the
 //! first failure is counted.

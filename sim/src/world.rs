@@ -1,5 +1,7 @@
 //! The simulated world: virtual time, and everything that the state machines of a cluster interact with.
 //!
+//! This floor may use those up to `assertion`.
+//!
 //! One queue holds all future events, ordered by time. An event may feed an input to a state machine. The effects that
 //! the machine returns are carried out on models of the bus ([`bus`]), of HTTP ([`exchange`]), of disks ([`disk`],
 //! [`store`]) and of processes ([`process`]), and these models schedule new events. Nothing in this module makes

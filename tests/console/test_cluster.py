@@ -2,6 +2,7 @@
 
 import os
 import signal
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -109,6 +110,24 @@ class Cluster(Browsing):
         expect(self.page.locator(".shards li")).to_have_text(["data"] * 4 + ["parity"] * 2)
         self.sees("1 blob can lose 2 shards")
         self.check("overview-code")
+
+    def test_dead_disks_are_named_with_advice_that_works(self):
+        self.server = self.own(Server("server", "d{1...6}", "--buckets", "photos")).ready()
+        self.server.put("photos", "large", os.urandom(1 << 20))
+        self.log_in()
+        verdict = self.page.locator(".verdict")
+        for name in ["d4", "d5"]:
+            (self.server.folder / name).rename(self.server.folder / f"unplugged-{name}")
+            self.sees(f"{name} has failed", verdict)
+            expect(verdict).not_to_contain_text("Delete objects")
+            self.check(f"overview-{name}-dead")
+        variables = {"LODE_SERVER": f"127.0.0.1:{self.server.port}", "LODE_ACCESS_KEY": ROOT[0], "LODE_SECRET_KEY": ROOT[1]}
+        for name in ["d4", "d5"]:
+            (self.server.folder / name).mkdir()
+        for command in verdict.locator("code", has_text="lode replace").all_inner_texts():
+            subprocess.run([LODE, *command.split()[1:]], env=variables, check=True, capture_output=True)
+        expect(verdict).not_to_contain_text("has failed")
+        self.sees("1 blob can lose 2 shards")
 
     def test_a_server_that_lacks_its_parts_says_so(self):
         self.expected_errors.append("status of 503")

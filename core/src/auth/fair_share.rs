@@ -47,7 +47,7 @@ impl Client {
 
 /// The proof of a slot. Give it back to the shares that it came from.
 #[derive(Debug)]
-#[must_use = "the place stays taken until the ticket is given back"]
+#[must_use = "the slot stays taken until the ticket is given back"]
 pub struct Ticket {
     client: Client,
     number: u64,

@@ -210,7 +210,7 @@ impl Catalog {
             bucket: retention,
             last: versions.map(|versions| versions.last).max(floor),
             current: versions.and_then(Versions::current),
-            blob: self.blobs.fate(commit.blob),
+            blob: self.blobs.outcome(commit.blob),
         };
         let version = match write::decide_by(rules, commit, marks, before) {
             Ok(version) => version,

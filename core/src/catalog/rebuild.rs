@@ -2,7 +2,7 @@
 //!
 //! Each blob has a description of the object that it was written for. Data servers also store a note with it, a
 //! [`VersionLabel`], which says which version the catalog made of the blob. The note is written soon after the commit,
-//! and again at each check. So nearly all versions can be restored as they were. A blob without a note was uploaded
+//! and again at each copy check. So nearly all versions can be restored as they were. A blob without a note was uploaded
 //! shortly before the catalog or its API server failed, and may have been acknowledged to the client:
 //!
 //! | a blob without a note that is                              | becomes                                             |

@@ -163,7 +163,7 @@ impl ApiConfig {
         ];
         refuse_zero(&bounds)?;
         self.upkeep.as_ref().map_or(Ok(()), UpkeepConfig::check)?;
-        for (setting, period) in [("short patience", self.short_patience), ("long patience", self.long_patience)] {
+        for (setting, period) in [("short timeout", self.short_patience), ("long timeout", self.long_patience)] {
             if period < SHORTEST_PERIOD {
                 return Err(ConfigError::TooShort { setting, period });
             }

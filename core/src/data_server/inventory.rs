@@ -51,7 +51,7 @@ impl DataServer {
         }
     }
 
-    /// Keeps the blobs whose labels could not be stored. Those that are too many get their labels at the next check.
+    /// Keeps the blobs whose labels could not be stored. Those that are too many get their labels at the next copy check.
     pub(super) fn labels_failed(&mut self, blobs: Vec<CommittedBlob>) {
         let room = MAX_BLOBS_AT_A_TIME - self.unlabeled.len();
         self.unlabeled.extend(blobs.into_iter().take(room));

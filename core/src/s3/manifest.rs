@@ -15,7 +15,7 @@
 //! | first line | `lode-pieces 1` |
 //! | an upload, and the length of its parts in bytes | `upload 3f…0c 16777216` |
 //! | a part, with its checksum if it has one | `part 1 CRC32:y/Q5Jg==` |
-//! | an extent: which upload, which stored part, first byte in it, length | `extent 0 00001/00a1b2c3d4e5f607 0 8388608` |
+//! | an extent: which upload, which stored part, first byte in it, length | `piece 0 00001/00a1b2c3d4e5f607 0 8388608` |
 //!
 //! Uploads come first and are counted from 0. The extents of a part follow it. Each manifest has exactly one text.
 //!

@@ -25,7 +25,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The catalog does not answer {{ $labels.instance }}"
-          description: Reads and writes get 503. The log of the server has the reason.
+          description: Reads and writes get 503. `lode status` and the log of the server have the reason.
 
       - alert: LodeCatalogStale
         expr: lode_catalog_stale == 1
@@ -33,7 +33,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The catalog of {{ $labels.instance }} is older than the data"
-          description: See "Recover the catalog" in backup.md of the manual.
+          description: "`lode status` tells how to recover it, and so does backup.md of the manual."
 
       - alert: LodeDiskDead
         expr: min by (job, server, folder) (lode_disk_up) == 0
@@ -49,7 +49,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The disk {{ $labels.server }} {{ $labels.folder }} is full"
-          description: It takes no new objects. Delete some, or add a disk.
+          description: It takes no new objects. `lode status` tells whether it lacks space or inodes, and what to do.
 
       - alert: LodeDiskAlmostFull
         expr: min by (job, server, folder) (lode_disk_free_bytes / lode_disk_total_bytes) < 0.1
@@ -84,12 +84,13 @@ groups:
           description: Bring back or replace the disks that `lode status` shows as gone.
 
       - alert: LodeTooFewDisks
-        expr: max by (job) (lode_blobs_lacking_room) > 0
+        # A disk that has failed also leaves blobs without room, but calls for another remedy.
+        expr: max by (job) (lode_blobs_lacking_room) > 0 and on (job) lode_verdict{cause="too_few_disks"}
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} blobs cannot be repaired, converted or drained"
-          description: Too few disks have room. Add one, or choose fewer shards with `lode redundancy set`.
+          description: All disks work, but too few have room. `lode status` tells what to do.
 
       - alert: LodeBusDown
         expr: max by (job) (lode_verdict{cause="bus"}) == 1

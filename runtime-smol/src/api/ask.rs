@@ -51,7 +51,7 @@ pub(super) async fn ask_directly(
     answer
 }
 
-/// Checks the response to a PUT. What no reader would take is removed, because it would look sound to an audit.
+/// Checks the response to a PUT. What no reader would take is removed, because it would look sound to a copy check.
 pub(super) async fn check_stored(
     client: &HttpClient,
     server: &ServerAddress,

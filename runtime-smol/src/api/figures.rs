@@ -53,7 +53,7 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
         )
         .gauge(
             "lode_held_bytes",
-            "Memory in use for uploads that are held until they are stored.",
+            "Memory in use for uploads that are buffered until they are stored.",
             engine.own.held.taken_bytes() as u64,
         )
         .counter("lode_heartbeats", "Heartbeats heard.", counters.heartbeats)
@@ -195,11 +195,11 @@ fn with_upkeep(figures: Figures, report: &UpkeepReport) -> Figures {
         );
     let Some(audited) = &report.audited else { return figures };
     figures
-        .gauge("lode_blobs", "Blobs of versions, at the last check.", audited.tally.blobs)
-        .gauge("lode_blobs_short", "Blobs with too few copies or shards, at the last check.", audited.tally.short)
+        .gauge("lode_blobs", "Blobs of versions, at the last copy check.", audited.tally.blobs)
+        .gauge("lode_blobs_short", "Blobs with too few copies or shards, at the last copy check.", audited.tally.short)
         .gauge(
             "lode_blobs_without_copy",
-            "Blobs that the live servers cannot give back, at the last check.",
+            "Blobs that the live servers cannot give back, at the last copy check.",
             audited.tally.without_copy,
         )
 }

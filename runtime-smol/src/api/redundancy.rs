@@ -129,7 +129,7 @@ impl Redundancy {
         if let Some(Stored { coded, by_spare, short, lack_room, .. }) = &self.stored {
             let without_spare = by_spare.get(&0).copied().unwrap_or(0);
             figures = figures
-                .gauge("lode_coded_blobs", "Blobs that are stored as shards, at the last check.", *coded)
+                .gauge("lode_coded_blobs", "Blobs that are stored as shards, at the last copy check.", *coded)
                 .gauge("lode_coded_blobs_short", "Coded blobs that lack a shard.", *short)
                 .gauge("lode_coded_blobs_without_spare", "Coded blobs that need each shard they have.", without_spare)
                 .gauge("lode_blobs_lacking_room", "Blobs for whose form too few disks have room.", *lack_room);

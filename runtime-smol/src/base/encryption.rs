@@ -32,7 +32,7 @@ impl Cipher {
     fn seal(&self, number: u64, is_last: bool, frame: &mut [u8]) -> Tag {
         match self.0.seal_in_place_separate_tag(nonce(number, is_last), Aad::empty(), frame) {
             Ok(tag) => tag.as_ref().try_into().unwrap_or_else(|_| unreachable!("a tag has 16 bytes")),
-            Err(_) => unreachable!("a segment is short enough"),
+            Err(_) => unreachable!("a frame is short enough"),
         }
     }
 

@@ -341,7 +341,7 @@ impl DataServer {
     /// Describes why and since when the cluster does not rely on this data server. `None` if it does.
     fn told_trouble(&self, colours: bool) -> Option<String> {
         let (health, error) = (self.health.as_ref()?, self.trouble.as_ref()?);
-        let tone = if health == "sick" { Tone::Bad } else { Tone::Doubtful };
+        let (health, tone) = if health == "sick" { ("sick", Tone::Bad) } else { ("suspected", Tone::Doubtful) };
         let since = duration(self.trouble_ms.unwrap_or(0));
         let folder = self.folder.as_deref().map(|folder| format!(" in {}", for_people(folder))).unwrap_or_default();
         Some(format!("{}{folder} is {} for {since}: {error}\n", self.address, tone.paint(health, colours)))

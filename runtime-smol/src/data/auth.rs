@@ -27,7 +27,7 @@ impl Auth {
         Self { credentials, address, open: OPEN }
     }
 
-    /// The door of one of several disks behind a listener, or of that listener itself.
+    /// The authentication of one of several disks behind a listener, or of that listener itself.
     pub(super) const fn of_disks(credentials: Credentials, address: ServerAddress) -> Self {
         Self { credentials, address, open: OPEN_OF_DISKS }
     }

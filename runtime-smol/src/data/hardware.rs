@@ -124,6 +124,14 @@ mod tests {
     }
 
     #[test]
+    fn a_volume_on_several_disks_is_named_after_all() {
+        let sys = sys();
+        fs::create_dir(sys.path().join("devices/sdb")).unwrap();
+        symlink(sys.path().join("devices/sdb"), sys.path().join("devices/dm-0/slaves/sdb")).unwrap();
+        assert_eq!(below(&sys.path().join("devices/dm-0"), MOST_LAYERS).as_deref(), Some("sda+sdb"));
+    }
+
+    #[test]
     fn file_systems_without_a_device_are_named_by_what_is_below_them() {
         let mounts = "1 0 0:30 / / rw - overlay overlay rw\n\
                       2 1 0:31 /a /srv/my\\040data rw shared:1 - btrfs /dev/sda1 rw\n\

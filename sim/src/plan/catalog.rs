@@ -75,7 +75,7 @@ pub struct UpkeepSetup {
     pub repair_bytes_per_second: u64,
     /// Maximum number of batches that one API server repairs at the same time.
     pub max_repairs: u32,
-    /// Interval between checks, which count all copies.
+    /// Interval between copy checks, which count all copies.
     pub audit_every_us: u64,
     /// How old a blob that belongs to no version must be before it is removed.
     pub garbage_age_us: u64,

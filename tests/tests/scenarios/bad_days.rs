@@ -80,6 +80,31 @@ fn wrong_addresses_are_named_on_both_sides() {
 }
 
 #[test]
+fn a_data_server_without_the_cluster_key_is_named_until_it_has_it() {
+    let folder = Scratch::new();
+    write_keys(&folder.join("key"), &[&new_key()]);
+    let key = folder.join("key").display().to_string();
+    let mut cluster = store(&Broker::shared().vhost(), 2, &["--cluster-key".to_owned(), key.clone()]);
+    cluster.add_data();
+    let advice = cluster.apis[0].await_cause("no_cluster_key");
+    assert!(advice.contains(&cluster.datas[2].address.to_string()) && advice.contains("Give it the key"), "{advice}");
+    restart(&mut cluster.datas[2], "--cluster-key", &key);
+    cluster.wait_until_ready();
+    cluster.apis[0].await_health();
+}
+
+#[test]
+fn objects_are_called_unreadable_until_their_disks_are_back() {
+    let mut cluster = store(&Broker::shared().vhost(), 2, &[]);
+    let _ = cluster.apis[0].put("/objects/a", b"x").expect(200);
+    cluster.datas.iter_mut().for_each(Server::kill);
+    assert!(cluster.apis[0].await_cause("objects_unreadable").contains("Bring back the disks"));
+    cluster.datas.iter_mut().for_each(Server::start_again);
+    cluster.apis[0].await_health();
+    assert_eq!(cluster.apis[0].get("/objects/a").expect(200).text(), "x");
+}
+
+#[test]
 fn a_server_is_not_ready_while_one_of_two_data_servers_is_out_of_reach() {
     let mut cluster = store(&Broker::shared().vhost(), 1, &[]);
     let nowhere = cluster.claim.data_address(9).to_string();

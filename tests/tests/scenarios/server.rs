@@ -6,6 +6,7 @@ mod first_start;
 mod flips;
 mod forgetting;
 mod frozen;
+mod guide;
 mod halves;
 mod in_process;
 mod moving;

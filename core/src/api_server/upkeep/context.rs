@@ -52,7 +52,7 @@ impl<'a> UpkeepContext<'a> {
         self.now + rest.clamp(SHORTEST_REST, self.state.config.page_pause)
     }
 
-    /// Sends a write of the check to the catalog. If it fails, the next check repeats it.
+    /// Sends a write of the copy check to the catalog. If it fails, the next copy check repeats it.
     pub(super) fn write_for_check(&mut self, task: TaskId, what: CatalogRequest) {
         let ask = self.ask_catalog(task, what);
         self.state.check_writes.insert(ask);

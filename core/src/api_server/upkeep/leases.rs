@@ -27,7 +27,7 @@ use crate::base::time::Instant;
 /// A pass that one API server can do for all.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Duty {
-    /// The check of the blobs on one server, or of all.
+    /// The copy check of the blobs on one server, or of all.
     CopyCheck(Option<ServerAddress>),
     Sweep(ServerAddress),
     Collection,

@@ -2,7 +2,7 @@
 //! as one copy, and one more for each spare shard.
 //!
 //! The queue has a fixed capacity. Half of it is reserved for blobs with only one copy left, so that these still fit
-//! when a check finds very many others. The check comes back for blobs that did not fit.
+//! when a copy check finds very many others. The copy check comes back for blobs that did not fit.
 //!
 //! Conversions and the moves of rebalancing each have a queue of their own. These take turns while nothing is to be repaired.
 //! Their jobs wait for bandwidth in the queue, where they delay no repair and can still be dropped.
@@ -119,7 +119,7 @@ impl RepairQueue {
         self.waiting.len()
     }
 
-    /// Whether the queue has room for a large part of what a check may find.
+    /// Whether the queue has room for a large part of what a copy check may find.
     pub(super) fn have_room(&self, config: &UpkeepConfig) -> bool {
         self.has_room_for_repairs(config) && self.conversions.len() <= most_of(Urgency::NoCopy, config) / 2
     }

@@ -18,7 +18,7 @@
 //! may fill a disk goes only half of the way. The next one measures what is really left.
 //!
 //! If a pass over all blobs moves next to nothing, the next one has the other [`Aim`]. If that does no better, the disks are as
-//! even as they can be. Then nothing is tried until they change, or until the next check is due. A round whose space
+//! even as they can be. Then nothing is tried until they change, or until the next copy check is due. A round whose space
 //! does not come back, as under snapshots, is followed by a longer rest of this kind.
 
 use alloc::collections::BTreeMap;
@@ -51,7 +51,7 @@ const ROUND: Duration = Duration::from_secs(900);
 const SETTLING: Duration = Duration::from_secs(75);
 /// A heartbeat tells what was measured after the one before it, and stays the latest for another period.
 const PERIODS_TO_SHOW: u32 = 3;
-/// For how many periods of the check nothing moves after a round that has freed no space.
+/// For how many periods of the copy check nothing moves after a round that has freed no space.
 const CHECKS_TO_AWAIT_SPACE: u32 = 4;
 
 #[derive(Debug, Clone)]
@@ -386,7 +386,7 @@ fn measure(context: &UpkeepContext<'_>) -> Balance {
     }))
 }
 
-/// Chooses a move for this blob. One with too few or too many copies or shards is left to the check.
+/// Chooses a move for this blob. One with too few or too many copies or shards is left to the copy check.
 fn choose(balance: &mut Balance, aim: Aim, held: &HeldBlob, context: &UpkeepContext<'_>) -> Option<RepairJob> {
     let blob = movable(held, context)?;
     let chosen = balance.choose(aim, &blob.servers, blob.bytes, |from, to| blob.allows(from, to, context))?;

@@ -35,7 +35,7 @@ pub struct Tally {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CodingReport {
-    /// The result of the last full check; `None` before the first one has ended.
+    /// The result of the last full copy check; `None` before the first one has ended.
     pub tally: Option<CodingTally>,
     /// `None` until all blobs were counted under the present settings.
     pub conversion: Option<Conversion>,
@@ -88,7 +88,7 @@ impl Amount {
     }
 }
 
-/// The last completed check of all blobs.
+/// The last completed copy check of all blobs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CheckReport {
     /// When it ended.
@@ -97,7 +97,7 @@ pub struct CheckReport {
     pub took: Duration,
     /// What it found.
     pub tally: Tally,
-    /// Whether data servers came or copies were made or removed since it began. If so, the next check starts soon.
+    /// Whether data servers came or copies were made or removed since it began. If so, the next copy check starts soon.
     pub is_outdated: bool,
 }
 
@@ -106,9 +106,9 @@ pub struct CheckReport {
 pub struct UpkeepReport {
     /// How many copies each blob should have, if there are enough servers.
     pub copies: usize,
-    /// The result of the last full check; `None` before the first one has ended.
+    /// The result of the last full copy check; `None` before the first one has ended.
     pub audited: Option<CheckReport>,
-    /// How many blobs the running check has reached, if there is one.
+    /// How many blobs the running copy check has reached, if there is one.
     pub auditing: Option<u64>,
     /// Blobs being repaired now.
     pub under_repair: usize,

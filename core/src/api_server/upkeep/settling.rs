@@ -83,7 +83,7 @@ impl Task for Settling {
             (Step::Confirming, Ok(Compared(status))) if !status.is_stale => self.begin(context),
             (Step::Judging(doubts), Ok(Settled(outcomes))) => {
                 let (kept, void): (Vec<_>, _) =
-                    outcomes.into_iter().partition(|(_, fate)| matches!(fate, BlobOutcome::Kept(_)));
+                    outcomes.into_iter().partition(|(_, outcome)| matches!(outcome, BlobOutcome::Kept(_)));
                 let void = BlobRange::merged(void.into_iter().map(|(blob, _)| BlobRange::of(blob)).collect());
                 self.ask(Step::VoidingDoubts(doubts), RunRequest::Void(void).into(), context);
                 kept.into_iter().for_each(|(blob, _)| context.tell(News::Kept(blob)));

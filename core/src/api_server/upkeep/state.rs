@@ -39,7 +39,7 @@ pub(in crate::api_server) struct UpkeepState {
     pub(super) damage: Option<(CatalogId, String)>,
     pub(super) agreement: Agreement,
     pub(super) last_commits: LastCommits,
-    /// The API servers whose versions a check has found in the catalog. In a catalog that was rebuilt from some of the
+    /// The API servers whose versions a copy check has found in the catalog. In a catalog that was rebuilt from some of the
     /// data servers, they are not registered.
     pub(super) uploaders: BTreeSet<Incarnation>,
     /// The codes of the shards that sweeps have met. A catalog that was set back may know nothing of them.
@@ -56,7 +56,7 @@ pub(in crate::api_server) struct UpkeepState {
     pub(super) throttle: Throttle,
     pub(super) leases: Leases,
     pub(super) outbox: Outbox,
-    /// The writes of the check that the catalog has yet to answer. The next page waits for them, so that they do not pile up.
+    /// The writes of the copy check that the catalog has yet to answer. The next page waits for them, so that they do not pile up.
     pub(super) check_writes: BTreeSet<OperationId>,
     pub(super) queue: RepairQueue,
     /// It is empty between the calls of two tasks.

@@ -188,8 +188,9 @@ impl Judge<'_> {
         let detach =
             if self.server.membership.member(server).is_some() { "detach it with `umount --lazy`, " } else { "" };
         format!(
-            "{detach}put an empty disk at {folder} and run `lode replace {force}{server}`{there}. To go on without \
-             one, run `lode forget {force}{server}`, and leave its folder out at the next start."
+            "{detach}put an empty disk at {folder} and run `lode replace {force}{server}`{there}; in a container, \
+             restart that instead. To go on without one, run `lode forget {force}{server}`, and leave its folder out at \
+             the next start."
         )
     }
 

@@ -105,7 +105,7 @@ impl Context<'_> {
     }
 }
 
-/// Whether this trouble of the catalog keeps a running request from asking it that.
+/// Whether this error of the catalog keeps a running request from asking it that.
 pub(in crate::api_server) fn stops(refusal: &Refusal, what: &CatalogRequest) -> bool {
     // An empty catalog with an uploader no longer looks lost. And it would call a blob condemned that is a version.
     let relies_on_it = matches!(what, CatalogRequest::Register { .. } | CatalogRequest::Settle { .. });

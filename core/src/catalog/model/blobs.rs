@@ -67,7 +67,7 @@ pub(super) struct Claim {
 impl Blobs {
     /// Whether the blob belongs or belonged to a version, as far as the catalog remembers.
     pub(super) fn was_committed(&self, blob: BlobId) -> bool {
-        match self.by_id.get(&blob).map(|blob| blob.state.fate()) {
+        match self.by_id.get(&blob).map(|blob| blob.state.outcome()) {
             Some(BlobOutcome::Kept(_) | BlobOutcome::Gone(_)) => true,
             Some(BlobOutcome::Condemned | BlobOutcome::Forgotten) | None => {
                 is_up_to_the_last(&self.forgotten_versions, blob)
@@ -76,9 +76,9 @@ impl Blobs {
     }
 
     /// What has become of a blob that is about to be committed.
-    pub(super) fn fate(&self, blob: BlobId) -> Option<BlobOutcome> {
+    pub(super) fn outcome(&self, blob: BlobId) -> Option<BlobOutcome> {
         let was_condemned = || is_up_to_the_last(&self.forgotten, blob).then_some(BlobOutcome::Condemned);
-        self.by_id.get(&blob).map(|blob| blob.state.fate()).or_else(was_condemned)
+        self.by_id.get(&blob).map(|blob| blob.state.outcome()).or_else(was_condemned)
     }
 
     pub(super) fn fence(&mut self, blob: BlobId) {
@@ -90,7 +90,7 @@ impl Blobs {
         let condemned = || Blob::new(BlobState::Garbage { was: None, since: now });
         let entry = self.by_id.entry(blob).or_insert_with(condemned);
         entry.note_held(held_on);
-        match entry.state.fate() {
+        match entry.state.outcome() {
             BlobOutcome::Condemned if is_up_to_the_last(&self.forgotten_versions, blob) => BlobOutcome::Forgotten,
             outcome @ (BlobOutcome::Kept(_)
             | BlobOutcome::Gone(_)
@@ -168,7 +168,8 @@ impl Blobs {
         let oldest_first: BTreeSet<_> = forgettable.collect();
         let forgotten: Vec<_> = oldest_first.into_iter().take(limit).collect();
         for (_, blob) in &forgotten {
-            let was_condemned = self.by_id.remove(blob).is_some_and(|blob| blob.state.fate() == BlobOutcome::Condemned);
+            let was_condemned =
+                self.by_id.remove(blob).is_some_and(|blob| blob.state.outcome() == BlobOutcome::Condemned);
             let noted = if was_condemned { &mut self.forgotten } else { &mut self.forgotten_versions };
             let last = noted.entry(blob.uploader()).or_insert(*blob);
             *last = (*last).max(*blob);
@@ -221,7 +222,7 @@ impl Blob {
 }
 
 impl BlobState {
-    const fn fate(&self) -> BlobOutcome {
+    const fn outcome(&self) -> BlobOutcome {
         match self {
             Self::Kept { version, .. } => BlobOutcome::Kept(*version),
             Self::Garbage { was: Some(version), .. } => BlobOutcome::Gone(*version),

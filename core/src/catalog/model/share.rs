@@ -13,7 +13,7 @@ impl Catalog {
     pub(super) fn share_blob(&mut self, manifest: &Commit, version: Version) -> CatalogAnswer {
         let Some(path) = share::part_of(manifest) else { return CatalogAnswer::PreconditionFailed };
         let before = Before {
-            manifest: self.blobs.fate(manifest.blob),
+            manifest: self.blobs.outcome(manifest.blob),
             source: self.read(&manifest.path, Some(version)).map(|found| found.record),
             has_bucket: self.buckets.get(&path.bucket).is_some(),
             has_part: self.read(&path, None).is_some(),

@@ -13,7 +13,7 @@ pub const DEFAULT_GARBAGE_AGE: Duration = Duration::from_secs(3600);
 /// How long, by default, copies stay when the catalog has never known their blob.
 pub const DEFAULT_SET_ASIDE: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// Settings of the upkeep of stored objects: checks, repairs and garbage collection.
+/// Settings of the upkeep of stored objects: copy checks, repairs and garbage collection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UpkeepConfig {
     /// How long a data server may be gone before its copies are re-created on other servers.
@@ -24,7 +24,7 @@ pub struct UpkeepConfig {
     pub max_repairs: usize,
     /// Limit for blobs that wait for repair. Half of the places are reserved for blobs with a single copy left.
     pub max_waiting: usize,
-    /// The pause between the end of one check of all blobs and the start of the next.
+    /// The pause between the end of one copy check of all blobs and the start of the next.
     pub audit_every: Duration,
     /// How long blobs without a version are kept. No upload may take longer; if one does, its commit is refused. Data
     /// servers are also searched for such blobs with this period.
@@ -35,7 +35,7 @@ pub struct UpkeepConfig {
     pub set_aside_for: Duration,
     /// The pause between two collections of known garbage.
     pub garbage_every: Duration,
-    /// The longest pause of the check, the sweep and the garbage collection after a page, unless clients need more. The pause
+    /// The longest pause of the copy check, the sweep and the garbage collection after a page, unless clients need more. The pause
     /// depends on how long the page took.
     pub page_pause: Duration,
     /// The number of blobs in a page, and the most in a batch of repairs.
@@ -81,7 +81,7 @@ impl UpkeepConfig {
         }
         let periods = [
             ("delay of repair", self.repair_after),
-            ("period of audits", self.audit_every),
+            ("period of copy checks", self.audit_every),
             ("age of garbage", self.garbage_age),
             ("period of collection", self.garbage_every),
             ("claim on a repair", self.claim_lasts),

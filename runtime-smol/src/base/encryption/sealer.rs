@@ -6,7 +6,7 @@ use lode_core::s3_service::{Sealing, Tags};
 
 use super::Cipher;
 
-#[allow(clippy::cast_possible_truncation, reason = "a segment fits into memory")]
+#[allow(clippy::cast_possible_truncation, reason = "a frame fits into memory")]
 const FRAME: usize = FRAME_BYTES as usize;
 
 /// Encrypts the content of one blob, which comes in chunks of any length. Call [`take`](Self::take) until it returns 0. Then

@@ -220,7 +220,7 @@ async fn read(session: &mut Session, commit: &Commit) -> Result<Found, DbError> 
         revision: row.get::<Option<i64>>("revision")?.unwrap_or(0),
         last: row.optional_version("last")?,
         current: if has_current { Some(row.record()?) } else { None },
-        blob: row.fate()?,
+        blob: row.outcome()?,
     })
 }
 

@@ -128,7 +128,7 @@ impl<'r> Reading<'r> {
     }
 
     /// Reads the state of a blob from its row in `blobs`. `None` if there is no row.
-    pub(super) fn fate(&self) -> Result<Option<BlobOutcome>, DbError> {
+    pub(super) fn outcome(&self) -> Result<Option<BlobOutcome>, DbError> {
         let (is_garbage, version): (Option<bool>, _) = (self.get("is_garbage")?, self.optional_version("of_version")?);
         Ok(match (is_garbage, version) {
             (None, _) => None,

@@ -1,4 +1,4 @@
-//! Determines the fate of blobs. Unknown blobs become garbage, and the server that holds them is recorded with them.
+//! Determines the outcome of blobs. Unknown blobs become garbage, and the server that holds them is recorded with them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ const CONDEMN: &str = "
     SELECT blob, lode.millis(), $2::text[] FROM unnest($1::text[]) blob ORDER BY blob COLLATE \"C\"
     ON CONFLICT (blob) DO NOTHING";
 
-/// Locks the blobs until the transaction ends, so that all fates are of the same moment. A transaction that locks them
+/// Locks the blobs until the transaction ends, so that all outcomes are of the same moment. A transaction that locks them
 /// in another order can deadlock with this one. The server then aborts one of the two, and it is retried.
 const HOLD: &str = "
     SELECT blob, version AS of_version, garbage_since IS NOT NULL AS is_garbage,
@@ -39,11 +39,11 @@ const FORGOTTEN_VERSIONS: &str = "SELECT last FROM lode.forgotten_versions WHERE
 
 /// What the catalog knows about a blob.
 struct Known {
-    fate: BlobOutcome,
+    outcome: BlobOutcome,
     is_noted: bool,
 }
 
-/// Returns the fate of each blob. Usually all blobs are known and their server is recorded, and then nothing is
+/// Returns the outcome of each blob. Usually all blobs are known and their server is recorded, and then nothing is
 /// written.
 pub(super) async fn settle(
     session: &mut Session,
@@ -65,7 +65,7 @@ pub(super) async fn settle(
             session.rows(sqlx::query(NOTE).bind(bind::ids(&not_noted)).bind(server.as_str())).await?;
         }
     }
-    let outcome = |blob: &BlobId| Some((*blob, known.get(blob)?.fate));
+    let outcome = |blob: &BlobId| Some((*blob, known.get(blob)?.outcome));
     let settled: Option<Vec<(BlobId, BlobOutcome)>> = blobs.iter().map(outcome).collect();
     let mut settled = settled.ok_or_else(|| DbError::Overtaken("a blob was forgotten in the meantime".to_owned()))?;
     doubt_condemned(session, &mut settled).await?;
@@ -103,8 +103,8 @@ async fn known(
     held_on: Option<&ServerAddress>,
 ) -> Result<BTreeMap<BlobId, Known>, DbError> {
     let rows = session.rows(sqlx::query(statement).bind(ids).bind(held_on.map(ServerAddress::as_str))).await?;
-    let known = each(&rows, |row| Ok((row.blob()?, row.fate()?, row.get("is_noted")?)))?;
+    let known = each(&rows, |row| Ok((row.blob()?, row.outcome()?, row.get("is_noted")?)))?;
     let known =
-        known.into_iter().filter_map(|(blob, outcome, is_noted)| Some((blob, Known { fate: outcome?, is_noted })));
+        known.into_iter().filter_map(|(blob, outcome, is_noted)| Some((blob, Known { outcome: outcome?, is_noted })));
     Ok(known.collect())
 }

@@ -75,7 +75,7 @@ pub(super) async fn share_blob(
     let row = session.row(of_both(READ)).await?;
     let row = Reading(&row);
     let before = Before {
-        manifest: row.fate()?,
+        manifest: row.outcome()?,
         source: row.optional_version("version")?.map(|_| row.record()).transpose()?,
         has_bucket: row.get("has_bucket")?,
         has_part: row.get("has_part")?,

@@ -31,7 +31,7 @@ fn settle_one(
     blob: BlobId,
     held_on: Option<&ServerAddress>,
 ) -> Result<BlobOutcome> {
-    let known = read::fate(connection, blob)?;
+    let known = read::outcome(connection, blob)?;
     if known.is_none() {
         insert(connection, now, blob, None, &held_on.into_iter().cloned().collect())?;
     } else if let Some(server) = held_on {

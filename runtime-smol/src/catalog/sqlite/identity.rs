@@ -88,7 +88,7 @@ fn compared(
 
 /// Whether the blob belongs or belonged to a version, as far as the catalog remembers.
 fn was_committed(connection: &Connection, blob: BlobId) -> Result<bool> {
-    match read::fate(connection, blob)? {
+    match read::outcome(connection, blob)? {
         Some(BlobOutcome::Kept(_) | BlobOutcome::Gone(_)) => Ok(true),
         Some(BlobOutcome::Condemned | BlobOutcome::Forgotten) | None => {
             read::may_be_forgotten_version(connection, blob)

@@ -54,7 +54,7 @@ pub(super) fn bucket(connection: &Connection, bucket: &Bucket) -> Result<Option<
 }
 
 /// What has become of the blob. `None` if the catalog does not know it.
-pub(super) fn fate(connection: &Connection, blob: BlobId) -> Result<Option<BlobOutcome>> {
+pub(super) fn outcome(connection: &Connection, blob: BlobId) -> Result<Option<BlobOutcome>> {
     let mut kept = connection.prepare_cached("SELECT version FROM versions WHERE blob = ?1")?;
     if let Some(version) = kept.query_row([blob.to_bytes()], |row| value(row, 0)).optional()? {
         return Ok(Some(BlobOutcome::Kept(version)));
@@ -64,10 +64,10 @@ pub(super) fn fate(connection: &Connection, blob: BlobId) -> Result<Option<BlobO
     Ok(was.map(|was| was.map_or(BlobOutcome::Condemned, |Column(version)| BlobOutcome::Gone(version))))
 }
 
-/// Like [`fate`], for a blob that is about to be committed: a condemned blob stays condemned even after it was
+/// Like [`outcome`], for a blob that is about to be committed: a condemned blob stays condemned even after it was
 /// forgotten.
 pub(super) fn outcome_of_upload(connection: &Connection, blob: BlobId) -> Result<Option<BlobOutcome>> {
-    if let Some(outcome) = fate(connection, blob)? {
+    if let Some(outcome) = outcome(connection, blob)? {
         return Ok(Some(outcome));
     }
     let select = "SELECT 1 FROM forgotten WHERE uploader = substr(?1, 1, 8) AND last >= ?1";

@@ -17,7 +17,7 @@ pub(super) fn restore(connection: &Connection, versions: &[HeldBlob]) -> Result<
 fn restore_one(connection: &Connection, HeldBlob { path, record, holders, .. }: &HeldBlob) -> Result<()> {
     let Some(bucket) = read::bucket(connection, &path.bucket)? else { return Ok(()) };
     let is_known = read::found(connection, path, Some(record.version))?.is_some();
-    if is_known || read::fate(connection, record.blob)?.is_some() {
+    if is_known || read::outcome(connection, record.blob)?.is_some() {
         return Ok(());
     }
     let current = read::found(connection, path, None)?.map(|found| found.record.version);

@@ -1,4 +1,4 @@
-//! Tests of what is specific to SQLite. The suites in `tests/tests/catalog` check the answers of all catalogs.
+//! Tests of what is specific to SQLite. The suites in `tests/tests/scenarios/catalog` check the answers of all catalogs.
 
 mod full_disk;
 mod groups;

@@ -70,7 +70,10 @@ impl Redundancy {
         let Some(Stored { by_code, by_spare, short, unreadable, lack_room, .. }) = &self.0.stored else { return text };
         if !by_code.is_empty() {
             let codes = by_code.iter().map(|(code, blobs)| format!("{} as {code}", versions(*blobs)));
-            let spares = by_spare.iter().rev().map(|(spare, blobs)| format!("{blobs} can lose {spare}"));
+            let spares = by_spare
+                .iter()
+                .rev()
+                .map(|(spare, blobs)| format!("{blobs} can lose {}", counted(*spare as u64, "shard", "shards")));
             let state = match (short, unreadable) {
                 (0, _) => Tone::Good.paint("all shards present", colours),
                 (_, 0) => Tone::Doubtful.paint(&format!("{short} with too few shards"), colours),
@@ -111,7 +114,7 @@ mod tests {
         let expected = "\
 redundancy   the code 4+2, and 3 copies of objects below 1.0 KiB
 bucket       cache: 1 copy
-shards       9 versions as 4+2, 7 can lose 2, 1 can lose 0: 2 with too few shards, 1 unreadable
+shards       9 versions as 4+2, 7 can lose 2 shards, 1 can lose 0 shards: 2 with too few shards, 1 unreadable
 warning      too few disks are working and have room for 1 version
 conversion   2.0 KiB done, 1.0 KiB in 3 versions to go
 ";

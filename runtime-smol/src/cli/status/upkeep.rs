@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::duration;
+use super::{counted, duration};
 use crate::cli::table::Tone;
 use crate::startup::progress::size;
 
@@ -127,7 +127,10 @@ impl Counted {
         };
         let parts = by_copies.iter().map(|AtCopies { copies, blobs }| match wanted {
             Some(wanted) => format!(", {blobs} at {copies} of {wanted}"),
-            None => copies.checked_sub(1).map(|spare| format!(", {blobs} can lose {spare}")).unwrap_or_default(),
+            None => copies
+                .checked_sub(1)
+                .map(|spare| format!(", {blobs} can lose {}", counted(spare as u64, "disk", "disks")))
+                .unwrap_or_default(),
         });
         let parts = parts.collect::<String>();
         let is_later = |event_ms: Option<u64>| event_ms.is_some_and(|event_ms| event_ms < *ago_ms);

@@ -246,7 +246,7 @@ impl Writer {
         let blobs = self.log.take_lost();
         if blobs > 0 {
             let root = self.shared.layout.root().display();
-            tracing::error!(blobs, %root, "compaction has found damaged blobs; the next check replaces these copies");
+            tracing::error!(blobs, %root, "compaction has found damaged blobs; the next copy check replaces these copies");
         }
     }
 }

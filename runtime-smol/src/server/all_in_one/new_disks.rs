@@ -112,7 +112,8 @@ impl Replacer {
         let dir = Dir::resolve(&folder);
         if self.bay.works(old) || dir.lock().is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
             return refuse(format!(
-                "{dir} still holds a disk in use: detach it with `umount --lazy`, and mount an empty one"
+                "{dir} still holds a disk in use: detach it with `umount --lazy`, and mount an empty one. A container does \
+                 not see what its host mounts later, so restart it"
             ));
         }
         let Some(found) = survey::all(&[folder])?.pop() else { unreachable!("each folder is surveyed") };

@@ -7,6 +7,9 @@ use crate::startup::failure::Failure;
 /// No machine has more disks, so a longer list is a mistake.
 const MOST_FOLDERS: usize = 256;
 
+const NO_URLS: &str = "a URL stands in the place of a folder: give each machine only its own folders, and join them with \
+                       --bus and --catalog, which take one URL each";
+
 /// The folders that these arguments stand for.
 ///
 /// # Errors
@@ -16,8 +19,9 @@ pub(super) fn expand(arguments: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
     for argument in arguments {
         let refused = |reason| Failure::Usage(format!("the folder {} cannot be used: {reason}", argument.display()));
         match argument.to_str() {
-            Some(text) if text.contains("://") => {
-                return Err(refused("give each machine only its own folders, and join them with --bus and --catalog"));
+            // It is not repeated: it may be a value of --bus or --catalog, with its password.
+            Some(text) if text.contains("://") || text.contains("password=") => {
+                return Err(Failure::Usage(NO_URLS.to_owned()));
             }
             Some(text) => add("", text, &mut folders).map_err(refused)?,
             None => folders.push(argument.clone()),
@@ -71,6 +75,14 @@ mod tests {
         }
         for text in ["d{3...1}", "d{1...}", "d{a...c}", "d{0...4000000000}", "http://minio{1...4}/data"] {
             assert_eq!(expanded(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_url_that_has_lost_its_option_is_not_repeated() {
+        for text in ["postgres://lode:hunter2@db/lode", "amqp://lode:hunter2@two", "host=db password=hunter2"] {
+            let message = expand(&["/data".into(), text.into()]).unwrap_err().to_string();
+            assert!(message.contains("--catalog") && !message.contains("hunter2"), "{message}");
         }
     }
 

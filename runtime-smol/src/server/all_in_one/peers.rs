@@ -40,17 +40,19 @@ pub(super) fn moved_away(
 
 /// Writes the addresses to the folders whenever they change. Never returns.
 pub(super) async fn remember(dirs: &[Dir], directory: &Directory) {
-    let mut written = String::new();
+    // Each folder has at most one write in progress, so a frozen disk takes only one thread.
+    let mut folders: Vec<(&Dir, String, Option<smol::Task<()>>)> =
+        dirs.iter().map(|dir| (dir, String::new(), None)).collect();
     loop {
         let entries = directory.entries().into_iter().map(|(disk, endpoint)| (disk.to_string(), endpoint.to_string()));
         let text = format!("{:#}\n", serde_json::json!(entries.collect::<BTreeMap<_, _>>()));
-        if text != written {
-            for dir in dirs {
+        for (dir, written, writing) in &mut folders {
+            if *written != text && writing.as_ref().is_none_or(smol::Task::is_finished) {
+                written.clone_from(&text);
                 let (dir, text) = (dir.clone(), text.clone());
                 // A disk that fails or hangs is reported by its data server.
-                smol::unblock(move || _ = dir.write(PEERS, &text)).detach();
+                *writing = Some(smol::unblock(move || _ = dir.write(PEERS, &text)));
             }
-            written = text;
         }
         Timer::after(PERIOD).await;
     }

@@ -66,6 +66,20 @@ fn a_disk_that_dies_is_given_up_without_a_restart() {
 }
 
 #[test]
+fn a_disk_that_is_absent_at_the_start_is_replaced_without_another() {
+    let mut store = filled(6);
+    store.stop();
+    unplug(&store, 3);
+    store.start();
+    let advice = store.await_cause("disk_missing");
+    fs::create_dir(&store.folders[3]).unwrap();
+    follow(&store, &advice, "replace");
+    store.await_filled();
+    store.await_health();
+    assert_holds(&store, 0..10);
+}
+
+#[test]
 fn locks_hold_back_other_versions_only_while_absent_disks_may_know_of_one() {
     let mut store = filled(6);
     let _ = store.send_with("/vault", &["-X", "PUT", "-H", "x-amz-bucket-object-lock-enabled:true"]).expect(200);

@@ -1,4 +1,4 @@
-//! Tells the check what a blob with shards is worth, and whether a repair can do something for it.
+//! Tells the copy check what a blob with shards is worth, and whether a repair can do something for it.
 
 use alloc::vec::Vec;
 

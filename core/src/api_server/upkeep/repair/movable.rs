@@ -22,7 +22,7 @@ pub(in crate::api_server::upkeep) struct Movable {
     is_planned: bool,
 }
 
-/// `None` for a blob with too few or too many fragments. That is left to the check.
+/// `None` for a blob with too few or too many fragments. That is left to the copy check.
 pub(in crate::api_server::upkeep) fn movable(held: &HeldBlob, context: &UpkeepContext<'_>) -> Option<Movable> {
     let is_live = |holder: &Holder| context.live(&holder.server).is_some();
     let holders: Vec<_> = held.holders.iter().map(Holder::of).filter(is_live).collect();

@@ -46,7 +46,7 @@ impl GetVersion {
             NextRead::GiveUp if sending.head.is_some() => {
                 let failing = sending.out_of_reach();
                 if failing.is_empty() {
-                    // After a restore it may have a code that is neither listed nor set. The check knows more codes.
+                    // After a restore it may have a code that is neither listed nor set. The copy check knows more codes.
                     context.look_at_blob(sending.blob);
                 }
                 self.refuse(Refusal::NoCopy { failing: failing.into_iter().collect() }, context);

@@ -39,8 +39,8 @@ fn remove(catalog: &mut Catalog, key: &str) -> CatalogAnswer {
     removed
 }
 
-fn fate(catalog: &Catalog, number: usize) -> Option<BlobOutcome> {
-    catalog.blobs.fate(blob(number))
+fn outcome(catalog: &Catalog, number: usize) -> Option<BlobOutcome> {
+    catalog.blobs.outcome(blob(number))
 }
 
 #[test]
@@ -68,11 +68,11 @@ fn the_blob_stays_until_the_last_copy_is_gone() {
     assert_eq!(catalog.answer(NOW, &commit("copy", 2, manifest.state, &[])), written(1, &[]));
     remove(&mut catalog, "a");
     assert_eq!(
-        [0, 1].map(|number| fate(&catalog, number)),
+        [0, 1].map(|number| outcome(&catalog, number)),
         [BlobOutcome::Kept, BlobOutcome::Gone].map(|is| Some(is(Version::FIRST)))
     );
     remove(&mut catalog, "copy");
-    assert_eq!(fate(&catalog, 0), Some(BlobOutcome::Gone(Version::FIRST)));
+    assert_eq!(outcome(&catalog, 0), Some(BlobOutcome::Gone(Version::FIRST)));
 }
 
 #[test]
@@ -82,10 +82,10 @@ fn a_version_that_has_changed_is_not_shared_and_a_lock_holds() {
     catalog
         .answer(NOW, &CatalogRequest::Lock(LockRequest::Change { path: path("a"), version, change, bypasses: false }));
     assert_eq!(share(&mut catalog, &manifest(1, "")), CatalogAnswer::PreconditionFailed);
-    assert_eq!((current(&mut catalog, "a"), fate(&catalog, 1)), (Some(blob(0)), None));
+    assert_eq!((current(&mut catalog, "a"), outcome(&catalog, 1)), (Some(blob(0)), None));
     assert_eq!(share(&mut catalog, &manifest(2, "s3-legal-hold=ON")), written(1, &[]));
     assert_eq!(remove(&mut catalog, "a"), CatalogAnswer::Locked);
-    assert_eq!(fate(&catalog, 0), Some(BlobOutcome::Kept(version)));
+    assert_eq!(outcome(&catalog, 0), Some(BlobOutcome::Kept(version)));
 }
 
 #[test]

@@ -1,0 +1,78 @@
+//! The guide's commands that need RabbitMQ and PostgreSQL, as they are printed. `tests/manual.py` runs the others.
+
+use std::process::Command;
+
+use lode_tests::lode;
+use lode_tests::peers::broker::Broker;
+use lode_tests::peers::postgres::Postgres;
+use lode_tests::server::OneMachine;
+use lode_tests::verdict::{Judged as _, commands};
+
+use super::{assert_holds, fill, filled, printed};
+
+const MACHINES: &str = include_str!("../../../../runtime-smol/docs/machines.md");
+const BACKUP: &str = include_str!("../../../../runtime-smol/docs/backup.md");
+
+/// The words after `start` in the line of a page that begins so. Each example is replaced by its value here.
+fn words(page: &str, start: &str, examples: &[(&str, &str)]) -> Vec<String> {
+    let line = page.lines().find_map(|line| line.strip_prefix("    ")?.strip_prefix(start)).expect(start);
+    let line = examples.iter().fold(line.to_owned(), |line, (example, value)| {
+        assert!(line.contains(example), "{example} is not in: {line}");
+        line.replace(example, value)
+    });
+    line.split_whitespace().map(str::to_owned).collect()
+}
+
+#[track_caller]
+fn run(store: &OneMachine, command: &mut Command) {
+    printed(&command.envs(store.variables.clone()).output().expect("it runs"));
+}
+
+#[test]
+fn a_store_grows_to_a_cluster_and_recovers_a_stale_and_a_lost_catalog() {
+    let (mut store, postgres) = (filled(2), Postgres::shared());
+    let (database, address) = (postgres.database(), store.cluster_address().to_string());
+    let [folder, key, dump] = [store.folders[0].clone(), store.scratch.join("cluster.key"), store.scratch.join("dump")];
+    let [folder, key, dump] = [&folder, &key, &dump].map(|path| path.to_str().expect("it is text"));
+    store.stop();
+    let examples = [("/mnt/d1", folder), ("postgres://lode@10.0.0.3/lode", &database)];
+    run(&store, lode::command().args(["catalog", "move"]).args(words(MACHINES, "lode catalog move", &examples)));
+
+    crate::cluster_key::write_keys(key.as_ref(), &[&crate::cluster_key::new_key()]);
+    let examples = [
+        ("amqp://lode:PASSWORD@10.0.0.2", &*Broker::shared().vhost()),
+        ("postgres://lode:PASSWORD@10.0.0.3/lode", &database),
+    ];
+    for word in words(MACHINES, "export", &examples) {
+        let (name, value) = word.split_once('=').expect("it sets a variable");
+        store.variables.push((name.to_owned(), value.to_owned()));
+    }
+    let examples = [("/mnt/d1 /mnt/d2", ""), ("cluster.key", key), ("10.0.0.11:9002", &address)];
+    store.options = words(MACHINES, "lode server", &examples).into_iter().map(Into::into).collect();
+    store.start();
+    store.await_health();
+    assert_holds(&store, 0..10);
+
+    let recover = |store: &OneMachine, cause: &str| {
+        let advice = store.await_cause(cause);
+        let machines = "10.0.0.11:9002 10.0.0.12:9002 10.0.0.13:9002";
+        let options =
+            words(BACKUP, "lode catalog recover", &[("URL", &database), ("cluster.key", key), (machines, &address)]);
+        run(store, lode::command().args(&commands(&advice, "catalog recover")[0]).args(options));
+        store.await_health();
+    };
+    run(&store, postgres.client("pg_dump", &database).args(["--schema=lode", "--format=custom", "--file", dump]));
+    fill(&store, 10..20);
+    store.stop();
+    postgres.sql(&database, "DROP SCHEMA lode CASCADE");
+    run(&store, postgres.client("pg_restore", &database).arg(dump));
+    store.start();
+    recover(&store, "catalog_stale");
+    assert_holds(&store, 0..20);
+
+    store.stop();
+    postgres.sql(&database, "DROP SCHEMA lode CASCADE");
+    store.start();
+    recover(&store, "catalog_lost");
+    assert_holds(&store, 0..20);
+}
