@@ -341,11 +341,14 @@ impl Layout {
     }
 }
 
+/// A blob needs up to three inodes with its folders, and a start needs some for the files of the catalog.
+const SPARE_INODES: u64 = 8;
+
 /// A file system may have free bytes, but no room for another file; it then counts as full. A file system that makes
 /// room for files as needed reports no file slots at all, neither total nor free.
 fn space_of(stat: &StatVfs) -> Space {
     let bytes = |blocks: u64| blocks.saturating_mul(stat.f_frsize);
-    let takes_files = stat.f_files == 0 || stat.f_favail > 0;
+    let takes_files = stat.f_files == 0 || stat.f_favail > SPARE_INODES;
     Space { free_bytes: if takes_files { bytes(stat.f_bavail) } else { 0 }, total_bytes: bytes(stat.f_blocks) }
 }
 

@@ -46,7 +46,7 @@ Exit status:
   70   a server has failed an assertion, which is a bug: start it again
   130  a server was stopped at once by a second SIGINT
   141  the reader of the standard output closed it
-  143  a server was stopped at once by a second SIGTERM";
+  143  a server was stopped at once by a second SIGTERM, or because nobody reads its log";
 
 #[cfg(test)]
 mod tests {

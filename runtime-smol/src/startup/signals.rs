@@ -9,6 +9,7 @@ use async_signal::{Signal, Signals};
 use futures::StreamExt as _;
 use futures::executor::block_on;
 use lode_smol::base::shutdown::{Shutdown, ShutdownTrigger};
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 /// A log that takes no line for this long is a pipe that nobody reads. A clean stop would wait for it.
 const LOG_LIMIT: Duration = Duration::from_secs(5);
@@ -38,10 +39,20 @@ async fn hear(mut signals: Signals, trigger: &ShutdownTrigger) {
             process::exit(status_after(signal));
         } else if log(signal, "stopping; a second signal stops at once") {
             trigger.request();
+            let _or_else_a_second_signal_helps = thread::Builder::new().spawn(move || end_if_log_is_stuck(signal));
         } else {
             process::exit(status_after(signal));
         }
     }
+}
+
+/// A pipe may still have had room for the first line.
+fn end_if_log_is_stuck(signal: Signal) {
+    let (log, limit) = (io::stderr(), Timespec::try_from(LOG_LIMIT).ok());
+    while poll(&mut [PollFd::new(&log, PollFlags::OUT)], limit.as_ref()) != Ok(0) {
+        thread::sleep(Duration::from_secs(1));
+    }
+    process::exit(status_after(signal));
 }
 
 /// Returns false if the log is stuck.

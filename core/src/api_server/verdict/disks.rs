@@ -131,10 +131,12 @@ impl Judge<'_> {
         }
         if let blobs @ 1.. = member.warnings.rotten_blobs.max(member.damaged_blobs()) {
             let summary = format!("{name} has damaged {}.", counted(blobs, "copy or shard", "copies or shards"));
-            let remedy = format!(
-                "They are made again from the other disks. Run `lode scrub {server}` until it finds no more. If new \
-                 damage keeps coming, replace the disk."
-            );
+            let mending = if self.server.membership.len() > 1 {
+                format!("They are made again from the other disks. Run `lode scrub {server}` until it finds no more.")
+            } else {
+                "No other disk has them: upload the objects again that cannot be read. The damaged ones go within an hour or two.".into()
+            };
+            let remedy = format!("{mending} If new damage keeps coming, replace the disk.");
             self.find_on(on, Cause::DiskRots, Warning, &summary, &remedy);
         }
         if self.server.membership.is_forgotten(server) {

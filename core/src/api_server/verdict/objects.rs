@@ -47,7 +47,9 @@ impl Judge<'_> {
             let remedy = match (self.has(&OF_DISKS[..4]), is_current) {
                 (true, _) => BRING_BACK,
                 (false, false) => "This is the last count; the next one may find them.",
-                (false, true) => "Upload these objects again from a backup, or delete them.",
+                (false, true) => {
+                    "Upload these objects again from a backup, or delete them. A program that reads all, such as `rclone hashsum md5 --download`, names them."
+                }
             };
             self.find(Cause::ObjectsUnreadable, Critical, &summary, remedy);
         } else if !self.is_starting() && self.has(&OF_DISKS[..4]) && self.server.lack_of_copies().is_some() {

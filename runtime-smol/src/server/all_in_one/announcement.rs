@@ -56,12 +56,18 @@ impl Announcement {
             capacity.free_bytes = capacity.free_bytes / form.servers() as u64 * form.needed() as u64;
             (capacity.copies, capacity.code) = (copies, form.code());
         }
+        // What is stored has lost its pieces on the disks that are missing, or new and still empty.
+        let lost = store.missing().into_iter().count() + store.set.replaced.len();
+        let left = redundancy
+            .unwrap_or(Redundancy::Copies(configured.among(store.set.disks.len())))
+            .survives()
+            .saturating_sub(lost);
         let facts = Facts {
             api: Listener { address: ports.s3.address(), has_tls: settings.tls.is_some() },
             console: Listener { address: ports.console.address(), has_tls: settings.console_tls.is_some() },
             disks: store.disks.len(),
             capacity,
-            spare_disks: is_alone.then(|| store.devices().survive(form)),
+            spare_disks: is_alone.then(|| store.devices().survive(form).min(left)),
             root,
             secret: matches!(root.source, Source::Made(_) if !args.anonymous && !is_journal())
                 .then(|| root.key.secret().expose()),

@@ -108,7 +108,7 @@ impl Watchdog {
     fn last_words(&self, loss: &CatalogLoss) -> String {
         let hangs = *loss == CatalogLoss::DiskFailed(DiskFault::Stuck);
         let more = if hangs {
-            ". The kernel keeps this process until the disk is thawed or taken offline, or the machine reboots"
+            ". First thaw the disk, take it offline, or reboot: until then the kernel keeps this process, with its ports"
         } else {
             ""
         };
