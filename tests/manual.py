@@ -110,6 +110,15 @@ class Guide(unittest.TestCase):
         link = self.shell(*blocks("web.md")).strip()
         self.shell(f"curl --silent --show-error --fail '{link}' | cmp - photo.jpg")
 
+    def test_users(self):
+        self.start(blocks("server.md")[0].splitlines()[0])
+        policy, declared = (textwrap.dedent(block) for block in re.findall(r"^    \{.*\n(?:    .*\n)*", (DOCS / "users.md").read_text(), re.MULTILINE))
+        for name, text in {"homes.json": policy, "store.json": declared, "nightly.txt": "a-secret-in-a-file\n"}.items():
+            (self.folder / name).write_text(text)
+        self.shell("lode policy create homes homes.json; EVE_SECRET=a-secret-of-eve lode apply store.json")
+        self.assertRegex(self.shell(*blocks("users.md")), r"(?s)allowed: .*policy readwrite.*SessionToken")
+        self.assertRegex(self.shell("lode user list; lode key list"), r"(?s)bob +staff +disabled.*eve +staff.* ci .*nightly +backup")
+
     def test_six_disks(self):
         self.start(blocks("server.md")[0].splitlines()[1])
         self.shell(*blocks("disks.md"))

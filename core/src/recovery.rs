@@ -13,7 +13,7 @@
 //! | [`preview`](Survey::preview)                 | reports what would be done                                             |
 //! | [`mend`](Survey::mend), or [`accept`](Survey::accept) | changes the catalog, or keeps it as it is; gives it a new id  |
 //!
-//! The [`Driver`] sorts. In memory there are only the buckets, the access keys, and the versions of a few keys. The catalog is
+//! The [`Driver`] sorts. In memory there are only the buckets, the access keys, the users, and the versions of a few keys. The catalog is
 //! stale until the last request, and nothing is changed on the data servers. So a recovery can be interrupted and begun again.
 //!
 //! [`rebuild`](crate::catalog::rebuild) says which versions the blobs of a key become.
@@ -22,6 +22,7 @@ mod buckets;
 mod displaced;
 mod finding;
 mod holders;
+mod identities;
 mod key;
 mod mend;
 mod parts;
@@ -69,6 +70,11 @@ pub trait Driver: Sync {
 
     /// Decrypts an access key of the log. `None` if it does not have the secret for it.
     fn open(&self, sealed: &str) -> Option<AccessKey>;
+
+    /// Decrypts what [`Host::seal_text`](crate::s3_service::Host::seal_text) has encrypted. `None` if it cannot, as by default.
+    fn open_text(&self, _sealed: &str) -> Option<String> {
+        None
+    }
 
     /// Keeps a line under this name, in place of any other. There are about five lines for each blob.
     ///
@@ -172,9 +178,9 @@ pub enum Event<'a> {
     Bucket { from: Option<&'a BucketSettings>, to: Option<&'a BucketSettings> },
     /// Nothing tells the settings of this bucket.
     SettingsUnknown(&'a Bucket),
-    /// An access key is added, changed or deleted.
+    /// An access key, a user or a service account is added, changed or deleted.
     Key(&'a KeyId),
-    /// The log has this access key, but it cannot be decrypted.
+    /// The log has this access key, user or service account, but it cannot be decrypted.
     KeyUnreadable(&'a KeyId),
     /// This batch of the log was [skipped](Options::skips_damaged_log).
     BatchUnreadable(BlobId),

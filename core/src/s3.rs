@@ -108,6 +108,8 @@ pub mod chunked;
 pub mod completion;
 pub mod conditions;
 pub mod cors;
+#[doc(hidden)]
+pub mod declared;
 pub mod encryption;
 pub mod error;
 pub mod proxy;
@@ -125,6 +127,8 @@ pub mod request;
 #[cfg(test)]
 mod samples;
 pub mod signature;
+#[doc(hidden)]
+pub mod sts;
 pub mod tags;
 pub(crate) mod time;
 pub mod upload;

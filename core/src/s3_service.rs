@@ -11,6 +11,7 @@
 //! extents](Service::send_pieces).
 
 mod acls;
+mod admin;
 mod admission;
 mod answer;
 mod auth;
@@ -25,9 +26,11 @@ mod encryption;
 mod expiration;
 mod holders;
 mod host;
+mod identities;
 mod list;
 mod locks;
 mod markers;
+mod members;
 mod messages;
 pub mod unused_bucket;
 
@@ -41,9 +44,11 @@ mod post;
 mod received_body;
 mod settings;
 mod sharing;
+mod sign_on;
 mod single_part;
 mod source_queue;
 mod sources;
+mod sts;
 mod tagging;
 mod uploads;
 mod versions;
@@ -65,6 +70,7 @@ use self::policy::{Details, check_anonymous};
 use self::settings::{KnownSettings, RememberedSettings};
 use self::sources::Manifests;
 use crate::auth::access_key::AccessKey;
+use crate::auth::openid::Provider;
 use crate::object::ObjectPath;
 use crate::s3::access::Need;
 use crate::s3::acl::CannedAcl;
@@ -86,9 +92,13 @@ pub use self::auth::{Login, Proof};
 pub use self::change_log::UnknownOutcome;
 pub use self::encryption::{Sealing, Tags, describe_body};
 pub use self::host::{BoxFuture, Event, Exchange, HeadOf, Host, Note, RequestBody, Stored};
+#[doc(hidden)]
+pub use self::host::{DiskFacts, Fetch, StoreFacts};
 pub use self::messages::{Entrance, Head, Reply, Request, Response};
 pub use self::policy::{Action, Denial, Permit};
 pub use self::received_body::ReceivedBody;
+#[doc(hidden)]
+pub use self::sign_on::SignOnReturn;
 pub use self::source_queue::{NextSource, SourceQueue};
 pub use self::sources::{EncryptedSource, Source};
 pub use self::uploads::is_reserved;
@@ -134,6 +144,9 @@ pub struct Settings {
     pub spare_batches: u64,
     /// How long the batches stay that a checkpoint replaces: it is acknowledged before it has its last copy. The default is 30 s.
     pub replaced_batches_stay: Duration,
+    /// The providers of single sign-on.
+    #[doc(hidden)]
+    pub providers: Vec<Provider>,
 }
 
 impl Default for Settings {
@@ -156,14 +169,17 @@ impl Default for Settings {
             settings_max_age: Duration::from_secs(3),
             spare_batches: 256,
             replaced_batches_stay: Duration::from_secs(30),
+            providers: Vec::new(),
         }
     }
 }
 
-/// What an API server remembers between requests: keys, settings of buckets, and manifests. Its [`Host`] keeps it.
+/// What an API server remembers between requests: keys, users, settings of buckets, and manifests. Its [`Host`] keeps it.
 #[derive(Default)]
 pub struct State {
     keys: Keys,
+    members: members::Remembered,
+    providers: sign_on::Providers,
     settings: RememberedSettings,
     objects: ObjectsBucket,
     manifests: Manifests,
@@ -279,13 +295,54 @@ impl Service {
     }
 
     async fn serve(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Response, S3Error> {
-        let Admitted { call, login, allowed, writer } = match self.admit(request, exchange).await {
+        if admin::may_be_meant(&request.head)
+            && let Some(reply) = Box::pin(self.administer(request, exchange)).await
+        {
+            return Ok(Response::Reply(reply));
+        }
+        if request.head.path() == b"/"
+            && request.is_at_s3_address()
+            && crate::s3::sts::is_meant(&request.head, &self.domains())
+        {
+            return Ok(Response::Reply(Box::pin(self.serve_sts(request, exchange)).await));
+        }
+        let admitted = match self.admit(request, exchange).await {
             Ok(admitted) => admitted,
             Err(error) => {
                 self.add_region(request, exchange);
                 return Err(self.refuse(request, error).await);
             }
         };
+        if admitted.allowed.as_ref().is_some_and(|(_, permit)| permit.only_adds) {
+            return Box::pin(self.add_only(request, exchange, admitted)).await;
+        }
+        self.carry_out(request, exchange, admitted).await
+    }
+
+    /// Carries out a write that must not replace an object. The commit decides that, so no other write can come in between.
+    async fn add_only(
+        &self,
+        request: &Request<'_>,
+        exchange: &mut dyn Exchange,
+        admitted: Admitted,
+    ) -> Result<Response, S3Error> {
+        const CONDITION: &str = "if-none-match";
+        let others = request.head.headers.iter().copied().filter(|(name, _)| !name.eq_ignore_ascii_case(CONDITION));
+        let headers: Vec<_> = others.chain([(CONDITION, &b"*"[..])]).collect();
+        let conditional = Request { head: RequestHead { headers: &headers, ..request.head }, ..*request };
+        self.carry_out(&conditional, exchange, admitted).await.map_err(|error| {
+            let is_ours = error.code() == ErrorCode::PreconditionFailed && request.header(CONDITION).is_none();
+            if is_ours { policy::would_destroy() } else { error }
+        })
+    }
+
+    async fn carry_out(
+        &self,
+        request: &Request<'_>,
+        exchange: &mut dyn Exchange,
+        admitted: Admitted,
+    ) -> Result<Response, S3Error> {
+        let Admitted { call, login, allowed, writer } = admitted;
         let Some((payload, permit)) = allowed else {
             let bucket = call.bucket().ok_or_else(answer::unexpected)?.clone();
             return Box::pin(self.post(request, exchange, bucket)).await.map(Response::Reply);
@@ -324,10 +381,10 @@ impl Service {
     async fn admit(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Admitted, S3Error> {
         let (head, domains) = (&request.head, self.domains_of(request));
         let (login, is_signed) = if let Entrance::Console { key } = request.entrance {
-            (Some(self.login_of(key)), false)
+            (Some(self.login_with(key).await?), false)
         } else {
             refuse_other_apis(head, &domains)?;
-            match Claim::read(head, &domains, self.host.time_of_day())? {
+            match Claim::read_beside_token(head, &domains, self.host.time_of_day())? {
                 Some(claim) => (Some(self.authenticate(request, Proof::Signature(&claim)).await?), true),
                 None => (None, false),
             }
@@ -397,10 +454,7 @@ impl Service {
     /// Handles requests that need the client's connection at most for reading a document.
     async fn bucket_call(&self, cx: &mut Context<'_>, call: S3Call) -> Result<Reply, S3Error> {
         let (bucket, call) = match call {
-            S3Call::ListBuckets(list) => {
-                let access = cx.client.access().ok_or(ErrorCode::AccessDenied)?;
-                return self.list_buckets(&list, access).await;
-            }
+            S3Call::ListBuckets(list) => return self.list_buckets(cx.request, cx.client, &list).await,
             S3Call::Bucket { bucket, call } => (bucket, call),
             S3Call::Object { path, version, call } => {
                 return self.object_call(cx, path, version, call).await;

@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::stored::blob_texts`].
+//! libFuzzer's entry point for [`lode_fuzz::blob_texts`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::stored::blob_texts(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::blob_texts(data));

@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::http::chunked_body`].
+//! libFuzzer's entry point for [`lode_fuzz::chunked_body`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::http::chunked_body(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::chunked_body(data));

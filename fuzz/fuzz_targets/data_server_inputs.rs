@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::machines::data_server_inputs`].
+//! libFuzzer's entry point for [`lode_fuzz::data_server_inputs`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::machines::data_server_inputs(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::data_server_inputs(data));

@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::http::headers`].
+//! libFuzzer's entry point for [`lode_fuzz::headers`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::http::headers(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::headers(data));

@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::bus::heartbeat`].
+//! libFuzzer's entry point for [`lode_fuzz::heartbeat`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::bus::heartbeat(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::heartbeat(data));

@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::http::http_response_head`].
+//! libFuzzer's entry point for [`lode_fuzz::http_response_head`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::http::http_response_head(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::http_response_head(data));

@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::bus::locate_query`].
+//! libFuzzer's entry point for [`lode_fuzz::locate_query`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::bus::locate_query(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::locate_query(data));

@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::s3::s3_head`].
+//! libFuzzer's entry point for [`lode_fuzz::s3_head`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::s3::s3_head(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::s3_head(data));

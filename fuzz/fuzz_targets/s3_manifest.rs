@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::stored::s3_manifest`].
+//! libFuzzer's entry point for [`lode_fuzz::s3_manifest`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::stored::s3_manifest(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::s3_manifest(data));

@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::s3::s3_policy`].
+//! libFuzzer's entry point for [`lode_fuzz::s3_policy`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::s3::s3_policy(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::s3_policy(data));

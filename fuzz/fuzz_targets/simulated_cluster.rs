@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::machines::simulated_cluster`].
+//! libFuzzer's entry point for [`lode_fuzz::simulated_cluster`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::machines::simulated_cluster(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::simulated_cluster(data));

@@ -1,4 +1,4 @@
-//! libFuzzer's entry point for [`lode_fuzz::http::version_resource`].
+//! libFuzzer's entry point for [`lode_fuzz::version_resource`].
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::http::version_resource(data));
+libfuzzer_sys::fuzz_target!(|data: &[u8]| lode_fuzz::version_resource(data));

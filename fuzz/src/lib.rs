@@ -24,7 +24,7 @@
 //! | `input` | turns the bytes of the fuzzer into messages and events |
 //! | `http` | targets for HTTP and Lode's own routes |
 //! | `bus` | targets for the messages on the bus |
-//! | `s3` | targets for the S3 protocol |
+//! | `s3` | targets for the S3 protocol, its users and their tokens |
 //! | `stored` | targets for what is read from disks |
 //! | `machines` | targets for whole servers and clusters |
 //!
@@ -60,12 +60,15 @@ pub use http::version_resource::version_resource;
 pub use machines::api_server_inputs::api_server_inputs;
 pub use machines::data_server_inputs::data_server_inputs;
 pub use machines::simulated_cluster::simulated_cluster;
+pub use s3::admin_body::admin_body;
+pub use s3::declared_file::declared_file;
 pub use s3::s3_chunked_body::s3_chunked_body;
 pub use s3::s3_documents::s3_documents;
 pub use s3::s3_form::s3_form;
 pub use s3::s3_head::s3_head;
 pub use s3::s3_lifecycle::s3_lifecycle;
 pub use s3::s3_policy::s3_policy;
+pub use s3::tokens::tokens;
 pub use stored::blob_texts::blob_texts;
 pub use stored::s3_manifest::s3_manifest;
 pub use stored::segments::segments;
@@ -80,11 +83,13 @@ pub struct Target {
 }
 
 /// All targets.
-pub const TARGETS: [Target; 22] = [
+pub const TARGETS: [Target; 25] = [
+    Target { name: "admin_body", run: admin_body },
     Target { name: "api_server_inputs", run: api_server_inputs },
     Target { name: "blob_texts", run: blob_texts },
     Target { name: "chunked_body", run: chunked_body },
     Target { name: "data_server_inputs", run: data_server_inputs },
+    Target { name: "declared_file", run: declared_file },
     Target { name: "headers", run: headers },
     Target { name: "heartbeat", run: heartbeat },
     Target { name: "http_request_head", run: http_request_head },
@@ -102,5 +107,6 @@ pub const TARGETS: [Target; 22] = [
     Target { name: "segments", run: segments },
     Target { name: "simulated_cluster", run: simulated_cluster },
     Target { name: "text", run: text },
+    Target { name: "tokens", run: tokens },
     Target { name: "version_resource", run: version_resource },
 ];

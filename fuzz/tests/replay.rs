@@ -28,6 +28,21 @@ fn data_server_inputs() {
 }
 
 #[test]
+fn admin_body() {
+    replay("admin_body", 300);
+}
+
+#[test]
+fn declared_file() {
+    replay("declared_file", 10_000);
+}
+
+#[test]
+fn tokens() {
+    replay("tokens", 20_000);
+}
+
+#[test]
 fn headers() {
     replay("headers", 10_000);
 }
@@ -133,6 +148,10 @@ fn every_target_has_a_program_and_a_corpus_and_is_replayed() {
     let (manifest, own) = (include_str!("../Cargo.toml"), include_str!("replay.rs"));
     for name in names {
         assert!(manifest.contains(&format!("\nname = \"{name}\"\n")), "no [[bin]] {name} in Cargo.toml");
+        // Only `cargo fuzz` compiles the programs.
+        let program =
+            fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("fuzz_targets/{name}.rs"))).unwrap();
+        assert!(program.contains(&format!("lode_fuzz::{name}(data)")), "the program {name} does not call its target");
         assert!(own.contains(&format!("replay(\"{name}\", ")), "no test that replays {name}");
     }
 }

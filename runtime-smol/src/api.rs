@@ -26,6 +26,7 @@ mod lifecycle;
 mod maintenance;
 mod members;
 pub(crate) mod node;
+mod providers;
 mod readiness;
 mod redundancy;
 mod relay;
@@ -92,6 +93,8 @@ use crate::node::data_client::failure;
 use crate::node::engine::Engine;
 use crate::node::start::{ReservedPort, StartError, fresh_incarnation};
 use crate::tls::{ServerTls, Trust};
+use lode_core::auth::openid::Provider;
+use lode_core::s3::declared::Declared;
 
 /// How often connections to data servers are checked for having been idle too long.
 const IDLE_SWEEP_PERIOD: Duration = Duration::from_secs(10);
@@ -141,6 +144,8 @@ pub struct ApiServer {
     /// For the copy of the settings.
     secret: Option<Secret>,
     clients_wait: Duration,
+    /// Clients also wait until this is closed.
+    applied: Option<smol::channel::Receiver<()>>,
     tls: Option<ServerTls>,
     limits: Limits,
     executor: Arc<Executor<'static>>,
@@ -178,6 +183,7 @@ pub struct ApiServerBuilder {
     disk_set: Option<DiskSet>,
     catalog_scrub: Option<CatalogScrub>,
     replace_disk: Option<Arc<node::ReplaceDisk>>,
+    providers: Vec<Provider>,
 }
 
 impl ApiServerBuilder {
@@ -385,6 +391,14 @@ impl ApiServerBuilder {
         self
     }
 
+    /// Lets people sign on through these providers of OpenID Connect.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn providers(mut self, providers: Vec<Provider>) -> Self {
+        self.providers = providers;
+        self
+    }
+
     /// Starts listening on the address, without serving requests yet.
     ///
     /// # Errors
@@ -453,6 +467,8 @@ impl ApiServerBuilder {
             encryption: self.encryption,
             settings_have_changed: AtomicBool::new(false),
             sealer: secret.clone().map(KeySealer::new),
+            providers: self.providers,
+            admin_turn: Arc::default(),
         };
         let (engine, bus_work) = Engine::new(machine, node, Arc::clone(&self.executor), &*self.bus);
         let auth = Arc::new(Auth::new(Arc::clone(&engine), root.clone(), self.is_key_required || is_shared));
@@ -466,6 +482,7 @@ impl ApiServerBuilder {
             auth,
             secret,
             clients_wait: self.clients_wait,
+            applied: None,
             tls: self.tls,
             limits: self.limits,
             executor: self.executor,
@@ -509,6 +526,7 @@ impl ApiServer {
             disk_set: None,
             catalog_scrub: None,
             replace_disk: None,
+            providers: Vec::new(),
         }
     }
 
@@ -547,6 +565,30 @@ impl ApiServer {
         self.engine.feed(ApiInput::Forget { server });
     }
 
+    /// Returns the work that applies a declared state while the server runs. It tells the changes, or why the file does not fit
+    /// the store. While the store is not ready, it tries again. [Clients wait](ApiServerBuilder::let_clients_wait) for it.
+    #[doc(hidden)]
+    pub fn apply(&mut self, declared: Declared) -> impl Future<Output = Result<Vec<String>, String>> + use<> {
+        let (engine, auth, (running, applied)) =
+            (Arc::clone(&self.engine), Arc::clone(&self.auth), smol::channel::bounded(1));
+        self.applied = Some(applied);
+        async move {
+            let (_running, mut told) = (running, String::new());
+            has_started(&engine, &auth).await;
+            loop {
+                match auth.service.apply(&declared).await {
+                    Err(error) if error.status() >= 500 => {
+                        if std::mem::replace(&mut told, error.message().to_owned()) != error.message() {
+                            tracing::warn!(error = told, "the file of --apply is not applied yet");
+                        }
+                        Timer::after(Duration::from_secs(1)).await;
+                    }
+                    outcome => return outcome.map_err(|error| error.message().to_owned()),
+                }
+            }
+        }
+    }
+
     /// Serves requests until the shutdown. Then it accepts no more connections, completes the current requests, waits
     /// up to a few seconds for copies that are still being sent, and disconnects from the bus.
     pub async fn run(self, shutdown: Shutdown) {
@@ -560,6 +602,7 @@ impl ApiServer {
             auth,
             secret,
             clients_wait,
+            applied,
             tls,
             limits,
             executor,
@@ -606,7 +649,13 @@ impl ApiServer {
             let served = serve_fairly(listener, Arc::new(service), limits, threads, shutdown.clone(), tls);
             let served = async {
                 if !clients_wait.is_zero() {
-                    within(clients_wait, smol::future::or(shutdown.requested(), has_started(&engine, &auth))).await;
+                    let started = async {
+                        has_started(&engine, &auth).await;
+                        if let Some(applied) = &applied {
+                            _ = applied.recv().await;
+                        }
+                    };
+                    within(clients_wait, smol::future::or(shutdown.requested(), started)).await;
                 }
                 join3(served, served_s3, served_console).await;
             };
@@ -615,7 +664,7 @@ impl ApiServer {
             let beside = smol::future::or(beside, health::log_changes(&engine));
             let beside = smol::future::or(beside, lifecycle::watch(&engine));
             let beside = smol::future::or(beside, auth.watch(address));
-            let beside = smol::future::or(beside, slots::watch_keys(&engine.own));
+            let beside = smol::future::or(beside, slots::watch_keys(&engine.own, &auth.service));
             let recording =
                 async { if has_console { engine.own.traffic.record().await } else { std::future::pending().await } };
             let beside = smol::future::or(beside, recording);

@@ -2,6 +2,8 @@
 //!
 //! This floor uses no other.
 
+#[doc(hidden)]
+pub mod admin_body;
 pub(crate) mod chunks;
 pub(crate) mod clock;
 pub(crate) mod codec;

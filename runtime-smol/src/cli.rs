@@ -2,6 +2,7 @@
 //!
 //! This floor uses `startup` and `server`.
 
+mod admin;
 mod api_servers;
 mod bench;
 mod bucket;
@@ -42,7 +43,7 @@ use clap::CommandFactory as _;
 use clap_complete::Shell;
 
 use crate::server::{all_in_one, api, data, dev};
-use crate::startup::args::{Cli, Command, OutputArgs};
+use crate::startup::args::{AccessAction, Cli, Command, OutputArgs};
 use crate::startup::exit::Exit;
 use crate::startup::failure::Failure;
 use crate::startup::output::{Output, print};
@@ -76,6 +77,11 @@ fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
         Command::Locate(args) => smol::block_on(locate::run(&args, output)),
         Command::Bucket(args) => smol::block_on(bucket::run(&args, output)),
         Command::Key(args) => smol::block_on(key::run(&args, output)),
+        Command::User(action) => smol::block_on(admin::users::run(&action, output)),
+        Command::Group(action) => smol::block_on(admin::groups::run(&action, output)),
+        Command::Policy(action) => smol::block_on(admin::policies::run(&action, output)),
+        Command::Access(action) => smol::block_on(admin::check::run(&action, output)),
+        Command::Apply(args) => smol::block_on(admin::apply::run(&args, output)),
         Command::Status(args) => smol::block_on(status::run(&args, output)),
         Command::Health(args) => health::run(&args),
         Command::ClusterKey => cluster_key::print_new(),
@@ -104,6 +110,11 @@ fn output_args(command: &Command) -> OutputArgs {
         Command::Locate(args) => args.output,
         Command::Bucket(args) => args.output(),
         Command::Key(args) => args.output(),
+        Command::User(action) => action.common().output,
+        Command::Group(action) => action.common().output,
+        Command::Policy(action) => action.common().output,
+        Command::Access(AccessAction::Check { common, .. }) => common.output,
+        Command::Apply(args) => args.common.output,
         Command::Status(args) => args.output,
         Command::Scrub(args) => args.output,
         Command::Drain(args) => args.output,

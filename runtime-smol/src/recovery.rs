@@ -130,6 +130,10 @@ impl Driver for Recoverer<'_> {
         locked(self.opener.as_ref()?).open(sealed)
     }
 
+    fn open_text(&self, sealed: &str) -> Option<String> {
+        locked(self.opener.as_ref()?).open_text(sealed)
+    }
+
     fn keep(&self, name: &str, line: &str) -> Result<(), String> {
         let lines = locked(&self.lines);
         let insert = lines.prepare_cached("INSERT OR REPLACE INTO lines (name, line) VALUES (?1, ?2)");

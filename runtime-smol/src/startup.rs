@@ -4,6 +4,7 @@
 
 pub(crate) mod args;
 pub(crate) mod cluster_key;
+pub(crate) mod declared_file;
 pub(crate) mod encryption_key;
 pub(crate) mod exit;
 pub(crate) mod failure;
@@ -13,6 +14,7 @@ pub(crate) mod open_catalog;
 pub(crate) mod open_files;
 pub(crate) mod output;
 pub(crate) mod progress;
+pub(crate) mod providers;
 pub(super) mod recovery_report;
 pub(crate) mod root_key;
 pub(crate) mod s3_url;

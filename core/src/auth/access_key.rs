@@ -3,6 +3,7 @@
 mod access;
 
 use alloc::string::String;
+use alloc::sync::Arc;
 use core::fmt;
 use core::str::FromStr;
 
@@ -33,6 +34,21 @@ pub struct AccessKey {
     pub is_enabled: bool,
     /// When the key was added, by the clock of the catalog.
     pub created: WallTime,
+    /// Set if the rights come from policies. [`access`](Self::access) then allows nothing.
+    #[doc(hidden)]
+    pub holder: Option<Arc<Holder>>,
+}
+
+/// The person behind the key of a user, a service account or a temporary key.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Holder {
+    /// The user or key for whom it acts, as policies name them.
+    pub principal: KeyId,
+    /// As people know them.
+    pub name: String,
+    /// For a temporary key: the key with which it ends.
+    pub parent: Option<Arc<AccessKey>>,
 }
 
 impl AccessKey {
@@ -47,14 +63,14 @@ impl AccessKey {
         if name.chars().count() > MAX_KEY_NAME_CHARACTERS || name.chars().any(char::is_control) {
             return Err(AccessKeyError::Name);
         }
-        Ok(Self { id, secret, name, access, is_enabled: true, created: WallTime::EPOCH })
+        Ok(Self { id, secret, name, access, is_enabled: true, created: WallTime::EPOCH, holder: None })
     }
 
     /// Whether the other key is this one, whatever has happened to it since it was added. A client that has not
     /// received an answer adds a key again.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
-        let Self { id, secret, name, access, is_enabled: _, created: _ } = self;
+        let Self { id, secret, name, access, is_enabled: _, created: _, holder: _ } = self;
         *id == other.id && *secret == other.secret && *name == other.name && *access == other.access
     }
 }
@@ -101,6 +117,9 @@ pub enum AccessKeyError {
 }
 
 impl KeyId {
+    /// An id that no key has, and that no list can name.
+    pub(crate) const UNNAMED: Self = Self(SmolStr::new_static(""));
+
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

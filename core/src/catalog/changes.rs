@@ -1,7 +1,7 @@
 //! The change log: what the blobs on the data servers do not tell. With it, a catalog can be [recovered](crate::recovery).
 //!
 //! A blob tells its key and its metadata, and soon its version. All else goes into the log: buckets and their settings, access
-//! keys, unfinished uploads, changed tags, locks and ACLs, shared blobs, removals of versions, and blobs that are no versions.
+//! keys, users and their policies, unfinished uploads, changed tags, locks and ACLs, shared blobs, removals of versions, and blobs that are no versions.
 //!
 //! 1. The transaction of a change marks its [`Subject`] in the catalog, and gives that a higher *revision*.
 //! 2. Before the client gets its answer, the API server reads the marked subjects as they are now. It stores these
@@ -36,27 +36,32 @@ use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
 
+#[doc(hidden)]
+pub use self::entry::LoggedIdentity;
 pub use self::entry::{Batch, Entry, Fact, LoggedKey};
 pub(crate) use self::entry::{Source, entries_of, fetch};
 pub use self::field::{BucketField, VersionField};
 pub(crate) use self::text::{record_of, record_to_json};
 use super::extents::Extents;
 use super::runs::BlobRange;
+use super::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
 use super::{
     BucketRecord, CatalogAnswer, CatalogRequest, Commit, KeyAnswer, KeyRequest, LifecycleRequest, LockChange,
     LockRequest, SettingName, State, VersionRecord,
 };
 use crate::auth::access_key::KeyId;
+use crate::auth::identity::Name;
 use crate::base::decimal;
 use crate::base::time::WallTime;
 use crate::catalog::uploads::id::UploadId;
 use crate::object::{BlobId, Bucket, LOG_KEY, NOTES, ObjectPath, Retention, Version};
 
-/// How long the log says that something is gone, except for access keys. A backup of the catalog that is older does not learn of it.
+/// How long the log says that something is gone, except for access keys and users. A backup of the catalog that is older does not learn of it.
 pub const KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// The revision of what an earlier release had stored. Any change is later.
-pub(crate) const MIGRATED: u64 = 1;
+#[doc(hidden)]
+pub const MIGRATED: u64 = 1;
 
 /// The revision of an open upload. It changes only once, when it ends.
 pub(crate) const OPEN: u64 = 2;
@@ -115,6 +120,8 @@ pub enum Subject {
     /// These blobs are no versions, and never will be. A blob with a label is not judged by this.
     #[doc(hidden)]
     Void(BlobRange),
+    #[doc(hidden)]
+    Identity(Name),
 }
 
 impl Subject {
@@ -126,10 +133,10 @@ impl Subject {
         }
     }
 
-    /// Whether this is about a bucket or an access key. There are few of these.
+    /// Whether this is about a bucket, an access key or a user. There are few of these.
     #[must_use]
     pub const fn is_setting(&self) -> bool {
-        matches!(self, Self::Bucket(_) | Self::BucketField { .. } | Self::Key(_))
+        matches!(self, Self::Bucket(_) | Self::BucketField { .. } | Self::Key(_) | Self::Identity(_))
     }
 }
 
@@ -199,6 +206,7 @@ enum Target<'a> {
     Setting(&'a Bucket, &'a SettingName),
     Deletion(&'a Bucket),
     Key(&'a KeyId),
+    Identity(&'a Name),
     Version(&'a ObjectPath, Version, Option<VersionField>),
     Removal(&'a ObjectPath, Version),
     Sharing(&'a Commit, Version),
@@ -241,6 +249,9 @@ impl<'a> Watched<'a> {
             CatalogRequest::AccessKeys(KeyRequest::Add(key)) => return Some(Self(Target::Key(&key.id))),
             CatalogRequest::AccessKeys(KeyRequest::Enable { id, .. } | KeyRequest::Remove { id }) => {
                 return Some(Self(Target::Key(id)));
+            }
+            CatalogRequest::Upkeep(UpkeepRequest::Lease(LeaseRequest::Identity(request))) => {
+                return request.changed().map(|name| Self(Target::Identity(name)));
             }
             CatalogRequest::AccessKeys(KeyRequest::Read { .. })
             | CatalogRequest::Lifecycle(LifecycleRequest::TakeTurn { .. })
@@ -298,6 +309,7 @@ impl<'a> Watched<'a> {
             Target::Bucket(_)
             | Target::Setting(..)
             | Target::Key(_)
+            | Target::Identity(_)
             | Target::Version(..)
             | Target::Removal(..)
             | Target::Sharing(..) => None,
@@ -327,6 +339,7 @@ impl<'a> Watched<'a> {
                 | CatalogAnswer::BucketCreated
                 | CatalogAnswer::BucketDeleted
                 | CatalogAnswer::AccessKeys(KeyAnswer::Done)
+                | CatalogAnswer::Upkeep(UpkeepAnswer::Swapped(true))
         );
         match self.0 {
             Target::Sharing(Commit { path, blob, state, .. }, version) => {
@@ -346,6 +359,7 @@ impl<'a> Watched<'a> {
             | Target::Setting(..)
             | Target::Deletion(_)
             | Target::Key(_)
+            | Target::Identity(_)
             | Target::Version(..)
                 if !is_done =>
             {
@@ -365,6 +379,7 @@ impl<'a> Watched<'a> {
                 Subject::Deletion { bucket: bucket.clone(), created: before.and_then(|before| before.created) },
             ],
             Target::Key(id) => alloc::vec![Subject::Key(id.clone())],
+            Target::Identity(name) => alloc::vec![Subject::Identity(name.clone())],
             Target::Version(path, version, field) => alloc::vec![Subject::of_version(path.clone(), version, field)],
         }
     }
@@ -380,6 +395,7 @@ impl fmt::Display for Subject {
             Self::Deletion { bucket, created: None } => write!(f, "deletion {bucket}"),
             Self::Deletion { bucket, created: Some(created) } => write!(f, "deletion {bucket} {}", created.as_millis()),
             Self::Key(id) => write!(f, "key {id}"),
+            Self::Identity(name) => write!(f, "identity {name}"),
             Self::Void(ids) => write!(f, "void {} {}", ids.first(), ids.last()),
             Self::Upload(id) => write!(f, "upload {}", id.as_str()),
             Self::Sharing { path, version, manifest, pieces } => {
@@ -430,6 +446,7 @@ fn read_subject(text: &str) -> Option<Subject> {
             None => Subject::Deletion { bucket: rest.parse().ok()?, created: None },
         },
         "key" => Subject::Key(rest.parse().ok()?),
+        "identity" => Subject::Identity(Name::read(rest)?),
         "upload" => Subject::Upload(UploadId::new(rest)?),
         "void" => {
             let (first, last) = rest.split_once(' ')?;

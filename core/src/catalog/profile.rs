@@ -103,6 +103,9 @@ impl CatalogRequest {
             Self::ForgetGarbage { limit, .. } => (WritesOnce, *limit),
             Self::ExpireTombstones { paths, .. } => (WritesOnce, paths.len()),
             Self::DeleteBucket { .. } => (WritesOnce, KEYS_CLEARED_AT_A_TIME),
+            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Identity(request))) if request.changed().is_none() => {
+                (Reads, if request.reads_all() { MANY } else { 1 })
+            }
             Self::Upkeep(UpkeepRequest::Repairs { steps, .. }) => (WritesOnce, steps.len()),
             Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(all)))) => (WritesOnce, all.len()),
             Self::Upkeep(UpkeepRequest::Lease(_))

@@ -18,7 +18,9 @@ use alloc::vec::Vec;
 
 use super::changes::{ChangePage, ChangeRequest, Subject};
 use super::listing::{ListQuery, Page, TaggedPage};
+use super::records::IdentityRequest;
 use super::stale::{CatalogStatus, Reading};
+use super::upkeep::UpkeepAnswer;
 use super::uploads::id::UploadId;
 use super::version_listing::{ListedVersion, VersionPage, VersionQuery, WhichVersion};
 use super::{
@@ -27,6 +29,7 @@ use super::{
     UploadRecord, UploadRequest, VersionRecord, Versioning,
 };
 use crate::auth::access_key::{AccessKey, KeyId};
+use crate::auth::identity::{Identity, Name};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::object::{BlobId, Bucket, BucketSize, ObjectPath, Retention, Version};
@@ -141,6 +144,18 @@ pub(crate) fn bucket_configuration(bucket: Bucket) -> Query<Option<BucketSetting
 /// How much each bucket holds; `None` if the catalog does not know yet.
 pub fn bucket_sizes() -> Query<Option<Vec<(Bucket, BucketSize)>>> {
     query!(CatalogRequest::BucketSizes, CatalogAnswer::BucketSizes(sizes) => sizes)
+}
+
+/// One user, group, policy or service account, or all.
+#[doc(hidden)]
+pub fn identities(only: Option<&Name>) -> Query<Vec<(Name, Identity)>> {
+    query!(IdentityRequest::read(only), CatalogAnswer::Upkeep(UpkeepAnswer::Identities(all)) => all)
+}
+
+/// Replaces one of them if it still is `old`, and tells whether it is `new` now.
+#[doc(hidden)]
+pub fn swap_identity(name: Name, old: Option<Identity>, new: Option<Identity>) -> Query<bool> {
+    query!(IdentityRequest::swap(name, old, new), CatalogAnswer::Upkeep(UpkeepAnswer::Swapped(is_done)) => is_done)
 }
 
 /// One access key, or all, ordered by id.

@@ -6,6 +6,7 @@
 //! | kind          | key                      | members of the value, which is a JSON object            |
 //! |---------------|--------------------------|---------------------------------------------------------|
 //! | `access key`  | its id                   | `secret`, `name`, `access`, `is_enabled`, `created`     |
+//! | `identity`    | its kind and name        | those of a user, group, policy or service account       |
 //! | `sick report` | the run of an API server | `servers`, `until`                                      |
 //! | `lease`       | the task                 | `holder`, `until`                                       |
 //! | `upkeep`      | the task                 | `lease`, the last `result`, `is_paused`                 |
@@ -15,6 +16,7 @@
 //!
 //! Times are milliseconds since 1970 by the catalog's clock.
 
+mod identities;
 mod leases;
 mod runs;
 #[cfg(test)]
@@ -30,6 +32,8 @@ use core::time::Duration;
 
 use serde_json::{Value, json};
 
+#[doc(hidden)]
+pub use self::identities::IdentityRequest;
 pub use self::leases::leases;
 use super::stale::{CatalogId, Reading};
 use super::upkeep::{Owners, UpkeepAnswer};
@@ -133,7 +137,7 @@ pub fn access_keys(request: &KeyRequest) -> Procedure<'_, CatalogAnswer> {
     })
 }
 
-fn key_to_json(AccessKey { id: _, secret, name, access, is_enabled, created }: &AccessKey) -> Value {
+fn key_to_json(AccessKey { id: _, secret, name, access, is_enabled, created, holder: _ }: &AccessKey) -> Value {
     let (secret, access, created) = (secret.expose(), access.to_string(), created.as_millis());
     json!({ "secret": secret, "name": name, "access": access, "is_enabled": is_enabled, "created": created })
 }

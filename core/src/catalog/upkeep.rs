@@ -1,5 +1,8 @@
 //! What API servers ask the catalog in order to repair many blobs at a time, and to divide the upkeep among them.
 
+use super::records::IdentityRequest;
+use crate::auth::identity::{Identity, Name};
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -72,6 +75,8 @@ pub enum LeaseRequest {
     /// Adds to the owners whose disks this store uses. Answered by [`UpkeepAnswer::Owners`], as they were before.
     #[doc(hidden)]
     AddOwners(Owners),
+    #[doc(hidden)]
+    Identity(Box<IdentityRequest>),
 }
 
 /// Whose disks a store uses.
@@ -141,6 +146,11 @@ pub enum UpkeepAnswer {
     /// How long ago each range was first named. `None` if the catalog is stale.
     #[doc(hidden)]
     Voided(Option<Vec<Duration>>),
+    #[doc(hidden)]
+    Identities(Vec<(Name, Identity)>),
+    /// Whether the record is the new one now.
+    #[doc(hidden)]
+    Swapped(bool),
 }
 
 /// Who does a task.
@@ -158,5 +168,11 @@ pub enum LeaseAnswer {
 impl From<LeaseRequest> for CatalogRequest {
     fn from(request: LeaseRequest) -> Self {
         Self::Upkeep(UpkeepRequest::Lease(request))
+    }
+}
+
+impl From<IdentityRequest> for CatalogRequest {
+    fn from(request: IdentityRequest) -> Self {
+        LeaseRequest::Identity(Box::new(request)).into()
     }
 }

@@ -48,6 +48,7 @@ impl Survey<'_> {
         .await?;
         self.settle_parts(true).await?;
         self.report_buckets(&buckets);
+        self.plan_identities().await?;
         self.changes_of_keys().await.map(drop)
     }
 
@@ -84,6 +85,11 @@ impl Survey<'_> {
         for request in self.changes_of_keys().await? {
             outside.write(CatalogRequest::AccessKeys(request)).await?;
         }
+        let identities = self.plan_identities().await?;
+        for request in identities.requests {
+            outside.write(request.into()).await?;
+        }
+        outside.adopt(identities.logged, 0).await?;
         outside.adopt(self.logged_settings().await?, 0).await?;
         outside.adopt(self.unlogged_retention(&buckets).into_iter().collect(), 0).await?;
 
@@ -125,9 +131,8 @@ impl Survey<'_> {
         let (buckets, mut keys) = (self.buckets(choices).await?, outside.groups("key"));
         let settings =
             self.log.revisions_of_buckets().into_iter().map(|(subject, revision)| Change { subject, revision });
-        outside
-            .adopt(settings.chain(self.log.keys.values().map(|(entry, _)| entry.change.clone())).collect(), 1)
-            .await?;
+        let of_access = self.log.keys.values().chain(self.log.identities.values());
+        outside.adopt(settings.chain(of_access.map(|(entry, _)| entry.change.clone())).collect(), 1).await?;
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &buckets, choices, Pass::Writing)? {
             let logged = plans.iter().flat_map(|plan| plan.logged.clone());
             outside

@@ -12,6 +12,7 @@ use super::finding::{Clue, Finding, SEPARATOR};
 use super::holders::Moved;
 use super::{Event, Groups, Options, Outside, PAGE, Pass, Recovery, RecoveryError, SettingsSource, garbled};
 use crate::auth::access_key::KeyId;
+use crate::auth::identity::Name;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Batch, BucketField, Change, Entry, Fact, MIGRATED, Subject, VersionField, entries_of};
@@ -37,6 +38,7 @@ pub(super) enum Origin {
 pub(super) struct Log {
     pub(super) buckets: BTreeMap<Bucket, (Entry, Origin)>,
     pub(super) keys: BTreeMap<KeyId, (Entry, Origin)>,
+    pub(super) identities: BTreeMap<Name, (Entry, Origin)>,
     /// When the deleted buckets of each name were created, and when they were deleted.
     pub(super) deletions: BTreeMap<Bucket, BTreeSet<(Option<WallTime>, WallTime)>>,
     /// The blobs that are no versions, with the revisions of their entries.
@@ -139,6 +141,7 @@ impl Log {
                 keep_later(self.fields.entry((bucket, settings.record.created)).or_default(), field, entry, origin);
             }
             Subject::Key(id) => keep_later(&mut self.keys, id, entry, origin),
+            Subject::Identity(name) => keep_later(&mut self.identities, name, entry, origin),
             Subject::Deletion { bucket, created } => {
                 self.deletions.entry(bucket).or_default().insert((created, WallTime::from_millis(revision)));
             }

@@ -44,7 +44,14 @@ impl Operation {
 }
 
 /// The query parameters of both interfaces that say which version is meant, or what is changed. Others may contain secrets.
-const LOGGED: [&str; 12] = [
+const LOGGED: [&str; 19] = [
+    "accessKey",
+    "status",
+    "name",
+    "group",
+    "policyName",
+    "userOrGroup",
+    "who",
     "version",
     "versionId",
     "key",

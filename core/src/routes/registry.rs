@@ -87,6 +87,8 @@ pub enum Handler {
     Traffic,
     Rebalancing,
     Redundancy,
+    /// The providers of single sign-on, and the beginning of a login there.
+    SignOn,
 }
 
 /// What a server must have to offer a route.

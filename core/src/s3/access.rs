@@ -21,9 +21,11 @@
 //! | get round a retention in governance mode | to write in all buckets, without prefixes |
 //! | upload from a form | to write the key in the form, with the key that signed the form |
 //!
-//! The [`BucketPolicy`] of a bucket may allow more, or deny something: a [`BucketGuard`] decides with both.
+//! The [`BucketPolicy`] of a bucket may allow more, or deny something: a [`BucketGuard`] decides with both. Users and their
+//! keys have policies in place of an [`Access`] (`grants.rs`), and the same guard decides about them.
 
 mod governance;
+mod grants;
 mod guard;
 
 mod known;
@@ -31,8 +33,15 @@ mod policy;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::grants::{Attached, Grants, Standing};
 pub use self::guard::{BucketGuard, HiddenDetails, refusal};
+pub(crate) use self::guard::{FULL, denied};
 pub use self::known::KnownKeys;
+#[doc(hidden)]
+pub use self::policy::IdentityPolicy;
+pub(crate) use self::policy::{
+    ADMIN_ACTIONS, BUILT_IN, EVERYTHING, action_named, call_needing, copies_tags, line_of, name_given_twice,
+};
 pub use self::policy::{
     BucketPolicy, Decision, MAX_POLICY_BYTES, Need, RequestContext, SignaturePlace, Signer, is_public,
     settings_for_public,

@@ -91,7 +91,7 @@ codes! {
     InvalidStorageClass 400 "The storage class is unknown."
     InvalidTag 400 "A tag is invalid."
     InvalidTargetBucketForLogging 400 "The target bucket for logging does not exist or is not yours."
-    InvalidToken 400 "The token is invalid: the keys of this server have no session tokens."
+    InvalidToken 400 "The session token is invalid: only temporary keys of this store have one."
     InvalidURI 400 "The URI is invalid: write escapes as %XX, and use UTF-8."
     KeyTooLongError 400 "The key is longer than 1,024 bytes."
     MalformedACLError 400 "The ACL is malformed."

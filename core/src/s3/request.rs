@@ -122,10 +122,18 @@ impl<'a> RequestHead<'a> {
     }
 
     /// The value of the first query parameter with this name, in any case.
-    pub(super) fn parameter(&self, name: &str) -> Result<Option<Cow<'a, str>>, S3Error> {
+    pub(crate) fn parameter(&self, name: &str) -> Result<Option<Cow<'a, str>>, S3Error> {
         let mut parameters = self.raw_parameters();
         let parameter = parameters.find(|(sent, _)| name_of(sent).eq_ignore_ascii_case(name.as_bytes()));
         parameter.map(|(_, value)| decode(value, Part::Query)).transpose()
+    }
+
+    /// The values of all query parameters with this name.
+    pub(crate) fn parameters(&self, name: &str) -> Result<Vec<Cow<'a, str>>, S3Error> {
+        self.raw_parameters()
+            .filter(|(raw, _)| *raw == name.as_bytes())
+            .map(|(_, value)| decode(value, Part::Query))
+            .collect()
     }
 
     /// The names of all headers and parameters with this prefix, in lower case, sorted and without duplicates.

@@ -27,6 +27,8 @@ use alloc::borrow::Cow;
 use alloc::string::{String, ToString as _};
 use core::time::Duration;
 
+use sha2::{Digest as _, Sha256};
+
 pub use self::altered::{CHANGED_PART, seems_proxied};
 pub use self::form::FormClaim;
 pub use self::key::{Scope, SigningKey};
@@ -74,17 +76,33 @@ impl<'a> Claim<'a> {
     /// # Errors
     /// If the claim is malformed, was signed more than [`MAX_SKEW`] before or after `now`, or has expired.
     pub fn read(head: &RequestHead<'a>, domains: &[&str], now: WallTime) -> Result<Option<Self>, S3Error> {
-        if head.header("x-amz-security-token")?.is_some_and(|token| !token.is_empty()) {
-            return Err(ErrorCode::InvalidToken.into());
+        match session_token(head)? {
+            Some(_) => Err(ErrorCode::InvalidToken.into()),
+            None => Self::read_beside_token(head, domains, now),
         }
+    }
+
+    /// Reads the claim of a request to STS. Clients do not send the hash of its body, but sign it.
+    pub(crate) fn read_for_sts(head: &RequestHead<'a>, body: &[u8], now: WallTime) -> Result<Option<Self>, S3Error> {
+        let body = Some(PayloadText::Hashed(Sha256::digest(body).into()));
+        head.header("authorization")?.map(|header| authorization::read(head, header, body, now)).transpose()
+    }
+
+    /// Like [`read`](Self::read), for a caller that looks at the [session token](session_token) itself.
+    pub(crate) fn read_beside_token(
+        head: &RequestHead<'a>,
+        domains: &[&str],
+        now: WallTime,
+    ) -> Result<Option<Self>, S3Error> {
         let header = head.header("authorization")?;
         let presigned = presigned::Parameters::read(head)?;
         let old = Version2::of_query(head, domains, now)?;
         match (header, presigned, old) {
+            (None, None, None) if session_token(head)?.is_some() => Err(ErrorCode::InvalidToken.into()),
             (None, None, None) => Ok(None),
             (Some(header), None, None) => match header.strip_prefix("AWS ") {
                 Some(credential) => Version2::of_header(head, credential, domains, now).map(Some),
-                None => authorization::read(head, header, now).map(Some),
+                None => authorization::read(head, header, None, now).map(Some),
             },
             (None, Some(parameters), None) => parameters.claim(head, now).map(Some),
             (None, None, Some(claim)) => Ok(Some(claim)),
@@ -168,6 +186,15 @@ impl<'a> Claim<'a> {
                 Payload::anonymous(head)
             }
         }
+    }
+}
+
+/// The token of a temporary key, from a header or from the query of a link.
+pub(crate) fn session_token<'a>(head: &RequestHead<'a>) -> Result<Option<Cow<'a, str>>, S3Error> {
+    const NAME: &str = "x-amz-security-token";
+    match head.header(NAME)?.filter(|token| !token.is_empty()) {
+        Some(token) => Ok(Some(token.into())),
+        None => Ok(head.parameter(NAME)?.filter(|token| !token.is_empty())),
     }
 }
 

@@ -11,7 +11,7 @@ const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// A time for XML, in whole seconds. S3 also writes `.000`, and some clients compare the time with the `Last-Modified`
 /// header, which has whole seconds.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct XmlTime(pub(super) WallTime);
+pub(crate) struct XmlTime(pub(crate) WallTime);
 
 /// A time for a header: `Sun, 20 Dec 2026 12:07:14 GMT`.
 #[derive(Debug, Clone, Copy)]

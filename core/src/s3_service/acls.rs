@@ -23,7 +23,11 @@ impl Service {
         sent: Option<CannedAcl>,
     ) -> Result<Option<Acl>, S3Error> {
         let settings = self.settings(&path.bucket).await?;
-        let is_within = client.access().is_some_and(|access| access.may(Right::Write, &path.bucket, path.key.as_str()));
+        let is_within = match client.grants().map_or(client.access(), |grants| grants.access.as_ref()) {
+            Some(access) => access.may(Right::Write, &path.bucket, path.key.as_str()),
+            // An ACL names keys, so what a user stores belongs to the owner of the bucket.
+            None => client.grants().is_some(),
+        };
         settings.guard().acl_of_new(sent, client.signer().as_ref(), is_within)
     }
 

@@ -17,7 +17,7 @@ use crate::s3::error::{ErrorCode, ErrorSubject, S3Error};
 use crate::s3::time::HttpDate;
 
 /// The header that identifies a request in logs.
-const REQUEST_ID: &str = "x-amz-request-id";
+pub(super) const REQUEST_ID: &str = "x-amz-request-id";
 
 /// The longest time without data for a client whose request takes long. boto3 gives up after a minute.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
@@ -118,8 +118,11 @@ impl Service {
         HttpDate(written.min(self.host.time_of_day()))
     }
 
-    /// Gives a response its id.
+    /// Gives a response its id. That of an error has it already, and repeats it in its body.
     pub(super) fn identified(&self, head: Head) -> Head {
+        if head.error.is_some() {
+            return head;
+        }
         head.header_of(REQUEST_ID, format_args!("{:016X}", self.host.random()))
     }
 

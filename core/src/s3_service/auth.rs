@@ -1,22 +1,24 @@
 //! Finds out whose key a client has, on both interfaces: by its signature, its secret, or its session of the console.
 
-use alloc::borrow::ToOwned as _;
+use alloc::borrow::{Cow, ToOwned as _};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+use super::members::Member;
 use super::{Entrance, Note, Request, Service};
 use crate::auth::access_key::{Access, AccessKey, KeyId, SecretKey};
 use crate::auth::failed_logins::FailedLogins;
 use crate::catalog::query;
+use crate::object::Bucket;
 use crate::routes::access::BasicLogin;
 use crate::routes::console::Session;
-use crate::s3::access::{KnownKeys, SignaturePlace, Signer};
+use crate::s3::access::{FULL, Grants, KnownKeys, SignaturePlace, Signer};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
-use crate::s3::signature::{CHANGED_PART, Claim, FormClaim, Payload, Scope, SigningKey};
+use crate::s3::signature::{CHANGED_PART, Claim, FormClaim, Payload, Scope, SigningKey, session_token};
 
 /// How many signing keys are cached. A client needs one per day and region.
 const MAX_SIGNING_KEYS: usize = 4096;
@@ -53,6 +55,15 @@ impl<'a> Proof<'a> {
             Self::Session(session, _) => session.key().as_str(),
         }
     }
+
+    /// The session token, if the key is a temporary one.
+    fn token(self, request: &Request<'a>) -> Result<Option<Cow<'a, str>>, S3Error> {
+        match self {
+            Self::Signature(_) => session_token(&request.head),
+            Self::Form(claim) => Ok(claim.token.map(Cow::Borrowed)),
+            Self::Password(_) | Self::Session(..) => Ok(None),
+        }
+    }
 }
 
 /// A client that has proven to have a key, or has a link or a form from somebody who has it.
@@ -67,9 +78,33 @@ pub struct Login {
     is_version_2: bool,
     /// The policy that a form has signed. Empty for other proofs.
     pub(super) form_policy: Vec<u8>,
+    /// Set if the rights come from policies.
+    pub(super) member: Option<Arc<Member>>,
+}
+
+/// Whom an id stands for.
+#[derive(Clone)]
+pub(super) enum Candidate {
+    /// The root key or an access key.
+    Key(Arc<AccessKey>),
+    Member(Arc<Member>),
+}
+
+impl Candidate {
+    pub(super) fn key(&self) -> &Arc<AccessKey> {
+        match self {
+            Self::Key(key) => key,
+            Self::Member(member) => &member.key,
+        }
+    }
 }
 
 impl Login {
+    /// Whether its signature covers the whole request, and is used by the one who has made it.
+    pub(super) fn is_direct(&self) -> bool {
+        self.place == SignaturePlace::Header && !self.is_version_2
+    }
+
     pub(super) const fn note(&self) -> Note<'_> {
         Note::Login { key: &self.key, is_root: self.is_root }
     }
@@ -80,14 +115,32 @@ impl Login {
 pub(super) struct Client<'a>(pub(super) Option<&'a Login>);
 
 impl<'a> Client<'a> {
-    /// What the key of the client may do, besides what policies allow.
+    /// What the key of the client may do, besides what policies allow. `None` if it has [grants](Self::grants).
     pub(super) fn access(self) -> Option<&'a Access> {
-        self.0.map(|login| &login.key.access)
+        self.0.filter(|login| login.member.is_none()).map(|login| &login.key.access)
+    }
+
+    /// The rights of a user, a service account or a temporary key.
+    pub(super) fn grants(self) -> Option<&'a Grants> {
+        self.0?.member.as_ref().map(|member| &member.grants)
+    }
+
+    /// The rights of any client with a key, as grants.
+    pub(super) fn as_grants(self) -> Option<Cow<'a, Grants>> {
+        let of_key = |login: &Login| {
+            Cow::Owned(Grants { access: Some(login.key.access.clone()), ..Grants::of(login.key.id.clone()) })
+        };
+        self.grants().map(Cow::Borrowed).or_else(|| self.0.map(of_key))
+    }
+
+    /// The client as the checks of Object Lock know it.
+    pub(super) fn governing(self, bucket: &Bucket) -> Option<&'a Access> {
+        self.grants().map_or(self.access(), |grants| grants.governs(bucket).then_some(&FULL))
     }
 
     pub(super) fn signer(self) -> Option<Signer<'a>> {
         self.0.map(|&Login { ref key, is_root, place, is_version_2, .. }| Signer {
-            key: &key.id,
+            key: self.grants().map_or(&key.id, |grants| &grants.principal),
             is_root,
             place,
             is_version_2,
@@ -105,8 +158,8 @@ impl Service {
         if request.is_plain() {
             return Box::pin(self.authenticate_discreetly(request, proof)).await;
         }
-        let key = self.find_key(proof.key_id()).await?;
-        self.prove(request, proof, &key)
+        let found = self.find(proof.key_id(), proof.token(request)?.as_deref()).await?;
+        self.prove(request, proof, &found)
     }
 
     /// A wrong secret takes as long as an unknown id: both ask the catalog once and compare two secrets.
@@ -115,20 +168,20 @@ impl Service {
         if matches!(proof, Proof::Signature(claim) if *claim.scope() == Scope::VERSION_2) {
             return Err(S3Error::new(ErrorCode::InvalidRequest).with_message("sign the request with AWS4-HMAC-SHA256"));
         }
-        let id = proof.key_id();
-        let known = self.known_key(id);
-        if let (Ok(login), Some(_)) = (self.prove(request, proof, known.as_ref().unwrap_or(&self.nobody)), known) {
+        let (id, token, nobody) = (proof.key_id(), proof.token(request)?, Candidate::Key(Arc::clone(&self.nobody)));
+        let known = self.known(id, token.as_deref());
+        if let (Ok(login), Some(_)) = (self.prove(request, proof, known.as_ref().unwrap_or(&nobody)), known) {
             return Ok(login);
         }
         // The key may have another secret by now.
-        let learned = match self.read_key(id).await {
+        let learned = match self.read(id, token.as_deref()).await {
             // The catalog may have a key with the id of the root key, which does not count. Where it cannot know better, a
             // wrong secret must count as a failed login.
             _ if self.is_root(id) || !self.config.has_catalog => None,
             Err(error) if error.code() == ErrorCode::ServiceUnavailable => return Err(error),
             read => read.ok(),
         };
-        match self.prove(request, proof, learned.as_ref().unwrap_or(&self.nobody)) {
+        match self.prove(request, proof, learned.as_ref().unwrap_or(&nobody)) {
             proven if learned.is_some() => proven,
             Err(error) if error.detail(CHANGED_PART).is_none() => Err(error),
             // Everybody knows the secret that unknown ids are compared with. The answer must not show that it fits.
@@ -146,8 +199,8 @@ impl Service {
     }
 
     /// Checks that the key is enabled, and that the client knows its secret.
-    fn prove(&self, request: &Request<'_>, proof: Proof<'_>, key: &Arc<AccessKey>) -> Result<Login, S3Error> {
-        let login = self.login_of(key);
+    fn prove(&self, request: &Request<'_>, proof: Proof<'_>, found: &Candidate) -> Result<Login, S3Error> {
+        let (key, login) = (found.key(), self.login_of(found));
         let is_right = match proof {
             Proof::Signature(claim) => {
                 let target = match request.entrance {
@@ -174,14 +227,64 @@ impl Service {
     }
 
     /// The login of a client that has this key and has signed nothing.
-    pub(super) fn login_of(&self, key: &Arc<AccessKey>) -> Login {
+    pub(super) fn login_of(&self, found: &Candidate) -> Login {
+        let member = if let Candidate::Member(member) = found { Some(Arc::clone(member)) } else { None };
         Login {
-            key: Arc::clone(key),
-            is_root: self.is_root(key.id.as_str()),
+            key: Arc::clone(found.key()),
+            is_root: member.is_none() && self.is_root(found.key().id.as_str()),
+            member,
             payload: Payload::Unsigned,
             place: SignaturePlace::Header,
             is_version_2: false,
             form_policy: Vec::new(),
+        }
+    }
+
+    /// The login of a session of the console, whose key was checked a moment ago.
+    pub(super) async fn login_with(&self, key: &Arc<AccessKey>) -> Result<Login, S3Error> {
+        if key.holder.is_none() {
+            return Ok(self.login_of(&Candidate::Key(Arc::clone(key))));
+        }
+        let found = self.find(key.id.as_str(), None).await?;
+        if key.is_revoked_by(Some(found.key())) {
+            Err(ErrorCode::InvalidAccessKeyId.into())
+        } else {
+            Ok(self.login_of(&found))
+        }
+    }
+
+    /// Whether the running requests of a user, a service account or a temporary key must end. They go on if that is unknown.
+    #[doc(hidden)]
+    pub async fn is_revoked(&self, key: &AccessKey) -> bool {
+        let key = key.holder.as_ref().and_then(|holder| holder.parent.as_deref()).unwrap_or(key);
+        match self.find(key.id.as_str(), None).await {
+            Ok(found) => key.is_revoked_by(Some(found.key())),
+            Err(error) => error.code() == ErrorCode::InvalidAccessKeyId,
+        }
+    }
+
+    /// Whom this id stands for, with this session token. Asks the catalog only if necessary.
+    pub(super) async fn find(&self, id: &str, token: Option<&str>) -> Result<Candidate, S3Error> {
+        match self.known(id, token) {
+            Some(found) => Ok(found),
+            None => Box::pin(self.read(id, token)).await,
+        }
+    }
+
+    fn known(&self, id: &str, token: Option<&str>) -> Option<Candidate> {
+        let key = token.is_none().then(|| self.known_key(id)).flatten();
+        key.map(Candidate::Key).or_else(|| self.known_member(id, token).map(Candidate::Member))
+    }
+
+    async fn read(&self, id: &str, token: Option<&str>) -> Result<Candidate, S3Error> {
+        if let Some(token) = token {
+            return self.read_temporary(id, token).await.map(Candidate::Member);
+        }
+        match self.read_key(id).await {
+            Err(unknown) if unknown.code() == ErrorCode::InvalidAccessKeyId => {
+                self.read_member(id).await?.map(Candidate::Member).ok_or(unknown)
+            }
+            read => read.map(Candidate::Key),
         }
     }
 
@@ -193,7 +296,10 @@ impl Service {
         check: impl FnOnce(&SigningKey) -> Result<T, S3Error>,
     ) -> Result<T, S3Error> {
         if !key.is_enabled {
-            return Err(S3Error::new(ErrorCode::InvalidAccessKeyId).with_message("The access key is disabled."));
+            return Err(S3Error::new(ErrorCode::InvalidAccessKeyId).with_message(match key.holder {
+                Some(_) => "The access key is disabled or has expired, or its user is disabled.",
+                None => "The access key is disabled.",
+            }));
         }
         let slot = (key.id.clone(), scope.clone());
         let cached = self.host.state(|state| {

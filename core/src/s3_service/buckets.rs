@@ -5,15 +5,16 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+use super::auth::Client;
 use super::{Context, Exchange, Reply, Request, Service, answer, is_reserved};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
-use crate::auth::access_key::Access;
 use crate::base::time::WallTime;
 use crate::catalog::changes::Watched;
 use crate::catalog::query::{self, Deleted, Query};
 use crate::catalog::{BucketLock, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest};
 use crate::object::{Bucket, ObjectPath};
 use crate::s3::access::BucketGuard;
+use crate::s3::access::{Need, denied};
 use crate::s3::acl::{Acl, CannedAcl, Ownership, User};
 use crate::s3::answer::{self as documents, ListedBucket};
 use crate::s3::body::{CreateBucket, Versioning};
@@ -68,17 +69,42 @@ impl Service {
         found.into_iter().next().ok_or_else(|| no_such_bucket(bucket))
     }
 
-    pub(super) async fn list_buckets(&self, list: &ListBuckets, access: &Access) -> Result<Reply, S3Error> {
+    /// The buckets that a client sees.
+    pub(super) async fn visible_buckets(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+    ) -> Result<Vec<BucketRecord>, S3Error> {
         let mut buckets = self.query(query::bucket_records(None)).await?;
         if self.is_hidden(&Bucket::objects()).await? {
             buckets.retain(|record| record.bucket != Bucket::objects());
         }
+        let sees_all = self.decide_globally(request, client, "ListAllMyBuckets");
+        let sees = |bucket| {
+            client
+                .grants()
+                .map_or(client.access().is_some_and(|access| access.sees(bucket)), |grants| grants.sees(bucket))
+        };
+        let visible =
+            buckets.iter().filter(|record| !is_reserved(&record.bucket) && (sees_all.is_ok() || sees(&record.bucket)));
+        let visible: Vec<_> = visible.cloned().collect();
+        // MinIO refuses a user who sees none. The console would have nothing to show.
+        let is_refused = visible.is_empty()
+            && request.is_at_s3_address()
+            && client.grants().is_some_and(|grants| grants.access.is_none());
+        sees_all.err().filter(|_| is_refused).map_or(Ok(visible), |why| Err(denied(why)))
+    }
+
+    pub(super) async fn list_buckets(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        list: &ListBuckets,
+    ) -> Result<Reply, S3Error> {
+        let mut buckets = self.visible_buckets(request, client).await?;
         buckets.retain(|record| {
             let name = record.bucket.as_str();
-            !is_reserved(&record.bucket)
-                && access.sees(&record.bucket)
-                && name.starts_with(&list.prefix)
-                && list.after.as_deref().is_none_or(|after| name > after)
+            name.starts_with(&list.prefix) && list.after.as_deref().is_none_or(|after| name > after)
         });
         // The bucket `objects` has no creation time, because it has always existed.
         let created = |record: &BucketRecord| record.created.unwrap_or(WallTime::EPOCH);
@@ -90,7 +116,7 @@ impl Service {
     }
 
     /// Whether ListBuckets leaves this bucket out, because [nobody uses it](unused_bucket).
-    async fn is_hidden(&self, bucket: &Bucket) -> Result<bool, S3Error> {
+    pub(super) async fn is_hidden(&self, bucket: &Bucket) -> Result<bool, S3Error> {
         Ok(self.config.hides_unused_bucket
             && *bucket == Bucket::objects()
             && unused_bucket::is_unused(&self.current_settings(bucket).await?))
@@ -119,7 +145,18 @@ impl Service {
         let acl = acl.map(|acl| (BucketSetting::Acl, acl.to_string()));
         let wanted: Vec<(BucketSetting, String)> = [tags, ownership, acl].into_iter().flatten().collect();
         let has_settings = has_locks || !wanted.is_empty();
-        if has_settings && !cx.client.access().is_some_and(|access| access.sets_up(&bucket)) {
+        if let Some(grants) = cx.client.grants() {
+            let of_locks = [BucketSetting::ObjectLock, BucketSetting::Versioning].into_iter().filter(|_| has_locks);
+            let context = self.policy_context(cx.request, &cx.request.head, cx.client);
+            for setting in wanted.iter().map(|(setting, _)| *setting).chain(of_locks) {
+                let call = S3Call::Bucket {
+                    bucket: bucket.clone(),
+                    call: BucketCall::Setting { setting, action: SettingAction::Put },
+                };
+                let need = Need::of(&call).ok_or_else(answer::unexpected)?;
+                grants.decide(&need, &context, |access| access.sets_up(&bucket)).map_err(denied)?;
+            }
+        } else if has_settings && !cx.client.access().is_some_and(|access| access.sets_up(&bucket)) {
             let message = "This access key may create the bucket only without settings: they need a key that can read and \
                            write the whole bucket.";
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
@@ -216,7 +253,7 @@ impl Service {
             }
             (BucketSetting::ObjectLock, SettingAction::Put) => {
                 let lock = BucketLock::read(&cx.document().await?)?;
-                lock.check_change(settings.record.lock, cx.client.access())?;
+                lock.check_change(settings.record.lock, cx.client.governing(bucket))?;
                 self.configure_locks(bucket, lock).await?;
                 return Ok(answer::empty(200));
             }

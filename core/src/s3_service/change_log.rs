@@ -290,6 +290,10 @@ impl changes::Source for Service {
     fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>> {
         self.host.seal(key)
     }
+
+    fn seal_text(&self, text: String) -> BoxFuture<'_, Option<String>> {
+        self.host.seal_text(text)
+    }
 }
 
 fn unavailable(failure: CatalogFailure) -> S3Error {

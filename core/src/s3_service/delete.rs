@@ -220,7 +220,7 @@ impl Service {
         let (named, expected) = DeleteObjects::read_with_conditions(&cx.document().await?)?;
         let (request, client) = (cx.request, cx.client);
         // A policy can take a while to decide. Other tasks get their turn between any two decisions.
-        let has_policy = !self.settings(bucket).await?.guard().is_idle();
+        let has_policy = client.grants().is_some() || !self.settings(bucket).await?.guard().is_idle();
         let mut outcomes = Vec::with_capacity(named.objects.len());
         for (objects, expected) in named.objects.chunks(AT_A_TIME).zip(expected.chunks(AT_A_TIME)) {
             let deleted = objects.iter().zip(expected).enumerate().map(async |(place, (object, expected))| {

@@ -4,9 +4,11 @@
 //! A driver may drop any of these futures. It must then tell the state machine that the request is gone.
 
 use alloc::borrow::Cow;
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::future::ready;
 use core::pin::pin;
 use core::time::Duration;
 
@@ -16,7 +18,8 @@ use futures_util::future::{Either, select};
 use super::{Head, ReceivedBody, Sealing, Source, State};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation};
-use crate::auth::access_key::AccessKey;
+use crate::auth::access_key::{AccessKey, SecretKey};
+use crate::auth::openid::{IdToken, PublicKey, WebUrl};
 use crate::base::checksum::Checksum;
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
@@ -69,6 +72,40 @@ pub trait Host: Send + Sync {
     /// nothing to encrypt with.
     fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>>;
 
+    /// Like [`seal`](Self::seal), for the record of a user. Without it, as by default, users are lost with their catalog.
+    fn seal_text(&self, _text: String) -> BoxFuture<'_, Option<String>> {
+        Box::pin(ready(None))
+    }
+
+    /// Decrypts a body of MinIO's administration calls. `None` if that fails.
+    #[doc(hidden)]
+    fn open_admin_body(&self, _secret: SecretKey, _body: Vec<u8>) -> BoxFuture<'_, Option<Vec<u8>>> {
+        Box::pin(ready(None))
+    }
+
+    /// Encrypts a body of MinIO's administration calls. `None` if that fails.
+    #[doc(hidden)]
+    fn seal_admin_body(&self, _secret: SecretKey, _body: Vec<u8>) -> BoxFuture<'_, Option<Vec<u8>>> {
+        Box::pin(ready(None))
+    }
+
+    /// Calls a provider of single sign-on, and returns the status and at most 1 MiB of body. It follows no redirect.
+    #[doc(hidden)]
+    fn fetch(&self, _request: Fetch) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
+        Box::pin(ready(Err("this server calls no other".into())))
+    }
+
+    /// Whether this key has made the signature of an ID token.
+    #[doc(hidden)]
+    fn has_signed(&self, _key: &PublicKey, _token: &IdToken<'_>) -> bool {
+        false
+    }
+
+    #[doc(hidden)]
+    fn store_facts(&self) -> StoreFacts {
+        StoreFacts::default()
+    }
+
     /// The checksum that a blob with this content gets.
     fn blob_checksum(&self, content: &[u8]) -> Checksum;
 
@@ -96,6 +133,34 @@ pub trait Host: Send + Sync {
 
     /// Reports something for the log or the metrics.
     fn report(&self, event: Event<'_>);
+}
+
+/// A request to a provider of single sign-on. There is no `Debug`, because it has secrets.
+#[doc(hidden)]
+pub struct Fetch {
+    pub url: WebUrl,
+    /// The body of a POST. Without one, it is a GET.
+    pub form: Option<String>,
+    pub authorization: Option<String>,
+}
+
+/// What `mc admin info` shows besides the content of the catalog.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default)]
+pub struct StoreFacts {
+    /// How many disks may fail.
+    pub parity: usize,
+    pub disks: Vec<DiskFacts>,
+}
+
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct DiskFacts {
+    pub id: String,
+    pub path: String,
+    pub is_online: bool,
+    pub total_bytes: u64,
+    pub free_bytes: u64,
 }
 
 /// The body of a request as HTTP delivers it.
@@ -158,6 +223,8 @@ pub struct Stored {
 pub enum Note<'a> {
     /// The name of its operation, such as `GetObject`. There are few different ones.
     Operation(Cow<'static, str>),
+    /// It is a call of administration with this name, and no operation of S3. There are few different ones.
+    Administration(&'static str),
     /// Its client has proven to have this key.
     Login { key: &'a Arc<AccessKey>, is_root: bool },
     /// Its form names this object.
@@ -178,6 +245,8 @@ pub enum Event<'a> {
     MissingKey(&'a S3Error),
     /// A listing leaves out this upload of an earlier release, because no data server sends its marker.
     UploadUnreadable(&'a Key),
+    /// A provider of single sign-on cannot be used, or a login there does not count.
+    SignOnFailed { provider: &'a str, reason: &'a str },
     /// The data of a refused PUT stays until the catalog removes it.
     DataLeft(&'a S3Error),
 }

@@ -64,7 +64,11 @@ impl Service {
             return Ok(false);
         };
         let settings = self.settings(need.bucket()).await?;
-        Ok(settings.guard().may_bypass(&need, client.access(), &self.policy_context(request, &request.head, client)))
+        let (guard, context) = (settings.guard(), self.policy_context(request, &request.head, client));
+        Ok(match client.grants() {
+            Some(grants) => guard.lets_bypass(&need, grants, &context),
+            None => guard.may_bypass(&need, client.access(), &context),
+        })
     }
 
     /// Reads or changes the retention or the legal hold of a version.

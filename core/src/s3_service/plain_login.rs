@@ -26,7 +26,7 @@ impl Service {
             let outcome = self.authenticate(request, Proof::Password(&login)).await;
             return self.conclude(request, outcome, WRONG, false).await.inspect(arrival.note_login);
         }
-        let outcome = match Claim::read(&request.head, &[], self.host.time_of_day()) {
+        let outcome = match Claim::read_beside_token(&request.head, &[], self.host.time_of_day()) {
             Ok(Some(claim)) => self.authenticate(request, Proof::Signature(&claim)).await,
             Ok(None) => Err(ErrorCode::AccessDenied.into()),
             Err(error) => Err(error),

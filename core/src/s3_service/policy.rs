@@ -12,20 +12,25 @@ use super::copy::head_only;
 use super::{Context, Head, Login, Reply, Request, Service, answer, read_call};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
-use crate::auth::access_key::{AccessKey, KeyId};
-use crate::catalog::{Lock, query};
+use crate::auth::access_key::{Access, AccessKey, KeyId};
+use crate::auth::identity::{Identity, Name};
+use crate::catalog::{Lock, VersionRules, Versioning, query};
 use crate::http::refusal::Refusal;
-use crate::object::{Bucket, Version};
+use crate::object::{Bucket, Retention, Version};
 use crate::routes::access::Need as RouteNeed;
+use crate::routes::registry::{Offer, Routed};
 use crate::routes::s3_call::{s3_call, with_s3_head};
-use crate::s3::access::{BucketGuard, BucketPolicy, HiddenDetails, Need, RequestContext, refusal};
-use crate::s3::acl::Acl;
-use crate::s3::call::{BucketCall, BucketSetting, ObjectCall, ObjectSetting, S3Call, SettingAction};
+use crate::s3::access::{
+    BucketGuard, BucketPolicy, Grants, HiddenDetails, Need, RequestContext, copies_tags, denied, refusal,
+};
+use crate::s3::acl::{Acl, CannedAcl};
+use crate::s3::call::{BucketCall, BucketSetting, ListBuckets, ObjectCall, ObjectSetting, S3Call, SettingAction};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::form::Form;
 use crate::s3::request::RequestHead;
 use crate::s3::tags::Tags;
 use crate::s3::{answer as documents, kept};
+use alloc::collections::BTreeSet;
 
 /// What a client wants to do.
 #[derive(Clone, Copy)]
@@ -95,6 +100,8 @@ pub struct Permit {
     pub(super) version: Option<Version>,
     /// What the answer to a read leaves out.
     pub(super) hidden: HiddenDetails,
+    /// Whether the call may only store an object where there is none.
+    pub(super) only_adds: bool,
 }
 
 impl Permit {
@@ -161,7 +168,7 @@ impl Service {
     pub async fn would_allow(&self, request: &Request<'_>, key: &Arc<AccessKey>, method: &str, target: &str) -> bool {
         let head = RequestHead { method, target: target.as_bytes(), headers: &[] };
         let Ok(call) = read_call(&head, &[]) else { return false };
-        let (request, login) = (Request { head, ..*request }, self.login_of(key));
+        let (request, Ok(login)) = (Request { head, ..*request }, self.login_with(key).await) else { return true };
         let decided = self.authorize(&request, Some(&login), Action::of(&call, Details::Head)).await;
         decided.err().is_none_or(|denial| S3Error::from(denial).code() != ErrorCode::AccessDenied)
     }
@@ -193,7 +200,9 @@ impl Service {
         client: Client<'_>,
         need: Option<&RouteNeed>,
     ) -> Result<(), Denial> {
-        if need.is_some_and(|need| !client.access().is_some_and(|access| need.is_met_by(access))) {
+        if let Some((need, grants)) = need.zip(client.grants()) {
+            self.check_route_of_member(request, client, grants, need).await?;
+        } else if need.is_some_and(|need| !client.access().is_some_and(|access| need.is_met_by(access))) {
             return Err(Denial::Rights);
         }
         let Some(call) = s3_call(request.head.method, request.head.target) else { return Ok(()) };
@@ -214,6 +223,115 @@ impl Service {
             guard.denies(&need, &RequestContext { existing_tags: tags.as_ref(), ..context })
         });
         if is_denied { Err(Denial::Policy) } else { Ok(()) }
+    }
+
+    /// Policies decide about objects as in S3. What operators change needs all rights, because it can hand out any.
+    async fn check_route_of_member(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        grants: &Grants,
+        need: &RouteNeed,
+    ) -> Result<(), Denial> {
+        let (method, target) = (request.head.method, request.head.target);
+        let may = |action| self.decide_globally(request, client, action).is_ok();
+        let is_allowed = match (need, Routed::find(method, target, Offer::new(true, true)).name()) {
+            (RouteNeed::Key, "metrics") => may("admin:Prometheus"),
+            (RouteNeed::Nothing | RouteNeed::Key, _) => true,
+            (RouteNeed::Operator, "cluster" | "traffic" | "redundancy") if matches!(method, "GET" | "HEAD") => {
+                may("admin:ServerInfo")
+            }
+            (RouteNeed::Operator, _) => grants.is_unlimited(),
+            (RouteNeed::Objects { .. }, _) => {
+                let call = s3_call(method, target).ok_or(Denial::Rights)?;
+                let of_call = Need::of(&call).filter(|_| !(grants.adds_only && call.writes())).ok_or(Denial::Rights)?;
+                let tags = if grants.asks_for_tags(&call) {
+                    self.tags_of(&of_call).await.map_err(Denial::Undecided)?
+                } else {
+                    None
+                };
+                with_s3_head(&request.head, |head| {
+                    let context =
+                        RequestContext { existing_tags: tags.as_ref(), ..self.policy_context(request, head, client) };
+                    grants.decide(&of_call, &context, |access| need.is_met_by(access)).is_ok()
+                })
+            }
+        };
+        if is_allowed { Ok(()) } else { Err(Denial::Rights) }
+    }
+
+    /// Decides about an action that is about no bucket. Both results are sentences that say why.
+    pub(super) fn decide_globally(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        action: &'static str,
+    ) -> Result<String, String> {
+        let by_key = |access: &Access| {
+            if action.starts_with("admin:") { *access == Access::FULL } else { access.buckets.is_empty() }
+        };
+        let grants = client.as_grants().ok_or("This needs a key.")?;
+        self.with_global_need(request, client, action, |need, context| grants.decide(need, context, by_key))
+    }
+
+    pub(super) fn with_global_need<T>(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        action: &'static str,
+        decide: impl FnOnce(&Need<'_>, &RequestContext<'_>) -> T,
+    ) -> T {
+        let (call, bucket) =
+            (S3Call::ListBuckets(ListBuckets { prefix: String::new(), after: None, limit: 1 }), Bucket::objects());
+        decide(&Need::named(&call, &bucket, action), &self.policy_context(request, &request.head, client))
+    }
+
+    /// Decides about the creation of a bucket. Both results are sentences that say why.
+    pub(super) fn decide_creation(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        bucket: &Bucket,
+    ) -> Result<String, String> {
+        let call = S3Call::Bucket {
+            bucket: bucket.clone(),
+            call: BucketCall::Create { acl: CannedAcl::default(), has_locks: false },
+        };
+        let (need, context) =
+            (Need::named(&call, bucket, "CreateBucket"), self.policy_context(request, &request.head, client));
+        client.as_grants().ok_or("This needs a key.")?.decide(&need, &context, |access| access.allows(&call))
+    }
+
+    /// [Decides](Self::authorize) about a call in a bucket, and names the statement. Both inner results are sentences that say why.
+    pub(super) async fn explain(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        call: &S3Call,
+    ) -> Result<Result<String, String>, S3Error> {
+        let need = Need::of(call).ok_or_else(answer::unexpected)?;
+        let service = self.for_write(need.bucket()).await?;
+        let (settings, seen) = (service.settings(need.bucket()).await?, self.look_at_object(&need).await?.ok());
+        let context = RequestContext {
+            existing_tags: seen.as_ref().map(|seen| &seen.tags),
+            existing_acl: seen.as_ref().map(|seen| &seen.acl),
+            ..self.policy_context(request, &request.head, client)
+        };
+        let why = settings.guard().explain(
+            &need,
+            client.as_grants().as_deref(),
+            settings.get(BucketSetting::Policy.name()),
+            &context,
+        );
+        match service.check_call(request, client, call, Details::Head).await {
+            Ok(Permit { only_adds: true, .. }) if seen.is_some() => Ok(Err(would_destroy().message().into())),
+            Ok(_) => Ok(Ok(why)),
+            Err(error) if error == would_destroy() => Ok(Err(error.message().into())),
+            Err(error) if error.code() == ErrorCode::AccessDenied => Ok(Err(why)),
+            // The client would hear that the object is missing.
+            Err(error) if error.status() == 404 => Ok(Ok(why)),
+            Err(error) => Err(error),
+        }
     }
 
     /// The tags of the object that a request to the plain interface is about, if there is one.
@@ -246,13 +364,22 @@ impl Service {
         call: &S3Call,
         details: Details<'_>,
     ) -> Result<Permit, S3Error> {
+        let grants = client.grants();
         let Some(need) = Need::of(call) else {
+            match (grants, call) {
+                (Some(_), S3Call::ListBuckets(_)) => return Ok(Permit::default()),
+                (Some(_), S3Call::Bucket { bucket, call: BucketCall::Create { .. } }) => {
+                    return self.decide_creation(request, client, bucket).map(|_| Permit::default()).map_err(denied);
+                }
+                (_, _) => {}
+            }
             let is_within = client.access().is_some_and(|access| access.allows(call));
             let refused = || refusal(client.signer().map(|signer| signer.key));
             return is_within.then(Permit::default).ok_or_else(refused);
         };
         let source_need = Need::of_source(call);
         let (mut object, mut source, mut hidden) = (None, None, HiddenDetails::default());
+        let (mut only_adds, grants_ask) = (false, grants.is_some_and(|grants| grants.asks_for_tags(call)));
         // A catalog that was set back may have a policy, an ACL or a key that was revoked since. It must not let strangers in,
         // and a recovery would keep the settings that such a key changes.
         let mut needs_confirmation =
@@ -266,9 +393,12 @@ impl Service {
             if guard.is_idle() && is_within {
                 continue;
             }
-            let copies_tags = guard.asks_for_copied_tags(call, &request.head);
-            let asks =
-                guard.asks_for_tags(need) || guard.hides_by_tags(need) || (!is_within && guard.asks_for_acl(need));
+            let copies_tags = guard.asks_for_copied_tags(call, &request.head)
+                || (grants.is_some() && copies_tags(call, &request.head));
+            let asks = grants_ask
+                || guard.asks_for_tags(need)
+                || guard.hides_by_tags(need)
+                || (!is_within && guard.asks_for_acl(need));
             if asks && !is_source {
                 object = Some(Box::pin(self.look_at_object(need)).await?);
             }
@@ -296,9 +426,17 @@ impl Service {
                     },
                     ..self.policy_context(request, head, client)
                 };
-                let checked = guard.check(need, client.access(), &context);
-                hidden = guard.hidden_details(need, client.access(), &context);
-                tells_missing = checked.is_err() && guard.tells_missing(call, &context);
+                let checked;
+                (checked, hidden) = match grants {
+                    Some(grants) => {
+                        (guard.check_grants(need, grants, &context), guard.hidden_from(need, grants, &context))
+                    }
+                    None => (
+                        guard.check(need, client.access(), &context),
+                        guard.hidden_details(need, client.access(), &context),
+                    ),
+                };
+                tells_missing = checked.is_err() && grants.is_none() && guard.tells_missing(call, &context);
                 checked
             };
             let checked = match details {
@@ -310,7 +448,11 @@ impl Service {
                 return Err(ErrorCode::NoSuchKey.into());
             }
             checked?;
-            needs_confirmation |= !is_within;
+            if !is_source && grants.is_some_and(|grants| grants.adds_only) {
+                only_adds = must_only_add(call, details, settings.record.rules())?;
+            }
+            // The rights of a user are only read from a catalog that is confirmed.
+            needs_confirmation |= !is_within && grants.is_none();
         }
         if needs_confirmation && !client.0.is_some_and(|login| login.is_root) && !self.host.relies_on_catalog() {
             Box::pin(self.confirm_catalog()).await.map_err(|refusal| S3Error::from(&refusal))?;
@@ -324,7 +466,7 @@ impl Service {
                 ..
             }
         );
-        Ok(Permit { version: allowed_version(if of_version { object } else { source })?, hidden })
+        Ok(Permit { version: allowed_version(if of_version { object } else { source })?, hidden, only_adds })
     }
 
     /// Reads the tags and the access control list of the object or unfinished upload that a call is about.
@@ -367,7 +509,7 @@ impl Service {
                     let message = "The public access block of the bucket does not allow public policies.";
                     return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
                 }
-                policy.check_bypass(&settings, cx.client.access())?;
+                policy.check_bypass(&settings, cx.client.governing(bucket))?;
                 self.check_names(&policy).await?;
                 let text = String::from_utf8(text).map_err(|_| ErrorCode::MalformedPolicy)?;
                 // Programs that read the policy back would stumble over a byte order mark.
@@ -381,13 +523,26 @@ impl Service {
         }
     }
 
-    /// Refuses a policy with the name of a key in place of its id: it would not apply to that key.
-    async fn check_names(&self, policy: &BucketPolicy) -> Result<(), S3Error> {
+    /// Refuses a policy with the name of a key in place of its id, or with a service account: it would not apply to that key.
+    pub(super) async fn check_names(&self, policy: &BucketPolicy) -> Result<(), S3Error> {
         if policy.keys().next().is_none() {
             return Ok(());
         }
         let keys = self.query(query::access_keys(None)).await?;
-        let is_id = |id: &KeyId| self.is_root(id.as_str()) || keys.iter().any(|key| key.id == *id);
+        let mut users = Vec::new();
+        for id in policy.keys().collect::<BTreeSet<_>>() {
+            match self.identity(&Name::Key(id.clone())).await? {
+                Some(Identity::ServiceAccount(_)) => {
+                    let message = format!(
+                        "Invalid principal in policy: {id} is a service account, which acts as its user. Name the user."
+                    );
+                    return Err(S3Error::new(ErrorCode::MalformedPolicy).with_message(message));
+                }
+                found => users.extend(found.map(|_| id)),
+            }
+        }
+        let is_id =
+            |id: &KeyId| self.is_root(id.as_str()) || users.contains(&id) || keys.iter().any(|key| key.id == *id);
         let is_name = |id: &KeyId| keys.iter().any(|key| key.name == id.as_str());
         let Some(name) = policy.keys().find(|id| !is_id(id) && is_name(id)) else { return Ok(()) };
         let message = format!(
@@ -403,6 +558,30 @@ impl Service {
         let has_public_policy = policy.is_some_and(|text| BucketPolicy::may_be_public(text, bucket));
         Ok(answer::xml(documents::policy_status(has_public_policy || BucketGuard::of(&settings).has_public_acl())))
     }
+}
+
+/// Whether a key for backups may make this call only if there is no such object yet.
+///
+/// # Errors
+/// If the call could destroy data in a bucket with these rules.
+fn must_only_add(call: &S3Call, details: Details<'_>, rules: VersionRules) -> Result<bool, S3Error> {
+    let S3Call::Object { call, version, .. } = call else { return Ok(false) };
+    let keeps_all = rules.mode() == Some(Versioning::Enabled) && rules.retention == Retention::Unlimited;
+    let stores = matches!(call, ObjectCall::Put | ObjectCall::Copy(_) | ObjectCall::CompleteUpload { .. });
+    match (stores, *call == ObjectCall::Delete) {
+        (_, true) if version.is_some() => Err(would_destroy()),
+        (false, false) => Ok(false),
+        (_, _) if keeps_all => Ok(false),
+        // With suspended or limited versioning, even a new object can displace a version behind a delete marker.
+        (true, _) if rules.mode().is_none() && !matches!(details, Details::Form(_)) => Ok(true),
+        (_, _) => Err(would_destroy()),
+    }
+}
+
+pub(super) fn would_destroy() -> S3Error {
+    denied(
+        "This is a key for backups. It replaces and deletes objects only in a bucket that keeps all old versions: enable versioning there.",
+    )
 }
 
 /// Calls `read` with the head that a PUT of the form's file would have.

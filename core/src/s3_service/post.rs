@@ -63,7 +63,7 @@ impl Service {
         let sent = ["acl", "x-amz-acl"].into_iter().find_map(|field| form.get(field).filter(|name| !name.is_empty()));
         let sent = sent.map(CannedAcl::named).transpose()?;
         let call = S3Call::Object { path: path.clone(), version: None, call: ObjectCall::Put };
-        let login = match FormClaim::read(form)? {
+        let login = match FormClaim::read_beside_token(form)? {
             Some(claim) => Some(self.authenticate(request, Proof::Form(&claim)).await?),
             None => None,
         };

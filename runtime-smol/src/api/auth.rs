@@ -16,7 +16,9 @@ use lode_core::object::Bucket;
 use lode_core::routes::access::{AccessResource, BasicLogin, KEY_REQUIRED, KeyRule, is_of_another_page};
 use lode_core::routes::registry::Routed;
 use lode_core::routes::versions::VersionResource;
+use lode_core::s3::error::S3Error;
 use lode_core::s3::signature::Payload;
+use lode_core::s3_service::SignOnReturn;
 use lode_core::s3_service::{Admission, Arrival, Entrance, Login, Rejection, Service, Settings};
 use serde::Serialize;
 
@@ -159,6 +161,18 @@ impl Auth {
         let head = HeadCopy::of(exchange);
         let outcome = self.service.log_in_to_console(&head.request(&[], Entrance::Plain), login).await;
         let login = outcome.map_err(|rejection| reply_to(exchange, &rejection))?;
+        note_login(&self.engine, exchange.noted(), &login.key, login.is_root);
+        Ok(login.key)
+    }
+
+    /// Checks what a browser has brought back from a provider of single sign-on.
+    pub(super) async fn end_sign_on(
+        &self,
+        exchange: &Exchange,
+        back: &SignOnReturn<'_>,
+    ) -> Result<Arc<AccessKey>, S3Error> {
+        let head = HeadCopy::of(exchange);
+        let login = self.service.end_sign_on(&head.request(&head.headers(), Entrance::Plain), back).await?;
         note_login(&self.engine, exchange.noted(), &login.key, login.is_root);
         Ok(login.key)
     }

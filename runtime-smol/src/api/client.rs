@@ -145,6 +145,13 @@ impl s3_service::Exchange for Client<'_> {
         let is_audited = self.engine.own.audit.is_some();
         match note {
             Note::Operation(name) => noted.note_label(name),
+            Note::Administration(name) => {
+                noted.note_label(name);
+                noted.note_administration(
+                    name,
+                    self.waiting.as_ref().map_or(&[], |exchange| exchange.target().as_bytes()),
+                );
+            }
             Note::Login { key, is_root } => note_login(self.engine, noted, key, is_root),
             Note::LateError(error) => noted.note_outcome(Outcome::LateError(error.code().as_str())),
             Note::FormKey(key) if is_audited => {

@@ -10,6 +10,7 @@ use lode_core::base::time::Instant;
 use lode_core::cluster::health::Symptom;
 use lode_core::cluster::membership::{BusState, Member, Trust, TurnedAway};
 use lode_core::redundancy::copies::Copies as ConfiguredCopies;
+use lode_core::s3_service::{DiskFacts, StoreFacts};
 use serde::Serialize;
 
 pub(super) use self::totals::usage;
@@ -290,6 +291,31 @@ impl Cluster {
             self.space.add(usage);
         }
         self
+    }
+}
+
+/// What `mc admin info` shows of the disks.
+pub(super) fn store_facts(machine: &Machine, now: Instant) -> StoreFacts {
+    let disk = |id: String, folder: Option<String>, space: Option<(u64, u64)>| {
+        let (total_bytes, free_bytes) = space.unwrap_or_default();
+        DiskFacts {
+            path: folder.unwrap_or_else(|| id.clone()),
+            id,
+            is_online: space.is_some(),
+            total_bytes,
+            free_bytes,
+        }
+    };
+    let heard = data_servers(machine, now).into_iter().map(|server| {
+        let space = server.total_bytes.zip(server.free_bytes).filter(|_| server.health != "sick");
+        disk(server.address, server.whereabouts.folder, space)
+    });
+    let gone =
+        missed(machine, now).into_iter().map(|missed| disk(missed.gone.address, missed.whereabouts.folder, None));
+    let absent = absent(machine, now).into_iter().map(|id| disk(id, None, None));
+    StoreFacts {
+        parity: machine.survival(now).map_or(0, |survival| survival.disks),
+        disks: heard.chain(gone).chain(absent).collect(),
     }
 }
 

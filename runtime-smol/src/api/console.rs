@@ -6,11 +6,14 @@ mod traffic;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use http_types::StatusCode;
+use http_types::{Method, StatusCode};
 use lode_core::auth::access_key::AccessKey;
+use lode_core::auth::openid::Provider;
 use lode_core::routes::access::BasicLogin;
 use lode_core::routes::console::{LinkRequest, S3Url, Session, ended_cookie};
+use lode_core::s3::error::S3Error;
 use lode_core::s3_service::Entrance;
+use lode_core::s3_service::SignOnReturn;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -74,9 +77,15 @@ pub(super) struct Console {
 }
 
 #[derive(Deserialize)]
-struct Credentials {
-    id: String,
-    secret: String,
+#[serde(untagged)]
+enum Credentials {
+    Key { id: String, secret: String },
+    SignOn { provider: String, verifier: String, code: String, state: String },
+}
+
+#[derive(Deserialize)]
+struct Chosen {
+    provider: String,
 }
 
 impl Console {
@@ -84,10 +93,15 @@ impl Console {
         Self { endpoint, s3 }
     }
 
-    /// Begins a session for a client that has sent the secret of a key.
+    /// Begins a session for a client that has sent the secret of a key, or comes back from a provider of single sign-on.
     pub(super) async fn log_in(auth: &Auth, exchange: &mut Exchange) -> Result<Reply, Box<Reply>> {
-        let Credentials { id, secret } = read_json(exchange, r#"{"id": "…", "secret": "…"}"#).await?;
-        let key = auth.log_in_with(exchange, &BasicLogin::new(id, secret)).await?;
+        let key = match read_json(exchange, r#"{"id": "…", "secret": "…"}"#).await? {
+            Credentials::Key { id, secret } => auth.log_in_with(exchange, &BasicLogin::new(id, secret)).await?,
+            Credentials::SignOn { provider, verifier, code, state } => {
+                let back = SignOnReturn { provider: &provider, verifier: &verifier, code: &code, state: &state };
+                auth.end_sign_on(exchange, &back).await.map_err(|error| not_signed_on(&error))?
+            }
+        };
         let mut nonce = [0; 16];
         SystemRandom::new().fill(&mut nonce).map_err(|_| {
             Reply::error(StatusCode::InternalServerError, "no_random_bytes", "the system gives no random bytes")
@@ -95,6 +109,20 @@ impl Console {
         let session = Session::begin(&key, time_of_day(), nonce);
         let cookie = session.cookie(&key, &exchange.authority(), is_secure(exchange));
         Ok(Reply::json(StatusCode::Ok, &json!({ "session": session.to_string() })).header("set-cookie", &cookie))
+    }
+
+    /// Lists the providers of single sign-on, or begins a login at one of them.
+    pub(super) async fn sign_on(auth: &Auth, exchange: &mut Exchange) -> Result<Reply, Box<Reply>> {
+        if exchange.method() != Method::Post {
+            let row = |provider: &Provider| json!({ "name": provider.name, "display_name": provider.display_name });
+            let providers: Vec<_> = auth.service.providers().iter().map(row).collect();
+            return Ok(Reply::json(StatusCode::Ok, &json!({ "providers": providers })));
+        }
+        let Chosen { provider } = read_json(exchange, r#"{"provider": "_"}"#).await?;
+        let head = HeadCopy::of(exchange);
+        let begun = auth.service.begin_sign_on(&head.request(&head.headers(), Entrance::Plain), &provider).await;
+        let (url, verifier) = begun.map_err(|error| not_signed_on(&error))?;
+        Ok(Reply::json(StatusCode::Ok, &json!({ "url": url, "verifier": verifier })))
     }
 
     pub(super) fn log_out(exchange: &Exchange) -> Reply {
@@ -107,6 +135,7 @@ impl Console {
         let login = exchange.noted().login();
         let told = json!({
             "key": login.map(|login| KeyRow::of(&login.key)),
+            "user": login.and_then(|login| login.key.holder.as_ref()).map(|holder| holder.principal.as_str()),
             "is_root": login.is_some_and(|login| login.is_root),
             "software": lode_core::cluster::wire::SoftwareVersion::of_this_crate().to_string(),
             "has_catalog": engine.own.catalog.is_some(),
@@ -165,6 +194,11 @@ impl Console {
             format!("{scheme}://{name}:{}", address.port()).parse().ok()
         })
     }
+}
+
+fn not_signed_on(error: &S3Error) -> Box<Reply> {
+    let status = if error.status() >= 500 { StatusCode::ServiceUnavailable } else { StatusCode::Forbidden };
+    Reply::error(status, "sign_on_failed", error.message()).into()
 }
 
 /// Whether the browser speaks HTTPS. Its `Origin` says so even behind a proxy that is not trusted.

@@ -7,7 +7,8 @@ use async_io::Timer;
 use futures::FutureExt as _;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
-use lode_core::auth::access_key::AccessKey;
+use lode_core::auth::access_key::{AccessKey, SecretKey};
+use lode_core::auth::openid::{IdToken, PublicKey};
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
@@ -15,10 +16,14 @@ use lode_core::http::refusal::Refusal;
 use lode_core::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 use lode_core::s3::encryption::Salt;
 use lode_core::s3::lifecycle::Calendar;
-use lode_core::s3_service::{BoxFuture, Event, Host, Sealing, Service, Settings, Source, State, Stored};
+use lode_core::s3_service::{
+    BoxFuture, Event, Fetch, Host, Sealing, Service, Settings, Source, State, StoreFacts, Stored,
+};
 
 use super::node::Node;
 use super::versions::{CopiesBody, StoredBody, ask, store};
+use super::{cluster, providers};
+use crate::base::admin_body;
 use crate::base::clock::time_of_day;
 use crate::base::encryption::random_salt;
 use crate::node::engine::Engine;
@@ -31,7 +36,17 @@ pub(super) fn service(engine: &Arc<Engine<Node>>, mut settings: Settings) -> Ser
     settings.calendar = day.map(Calendar::new).unwrap_or_default();
     settings.has_catalog = engine.own.catalog.is_some();
     settings.operator_keys.clone_from(&engine.own.encryption);
+    settings.providers.clone_from(&engine.own.providers);
     Service::new(Arc::new(Server(Arc::clone(engine))), settings)
+}
+
+impl Server {
+    /// Runs the key derivation for one body of administration at a time, because each takes 64 MiB.
+    async fn in_turn<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+        // The work keeps the turn even if its request is dropped.
+        let turn = self.0.own.admin_turn.lock_arc().await;
+        smol::unblock(move || (work(), drop(turn)).0).await
+    }
 }
 
 impl Host for Server {
@@ -72,6 +87,30 @@ impl Host for Server {
 
     fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>> {
         Box::pin(async move { Some(self.0.own.sealer.as_ref()?.seal(key).await) })
+    }
+
+    fn seal_text(&self, text: String) -> BoxFuture<'_, Option<String>> {
+        Box::pin(async move { Some(self.0.own.sealer.as_ref()?.seal_text(text).await) })
+    }
+
+    fn open_admin_body(&self, secret: SecretKey, body: Vec<u8>) -> BoxFuture<'_, Option<Vec<u8>>> {
+        Box::pin(self.in_turn(move || admin_body::open(secret.expose(), &body)))
+    }
+
+    fn seal_admin_body(&self, secret: SecretKey, body: Vec<u8>) -> BoxFuture<'_, Option<Vec<u8>>> {
+        Box::pin(self.in_turn(move || admin_body::seal(secret.expose(), &body)))
+    }
+
+    fn fetch(&self, request: Fetch) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
+        Box::pin(providers::fetch(request))
+    }
+
+    fn has_signed(&self, key: &PublicKey, token: &IdToken<'_>) -> bool {
+        providers::has_signed(key, token)
+    }
+
+    fn store_facts(&self) -> StoreFacts {
+        self.0.driver.look(cluster::store_facts)
     }
 
     fn blob_checksum(&self, content: &[u8]) -> Checksum {
@@ -116,6 +155,7 @@ impl Host for Server {
                 tracing::warn!(%upload, "a listing leaves out an upload that no data server sends");
             }
             Event::DataLeft(error) => tracing::debug!(%error, "the data of a refused upload is removed later"),
+            Event::SignOnFailed { provider, reason } => self.0.served.note_failed_sign_on(provider, reason),
             _ => tracing::debug!(?event),
         }
     }

@@ -7,6 +7,8 @@ use http_types::{Method, StatusCode};
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{VersionOperation, VersionResponse};
 use lode_core::auth::access_key::{AccessKey, SecretKey};
+use lode_core::auth::identity::Name;
+use lode_core::catalog::query;
 use lode_core::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest};
 use lode_core::routes::keys::{KeyChange, KeyResource, KeyResourceError, escaped_secret};
 use serde::Serialize;
@@ -34,8 +36,17 @@ const NO_SUCH_KEY: &str =
 /// If the request is invalid.
 pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result<Reply, Misunderstood> {
     let resource = KeyResource::parse(exchange.target().as_bytes())?.ok_or(Misunderstood::Path)?;
-    let asked = VersionOperation::AskCatalog(CatalogRequest::AccessKeys(request_of(exchange, resource)?));
-    let answered = ask(engine, asked).await;
+    let request = request_of(exchange, resource)?;
+    if let KeyRequest::Add(key) = &request
+        && engine
+            .own
+            .query(query::identities(Some(&Name::Key(key.id.clone()))))
+            .await
+            .is_ok_and(|found| !found.is_empty())
+    {
+        return Ok(Reply::error(StatusCode::Conflict, "key_exists", "a user, or a key of a user, has this id"));
+    }
+    let answered = ask(engine, VersionOperation::AskCatalog(CatalogRequest::AccessKeys(request))).await;
     let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::AccessKeys(answer))) = answered else {
         return Ok(reply_of(answered));
     };

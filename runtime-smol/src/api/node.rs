@@ -21,6 +21,7 @@ use crate::catalog::Catalog;
 use crate::data::LocalDisks;
 use crate::http::client::HttpClient;
 use crate::node::audit::AuditLog;
+use lode_core::auth::openid::Provider;
 
 /// Time limit for the check whether the catalog answers.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
@@ -53,8 +54,11 @@ pub(crate) struct Node {
     pub(super) encryption: Option<Arc<OperatorKeys>>,
     /// Whether this server has changed keys or settings of buckets since it last compared their copy.
     pub(super) settings_have_changed: AtomicBool,
-    /// Encrypts access keys for the change log.
+    /// Encrypts access keys and users for the change log.
     pub(super) sealer: Option<crate::catalog::settings::KeySealer>,
+    pub(super) providers: Vec<Provider>,
+    /// Held while a body of administration is encrypted or decrypted.
+    pub(super) admin_turn: Arc<smol::lock::Mutex<()>>,
 }
 
 /// The state of a catalog.

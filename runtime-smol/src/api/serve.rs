@@ -212,6 +212,7 @@ impl Service {
             },
             Routing::File => console::file(exchange),
             Routing::LogIn => Console::log_in(&self.auth, exchange).await.unwrap_or_else(|refused| *refused),
+            Routing::SignOn => Console::sign_on(&self.auth, exchange).await.unwrap_or_else(|refused| *refused),
             Routing::Session => console?.describe(engine, self.s3.as_deref(), exchange),
             Routing::LogOut => Console::log_out(exchange),
             Routing::Rights => {

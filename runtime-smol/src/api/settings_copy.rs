@@ -11,6 +11,7 @@ use async_io::Timer;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::NewVersion;
 use lode_core::base::checksum::Checksum;
+use lode_core::catalog::changes::{Change, ChangeRequest, MIGRATED, Subject};
 use lode_core::catalog::settings_copy::{self, Series};
 use lode_core::catalog::stale::{CatalogStatus, Reading};
 use lode_core::catalog::{CatalogRequest, VersionRecord, query};
@@ -160,6 +161,11 @@ impl<'a> Copier<'a> {
         if known.as_ref().is_some_and(|known| settings_copy::is_current(known, checksum, id, reading.as_ref())) {
             return Ok(true);
         }
+        // Without a change of ours, the secret may be a new one. Users are only in the log, so that must be encrypted again.
+        if !self.owes_copy && self.has_users().await? {
+            let wish = ChangeRequest::Adopt(vec![Change { subject: Subject::All, revision: MIGRATED }]);
+            catalog.ask(CatalogRequest::Changes(wish)).await.map_err(SettingsError::from)?;
+        }
         let (declared_bytes, conditions) = (Some(sealed.len() as u64), unchanged(known.as_ref()));
         let new = NewVersion { path, declared_bytes, conditions, content_type: None, metadata };
         let body = StoredBody::new(Arc::clone(self.engine), vec![Source::Bytes(sealed)], Vec::new());
@@ -177,7 +183,14 @@ impl<'a> Copier<'a> {
 
     /// With a root key, the first copy is written when there is something to keep.
     async fn needs_no_copy(&self, known: Option<&VersionRecord>) -> Result<bool, SettingsError> {
-        Ok(known.is_none() && !self.has_own_key() && Settings::read(self.catalog).await?.are_plain())
+        Ok(known.is_none()
+            && !self.has_own_key()
+            && Settings::read(self.catalog).await?.are_plain()
+            && !self.has_users().await?)
+    }
+
+    async fn has_users(&self) -> Result<bool, SettingsError> {
+        Ok(!self.catalog.query(query::identities(None)).await?.is_empty())
     }
 
     /// The key of this series, or of a new one.

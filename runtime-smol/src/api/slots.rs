@@ -25,6 +25,7 @@ use super::node::Node;
 use crate::base::clock::within;
 use crate::http::server::{Cause, Crowd, Exchange, Interrupt};
 use crate::node::metrics::Figures;
+use lode_core::s3_service::Service;
 
 /// How many requests of operators are served at a time, beside those of clients.
 const FOR_OPERATORS: usize = 256;
@@ -78,10 +79,12 @@ pub(crate) struct Slot<'a> {
     ticket: Option<Ticket>,
 }
 
-/// Whose share a request uses.
+/// Whose share a request uses. All keys of a user have one share.
 pub(super) fn client_of(exchange: &Exchange) -> Client {
     match exchange.noted().login() {
-        Some(login) => Client::of_key(login.key.id.clone()),
+        Some(login) => {
+            Client::of_key(login.key.holder.as_ref().map_or(&login.key.id, |holder| &holder.principal).clone())
+        }
         None => Client::of_address(exchange.client_address()),
     }
 }
@@ -171,7 +174,7 @@ impl Slots {
     }
 
     /// Calls `visit` for each request with a key of the catalog that has begun before `time`.
-    fn for_each_keyed(&self, time: Instant, mut visit: impl FnMut(&AccessKey, &Interrupt)) {
+    fn for_each_keyed(&self, time: Instant, mut visit: impl FnMut(&Arc<AccessKey>, &Interrupt)) {
         for pool in [&self.clients, &self.operators] {
             for running in lock(pool).requests().filter(|running| running.since < time) {
                 if let Some(key) = &running.key {
@@ -192,19 +195,31 @@ impl Drop for Slot<'_> {
 }
 
 /// Ends the requests of keys that were disabled or deleted, through whichever API server. Never returns.
-pub(super) async fn watch_keys(node: &Node) {
+pub(super) async fn watch_keys(node: &Node, service: &Service) {
     loop {
         let before = Instant::now();
         Timer::after(PERIOD).await;
-        let mut ids = BTreeSet::new();
-        node.slots.for_each_keyed(before, |key, _| _ = ids.insert(key.id.clone()));
+        let (mut ids, mut held) = (BTreeSet::new(), BTreeMap::new());
+        node.slots.for_each_keyed(before, |key, _| match key.holder {
+            Some(_) => _ = held.insert(Arc::as_ptr(key).addr(), Arc::clone(key)),
+            None => _ = ids.insert(key.id.clone()),
+        });
         // A request that begins after the question may have a key that was enabled again.
         let asked = Instant::now();
         let answers = futures::stream::iter(ids).map(|id| read_key(node, id)).buffer_unordered(KEYS_AT_A_TIME);
         let keys: BTreeMap<_, _> = answers.filter_map(std::future::ready).collect().await;
+        let mut revoked = BTreeSet::new();
+        for (address, key) in &held {
+            if within(KnownKeys::PATIENCE, service.is_revoked(key)).await == Some(true) {
+                revoked.insert(*address);
+            }
+        }
         let mut ended = BTreeMap::<KeyId, u64>::new();
         node.slots.for_each_keyed(asked, |key, interrupt| {
-            let is_revoked = keys.get(&key.id).is_some_and(|current| key.is_revoked_by(current.as_ref()));
+            let is_revoked = match key.holder {
+                Some(_) => revoked.contains(&Arc::as_ptr(key).addr()),
+                None => keys.get(&key.id).is_some_and(|current| key.is_revoked_by(current.as_ref())),
+            };
             if is_revoked && interrupt.raise(Cause::Revoked) {
                 *ended.entry(key.id.clone()).or_default() += 1;
             }

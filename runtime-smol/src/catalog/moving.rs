@@ -17,6 +17,7 @@ use lode_core::object::Bucket;
 use super::postgres::Import;
 use super::sqlite::{Export, OpenError};
 use super::{Catalog as _, PostgresCatalog};
+use lode_core::catalog::query;
 
 /// How far a move is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,6 +112,7 @@ impl Both<'_> {
 
     async fn compare_the_rest(&self) -> Result<(), MoveError> {
         self.agree("access keys", CatalogRequest::AccessKeys(KeyRequest::Read { only: None })).await?;
+        self.agree("users and policies", query::identities(None).split().0).await?;
         self.agree("registered API servers", CatalogRequest::Uploaders).await?;
         self.agree("former ids", CatalogRequest::FormerIds).await?;
         if let CatalogAnswer::Buckets(buckets) = self.agree("buckets", CatalogRequest::Buckets).await? {

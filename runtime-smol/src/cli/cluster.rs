@@ -160,6 +160,9 @@ pub(super) async fn refusal(response: Response) -> Failure {
         return refusal;
     }
     let told: Value = serde_json::from_slice(&body).unwrap_or_default();
+    if let Some((code, message)) = told["Code"].as_str().zip(told["Message"].as_str()) {
+        return Failure::Refused { status, code: code.to_owned(), message: message.to_owned() };
+    }
     let word = |key: &str| told.pointer(&format!("/error/{key}")).and_then(Value::as_str).map(str::to_owned);
     if word("code").as_deref() == Some(KEY_REQUIRED) {
         return Failure::Refused { status, code: KEY_REQUIRED.to_owned(), message: client_key::missing() };

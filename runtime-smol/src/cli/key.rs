@@ -5,8 +5,9 @@ use lode_core::auth::access_key::{Access, Rights};
 use lode_smol::catalog::root_key::RootKey;
 use lode_smol::http::client::Request;
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::admin::Admin;
 use super::api_servers::ApiServers;
 use super::cluster::{refusal, small_body};
 use super::table::{Cell, Table};
@@ -60,9 +61,14 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
         Some(file) => root_key::of_file(file, AWS_LINES)?,
         None => RootKey::random().map_err(|error| Failure::Start(format!("no key can be made: {error}")))?,
     };
-    let access = access_of(args);
+    let (admin, access) = (Admin::new(&args.cluster), access_of(args));
+    if args.backup || args.user.is_some() || args.policy.is_some() || args.expires.is_some() || admin.is_member().await
+    {
+        admin.add_account(&key, args).await?;
+        return print_new(&key, args, if args.backup { "backup" } else { "of its user" }, output);
+    }
     let target = format!("/keys/{}?name={}&{access}", key.access_key(), escape_for_query(args.name.as_ref()));
-    let (id, secret) = (key.access_key(), key.secret().expose());
+    let secret = key.secret().expose();
     // Servers of earlier releases know only the first of these headers.
     let escaped = escape_for_query(secret.as_ref());
     let (header, value) =
@@ -71,20 +77,8 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     let servers = ApiServers::new(&args.cluster);
     // To add the same key twice is to add it once. So if one server fails, another can be asked.
     small_body(servers.read(&request).await?).await.map_err(without_keys)?;
-    let [id_line, secret_line] = AWS_LINES;
-    output.answer(
-        &format!("{id_line}={id}\n{secret_line}={}\n", quote(secret)),
-        &json!({
-            "id": id,
-            "secret": secret,
-            "name": args.name,
-            "rights": access.rights.to_string(),
-            "buckets": args.buckets.iter().map(ToString::to_string).collect::<Vec<_>>(),
-            "prefixes": args.prefixes.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        }),
-    )?;
+    print_new(&key, args, &access.rights.to_string(), output)?;
     if !output.is_json() {
-        remark("The secret is not shown again.");
         if matches!(is_required(&servers).await, Ok(false)) {
             remark(
                 "The plain interface still needs no key: everybody who can reach an API server can do everything there. \
@@ -101,6 +95,25 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
     Ok(())
 }
 
+fn print_new(key: &RootKey, args: &CreateKeyArgs, rights: &str, output: Output) -> Result<(), Failure> {
+    let ([id_line, secret_line], id, secret) = (AWS_LINES, key.access_key(), key.secret().expose());
+    output.answer(
+        &format!("{id_line}={id}\n{secret_line}={}\n", quote(secret)),
+        &json!({
+            "id": id,
+            "secret": secret,
+            "name": args.name,
+            "rights": rights,
+            "buckets": args.buckets.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            "prefixes": args.prefixes.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        }),
+    )?;
+    if !output.is_json() {
+        remark("The secret is not shown again.");
+    }
+    Ok(())
+}
+
 fn access_of(args: &CreateKeyArgs) -> Access {
     let rights = match (args.read_only, args.write_only) {
         (true, _) => Rights::ReadOnly,
@@ -113,13 +126,26 @@ fn access_of(args: &CreateKeyArgs) -> Access {
 
 async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
     let response = ApiServers::new(cluster).read(&Request::new(Method::Get, "/keys")).await?;
+    let admin = Admin::new(cluster);
     let body = match response.status() {
         200..=299 => response.read_whole(LIST_BYTES_MAX).await.map_err(Failure::Broken)?,
+        // A user sees only their own.
+        403 if admin.is_member().await => br#"{"keys": []}"#.into(),
         _ => return Err(without_keys(refusal(response).await)),
     };
     let invalid_response = |error: serde_json::Error| Failure::InvalidResponse(error.to_string());
     let keys: Keys = serde_json::from_slice(&body).map_err(invalid_response)?;
-    output.answer(&table(&keys), &serde_json::from_slice(&body).map_err(invalid_response)?)
+    let (mut told, mut json) = (table(&keys), serde_json::from_slice::<Value>(&body).map_err(invalid_response)?);
+    let accounts = match admin.accounts().await {
+        // A server of an earlier release has none, and a client without a key sees none.
+        Err(Failure::Refused { status: ..500, .. } | Failure::Usage(_)) => Vec::new(),
+        outcome => outcome?,
+    };
+    if !accounts.is_empty() {
+        told = if keys.keys.is_empty() { String::new() } else { told + "\n" } + &table_of_accounts(&accounts);
+        json["service_accounts"] = accounts.into();
+    }
+    output.answer(&told, &json)
 }
 
 async fn change(
@@ -131,7 +157,15 @@ async fn change(
 ) -> Result<(), Failure> {
     let target = format!("/keys/{}{query}", args.id);
     let response = ApiServers::new(&args.cluster).send(&Request::new(method, &target)).await?;
-    small_body(response).await.map_err(without_keys)?;
+    match small_body(response).await.map_err(without_keys) {
+        Err(first @ Failure::Refused { status: 403 | 404, .. }) => {
+            let as_account = Admin::new(&args.cluster).change_account(&args.id, done).await;
+            as_account.map_err(|other| {
+                if matches!(other, Failure::Refused { status: ..500, .. } | Failure::Usage(_)) { first } else { other }
+            })?;
+        }
+        outcome => drop(outcome?),
+    }
     let told = format!("{} is {done}; all API servers know within ten seconds\n", args.id);
     output.done(&told, &json!({ "id": args.id.as_str(), "state": done }))
 }
@@ -180,6 +214,16 @@ fn without_keys(failure: Failure) -> Failure {
     }
     let message = "this API server has no catalog, and so no keys, or is older than this command";
     Failure::Refused { status: 404, code: "no_such_path".to_owned(), message: message.to_owned() }
+}
+
+fn table_of_accounts(accounts: &[Value]) -> String {
+    let mut table = Table::new(&["ID", "NAME", "RIGHTS", "USER", "EXPIRES", ""]);
+    for account in accounts {
+        let cells = ["id", "name", "rights", "user", "expires"].map(|name| account[name].as_str().unwrap_or_default());
+        let state = if account["enabled"] == true { "" } else { "disabled" };
+        table.row(cells.into_iter().chain([state]).map(|text| Cell::left(for_people(text))).collect());
+    }
+    table.render(false)
 }
 
 fn table(keys: &Keys) -> String {

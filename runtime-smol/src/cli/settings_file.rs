@@ -5,9 +5,11 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
+use lode_core::catalog::query;
+use lode_core::s3::declared::sections_of;
 use lode_smol::catalog::settings;
 use lode_smol::catalog::settings::{Imported, Settings, SettingsError, Surplus};
-use serde_json::json;
+use serde_json::{Map, Value, json};
 
 use crate::startup::args::{ImportArgs, SaveArgs};
 use crate::startup::failure::Failure;
@@ -23,13 +25,22 @@ pub(super) fn export(args: &SaveArgs, output: Output) -> Result<(), Failure> {
     let catalog = super::catalog::open(&args.place.catalog)?;
     let settings = smol::block_on(Settings::read(&*catalog))?;
     let failed = |error| Failure::Local { action: "write", path: args.file.clone(), error };
-    save(&args.file, &settings.to_text()).map_err(failed)?;
+    let identities = smol::block_on(catalog.query(query::identities(None))).map_err(SettingsError::from)?;
+    let (sections, mut text) = (sections_of(&identities), settings.to_text());
+    let users = sections.get("users").map_or(0, Vec::len);
+    if !sections.is_empty() {
+        let mut file: Map<_, _> = serde_json::from_str(&text).unwrap_or_default();
+        file.extend(sections.into_iter().map(|(name, items)| (name.to_owned(), items.into())));
+        text = format!("{:#}\n", Value::from(file));
+    }
+    save(&args.file, &text).map_err(failed)?;
     let (keys, buckets) = (settings.keys.len(), settings.buckets.len());
     let told = format!(
-        "exported {keys} access keys and the settings of {buckets} buckets to {}\nThe file contains the secrets of the keys.\n",
+        "exported {keys} access keys{} and the settings of {buckets} buckets to {}\nThe file contains the secrets of the keys.\n",
+        if users > 0 { format!(", {users} users") } else { String::new() },
         args.file.display()
     );
-    output.done(&told, &json!({ "file": args.file, "keys": keys, "buckets": buckets }))
+    output.done(&told, &json!({ "file": args.file, "keys": keys, "users": users, "buckets": buckets }))
 }
 
 /// Adds what is in the file to a catalog.
@@ -38,6 +49,7 @@ pub(super) fn import(args: &ImportArgs, output: Output) -> Result<(), Failure> {
     let text = text_file::decode_exactly(&fs::read(&args.file).map_err(failed)?);
     let text = text.map_err(|line| format!("line {line} is not UTF-8: save the file as UTF-8"));
     let refused = |reason| Failure::Usage(format!("{} cannot be imported: {reason}", args.file.display()));
+    let file: Value = text.as_deref().ok().and_then(|text| text.parse().ok()).unwrap_or_default();
     let settings = text.and_then(|text| Settings::of_text(&text)).map_err(refused)?;
     let catalog = super::catalog::open(&args.place.catalog)?;
     let surplus = if args.lower_old_versions { Surplus::Goes } else { Surplus::Stays };
@@ -46,6 +58,9 @@ pub(super) fn import(args: &ImportArgs, output: Output) -> Result<(), Failure> {
     catalog.close();
     for key in &other_keys {
         remark(&format!("warning: the key {key} is there with another secret or other rights, and stays as it is"));
+    }
+    if ["users", "groups", "policies", "service_accounts"].iter().any(|section| file.get(section).is_some()) {
+        remark("warning: the file also has users or policies: add them with `lode apply FILE` when the store runs");
     }
     let stays = match surplus {
         Surplus::Stays => "what was there already stays",

@@ -78,6 +78,9 @@ struct Line<'a> {
     objects: Option<&'a [NamedObject]>,
     /// The id of the access key, `root`, or nothing.
     client: Option<&'a str>,
+    /// The person to whom that key belongs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    user: Option<&'a str>,
     from: String,
     /// The trusted proxy that has passed the request on.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -158,6 +161,7 @@ impl AuditLog {
             source: operation.and_then(|operation| operation.source.as_deref()),
             objects,
             client: noted.and_then(Noted::client),
+            user: noted.and_then(|noted| Some(&*noted.login()?.key.holder.as_ref()?.name)),
             from: answered.client().to_string(),
             proxy: (answered.client() != answered.peer).then(|| answered.peer.to_string()),
             status: answered.status.map_or(0, u16::from),

@@ -131,6 +131,13 @@ impl Served {
         }
     }
 
+    /// Records that a provider cannot be used, or that its token does not count. Anybody can send tokens.
+    pub(crate) fn note_failed_sign_on(&self, provider: &str, reason: &str) {
+        if self.floods.is_new(format!("sign_on_at_{provider}").into(), reason) {
+            tracing::warn!(provider, reason, "single sign-on has failed");
+        }
+    }
+
     /// Records that a request from within this process was refused.
     pub(crate) fn note_local(&self, refusal: &Refusal) {
         let (kind, status) = (refusal.code(), refusal.status());

@@ -53,9 +53,9 @@ use super::api::{audit_log, console_endpoint};
 use crate::startup::args::{LogArgs, ServerArgs};
 use crate::startup::failure::Failure;
 use crate::startup::log::LogFormat;
-use crate::startup::open_catalog;
 use crate::startup::open_catalog::Opened;
 use crate::startup::serve::{Process, start_failed};
+use crate::startup::{declared_file, open_catalog};
 
 /// How long the start message waits for a server that takes objects. One that is full, or alone in its cluster, never does.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -98,13 +98,20 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
     store.finish_start(disks.client())?;
     let replacer = Arc::new(Replacer::new(store, &disks, data_config(args)));
     let asked = Arc::clone(&replacer);
-    let server = server
+    let mut server = server
         .replace_disk(move |disk| asked.replace(disk).map_err(|failure| failure.to_string()))
         .build()
         .map_err(start_failed)?;
     replaced.into_iter().for_each(|disk| server.forget(disk.into()));
 
     let (readiness, shared) = (server.readiness(), settings.cluster.as_ref().and(catalog.catalog.clone()));
+    let applying = settings.declared.clone().map(|declared| server.apply(declared));
+    let applied = async {
+        let Some((file, applying)) = args.apply.as_ref().zip(applying) else { return Ok(()) };
+        applying.await?.iter().for_each(|change| tracing::info!(file = %file.display(), change, "applied"));
+        Ok::<_, String>(())
+    }
+    .shared();
     let beside = async {
         let buckets = async {
             let Some(catalog) = &shared else { return };
@@ -114,7 +121,7 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
         }
         .shared();
         let announce = async {
-            let ready = buckets.clone().then(|()| until_ready(&readiness, dirs.len()));
+            let ready = join(buckets.clone(), applied.clone()).then(|_| until_ready(&readiness, dirs.len()));
             or(ready, Timer::after(TIMEOUT).map(drop)).await;
             announcement.make();
         };
@@ -131,13 +138,21 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
         systemd::stopping();
         pending().await
     };
+    let refused = async {
+        if applied.clone().await.is_ok() {
+            pending::<()>().await;
+        }
+    };
     let closing = catalog.catalog.clone();
-    let ended = smol::block_on(catalog.beside(or(stopping, server.run(process.shutdown.clone()))));
+    let ended = smol::block_on(catalog.beside(or(or(refused, stopping), server.run(process.shutdown.clone()))));
     // The disks stop last: the API server needs them to complete its requests and to copy the settings.
     disks.stop();
     closing.iter().for_each(|catalog| catalog.close());
     audit.iter().for_each(|audit| audit.flush());
     ended?;
+    if let Some((file, Err(mistake))) = args.apply.as_ref().zip(applied.peek()) {
+        return Err(declared_file::not_applied(file, mistake));
+    }
     let Some(mut store) = replacer.store() else { return Ok(()) };
     recovery::leave_drained_disk(&mut store)?;
     store.finish_run(|disk| readiness.is_forgotten(disk))
@@ -226,6 +241,7 @@ fn api_server(
         .directory(disks.directory().clone())
         .local_disks(disks.local().clone())
         .disk_set(store.set.clone())
+        .providers(settings.providers.clone())
         .require_key()
         .let_clients_wait(CLIENTS_WAIT)
         .s3(s3_endpoint(settings, &ports, &root.key))

@@ -17,6 +17,7 @@ use lode_smol::tls::ServerTls;
 use crate::startup::args::{ApiArgs, Interfaces, S3Args, UpkeepArgs};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
+use crate::startup::providers;
 use crate::startup::serve::{Process, listen, rabbit, resolve, start_failed, warn_if_open};
 use crate::startup::{cluster_key, encryption_key, open_catalog, root_key, secret_file, tls};
 
@@ -47,8 +48,11 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     let credentials = cluster_key::of_server(&args.cluster_key)?;
     let encryption_keys = encryption_key::of_server(&args.encryption_key)?;
     encryption_key::assert_separate(encryption_keys.as_deref(), credentials.as_ref())?;
+    let providers = providers::of_environment()?;
     let Process { workers, shutdown } = Process::prepare(args.log, args.threads.threads)?;
+    providers::log(&providers);
     let mut server = ApiServer::builder(address, bus).config(config).limits(args.bounds.limits()).workers(workers);
+    server = server.providers(providers);
     if args.require_key {
         server = server.require_key();
     }

@@ -27,6 +27,7 @@ use crate::startup::args::{DevArgs, LogArgs};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
 use crate::startup::output::print;
+use crate::startup::providers;
 use crate::startup::serve::{Process, rabbit, start_failed};
 use crate::startup::{encryption_key, open_catalog};
 
@@ -101,11 +102,13 @@ impl Cluster {
         process: &Process,
     ) -> Result<Self, Failure> {
         let workers = || Arc::clone(&process.workers);
+        let providers = providers::of_environment()?;
+        providers::log(&providers);
         let mut s3_addresses = layout.s3();
         let mut console = catalog.and_then(|(_, s3)| s3.console());
         let api = |address| {
             let mut api = ApiServer::builder(address, Arc::clone(bus)).config(config.clone()).workers(workers());
-            api = api.trusted_proxies(proxies.clone());
+            api = api.trusted_proxies(proxies.clone()).providers(providers.clone());
             if let Some((endpoint, key)) = console.take() {
                 api = api.console(endpoint).root_key(key);
             }

@@ -18,6 +18,7 @@ mod proxy;
 mod rebuild;
 mod redundancy;
 mod server;
+mod team;
 mod tls;
 mod values;
 
@@ -50,6 +51,9 @@ pub(crate) use self::operate::{
 pub(crate) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
 pub(crate) use self::redundancy::{RedundancyAction, RedundancyArgs};
 pub(crate) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
+pub(crate) use self::team::{
+    AccessAction, ApplyArgs, Attachment, GroupAction, Named, OneUser, PolicyAction, UserAction, WithSecret,
+};
 pub(crate) use self::tls::{CommandTlsArgs, Interfaces};
 pub(crate) use self::values::{ListenAddress, ObjectsUrl};
 
@@ -109,6 +113,15 @@ pub(crate) enum Command {
     Locate(LocateArgs),
     Bucket(BucketArgs),
     Key(KeyArgs),
+    #[command(subcommand)]
+    User(UserAction),
+    #[command(subcommand)]
+    Group(GroupAction),
+    #[command(subcommand)]
+    Policy(PolicyAction),
+    #[command(subcommand)]
+    Access(AccessAction),
+    Apply(ApplyArgs),
     Status(StatusArgs),
     Health(HealthArgs),
     Redundancy(RedundancyArgs),

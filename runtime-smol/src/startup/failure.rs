@@ -109,6 +109,9 @@ pub(crate) enum Failure {
     /// Another user or command has stopped the operation that this command waited for.
     #[error("{0}")]
     Cancelled(String),
+    /// The answer of `lode access check`, which has said why.
+    #[error("this is denied")]
+    Denied,
     #[error("the reader of the standard output has closed it")]
     ReaderGone,
 }
@@ -150,6 +153,7 @@ impl Failure {
             | Self::Recovery(_) => "catalog_failed",
             Self::Cancelled(_) => "cancelled",
             Self::Start(_) => "start",
+            Self::Denied => "denied",
             Self::ReaderGone => "reader_gone",
         }
     }
@@ -177,6 +181,7 @@ impl Failure {
             | Self::WouldLose(_)
             | Self::Cancelled(_)
             | Self::Unhealthy(_)
+            | Self::Denied
             | Self::DamageFound { .. }
             | Self::PutBack(PutBackError::NotNew { .. } | PutBackError::Nonsense(_))
             | Self::Reconcile(ReconcileError::Nonsense(_) | ReconcileError::NeedsRecovery)

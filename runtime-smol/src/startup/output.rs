@@ -51,7 +51,7 @@ impl Output {
     pub(crate) fn failure(self, failure: &Failure) {
         // The JSON result already contains these.
         let is_said = matches!(failure, Failure::DamageFound { .. } | Failure::RequestsFailed { .. }) && self.json;
-        if matches!(failure, Failure::ReaderGone) || is_said {
+        if matches!(failure, Failure::ReaderGone | Failure::Denied) || is_said {
             return;
         }
         if self.json {

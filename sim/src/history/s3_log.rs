@@ -377,3 +377,8 @@ impl fmt::Debug for Bytes {
         self.0.iter().take(4).try_for_each(|byte| write!(f, "{byte:02x}"))
     }
 }
+
+/// Whether the access key with this number is a user, whose rights come from a policy.
+pub(crate) const fn is_user(number: u16) -> bool {
+    number % 2 == 1
+}

@@ -15,6 +15,7 @@ mod requests;
 mod responses;
 mod state;
 mod tasks;
+mod users;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +40,7 @@ use self::ending::Ending;
 use self::host::Server;
 use self::http::Received;
 pub(crate) use self::http::{Sent, access_key as unsealed, parsed};
+use self::operator::Command;
 pub(in crate::world) use self::tasks::locked;
 use self::tasks::{Clocks, Order, Outcome, Tasks};
 use super::World;
@@ -49,6 +51,7 @@ use crate::base::chance::{Purpose, stream};
 use crate::base::coverage::Point;
 use crate::base::node::Node;
 use crate::history::NameId;
+use crate::history::s3_log::is_user;
 use crate::history::s3_log::{Bytes, Call, DAY, Log, Signer, Told};
 use crate::plan::kind::Kind;
 use crate::plan::{Action, BodyFlaw, BucketChange, FaultKind, Operation, Plan, S3Action, Scope};
@@ -158,7 +161,9 @@ impl World<'_> {
                 Subject::Removal { path, .. } => path.bucket != Bucket::objects() && !sets_rules,
                 // Nor for the mark of a commit that a change of these settings has overtaken.
                 Subject::Version { .. } => !log.calls.iter().any(changes_commits),
-                Subject::VersionField { .. } | Subject::Deletion { .. } | Subject::Key(_) => true,
+                Subject::VersionField { .. } | Subject::Deletion { .. } | Subject::Key(_) | Subject::Identity(_) => {
+                    true
+                }
                 // A completed upload is not waited for, nor is a sharing whose copy has failed.
                 Subject::Upload(_) | Subject::Sharing { .. } | Subject::Void(_) | Subject::All => false,
                 other => unreachable!("nobody has marked {other}"),
@@ -200,6 +205,9 @@ impl World<'_> {
         let task = self.s3.tasks.spawn(node, async move {
             let response = match &*sent {
                 Sent::S3(request) => server.serve(&service, request, is_cut).await.map(Received::S3),
+                Sent::Operator(Command::Key(number, value)) if is_user(*number) => {
+                    Some(Received::Operator(users::change(&server, &service, *number, value.as_ref()).await))
+                }
                 Sent::Operator(command) => {
                     let told = operator::obey(&*server, command).await;
                     if matches!(told, Told::Done { .. }) {

@@ -42,6 +42,11 @@ impl Access {
     /// Everything, everywhere.
     pub const FULL: Self = Self { rights: Rights::ReadWrite, buckets: BTreeSet::new(), prefixes: BTreeSet::new() };
 
+    /// Nothing: no client can use the one bucket that it sees.
+    pub(crate) fn none() -> Self {
+        Self { rights: Rights::ReadOnly, buckets: [Bucket::uploads()].into(), prefixes: BTreeSet::new() }
+    }
+
     /// Whether the key may create and delete any bucket.
     #[must_use]
     pub fn creates_buckets(&self) -> bool {

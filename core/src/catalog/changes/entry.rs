@@ -1,7 +1,8 @@
 //! The entries of the change log, and how they are read from a catalog.
 
+use crate::auth::identity::Identity;
 use alloc::boxed::Box;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use futures_util::future::{BoxFuture, try_join_all};
@@ -60,6 +61,18 @@ pub enum Fact {
     Upload(Box<UploadRecord>),
     /// The upload was completed, and a client may still repeat that.
     Completion(Box<Completion>),
+    #[doc(hidden)]
+    Identity(LoggedIdentity),
+}
+
+/// A user, group, policy or service account in the log.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LoggedIdentity {
+    /// It has no secret.
+    Plain(Box<Identity>),
+    /// Its JSON, as the driver has encrypted it. `None` if that has nothing to encrypt with.
+    Sealed(Option<String>),
 }
 
 /// An access key in the log.
@@ -80,10 +93,10 @@ impl Entry {
             // The entry about the whole bucket tells that.
             (Fact::Gone, Subject::BucketField { .. }) => true,
             // No backup may bring back a key that was revoked.
-            (Fact::Gone, Subject::Key(_)) => false,
+            (Fact::Gone, Subject::Key(_) | Subject::Identity(_)) => false,
             (Fact::Gone | Fact::GoneAfter(_), _) => WallTime::from_millis(self.change.revision) + KEPT_FOR <= now,
             (Fact::Bucket(_) | Fact::Key(_) | Fact::Version(_) | Fact::Upload(_) | Fact::Completion(_), _) => false,
-            (Fact::NullMarker(_), _) => false,
+            (Fact::NullMarker(_) | Fact::Identity(_), _) => false,
         }
     }
 }
@@ -94,6 +107,11 @@ pub(crate) trait Source: Sync {
 
     /// Encrypts an access key, if that is possible.
     fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>>;
+
+    /// Encrypts a text with a secret, if that is possible.
+    fn seal_text(&self, _: String) -> BoxFuture<'_, Option<String>> {
+        Box::pin(core::future::ready(None))
+    }
 }
 
 /// Reads the subjects of a page as they are now.
@@ -124,6 +142,12 @@ async fn fact_of(subject: &Subject, is_partial: bool, source: &impl Source) -> R
         Subject::Key(id) => match fetch(source, query::access_keys(Some(id))).await?.pop() {
             Some(key) => Some(Fact::Key(LoggedKey { is_enabled: key.is_enabled, sealed: source.seal(key).await })),
             None => None,
+        },
+        Subject::Identity(name) => match fetch(source, query::identities(Some(&name))).await?.pop() {
+            Some((_, identity)) if identity.has_secret() => {
+                Some(Fact::Identity(LoggedIdentity::Sealed(source.seal_text(identity.to_json().to_string()).await)))
+            }
+            found => found.map(|(_, identity)| Fact::Identity(LoggedIdentity::Plain(identity.into()))),
         },
         Subject::Version { path, version: number } | Subject::VersionField { path, version: number, .. } => {
             match fetch(source, query::version(path.clone(), Some(number))).await? {

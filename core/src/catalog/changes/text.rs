@@ -6,7 +6,8 @@ use core::str::FromStr;
 
 use serde_json::{Map, Value, json};
 
-use super::{Batch, Change, Entry, Fact, LoggedKey, ParseChangeError, Subject};
+use super::{Batch, Change, Entry, Fact, LoggedIdentity, LoggedKey, ParseChangeError, Subject};
+use crate::auth::identity::Identity;
 use crate::base::time::WallTime;
 use crate::catalog::{
     BucketRecord, BucketSettings, CompletedUpload, Completion, State, Stored, UploadRecord, VersionRecord,
@@ -46,6 +47,8 @@ impl fmt::Display for Entry {
             Fact::GoneAfter(version) => Some(("after", json!(version.map_or(0, Version::number)))),
             Fact::Bucket(settings) => Some(("bucket", bucket_to_json(settings))),
             Fact::Key(key) => Some(("key", json!({ "enabled": key.is_enabled, "sealed": key.sealed }))),
+            Fact::Identity(LoggedIdentity::Plain(identity)) => Some(("identity", identity.to_json())),
+            Fact::Identity(LoggedIdentity::Sealed(sealed)) => Some(("sealed", json!(sealed))),
             Fact::Version(record) => Some(("version", record_to_json(record))),
             Fact::NullMarker(record) => {
                 let mut marker = record_to_json(record);
@@ -79,6 +82,7 @@ fn entry_of(entry: &Value) -> Option<Entry> {
         | Subject::VersionField { .. }
         | Subject::Deletion { .. }
         | Subject::Key(_)
+        | Subject::Identity(_)
         | Subject::Version { .. }
         | Subject::Removal { .. }
         | Subject::Upload(_)
@@ -103,6 +107,10 @@ fn entry_of(entry: &Value) -> Option<Entry> {
             let sealed = optional(value, "sealed", parsed)?;
             Fact::Key(LoggedKey { is_enabled: value.get("enabled")?.as_bool()?, sealed })
         }
+        Subject::Identity(name) => Fact::Identity(match entry.get("identity") {
+            Some(value) => LoggedIdentity::Plain(Identity::of_json(name, value)?.into()),
+            None => LoggedIdentity::Sealed(optional(entry, "sealed", parsed)?),
+        }),
         Subject::Upload(id) => {
             let record = |value: &Value| parsed::<UploadRecord>(value.get("upload")?).filter(|record| record.id == *id);
             match entry.get("completion") {

@@ -18,6 +18,7 @@ pub fn leases(request: &LeaseRequest) -> Procedure<'_, CatalogAnswer> {
         LeaseRequest::Take { task, .. } | LeaseRequest::Release { task, .. } => task,
         LeaseRequest::Rebalance { .. } | LeaseRequest::PauseRebalancing(_) => "rebalancing",
         LeaseRequest::AddOwners(more) => return super::add_owners(more),
+        LeaseRequest::Identity(request) => return super::identities::identities(request),
         LeaseRequest::Run(request) => return super::runs::runs(request),
     };
     Procedure::new("upkeep", Some(key), move |records| {
@@ -87,7 +88,9 @@ fn apply(request: &LeaseRequest, now: WallTime, record: &mut Value) -> Option<Ca
             record["is_paused"] = is_paused.into();
             return Some(CatalogAnswer::Done);
         }
-        LeaseRequest::Run(_) | LeaseRequest::AddOwners(_) => unreachable!("these have procedures of their own"),
+        LeaseRequest::Run(_) | LeaseRequest::AddOwners(_) | LeaseRequest::Identity(_) => {
+            unreachable!("these have procedures of their own")
+        }
     };
     Some(CatalogAnswer::Upkeep(answer))
 }

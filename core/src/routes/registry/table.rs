@@ -133,9 +133,15 @@ pub static ROUTES: &[Route] = &[
     route("GET", "/session", Right::Session, "session", Session, Console)
         .told("Read the key of the session, and what this server offers", &[(200, "`{key, s3, …}`")]),
     route("POST", "/session", Right::OwnPage, "session", LogIn, Console)
-        .told("Log in with the JSON body `{id, secret}`", &[(200, "`{session}`, and a cookie."), (401, "The key is refused.")]),
+        .told("Log in with the JSON body `{id, secret}`, or `{provider, verifier, code, state}`", &[(200, "`{session}`, and a cookie."), (401, "The key is refused.")]),
     route("DELETE", "/session", Right::OwnPage, "session", LogOut, Console)
         .told("Log out", &[(204, "The cookie is removed.")]),
+    route("GET", "/console/sign-on", Right::Anybody, "sign-on", SignOn, ConsoleAndCatalog)
+        .told("List the providers of single sign-on", &[(200, "`{providers: [{name, title}]}`")]),
+    route("POST", "/console/sign-on", Right::OwnPage, "sign-on", SignOn, ConsoleAndCatalog)
+        .told("Begin a login at the provider in the JSON body `{provider}`", &[(200, "`{url, verifier}`"), (503, "It does not answer.")]),
+    route("GET", "/oauth_callback", Right::Anybody, "console", File, Console)
+        .told("Open the console after a login at a provider", &[(200, "Its page, which ends the login.")]),
     route("*", "/console/s3", Right::Session, "s3", ConsoleS3, ConsoleAndCatalog)
         .told("Send a request of S3. The query is its target: `?/photos/a.jpg?tagging`", OF_S3),
     route("POST", "/console/rights", Right::Session, "rights", Rights, ConsoleAndCatalog)

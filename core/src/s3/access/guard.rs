@@ -3,6 +3,7 @@
 use alloc::borrow::Cow;
 
 use super::policy::{BucketPolicy, Decision, Need, RequestContext, Signer};
+use super::{Grants, Standing};
 use crate::auth::access_key::{Access, KeyId, Right};
 use crate::catalog::BucketSettings;
 use crate::object::Bucket;
@@ -10,6 +11,8 @@ use crate::s3::acl::{Acl, CannedAcl, Ownership, User, is_for_owner, is_on_object
 use crate::s3::call::{BucketCall, BucketSetting, ListObjects, ListStart, ObjectCall, S3Call};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
+use alloc::string::String;
+use serde_json::Value;
 
 /// The settings of a bucket that decide about access, parsed.
 ///
@@ -34,6 +37,35 @@ enum Policy {
     /// A later release has stored it, and it may deny something.
     Unknown,
 }
+
+/// Why a request is allowed.
+enum Ground {
+    Root,
+    /// By the client's own rights.
+    Own,
+    Policy,
+    Acl,
+}
+
+/// What a client with the rights of a user lacks.
+enum Lack {
+    OfKey,
+    OfAction(&'static str),
+}
+
+impl Lack {
+    fn error(self, grants: &Grants) -> S3Error {
+        match self {
+            Self::OfKey => refusal(Some(&grants.principal)),
+            Self::OfAction(action) => denied(grants.lack(action)),
+        }
+    }
+}
+
+pub(crate) static FULL: Access = Access::FULL;
+static UNNAMED: KeyId = KeyId::UNNAMED;
+
+const DENIED_BY_POLICY: &str = "The policy of the bucket denies this.";
 
 /// What the answer to a GET or HEAD must leave out, because the client may read the object but not that. By default nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -150,9 +182,9 @@ impl BucketGuard {
     }
 
     /// Whether an access control list allows what a call needs.
-    fn is_allowed_by_acl(&self, need: &Need<'_>, context: &RequestContext<'_>) -> bool {
+    fn is_allowed_by_acl(&self, need: &Need<'_>, key: Option<&KeyId>, context: &RequestContext<'_>) -> bool {
         let Some(of_bucket) = &self.acl else { return false };
-        let (key, ignores_public) = (context.signer.map(|signer| signer.key), self.ignores_public_acls);
+        let ignores_public = self.ignores_public_acls;
         // ACLs neither allow to lock a new object, nor to read the tags that a copy takes over.
         let locks = context.actions_on_locks(need).iter().any(Option::is_some);
         if locks || (need.is_source() && context.action_on_tags(need).is_some()) {
@@ -224,10 +256,86 @@ impl BucketGuard {
     /// # Errors
     /// `AccessDenied`, with the reason.
     pub fn check(&self, need: &Need<'_>, access: Option<&Access>, context: &RequestContext<'_>) -> Result<(), S3Error> {
-        let is_within = access.is_some_and(|access| self.is_within(need, access));
         let key = context.signer.map(|signer| signer.key);
+        self.allows(need, access, key, context)?.map(drop).ok_or_else(|| refusal(key))
+    }
+
+    /// Like [`check`](Self::check), for a client with the rights of a user. The signer of the context must be their principal.
+    pub(crate) fn check_grants(
+        &self,
+        need: &Need<'_>,
+        grants: &Grants,
+        context: &RequestContext<'_>,
+    ) -> Result<(), S3Error> {
+        self.allows_grants(need, grants, context)?.map(drop).map_err(|lack| lack.error(grants))
+    }
+
+    fn allows_grants(
+        &self,
+        need: &Need<'_>,
+        grants: &Grants,
+        context: &RequestContext<'_>,
+    ) -> Result<Result<Ground, Lack>, S3Error> {
+        let with_acl = (self.acl.is_some() && context.sends_acl(need)).then(|| need.with_new_acl());
+        // An ACL names keys, and would outlive a user.
+        let (access, grantee, lack) = match grants.standing(with_acl.as_ref().unwrap_or(need), context) {
+            Standing::Refused(why) => return Err(denied(why)),
+            Standing::OfKey(access) => (Some(access), &grants.principal, Lack::OfKey),
+            Standing::Allowed(_) => (Some(&FULL), &UNNAMED, Lack::OfKey),
+            Standing::Silent(action) => (None, &UNNAMED, Lack::OfAction(action)),
+        };
+        Ok(self.allows(need, access, Some(grantee), context)?.ok_or(lack))
+    }
+
+    /// A sentence that says why the client may do what a call needs, or may not. `text` is the policy of the bucket.
+    pub(crate) fn explain(
+        &self,
+        need: &Need<'_>,
+        grants: Option<&Grants>,
+        text: Option<&str>,
+        context: &RequestContext<'_>,
+    ) -> String {
+        let statement = || {
+            let number = BucketPolicy::read(text?.as_bytes(), need.bucket()).ok()?.deciding(need, context)?;
+            let document: Value = text?.parse().ok()?;
+            let statement = document["Statement"].get(number - 1).unwrap_or(&document["Statement"]);
+            let sid = statement["Sid"].as_str().map(|sid| alloc::format!(" {sid:?}")).unwrap_or_default();
+            Some(alloc::format!("statement {number}{sid} of the policy of the bucket {}", need.bucket()))
+        };
+        let decided = match grants {
+            Some(grants) => {
+                self.allows_grants(need, grants, context).map(|allowed| allowed.map_err(|lack| lack.error(grants)))
+            }
+            None => self
+                .allows(need, None, None, context)
+                .map(|allowed| allowed.ok_or_else(|| denied("Nothing allows this without a key."))),
+        };
+        match decided {
+            Ok(Ok(Ground::Root)) => "The root key may always read and change policies.".into(),
+            Ok(Ok(Ground::Policy)) => alloc::format!("It is allowed by {}.", statement().unwrap_or_default()),
+            Ok(Ok(Ground::Acl)) => "An ACL allows it.".into(),
+            Ok(Ok(Ground::Own)) => grants
+                .map(|grants| grants.decide(need, context, |_| true).unwrap_or_else(|why| why))
+                .unwrap_or_default(),
+            Err(error) if error.message() == DENIED_BY_POLICY => {
+                alloc::format!("It is denied by {}.", statement().unwrap_or_default())
+            }
+            Ok(Err(error)) | Err(error) => error.message().into(),
+        }
+    }
+
+    /// The one decision about a need in a bucket. `None` if nothing allows it, and an error if something denies it. `grantee` is the
+    /// client as ACLs know it.
+    fn allows(
+        &self,
+        need: &Need<'_>,
+        access: Option<&Access>,
+        grantee: Option<&KeyId>,
+        context: &RequestContext<'_>,
+    ) -> Result<Option<Ground>, S3Error> {
+        let is_within = access.is_some_and(|access| self.is_within(need, access));
         if need.is_about_policy() && context.signer.is_some_and(|signer| signer.is_root) {
-            return Ok(());
+            return Ok(Some(Ground::Root));
         }
         if self.blocks_public_acls && !need.is_source() && asks_for_public_acl(context) {
             return Err(public_acl_blocked());
@@ -249,10 +357,10 @@ impl BucketGuard {
             Policy::Known(policy) => policy.evaluate(need, context),
         };
         match decision {
-            Decision::Allowed => Ok(()),
-            Decision::Silent if is_within || self.is_allowed_by_acl(need, context) => Ok(()),
-            Decision::Silent => Err(refusal(key)),
-            Decision::Denied => Err(denied("The policy of the bucket denies this.")),
+            Decision::Denied => Err(denied(DENIED_BY_POLICY)),
+            Decision::Allowed | Decision::Silent if is_within => Ok(Some(Ground::Own)),
+            Decision::Allowed => Ok(Some(Ground::Policy)),
+            Decision::Silent => Ok(self.is_allowed_by_acl(need, grantee, context).then_some(Ground::Acl)),
         }
     }
 
@@ -267,6 +375,24 @@ impl BucketGuard {
         let Some(needs) = need.of_details() else { return HiddenDetails::default() };
         let [tags, retention, legal_hold] = needs.map(|need| self.check(&need, access, context).is_err());
         HiddenDetails { tags, retention, legal_hold }
+    }
+
+    /// Like [`hidden_details`](Self::hidden_details), for a client with the rights of a user.
+    pub(crate) fn hidden_from(&self, need: &Need<'_>, grants: &Grants, context: &RequestContext<'_>) -> HiddenDetails {
+        let Some(needs) = need.of_details() else { return HiddenDetails::default() };
+        let [tags, retention, legal_hold] =
+            needs.map(|need| !matches!(self.allows_grants(&need, grants, context), Ok(Ok(_))));
+        HiddenDetails { tags, retention, legal_hold }
+    }
+
+    /// Like [`may_bypass`](Self::may_bypass), for a client with the rights of a user.
+    pub(crate) fn lets_bypass(&self, need: &Need<'_>, grants: &Grants, context: &RequestContext<'_>) -> bool {
+        match grants.standing(&need.of_bypass(), context) {
+            Standing::Refused(_) => false,
+            Standing::OfKey(access) => self.may_bypass(need, Some(access), context),
+            Standing::Allowed(_) => self.may_bypass(need, Some(&FULL), context),
+            Standing::Silent(_) => self.may_bypass(need, None, context),
+        }
     }
 
     /// Whether the [hidden details](Self::hidden_details) depend on the tags that the object has.
@@ -329,6 +455,6 @@ fn public_acl_blocked() -> S3Error {
     denied("The public access block of the bucket does not allow public ACLs.")
 }
 
-fn denied(message: impl Into<Cow<'static, str>>) -> S3Error {
+pub(crate) fn denied(message: impl Into<Cow<'static, str>>) -> S3Error {
     S3Error::new(ErrorCode::AccessDenied).with_message(message)
 }

@@ -17,7 +17,7 @@
 //! `root` in place of `user/ID` stands for all keys. The account has no meaning.
 //!
 //! [`BucketPolicy::evaluate`] decides about what a call [needs](Need) in one bucket. A [`BucketGuard`](super::BucketGuard)
-//! adds the rights of the key.
+//! adds the rights of the key. The policies of users (`identity.rs`) have the same statements.
 
 mod action;
 mod bypass;
@@ -25,6 +25,7 @@ mod condition;
 mod context;
 mod document;
 mod fault;
+mod identity;
 mod key;
 mod principal;
 mod public;
@@ -37,9 +38,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 pub use self::action::Need;
+pub(crate) use self::action::call_needing;
 use self::action::is_on_settings;
 use self::condition::{Condition, Holds};
+pub(crate) use self::context::copies_tags;
 pub use self::context::{RequestContext, SignaturePlace, Signer};
+pub(crate) use self::document::name_given_twice;
+pub(crate) use self::fault::line_of;
+#[doc(hidden)]
+pub use self::identity::IdentityPolicy;
+pub(crate) use self::identity::{ADMIN_ACTIONS, BUILT_IN, EVERYTHING, Rule, action_named};
 use self::key::ConditionKey;
 pub use self::public::{is_public, settings_for_public};
 use self::variables::{has_variable, resolve};
@@ -142,6 +150,24 @@ impl BucketPolicy {
             (false, true) => Decision::Allowed,
             (false, false) => Decision::Silent,
         }
+    }
+
+    /// The number of the first statement that denies a part of a need, or else allows one, counted from 1.
+    pub(super) fn deciding(&self, need: &Need<'_>, context: &RequestContext<'_>) -> Option<usize> {
+        let (resource, key) = (need.resource(), context.signer.map(|signer| signer.key));
+        let actions = || need.actions().chain(context.actions_on_locks(need).into_iter().flatten());
+        let applies = |statement: &Statement| {
+            statement.has_resource(&resource, key)
+                && actions().any(|action| statement.has_action(action) && statement.applies(action, need, context))
+        };
+        let first = |effect| self.0.iter().position(|statement| statement.effect == effect && applies(statement));
+        first(Effect::Deny).or_else(|| first(Effect::Allow)).map(|index| index + 1)
+    }
+
+    /// Whether a statement allows something to this key by its name.
+    pub(crate) fn allows_by_name(&self, key: &KeyId) -> bool {
+        let allowing = self.0.iter().filter(|statement| statement.effect == Effect::Allow).cloned();
+        Self(allowing.collect()).keys().any(|named| named == key)
     }
 
     /// Whether any statement about these actions allows something to this client, somewhere in the bucket.

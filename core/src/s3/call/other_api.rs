@@ -64,11 +64,13 @@ impl OtherApi {
     pub(in crate::s3) fn refusal(self) -> S3Error {
         match self {
             Self::Query => not_implemented(
-                "Lode does not implement STS or IAM, and has no temporary keys. Create an access key with: lode key create",
+                "Lode does not implement IAM, and of STS only AssumeRole and AssumeRoleWithWebIdentity. Use the commands lode user and \
+                 lode key, or mc admin.",
             ),
             Self::Service(name) => not_implemented(alloc::format!("Lode implements S3, but not the service {name}.")),
             Self::MinioAdmin => not_implemented(
-                "Lode does not implement MinIO's administration API. Use the commands lode status, lode key and lode bucket.",
+                "Lode does not implement this part of MinIO's administration API, only users, groups, policies, service accounts, \
+                 quotas, info and restart. See lode --help.",
             ),
             Self::MinioMonitoring => not_implemented(
                 "Lode does not implement MinIO's metrics: ask the plain interface for /metrics. Its health checks are \

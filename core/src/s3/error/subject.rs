@@ -7,9 +7,6 @@ use alloc::string::{String, ToString as _};
 use super::{ErrorCode, S3Error};
 use crate::s3::call::{ObjectCall, OtherApi, S3Call, UploadId};
 use crate::s3::request::RequestHead;
-use crate::s3::xml::Element;
-
-const STS_NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
 
 /// Errors that name their bucket.
 const OF_BUCKET: [ErrorCode; 14] = [
@@ -93,14 +90,7 @@ impl ErrorSubject {
         if !self.is_query_api {
             return error.to_xml(resource, request_id);
         }
-        Element::document("ErrorResponse", Some(STS_NAMESPACE), |root| {
-            root.nested("Error", |element| {
-                element.text("Type", "Sender");
-                element.text("Code", error.code.as_str());
-                element.text("Message", &error.message);
-            });
-            root.text("RequestId", request_id);
-        })
+        crate::s3::sts::error_to_xml(error.code.as_str(), &error.message, request_id)
     }
 
     /// `None` if there are two buckets, because it is unknown which one the error is about.

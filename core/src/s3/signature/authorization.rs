@@ -3,7 +3,7 @@
 use alloc::borrow::Cow;
 use alloc::string::String;
 
-use super::key::SERVICE;
+use super::key::Service;
 use super::payload::PayloadText;
 use super::version4::{ALGORITHM, Place, Version4};
 use super::{Claim, Scope, Signature, check_skew};
@@ -14,8 +14,13 @@ use crate::s3::request::RequestHead;
 use crate::s3::time::{read_stamp, stamp};
 
 /// Parses the header value after the algorithm name: `Credential`, `SignedHeaders` and `Signature`, separated by
-/// commas.
-pub(super) fn read<'a>(head: &RequestHead<'a>, value: &'a str, now: WallTime) -> Result<Claim<'a>, S3Error> {
+/// commas. `of_sts` is the hash of the body of a request to STS.
+pub(super) fn read<'a>(
+    head: &RequestHead<'a>,
+    value: &'a str,
+    of_sts: Option<PayloadText>,
+    now: WallTime,
+) -> Result<Claim<'a>, S3Error> {
     let (algorithm, fields) = value.split_once([' ', '\t']).unwrap_or((value, ""));
     check_algorithm(algorithm)?;
     let (mut credential, mut signed_headers, mut signature) = (None, None, None);
@@ -37,12 +42,16 @@ pub(super) fn read<'a>(head: &RequestHead<'a>, value: &'a str, now: WallTime) ->
     let signed_at = signed_at(head)?;
     check_skew(signed_at, now)?;
     let stamp = stamp(signed_at);
-    let Credential { access_key, scope } = Credential::read(credential, &stamp).map_err(malformed)?;
-    let Some(payload) = head.header("x-amz-content-sha256")? else {
-        let message = "Missing required header for this request: x-amz-content-sha256";
-        return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
+    let service = if of_sts.is_some() { Service::Sts } else { Service::S3 };
+    let Credential { access_key, scope } = Credential::read(credential, &stamp, service).map_err(malformed)?;
+    let payload = match (of_sts, head.header("x-amz-content-sha256")?) {
+        (Some(payload), _) => payload,
+        (None, Some(payload)) => PayloadText::read(payload)?,
+        (None, None) => {
+            let message = "Missing required header for this request: x-amz-content-sha256";
+            return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));
+        }
     };
-    let payload = PayloadText::read(payload)?;
     let signature =
         crate::base::hex::read(signature).ok_or_else(|| malformed("the signature must be 64 hexadecimal digits"))?;
     let signed_headers = Cow::Borrowed(signed_headers);
@@ -58,7 +67,7 @@ pub(super) struct Credential<'a> {
 
 impl<'a> Credential<'a> {
     /// Parses a credential. The error describes what is wrong with it.
-    pub(super) fn read(text: &'a str, stamp: &[u8; 16]) -> Result<Self, &'static str> {
+    pub(super) fn read(text: &'a str, stamp: &[u8; 16], expected: Service) -> Result<Self, &'static str> {
         let mut parts = text.rsplitn(5, '/');
         let (Some("aws4_request"), Some(service), Some(region), Some(day), Some(access_key)) =
             (parts.next(), parts.next(), parts.next(), parts.next(), parts.next())
@@ -68,12 +77,15 @@ impl<'a> Credential<'a> {
         if access_key.is_empty() || access_key.len() > 128 || region.len() > 64 {
             return Err("the access key or the region is empty or too long");
         }
-        if service != SERVICE {
-            return Err("incorrect service. This endpoint belongs to \"s3\"");
+        if service != expected.as_str() {
+            return Err(match expected {
+                Service::S3 => "incorrect service. This endpoint belongs to \"s3\"",
+                Service::Sts => "incorrect service. This call belongs to \"sts\"",
+            });
         }
         match day.as_bytes().first_chunk() {
             Some(first) if first.len() == day.len() && stamp.starts_with(first) => {
-                Ok(Self { access_key, scope: Scope::new(*first, region) })
+                Ok(Self { access_key, scope: Scope::new(*first, region).of(expected) })
             }
             Some(_) | None => Err("the day of the credential must be that of the request"),
         }

@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::authorization::{Credential, check_algorithm};
+use super::key::Service;
 use super::{Scope, SigningKey};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::form::Form;
@@ -20,6 +21,8 @@ pub struct FormClaim<'a> {
     scope: Scope,
     policy: &'a str,
     signature: &'a str,
+    /// That of a temporary key.
+    pub(crate) token: Option<&'a str>,
 }
 
 impl<'a> FormClaim<'a> {
@@ -28,9 +31,15 @@ impl<'a> FormClaim<'a> {
     /// # Errors
     /// If the claim is incomplete or malformed.
     pub fn read(form: &'a Form) -> Result<Option<Self>, S3Error> {
-        if form.get("x-amz-security-token").is_some_and(|token| !token.is_empty()) {
-            return Err(ErrorCode::InvalidToken.into());
+        match Self::read_beside_token(form)? {
+            Some(Self { token: Some(_), .. }) => Err(ErrorCode::InvalidToken.into()),
+            claim => Ok(claim),
         }
+    }
+
+    /// Like [`read`](Self::read), also for a temporary key.
+    pub(crate) fn read_beside_token(form: &'a Form) -> Result<Option<Self>, S3Error> {
+        let token = form.get("x-amz-security-token").filter(|token| !token.is_empty());
         let policy = form.get("policy");
         let needed = |name: &'static str| {
             let message = alloc::format!("Bucket POST must contain a field named '{name}'.");
@@ -41,17 +50,17 @@ impl<'a> FormClaim<'a> {
             let (credential, date) = (needed("x-amz-credential")?, needed("x-amz-date")?);
             let stamp = read_stamp(date).map(crate::s3::time::stamp);
             let stamp = stamp.ok_or_else(|| S3Error::argument("x-amz-date", date, "The date is not valid."))?;
-            let credential = Credential::read(credential, &stamp);
+            let credential = Credential::read(credential, &stamp, Service::S3);
             let Credential { access_key, scope } =
                 credential.map_err(|message| S3Error::argument("x-amz-credential", "", message))?;
             let (access_key, signature) = (Cow::Owned(access_key.to_string()), needed("x-amz-signature")?);
-            return Ok(Some(Self { access_key, scope, policy: needed("policy")?, signature }));
+            return Ok(Some(Self { access_key, scope, policy: needed("policy")?, signature, token }));
         }
         if policy.is_none() && form.get("signature").is_none() && form.get("awsaccesskeyid").is_none() {
-            return Ok(None);
+            return token.map_or(Ok(None), |_| Err(ErrorCode::InvalidToken.into()));
         }
         let (access_key, signature) = (Cow::Borrowed(needed("awsaccesskeyid")?), needed("signature")?);
-        Ok(Some(Self { access_key, scope: Scope::VERSION_2, policy: needed("policy")?, signature }))
+        Ok(Some(Self { access_key, scope: Scope::VERSION_2, policy: needed("policy")?, signature, token }))
     }
 
     /// The id of the key that supposedly signed the policy.

@@ -13,8 +13,21 @@ use smol_str::SmolStr;
 use super::StringToSign;
 use crate::auth::access_key::SecretKey;
 
-/// The service name in the scope of every S3 signature.
-pub(super) const SERVICE: &str = "s3";
+/// What a signature is for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Service {
+    S3,
+    Sts,
+}
+
+impl Service {
+    pub(super) const fn as_str(self) -> &'static str {
+        match self {
+            Self::S3 => "s3",
+            Self::Sts => "sts",
+        }
+    }
+}
 
 impl SecretKey {
     /// Whether a client has given this secret. This takes the same time wherever the two texts differ.
@@ -32,14 +45,19 @@ pub struct Scope {
     /// Year, month and day as eight digits. Zeros for version 2, which has no scopes.
     day: [u8; 8],
     region: SmolStr,
+    service: Service,
 }
 
 impl Scope {
     /// The scope for signatures of version 2, which are valid on every day and in every region.
-    pub const VERSION_2: Self = Self { day: [0; 8], region: SmolStr::new_static("") };
+    pub const VERSION_2: Self = Self { day: [0; 8], region: SmolStr::new_static(""), service: Service::S3 };
 
     pub(super) fn new(day: [u8; 8], region: &str) -> Self {
-        Self { day, region: SmolStr::new(region) }
+        Self { day, region: SmolStr::new(region), service: Service::S3 }
+    }
+
+    pub(super) fn of(self, service: Service) -> Self {
+        Self { service, ..self }
     }
 
     /// The region that the client used; empty for version 2.
@@ -52,7 +70,9 @@ impl Scope {
         into(&self.day);
         into(b"/");
         into(self.region.as_bytes());
-        into(b"/s3/aws4_request");
+        into(b"/");
+        into(self.service.as_str().as_bytes());
+        into(b"/aws4_request");
     }
 }
 
@@ -77,7 +97,7 @@ impl SigningKey {
         }
         let prefixed = alloc::format!("AWS4{}", secret.expose());
         let mut key = keyed::<Hmac<Sha256>, Sha256>(prefixed.as_bytes());
-        for part in [&scope.day[..], scope.region.as_bytes(), SERVICE.as_bytes(), b"aws4_request"] {
+        for part in [&scope.day[..], scope.region.as_bytes(), scope.service.as_str().as_bytes(), b"aws4_request"] {
             key.update(part);
             key = keyed::<Hmac<Sha256>, Sha256>(&key.finalize().into_bytes());
         }

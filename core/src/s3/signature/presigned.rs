@@ -5,6 +5,7 @@ use alloc::string::ToString as _;
 use core::time::Duration;
 
 use super::authorization::{Credential, check_algorithm};
+use super::key::Service;
 use super::payload::PayloadText;
 use super::version4::{Place, Version4};
 use super::{Claim, MAX_EXPIRY, MAX_SKEW, Signature};
@@ -42,7 +43,6 @@ impl<'a> Parameters<'a> {
                 b"signedheaders" => &mut found.signed_headers,
                 b"signature" => &mut found.signature,
                 b"content-sha256" => &mut found.payload,
-                b"security-token" if !value.is_empty() => return Err(ErrorCode::InvalidToken.into()),
                 _ => continue,
             };
             is_presigned = true;
@@ -67,7 +67,7 @@ impl<'a> Parameters<'a> {
             read_stamp(&date).ok_or_else(|| malformed("X-Amz-Date must be in the form YYYYMMDDTHHMMSSZ."))?;
         check_expiry(signed_at, &expires, now)?;
         let stamp = stamp(signed_at);
-        let Credential { access_key, scope } = Credential::read(&credential, &stamp).map_err(malformed)?;
+        let Credential { access_key, scope } = Credential::read(&credential, &stamp, Service::S3).map_err(malformed)?;
         let signature = crate::base::hex::read(&signature)
             .ok_or_else(|| malformed("X-Amz-Signature must be 64 hexadecimal digits."))?;
         let (signed_payload, payload) = payload(head, self.payload.as_deref(), &signed_headers)?;

@@ -103,8 +103,12 @@ impl KeySealer {
     }
 
     pub(crate) async fn seal(&self, key: AccessKey) -> String {
+        self.seal_text(Settings { keys: vec![key], buckets: Vec::new() }.to_text()).await
+    }
+
+    /// The same for the record of a user, which takes the place of the copy's text.
+    pub(crate) async fn seal_text(&self, text: String) -> String {
         let (series, sealing) = self.key.clone().await;
-        let text = Settings { keys: vec![key], buckets: Vec::new() }.to_text();
         format!("{series} {}", STANDARD.encode(sealing.seal(text)))
     }
 }
@@ -122,10 +126,15 @@ impl KeyOpener {
 
     /// `None` if it was encrypted with another secret. This blocks while it [derives](SealingKey::derive) a key.
     pub(crate) fn open(&mut self, sealed: &str) -> Option<AccessKey> {
+        Settings::of_text(&self.open_text(sealed)?).ok()?.keys.pop()
+    }
+
+    /// The same for the record of a user.
+    pub(crate) fn open_text(&mut self, sealed: &str) -> Option<String> {
         let (series, sealed) = sealed.split_once(' ')?;
         let series = series.parse().ok()?;
         let key = self.keys.entry(series).or_insert_with(|| SealingKey::derive(&self.secret, series));
-        Settings::of_text(&key.open(&STANDARD.decode(sealed).ok()?)?).ok()?.keys.pop()
+        key.open(&STANDARD.decode(sealed).ok()?)
     }
 }
 

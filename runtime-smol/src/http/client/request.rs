@@ -20,6 +20,7 @@ const OWN_HEADERS: [&str; 7] =
 pub struct Request<'a> {
     pub(super) method: Method,
     target: &'a str,
+    host: Option<&'a str>,
     headers: Vec<(&'a str, &'a str)>,
     pub(super) body: Option<&'a [u8]>,
     pub(super) head_limit: Option<Duration>,
@@ -31,7 +32,7 @@ impl<'a> Request<'a> {
     /// `/objects/a%2Fb`.
     #[must_use]
     pub const fn new(method: Method, target: &'a str) -> Self {
-        Self { method, target, headers: Vec::new(), body: None, head_limit: None, repeatable: false }
+        Self { method, target, host: None, headers: Vec::new(), body: None, head_limit: None, repeatable: false }
     }
 
     #[must_use]
@@ -50,6 +51,12 @@ impl<'a> Request<'a> {
     #[must_use]
     pub fn header(mut self, name: &'a str, value: &'a str) -> Self {
         self.headers.push((name, value));
+        self
+    }
+
+    /// Names the server in this way in the header `Host`, instead of by its host and port.
+    pub(crate) const fn host(mut self, authority: &'a str) -> Self {
+        self.host = Some(authority);
         self
     }
 
@@ -82,8 +89,9 @@ impl<'a> Request<'a> {
         if !is_target(self.target) {
             return Err(RequestError::Target { target: self.target.to_owned() });
         }
+        let host = self.host.filter(|host| is_value(host.as_bytes())).unwrap_or(server.as_str());
         let mut head = Vec::with_capacity(512);
-        for part in [self.method.as_ref(), " ", self.target, " HTTP/1.1\r\nhost: ", server.as_str(), "\r\n"] {
+        for part in [self.method.as_ref(), " ", self.target, " HTTP/1.1\r\nhost: ", host, "\r\n"] {
             head.extend_from_slice(part.as_bytes());
         }
         for &(name, value) in &self.headers {

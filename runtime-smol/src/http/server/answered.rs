@@ -45,6 +45,8 @@ pub(crate) struct Noted {
     label: OnceLock<Cow<'static, str>>,
     login: OnceLock<Login>,
     operation: OnceLock<Box<Operation>>,
+    /// Replaces the operation.
+    administration: OnceLock<Box<Operation>>,
     client: OnceLock<Box<str>>,
     request_id: OnceLock<Box<str>>,
     outcome: OnceLock<Box<Outcome>>,
@@ -113,6 +115,13 @@ impl Noted {
         self.operation.get_or_init(|| Box::new(operation));
     }
 
+    /// Notes that what looked like an operation of S3 is this call of administration or STS.
+    pub(crate) fn note_administration(&self, name: &'static str, target: &[u8]) {
+        let parameters = lode_core::routes::operation::logged_parameters(target);
+        self.administration
+            .get_or_init(|| Box::new(Operation { name: name.into(), parameters, ..Operation::default() }));
+    }
+
     /// `client` is the one that has proven to have sent the request.
     pub(crate) fn note_client(&self, client: &str) {
         self.client.get_or_init(|| client.into());
@@ -148,7 +157,7 @@ impl Noted {
     }
 
     pub(crate) fn operation(&self) -> Option<&Operation> {
-        self.operation.get().map(|operation| &**operation)
+        self.administration.get().or_else(|| self.operation.get()).map(|operation| &**operation)
     }
 
     pub(crate) fn client(&self) -> Option<&str> {

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::str::FromStr;
 
+use lode_core::auth::openid::Provider;
+
 use crate::startup::failure::Failure;
 
 /// [`root_key::of_server_environment`](crate::startup::root_key::of_server_environment) reads these, each also with `_FILE`.
@@ -64,7 +66,7 @@ impl Variables {
 
     /// The names of those that have no effect.
     pub(super) fn ignored(self) -> Vec<String> {
-        self.unread.into_keys().collect()
+        self.unread.into_keys().filter(|name| !Provider::reads(name)).collect()
     }
 
     fn take(&mut self, name: &str) -> Option<String> {

@@ -29,6 +29,9 @@ use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
 use crate::startup::serve::rabbit;
 use crate::startup::{cluster_key, encryption_key, root_key, secret_file, tls};
+use crate::startup::{declared_file, providers};
+use lode_core::auth::openid::Provider;
+use lode_core::s3::declared::Declared;
 
 const S3_PORT: u16 = 9000;
 
@@ -46,6 +49,8 @@ pub(super) struct Settings {
     pub(super) region: Option<Region>,
     pub(super) domains: Vec<String>,
     pub(super) buckets: Vec<Wanted>,
+    pub(super) declared: Option<Declared>,
+    pub(super) providers: Vec<Provider>,
     pub(super) cors: Vec<CorsOrigin>,
     pub(super) tls: Option<ServerTls>,
     pub(super) console_tls: Option<ServerTls>,
@@ -110,6 +115,8 @@ impl Settings {
             region,
             domains,
             buckets,
+            declared: args.apply.as_deref().map(declared_file::read).transpose()?.map(|file| file.declared),
+            providers: providers::of_environment()?,
             cors,
             tls: tls(),
             console_tls: tls().filter(|_| args.tls.interfaces == Interfaces::All),
@@ -149,6 +156,7 @@ impl Settings {
         if let Some(warning) = args.s3.key_file.as_deref().and_then(|file| secret_file::exposed(file, "root key")) {
             tracing::warn!("{warning}");
         }
+        providers::log(&self.providers);
         encryption_key::log(&args.encryption_key);
         tls::log(self.tls.as_ref(), args.tls.key().as_deref());
     }

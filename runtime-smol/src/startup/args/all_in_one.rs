@@ -62,6 +62,10 @@ pub(crate) struct ServerArgs {
     #[arg(long, value_name = "NAME,…", env = "LODE_BUCKETS", value_delimiter = ',', value_parser = listed::<Bucket>)]
     pub(crate) buckets: Vec<Bucket>,
 
+    /// File that declares buckets, users, policies and keys, to apply at each start: see `lode apply --help`
+    #[arg(long, value_name = "FILE", env = "LODE_APPLY")]
+    pub(crate) apply: Option<PathBuf>,
+
     /// Print the start message and the log as JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -221,7 +225,8 @@ pub(crate) struct DiskArgs {
 
     /// Rebuild a lost catalog, or replace disks by empty folders, although objects may be only on absent disks
     ///
-    /// Such objects do not exist for clients until one of these disks is back.
+    /// Until one of these disks is back, such objects do not exist for clients, and what was overwritten or deleted only there
+    /// has its old content.
     #[arg(long)]
     pub(crate) recover_without_missing_disks: bool,
 }
@@ -299,4 +304,11 @@ Variables of MinIO that count if the setting is not made in another way:
   MINIO_STORAGE_CLASS_STANDARD=EC:N      --redundancy with N parity shards, over all disks
   MINIO_BROWSER=off                      --no-console
 With any of them, --cors-origin is every origin by default.
+
+Single sign-on by OpenID Connect; MINIO_IDENTITY_OPENID_… counts like LODE_OPENID_…:
+  LODE_OPENID_CONFIG_URL                 https://…/.well-known/openid-configuration
+  LODE_OPENID_CLIENT_ID, …_CLIENT_SECRET this store as a client of the provider
+  LODE_OPENID_CLAIM_NAME                 the claim that names a person's policies [default: policy]
+  LODE_OPENID_ROLE_POLICY                instead: the policies of everybody who signs on
+  LODE_CONSOLE_URL                       the provider sends browsers back to this and /oauth_callback
 ";

@@ -93,6 +93,24 @@ pub(crate) struct CreateKeyArgs {
     #[arg(long)]
     pub(crate) write_only: bool,
 
+    /// Let the key read, list and add, but destroy nothing
+    ///
+    /// It cannot remove a version or change a setting. In a bucket without versioning, it cannot overwrite or delete.
+    #[arg(long, conflicts_with_all = ["read_only", "write_only", "policy"])]
+    pub(crate) backup: bool,
+
+    /// User to whom the key belongs: it never has more rights than they have [default: the user who runs this, if it is one]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) user: Option<KeyId>,
+
+    /// File with a policy that limits the key
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["read_only", "write_only", "buckets", "prefixes"])]
+    pub(crate) policy: Option<PathBuf>,
+
+    /// How long the key works, such as 90d [default: for ever]
+    #[arg(long, value_name = "DURATION")]
+    pub(crate) expires: Option<humantime::Duration>,
+
     /// File with the id and secret to use, in two lines, as this command prints them [default: a new id and secret]
     ///
     /// This brings back a key that was lost with its catalog, or one that clients have used with another store.
@@ -134,7 +152,8 @@ const EXAMPLES: &str = "\
 Examples:
   lode key create
   lode key create web-server --bucket photos --prefix public/ --read-only
-  (umask 077; lode key create backups --bucket backups > backups.env)
+  (umask 077; lode key create backups --backup --bucket backups > backups.env)
+  lode key create ci --user ada --expires 90d
   lode key list
   lode key disable LODE2JX5QZ3M7KQRT4AB
   (umask 077; lode key create admin > admin.key) && lode key require on --key-file admin.key

@@ -1,4 +1,4 @@
-//! Checker `s3_access`: access keys, policies and quotas allow and forbid what they should, within the time that the
+//! Checker `s3_access`: access keys, users, policies and quotas allow and forbid what they should, within the time that the
 //! manual gives them.
 
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::facts::{Facts, SETTINGS_AGE, possible};
 use super::settings::changes_of_key;
 use super::{Judgement, ensure, uploads};
+use crate::history::s3_log::is_user;
 use crate::history::s3_log::{Asked, Call, Facet, Signer, Told, Value};
 use crate::plan::S3Policy;
 
@@ -15,12 +16,19 @@ const NOTICED_AFTER: Duration = Duration::from_secs(7);
 /// How long a revoked key works on a server that does not.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(300);
 
+/// How long the revoked rights of a user work, on any server.
+const USERS_AGE: Duration = Duration::from_secs(2);
+
 pub(super) fn keys_work(facts: &Facts<'_>, call: &Call) -> Judgement {
     let is_rejected = call.is_refused_with("InvalidAccessKeyId");
     if call.signer != Signer::User || !(is_rejected || call.is_acknowledged()) {
         return None;
     }
-    let age = if facts.reaches_catalog(call, NOTICED_AFTER) { NOTICED_AFTER } else { FORGOTTEN_AFTER };
+    let age = match (is_user(call.key), facts.reaches_catalog(call, NOTICED_AFTER)) {
+        (true, _) => USERS_AGE,
+        (false, true) => NOTICED_AFTER,
+        (false, false) => FORGOTTEN_AFTER,
+    };
     let states = possible(&changes_of_key(facts, call.key), facts.known_since(call.began, age), call.ended);
     let fits = states.iter().any(|state| (*state == Value::On) != is_rejected);
     Some(ensure(fits, || format!("for {age:?}, the key has been {states:?}")))

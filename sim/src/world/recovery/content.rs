@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lode_core::auth::identity::{Identity, Name};
 use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::{ChangeRequest, Subject};
 use lode_core::catalog::model::Catalog;
+use lode_core::catalog::query;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::{
     BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, State, UploadQuery, UploadRecord,
@@ -21,6 +23,7 @@ pub(in crate::world) struct Content {
     pub(super) versions: BTreeMap<ObjectPath, Vec<VersionRecord>>,
     buckets: BTreeMap<Bucket, BucketSettings>,
     keys: BTreeMap<String, bool>,
+    identities: BTreeMap<Name, Identity>,
     pub(super) uploads: BTreeMap<UploadId, UploadRecord>,
     pub(in crate::world) marked: Vec<Subject>,
 }
@@ -52,6 +55,8 @@ impl Content {
         {
             content.keys = keys.into_iter().map(|key| (key.id.to_string(), key.is_enabled)).collect();
         }
+        let (request, answer) = query::identities(None).split();
+        content.identities = answer.of(ask(request)).into_iter().flatten().collect();
         let marked = ChangeRequest::List { only_marked: true, after: None, limit: usize::MAX };
         if let CatalogAnswer::Changes(page) = ask(CatalogRequest::Changes(marked)) {
             content.marked = page.changes.into_iter().map(|change| change.subject).collect();
@@ -81,7 +86,7 @@ impl Content {
                 | Subject::Removal { path, .. }
                 | Subject::Sharing { path, .. } => _ = paths.insert(path),
                 Subject::Key(id) => _ = keys.insert(id.to_string()),
-                Subject::Void(_) | Subject::All => {}
+                Subject::Identity(_) | Subject::Void(_) | Subject::All => {}
                 other => unreachable!("nobody has marked {other}"),
             }
         }
@@ -89,6 +94,12 @@ impl Content {
             let (real, back) = (self.keys.get(id), recovered.keys.get(id));
             if real != back {
                 return Some(format!("whether the key {id} is enabled is {back:?}, and not {real:?}"));
+            }
+        }
+        for name in self.identities.keys().chain(recovered.identities.keys()) {
+            let (real, back) = (self.identities.get(name), recovered.identities.get(name));
+            if real != back && !self.marked.contains(&Subject::Identity(name.clone())) {
+                return Some(format!("the {name} is {back:?}, and not {real:?}"));
             }
         }
         for name in self.buckets.keys().chain(recovered.buckets.keys()).filter(|name| !buckets.contains(*name)) {

@@ -132,6 +132,10 @@ impl Driver for InMemory<'_> {
         Some(unsealed(sealed))
     }
 
+    fn open_text(&self, sealed: &str) -> Option<String> {
+        Some(sealed.to_owned())
+    }
+
     fn keep(&self, name: &str, line: &str) -> Result<(), String> {
         locked(&self.lines).insert(name.to_owned(), line.to_owned());
         Ok(())

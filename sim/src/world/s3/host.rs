@@ -23,8 +23,8 @@ use lode_core::s3::error::{ErrorCode, S3Error};
 use lode_core::s3::lifecycle::Calendar;
 use lode_core::s3::request::RequestHead;
 use lode_core::s3_service::{
-    BoxFuture, Event, Exchange, Head, HeadOf, Host, NextSource, Note, ReceivedBody, Reply, Request, RequestBody,
-    Response, Sealing, Service, Settings, Source, SourceQueue, State, Stored, describe_body,
+    BoxFuture, Entrance, Event, Exchange, Head, HeadOf, Host, NextSource, Note, ReceivedBody, Reply, Request,
+    RequestBody, Response, Sealing, Service, Settings, Source, SourceQueue, State, Stored, describe_body,
 };
 
 use super::encryption;
@@ -78,6 +78,24 @@ impl Server {
             Response::Sent => connection.sent,
             other @ (Response::Located(_) | _) => unreachable!("no request of S3 gets {other:?}"),
         }
+    }
+
+    /// Handles a call of administration with the root key. Returns the status and the body.
+    pub(super) async fn administer(
+        &self,
+        service: &Service,
+        method: &str,
+        target: &str,
+        body: &[u8],
+    ) -> (u16, serde_json::Value) {
+        let (head, key) = (RequestHead { method, target: target.as_bytes(), headers: &[] }, Arc::new(access_key(ROOT)));
+        let mut request = Request::new(head, Some(body.len() as u64), Ipv4Addr::LOCALHOST.into());
+        request.entrance = Entrance::Console { key: &key };
+        let mut connection = Connection { server: self, body, is_cut: false, sent: None };
+        let Response::Reply(reply) = service.handle(&request, &mut connection).await else {
+            unreachable!("a call of administration has a whole reply")
+        };
+        (reply.head.status(), serde_json::from_slice(&reply.body).unwrap_or_default())
     }
 
     /// Which object an upload is for, as the upkeep wants to know.
@@ -191,6 +209,10 @@ impl Host for Server {
     /// All keys have the same secret and the same rights, so the id is enough.
     fn seal(&self, key: AccessKey) -> BoxFuture<'_, Option<String>> {
         Box::pin(std::future::ready(Some(key.id.to_string())))
+    }
+
+    fn seal_text(&self, text: String) -> BoxFuture<'_, Option<String>> {
+        Box::pin(std::future::ready(Some(text)))
     }
 
     fn blob_checksum(&self, content: &[u8]) -> Checksum {

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use lode_core::auth::access_key::{AccessKey, KeyId, SecretKey};
+use lode_core::auth::identity::{Group, Identity, Name};
 use lode_core::base::address::ServerAddress;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::id::Incarnation;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::listing::ListQuery;
 use lode_core::catalog::lock::LockRetention;
+use lode_core::catalog::records::IdentityRequest;
 use lode_core::catalog::runs::{BlobRange, Lease, RunRequest};
 use lode_core::catalog::upkeep::{LeaseRequest, MoveProgress, RepairStep, UpkeepRequest};
 use lode_core::catalog::version_listing::{VersionMarker, VersionQuery, WhichVersion};
@@ -99,6 +101,21 @@ fn about_upkeep() -> impl Strategy<Value = UpkeepRequest> {
             RunRequest::SkipNumbers { bucket, last }
         ))),
         about_runs().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Run(request))),
+        about_identities().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Identity(request))),
+    ]
+}
+
+fn about_identities() -> impl Strategy<Value = IdentityRequest> {
+    let name =
+        || select(vec!["group staff", "group it's ünï %"]).prop_map(|name| Name::read(name).expect("it is a name"));
+    let group = || {
+        option::of(
+            any::<bool>().prop_map(|is_enabled| Identity::Group(Group { is_enabled, ..Group::new(WallTime::EPOCH) })),
+        )
+    };
+    prop_oneof![
+        1 => name().prop_map(|name| IdentityRequest::read(Some(&name))),
+        3 => (name(), group(), group()).prop_map(|(name, old, new)| IdentityRequest::swap(name, old, new)),
     ]
 }
 

@@ -100,7 +100,11 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
 }
 
 const UNDO_6: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/6_undo.sql");
-pub(super) const UNDO_10: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/10_undo.sql");
+const UNDO_11: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/11_undo.sql");
+pub(super) const UNDO_TO_9: &str = concat!(
+    include_str!("../../../../runtime-smol/src/catalog/postgres/schema/11_undo.sql"),
+    include_str!("../../../../runtime-smol/src/catalog/postgres/schema/10_undo.sql")
+);
 const UNDO_9: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/9_undo.sql");
 const UNDO_8: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/8_undo.sql");
 const UNDO_7: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/7_undo.sql");
@@ -118,7 +122,7 @@ fn the_migrations_are_undone_and_done_again_and_nothing_is_lost() {
     let state = || postgres.sql(&database, "SELECT * FROM lode.catalog_state");
     let (before, sizes) = (state(), ask(CatalogRequest::BucketSizes));
 
-    postgres.sql(&database, &format!("{UNDO_10}{UNDO_9}{UNDO_8}{UNDO_7}"));
+    postgres.sql(&database, &format!("{UNDO_TO_9}{UNDO_9}{UNDO_8}{UNDO_7}"));
     assert_eq!(postgres.sql(&database, "SELECT lode.clock_millis() > 0"), "t");
     postgres.sql(&database, UNDO_6);
     let of_version_5 = "
@@ -155,7 +159,7 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
     let as_in_version_6 = || postgres.sql(&database, "SELECT id, secret, is_enabled FROM lode.access_keys");
     assert_eq!(as_in_version_6(), r#"lode|a "secret" \ é|f"#);
 
-    postgres.sql(&database, &format!("{UNDO_10}{UNDO_9}{UNDO_8}{UNDO_7}"));
+    postgres.sql(&database, &format!("{UNDO_TO_9}{UNDO_9}{UNDO_8}{UNDO_7}"));
     let column =
         |name, table| postgres.sql(&database, &format!("SELECT array_agg({name} ORDER BY {name}) FROM lode.{table}"));
     assert_eq!(as_in_version_6(), r#"lode|a "secret" \ é|f"#);
@@ -178,7 +182,7 @@ fn records_and_queues_become_the_small_tables_of_version_6_and_come_back() {
 fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
-    postgres.sql(&database, &format!("{UNDO_10}{UNDO_9}{UNDO_8}{UNDO_7}"));
+    postgres.sql(&database, &format!("{UNDO_TO_9}{UNDO_9}{UNDO_8}{UNDO_7}"));
     let locks = "SELECT FROM pg_locks WHERE relation = 'lode.versions'::regclass
                  AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
     let request = format!(
@@ -195,14 +199,14 @@ fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
         wait::until_true(wait::LIMIT, "the request has its first table", has_its_table);
         drop(connect(&database));
     });
-    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "10");
+    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "11");
 }
 
 const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");
 
 #[test]
 fn the_backup_of_a_migration_has_the_rows_from_before_it() {
-    for undo in (1..=5).map(|steps| [UNDO_10, UNDO_9, UNDO_8, UNDO_7, UNDO_6][..steps].concat()) {
+    for undo in (1..=5).map(|steps| [UNDO_TO_9, UNDO_9, UNDO_8, UNDO_7, UNDO_6][..steps].concat()) {
         let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
         let ask = |request| smol::block_on(connect(&database).ask(request)).expect("the catalog answers");
         let blobs = CatalogRequest::Blobs { on: None, after: None, limit: 10 };
@@ -263,7 +267,7 @@ fn the_way_back_leaves_only_subjects_that_version_7_reads() {
     drop(connect(&database));
     let subjects = "INSERT INTO lode.changes VALUES ('bucket b', 2, FALSE), ('bucket b retention', 4, FALSE),
         ('bucket b setting cors', 3, TRUE), ('property s3-acl b 1 a b', 5, FALSE), ('removal 0-2@7 b 1 c@1', 6, FALSE)";
-    postgres.sql(&database, &format!("{subjects}; {UNDO_10}{UNDO_9}{UNDO_8}"));
+    postgres.sql(&database, &format!("{subjects}; {UNDO_TO_9}{UNDO_9}{UNDO_8}"));
     let left = postgres.sql(&database, "SELECT * FROM lode.changes ORDER BY subject");
     assert_eq!(left, "all subjects|1|f\nbucket b|4|t\nremoval 0-2 b 1 c@1|6|f\nversion b 1 a b|5|f");
 }
@@ -276,7 +280,7 @@ fn the_way_back_leaves_nothing_that_version_9_cannot_read() {
         INSERT INTO lode.records VALUES ('run', '1', '{}'), ('recovery', 'last', '{}')";
     postgres.sql(
         &database,
-        &format!("{rows}; {UNDO_10} SET lode.version = '9'; UPDATE lode.changes SET revision = lode.millis()"),
+        &format!("{rows}; {UNDO_TO_9} SET lode.version = '9'; UPDATE lode.changes SET revision = lode.millis()"),
     );
     let left = "SELECT subject FROM lode.changes UNION SELECT kind FROM lode.records ORDER BY 1";
     assert_eq!(postgres.sql(&database, left), "all subjects\nkey void\nrecovery");
@@ -289,7 +293,7 @@ fn the_way_back_to_version_5_keeps_the_change_log() {
     drop(connect(&database));
     let subjects = "INSERT INTO lode.changes VALUES ('bucket b', 20, FALSE), ('deletion b 7', 20, FALSE), ('key GONE', 30, TRUE),
         ('property s3-acl b 1 a', 40, FALSE), ('removal 0-2@7 b 1 c', 50, FALSE), ('sharing 0-3 1/1/f b 1 d', 60, FALSE)";
-    postgres.sql(&database, &format!("{subjects}; {UNDO_10}{UNDO_9}{UNDO_8}{UNDO_7}{UNDO_6}"));
+    postgres.sql(&database, &format!("{subjects}; {UNDO_TO_9}{UNDO_9}{UNDO_8}{UNDO_7}{UNDO_6}"));
     drop(connect(&database));
     let kept = "all subjects|1|f\nbucket b|21|f\ndeletion b 7|20|f\nkey GONE|31|t\nremoval 0-2 b 1 c|50|f\n\
                 sharing 0-3 1/1/f b 1 d|60|f\nversion b 1 a|41|f";
@@ -328,10 +332,34 @@ fn there_is_no_way_back_while_a_blob_has_a_shard() {
     postgres.sql(&database, "INSERT INTO lode.blobs (blob, retired) VALUES ('a', '{10.0.0.1:1/4+2.5}')");
     let tried = format!(
         "CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $try$ BEGIN
-             EXECUTE $undo${UNDO_10}{UNDO_9}$undo$; RETURN 'it works';
+             EXECUTE $undo${UNDO_TO_9}{UNDO_9}$undo$; RETURN 'it works';
          EXCEPTION WHEN raise_exception THEN RETURN SQLERRM; END $try$;
          SELECT pg_temp.try()"
     );
     let said = postgres.sql(&database, &tried);
     assert!(said.contains("there are still shards"), "{said}");
+}
+
+#[test]
+fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() {
+    let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
+    drop(connect(&database));
+    let rows = "INSERT INTO lode.changes VALUES ('identity key ada', 7, FALSE); INSERT INTO lode.records VALUES ('identity', 'key ada', '{}')";
+    let tried = format!(
+        "{rows}; CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $try$ BEGIN
+             EXECUTE $undo${UNDO_11}$undo$; RETURN 'it works';
+         EXCEPTION WHEN raise_exception THEN RETURN SQLERRM; END $try$;
+         SELECT pg_temp.try()"
+    );
+    let said = postgres.sql(&database, &tried);
+    assert!(said.contains("there are still users"), "{said}");
+
+    let changes = || {
+        postgres
+            .sql(&database, "SELECT subject || ' ' || revision FROM lode.changes WHERE subject !~ '^bucket' ORDER BY 1")
+    };
+    postgres.sql(&database, &format!("UPDATE lode.records SET key = 'tokens' WHERE kind = 'identity'; {UNDO_11}"));
+    assert_eq!(changes(), "all subjects 1");
+    drop(connect(&database));
+    assert_eq!(changes(), "all subjects 1\nidentity key ada 7");
 }

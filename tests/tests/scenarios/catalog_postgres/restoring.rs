@@ -11,7 +11,7 @@ use lode_tests::cluster::is_ready;
 use lode_tests::lode::Server;
 use lode_tests::peers::postgres::Postgres;
 
-use super::migration::UNDO_10;
+use super::migration::UNDO_TO_9;
 use super::starting::cluster_on;
 use super::{blob, commit, connect, path};
 
@@ -123,14 +123,14 @@ fn open_connections_notice_each_kind_of_restore() {
 fn a_running_server_migrates_a_backup_of_an_earlier_version() {
     let (postgres, database) = (Postgres::shared(), Postgres::shared().database());
     drop(connect(&database));
-    postgres.sql(&database, UNDO_10);
+    postgres.sql(&database, UNDO_TO_9);
     let backup = Backup::of(&database, "plain");
     let cluster = cluster_on(&database);
     cluster.wait_until_ready();
     backup.restore_with_psql();
     wait::until_true(wait::LIMIT, "the backup is migrated and used", || {
         is_ready(cluster.apis[0].address)
-            && postgres.sql(&database, "SELECT max(version) FROM lode.schema_version") == "10"
+            && postgres.sql(&database, "SELECT max(version) FROM lode.schema_version") == "11"
     });
 }
 

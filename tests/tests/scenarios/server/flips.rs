@@ -14,7 +14,10 @@ use super::disks::id_of;
 use super::printed;
 
 const PAGE_BYTES: usize = 4096;
-const UNDO_10: &str = include_str!("../../../../runtime-smol/src/catalog/sqlite/schema_10_undo.sql");
+const UNDO_TO_9: &str = concat!(
+    include_str!("../../../../runtime-smol/src/catalog/sqlite/schema_11_undo.sql"),
+    include_str!("../../../../runtime-smol/src/catalog/sqlite/schema_10_undo.sql")
+);
 
 /// Each body begins with this.
 const BODY: &str = "flip this not";
@@ -162,7 +165,7 @@ fn a_flipped_id_in_the_index_of_blobs_costs_no_object_with_checksums_or_before_t
     let mut trial = Trial::new();
     let (first, latest) = (trial.blobs.first().copied(), trial.blobs.last().copied());
     trial.survive_in_index_of_blobs(latest.expect("there are blobs"));
-    trial.python("db.executescript(text)", UNDO_10);
+    trial.python("db.executescript(text)", UNDO_TO_9);
     trial.survive_in_index_of_blobs(first.expect("there are blobs"));
 }
 

@@ -3,10 +3,13 @@
 use alloc::string::{String, ToString as _};
 
 use crate::auth::access_key::{Access, Right};
+use crate::base::name::escape::{escape_except, is_unreserved};
 use crate::object::{Bucket, Key, ObjectPath};
 use crate::s3::call::{
-    BucketCall, BucketSetting, CopySource, ObjectCall, ObjectSetting, S3Call, SettingAction, UploadId, VersionId,
+    BucketCall, BucketSetting, CopySource, ObjectCall, ObjectSetting, Overrides, S3Call, SettingAction, UploadId,
+    VersionId,
 };
+use crate::s3::request::RequestHead;
 
 /// Actions on objects.
 const OF_OBJECTS: [&str; 26] = [
@@ -114,6 +117,11 @@ impl<'a> Need<'a> {
         }
     }
 
+    /// The need of one action that is about this bucket or about none, and that the policy of no bucket decides about.
+    pub(crate) const fn named(call: &'a S3Call, bucket: &'a Bucket, action: &'static str) -> Self {
+        Self { call, bucket, key: None, version: None, actions: [Some(action), None], is_source: false }
+    }
+
     /// What a copy needs in the bucket of its source. `None` for other calls.
     #[must_use]
     pub fn of_source(call: &'a S3Call) -> Option<Self> {
@@ -187,7 +195,7 @@ impl<'a> Need<'a> {
     }
 
     /// `BUCKET` or `BUCKET/KEY`.
-    pub(super) fn resource(&self) -> String {
+    pub(in crate::s3::access) fn resource(&self) -> String {
         match self.key {
             None => self.bucket.to_string(),
             Some(key) => alloc::format!("{}/{}", self.bucket, key.as_str()),
@@ -230,6 +238,49 @@ impl<'a> Need<'a> {
     pub(in crate::s3::access) const fn is_about_policy(&self) -> bool {
         matches!(self.call, S3Call::Bucket { call: BucketCall::Setting { setting: BucketSetting::Policy, .. }, .. })
     }
+}
+
+/// A call that needs this action. For a listing, `key` is its prefix. `None` if there is no such call here, or if the action is
+/// about an object and there is no key.
+pub(crate) fn call_needing(action: &str, bucket: &Bucket, key: Option<&Key>) -> Option<S3Call> {
+    use SettingAction::{Delete, Get, Put};
+    let listing = |query: &str| {
+        let prefix = escape_except(key.map_or("", Key::as_str).as_bytes(), is_unreserved);
+        let target = alloc::format!("/{bucket}?{query}prefix={prefix}");
+        S3Call::read(&RequestHead { method: "GET", target: target.as_bytes(), headers: &[] }, &[]).ok()
+    };
+    let settings = BucketSetting::ALL
+        .iter()
+        .flat_map(|&setting| [Get, Put, Delete].map(|action| BucketCall::Setting { setting, action }));
+    let of_bucket = [BucketCall::Location, BucketCall::Delete].into_iter().chain(settings);
+    let upload = UploadId::new("0")?;
+    let settings = ObjectSetting::ALL
+        .iter()
+        .flat_map(|&setting| [Get, Put, Delete].map(|action| ObjectCall::Setting { setting, action }));
+    let of_object = [
+        ObjectCall::Get { head_only: false, part: None, overrides: Overrides::default() },
+        ObjectCall::Attributes { max_parts: 1, part_marker: 0 },
+        ObjectCall::Put,
+        ObjectCall::Delete,
+        ObjectCall::ListParts { upload: upload.clone(), max_parts: 1, part_marker: 0 },
+        ObjectCall::AbortUpload { upload },
+    ];
+    let of_object = of_object.into_iter().chain(settings).flat_map(|call| {
+        [None, Some(VersionId::NULL)].map(|version| {
+            Some(S3Call::Object {
+                path: ObjectPath { bucket: bucket.clone(), key: key?.clone() },
+                version,
+                call: call.clone(),
+            })
+        })
+    });
+    let mut all = ["", "versions&", "uploads&"]
+        .map(listing)
+        .into_iter()
+        .chain(of_object)
+        .flatten()
+        .chain(of_bucket.map(|call| S3Call::Bucket { bucket: bucket.clone(), call }));
+    all.find(|call| Need::of(call).is_some_and(|need| need.actions().last() == Some(action)))
 }
 
 const fn on_bucket(call: &BucketCall) -> Option<[Option<&'static str>; 2]> {

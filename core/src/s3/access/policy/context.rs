@@ -273,7 +273,7 @@ impl<'a> RequestContext<'a> {
 }
 
 /// Whether the call is a copy that takes over the tags of its source.
-pub(super) fn copies_tags(call: &S3Call, head: &RequestHead<'_>) -> bool {
+pub(crate) fn copies_tags(call: &S3Call, head: &RequestHead<'_>) -> bool {
     matches!(call, S3Call::Object { call: ObjectCall::Copy(_), .. })
         && replaces(head, "x-amz-tagging-directive") == Ok(false)
 }

@@ -19,9 +19,9 @@ use crate::s3::pattern::{is_open, matches, slow_bytes};
 /// How much of the patterns of a new policy may be [slow](slow_bytes). It limits the time that a decision takes.
 const MAX_SLOW_BYTES: usize = 1024;
 
-const PRINCIPALS: [&str; 2] = ["Principal", "NotPrincipal"];
-const ACTIONS: [&str; 2] = ["Action", "NotAction"];
-const RESOURCES: [&str; 2] = ["Resource", "NotResource"];
+pub(super) const PRINCIPALS: [&str; 2] = ["Principal", "NotPrincipal"];
+pub(super) const ACTIONS: [&str; 2] = ["Action", "NotAction"];
+pub(super) const RESOURCES: [&str; 2] = ["Resource", "NotResource"];
 
 type Object = Map<String, Value>;
 
@@ -46,10 +46,7 @@ impl BucketPolicy {
     pub fn read_new(text: &[u8], bucket: &Bucket) -> Result<Self, S3Error> {
         let (text, document) = parse(text)?;
         let policy = Self::of_document(&document, bucket).map_err(|fault| fault.in_document(text))?;
-        if let Some(name) = name_given_twice(text) {
-            let line = line_of(name, text);
-            return Err(malformed(alloc::format!("The element {name:.80} is given twice. (line {line})")));
-        }
+        check_unique(text)?;
         // In the older version of the language, `${` has no meaning.
         let knows_variables = document.get("Version").is_some_and(|version| version == "2012-10-17");
         for (index, (statement, source)) in policy.0.iter().zip(statements(&document)).enumerate() {
@@ -62,9 +59,7 @@ impl BucketPolicy {
             };
             checked.map_err(|fault| fault.in_item(index).in_member("Statement").in_document(text))?;
         }
-        if policy.0.iter().map(Statement::slow_bytes).sum::<usize>() > MAX_SLOW_BYTES {
-            return Err(malformed("The policy has too much text with ? between two * of the same pattern."));
-        }
+        check_speed(&policy.0)?;
         Ok(policy)
     }
 
@@ -102,7 +97,19 @@ pub(super) fn statements(document: &Value) -> &[Value] {
     }
 }
 
-fn check_elements(object: &Object, known: &[&str]) -> Result<(), Fault> {
+pub(super) fn check_unique(text: &str) -> Result<(), S3Error> {
+    let Some(name) = name_given_twice(text) else { return Ok(()) };
+    Err(malformed(alloc::format!("The element {name:.80} is given twice. (line {})", line_of(name, text))))
+}
+
+pub(super) fn check_speed<'a>(statements: impl IntoIterator<Item = &'a Statement>) -> Result<(), S3Error> {
+    if statements.into_iter().map(Statement::slow_bytes).sum::<usize>() > MAX_SLOW_BYTES {
+        return Err(malformed("The policy has too much text with ? between two * of the same pattern."));
+    }
+    Ok(())
+}
+
+pub(super) fn check_elements(object: &Object, known: &[&str]) -> Result<(), Fault> {
     let Some(name) = object.keys().find(|name| !known.contains(&name.as_str())) else { return Ok(()) };
     Err(fault(alloc::format!("Unknown field {}: write one of {}.", quoted(name), known.join(", "))).in_member(name))
 }
@@ -114,11 +121,7 @@ impl Statement {
             statement,
             &[&["Sid", "Effect"][..], &PRINCIPALS, &ACTIONS, &RESOURCES, &["Condition"]].concat(),
         )?;
-        let effect = match statement.get("Effect").and_then(Value::as_str) {
-            Some("Allow") => Effect::Allow,
-            Some("Deny") => Effect::Deny,
-            Some(_) | None => return Err(fault("Effect must be Allow or Deny.").in_member("Effect")),
-        };
+        let effect = Effect::of(statement)?;
         let clients = match one_of(statement, PRINCIPALS, Clients::read)? {
             Listed::These(clients) => clients,
             Listed::Others(_) if effect == Effect::Allow => {
@@ -211,6 +214,16 @@ impl Statement {
     }
 }
 
+impl Effect {
+    pub(super) fn of(statement: &Object) -> Result<Self, Fault> {
+        match statement.get("Effect").and_then(Value::as_str) {
+            Some("Allow") => Ok(Self::Allow),
+            Some("Deny") => Ok(Self::Deny),
+            Some(_) | None => Err(fault("Effect must be Allow or Deny.").in_member("Effect")),
+        }
+    }
+}
+
 impl Clients {
     /// Parses `"*"`, `{"AWS": "arn:aws:iam::ACCOUNT:user/ID"}` and the like.
     fn read(principal: &Value) -> Result<Self, Fault> {
@@ -267,7 +280,7 @@ impl Principal {
 }
 
 /// Reads the element, or the one that excepts something. Exactly one of them must be there.
-fn one_of<T>(
+pub(super) fn one_of<T>(
     statement: &Object,
     [these, others]: [&str; 2],
     read: impl FnOnce(&Value) -> Result<T, Fault>,
@@ -283,14 +296,14 @@ fn one_of<T>(
 }
 
 /// Reads one text or several.
-fn each_text<T>(value: &Value, read: impl Fn(&str) -> Result<T, S3Error>) -> Result<Vec<T>, Fault> {
+pub(super) fn each_text<T>(value: &Value, read: impl Fn(&str) -> Result<T, S3Error>) -> Result<Vec<T>, Fault> {
     let texts = texts(value).ok_or_else(|| malformed("This element needs a text, or a list of texts."))?;
     let read = |(index, text)| read(text).map_err(|error| Fault::from(error).in_item(index));
     texts.into_iter().enumerate().map(read).collect()
 }
 
 /// Calls `read` with the operator, the key and the values of each condition.
-fn each_condition<T>(
+pub(super) fn each_condition<T>(
     statement: &Object,
     read: impl Fn(&str, &str, &Value) -> Result<T, S3Error>,
 ) -> Result<Vec<T>, Fault> {
@@ -353,7 +366,7 @@ fn texts(value: &Value) -> Option<Vec<&str>> {
 
 /// The second of two members of an object that have the same name, with its quotes. The parser would silently keep the
 /// last. The text must be valid JSON.
-fn name_given_twice(text: &str) -> Option<&str> {
+pub(crate) fn name_given_twice(text: &str) -> Option<&str> {
     let mut open: Vec<BTreeSet<String>> = Vec::new();
     let mut rest = text;
     while let Some(at) = rest.find(['{', '}', '"']) {
@@ -398,7 +411,7 @@ pub(super) fn quoted(text: &str) -> String {
     alloc::format!("{:?}", text.chars().take(120).collect::<String>())
 }
 
-fn fault(message: impl Into<Cow<'static, str>>) -> Fault {
+pub(super) fn fault(message: impl Into<Cow<'static, str>>) -> Fault {
     malformed(message).into()
 }
 

@@ -72,7 +72,7 @@ impl Step {
 }
 
 /// The number of the line in which `part` begins, which must be a slice of `document`.
-pub(super) fn line_of(part: &str, document: &str) -> usize {
+pub(crate) fn line_of(part: &str, document: &str) -> usize {
     let offset = part.as_ptr().addr().saturating_sub(document.as_ptr().addr());
     1 + document.bytes().take(offset).filter(|byte| *byte == b'\n').count()
 }

@@ -1,5 +1,6 @@
 //! Tests that a catalog with an earlier schema is migrated to the latest without losing anything.
 
+use super::UNDO_TO_9;
 use super::*;
 use lode_core::auth::access_key::{Access, AccessKey, SecretKey};
 use lode_core::base::id::Incarnation;
@@ -212,7 +213,7 @@ fn a_catalog_is_migrated_only_after_its_backup() {
     std::fs::remove_dir(&backup).unwrap();
 
     std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
-    assert_eq!((schema_of(&file), schema_of(&backup)), (10, 5));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (11, 5));
     assert!(is_there(&open(&backup), "a"));
 }
 
@@ -235,7 +236,7 @@ fn schemas_10_to_8_are_undone_and_done_again_and_nothing_is_lost() {
     let before = state(catalog);
 
     let connection = rusqlite::Connection::open(&file).unwrap();
-    connection.execute_batch(include_str!("../schema_10_undo.sql")).unwrap();
+    connection.execute_batch(UNDO_TO_9).unwrap();
     connection.execute_batch(include_str!("../schema_9_undo.sql")).unwrap();
     connection.execute_batch(include_str!("../schema_8_undo.sql")).unwrap();
     let subjects = connection.query_row("SELECT group_concat(subject) FROM changes", (), |row| row.get(0));
@@ -251,7 +252,7 @@ fn there_is_no_way_back_while_a_version_or_garbage_has_a_shard() {
     let (catalog, server) = (open(&file), Holder::parse_entry("10.0.0.1:1/4+2.5").unwrap());
     let run = |script| rusqlite::Connection::open(&file).unwrap().execute_batch(script);
     let undo = || {
-        run(include_str!("../schema_10_undo.sql")).unwrap();
+        run(UNDO_TO_9).unwrap();
         // The catalog goes on after a refusal.
         run(include_str!("../schema_9_undo.sql")).inspect_err(|_| drop(open(&file)))
     };
@@ -263,4 +264,25 @@ fn there_is_no_way_back_while_a_version_or_garbage_has_a_shard() {
     }
     ask(&catalog, CatalogRequest::NoteRemoved { server, blobs: vec![blob(1)] }).unwrap();
     assert_eq!((undo(), schema_of(&file)), (Ok(()), 8));
+}
+
+#[test]
+fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("catalog");
+    let undo = || rusqlite::Connection::open(&file).unwrap().execute_batch(include_str!("../schema_11_undo.sql"));
+    let changes = || {
+        let all = "SELECT group_concat(subject || ' ' || revision) FROM changes WHERE subject NOT GLOB 'bucket*'";
+        rusqlite::Connection::open(&file).unwrap().query_row(all, (), |row| row.get::<_, String>(0)).unwrap()
+    };
+    let write = |sql| super::super::open::for_writing(&file).unwrap().execute_batch(sql).unwrap();
+    write(
+        "INSERT INTO changes VALUES ('identity key ada', 7, 0); INSERT INTO records VALUES ('identity', 'key ada', '{}')",
+    );
+    assert!(undo().unwrap_err().to_string().contains("there are still users"));
+
+    write("UPDATE records SET key = 'tokens' WHERE kind = 'identity'");
+    assert_eq!((undo(), schema_of(&file), changes()), (Ok(()), 10, "all subjects 1".to_owned()));
+    drop(open(&file));
+    assert_eq!((schema_of(&file), changes()), (11, "all subjects 1,identity key ada 7".to_owned()));
 }

@@ -1,5 +1,6 @@
 //! Tests that each flipped bit is found, and that copies of the file keep the checksums of their pages.
 
+use super::UNDO_TO_9;
 use super::*;
 use crate::base::small_disk::{run_again_on_a_small_disk, small_disk};
 use crate::catalog::sqlite::change_log::carry_out;
@@ -135,7 +136,7 @@ fn each_of_500_flipped_bits_is_found_and_none_changes_an_answer() {
         (name.as_str(), random.choice(pages).unwrap() * PAGE_BYTES - from_end, random.usize(..8))
     });
     let in_header = (0..24).chain(28..40).chain(44..92).map(|offset| ("header", offset, offset % 8));
-    let disguises = [("no room", 20, 4), ("schema 11", 63, 0), ("schema 8", 63, 1), ("no page size", 16, 4)];
+    let disguises = [("no room", 20, 4), ("schema 15", 63, 2), ("schema 9", 63, 1), ("no page size", 16, 4)];
     for (name, offset, bit) in in_trees.chain(in_header).chain(disguises) {
         flip(&file, offset, bit);
         let place = format!("{name}: bit {bit} at {offset}");
@@ -199,7 +200,7 @@ fn a_flipped_index_entry_fails_the_request_and_the_backup() {
 
 #[test]
 fn a_damaged_catalog_without_seals_is_neither_migrated_nor_sealed() {
-    for script in [include_str!("../schema_10_undo.sql"), "VACUUM"] {
+    for script in [UNDO_TO_9, "VACUUM"] {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("catalog");
         make(&file);
@@ -275,7 +276,7 @@ fn the_way_back_removes_the_seals_and_an_upgrade_adds_them_wherever_it_is_killed
     let later = "INSERT INTO changes VALUES ('void a b', 1, 1); INSERT INTO records VALUES ('run', 'a', '')";
     open::for_writing(&file).unwrap().execute_batch(later).unwrap();
     let old = Connection::open(&file).unwrap();
-    old.execute_batch(include_str!("../schema_10_undo.sql")).unwrap();
+    old.execute_batch(UNDO_TO_9).unwrap();
     let left = rows(&old, "SELECT subject FROM changes UNION ALL SELECT kind FROM records").unwrap();
     assert_eq!(left, [[Value::Text("all subjects".to_owned())]]);
     old.execute_batch("UPDATE certainty SET times = 77; PRAGMA wal_checkpoint(TRUNCATE)").unwrap();

@@ -1,0 +1,113 @@
+//! Temporary keys. No server stores them: their session token says what they may do, and their secret follows from it. So they
+//! work through every API server, and after a restart.
+//!
+//! A token is `CONTENT.CODE`, both in base64 for URLs. The content is a JSON object, and the code its HMAC-SHA256. The key of the
+//! HMAC is a [random secret of the store](super::identity::Identity::Tokens), so neither the holder nor the root key can make one.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use hmac::{Hmac, Mac as _};
+use serde_json::{Value, json};
+use sha2::Sha256;
+
+use super::access_key::{KeyId, SecretKey};
+use super::identity::{Label, list, optional, text, time};
+use crate::base::time::WallTime;
+
+/// The longest token, in bytes. It must fit into a request head beside a long key.
+pub const MAX_TOKEN_BYTES: usize = 8 * 1024;
+
+/// What a session token says.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Token {
+    /// The id of the temporary key.
+    pub id: KeyId,
+    /// The user or key whose rights it has.
+    pub parent: KeyId,
+    /// The [serial](super::identity::User::serial) of that user. `None` for a key.
+    pub serial: Option<u64>,
+    pub expires: WallTime,
+    /// A policy that must allow each request, too.
+    pub policy: Option<String>,
+    /// Named policies of which one must allow each request, too: those that a provider has given for this login.
+    pub named: Option<BTreeSet<Label>>,
+}
+
+impl Token {
+    /// The text for the client.
+    #[must_use]
+    pub fn seal(&self, of_store: &SecretKey) -> String {
+        let Self { id, parent, serial, expires, policy, named } = self;
+        let named = named.as_ref().map(|named| named.iter().map(Label::to_string).collect::<Vec<_>>());
+        let content = json!({
+            "id": id.as_str(), "parent": parent.as_str(), "serial": serial, "exp": expires.as_millis(), "policy": policy, "named": named,
+        });
+        let content = URL_SAFE_NO_PAD.encode(content.to_string());
+        let code = code(of_store, &["token", &content]).finalize().into_bytes();
+        format!("{content}.{}", URL_SAFE_NO_PAD.encode(code))
+    }
+
+    /// `None` unless this store has sealed the text. It may have expired.
+    #[must_use]
+    pub fn open(sealed: &str, of_store: &SecretKey) -> Option<Self> {
+        let (content, sent) = sealed.split_once('.').filter(|_| sealed.len() <= MAX_TOKEN_BYTES)?;
+        code(of_store, &["token", content]).verify_slice(&URL_SAFE_NO_PAD.decode(sent).ok()?).ok()?;
+        let content: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(content).ok()?).ok()?;
+        Some(Self {
+            id: text(&content["id"])?,
+            parent: text(&content["parent"])?,
+            serial: optional(content.get("serial")?, Value::as_u64).ok()?,
+            expires: time(&content["exp"])?,
+            policy: optional(content.get("policy")?, text).ok()?,
+            named: optional(content.get("named")?, list).ok()?,
+        })
+    }
+
+    /// The secret of the temporary key with this token. It depends on the secret of its parent, so a new one ends all sessions.
+    #[must_use]
+    pub fn secret(sealed: &str, of_store: &SecretKey, of_parent: &SecretKey) -> SecretKey {
+        let code = code(of_store, &["secret", sealed, of_parent.expose()]).finalize().into_bytes();
+        SecretKey::new(URL_SAFE_NO_PAD.encode(code).chars().take(40).collect())
+    }
+}
+
+/// No part has a line break.
+fn code(key: &SecretKey, parts: &[&str]) -> Hmac<Sha256> {
+    let Ok(code) = Hmac::<Sha256>::new_from_slice(key.expose().as_bytes()) else {
+        unreachable!("an HMAC takes keys of every length")
+    };
+    code.chain_update(parts.join("\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn secret(text: &str) -> SecretKey {
+        SecretKey::new(text.into())
+    }
+
+    proptest! {
+        #[test]
+        fn only_the_unchanged_token_of_this_store_opens(policy in proptest::option::of(".{0,40}"), serial: Option<u64>, at: usize) {
+            let (id, parent) = ("TEMPORARY".parse().unwrap(), "alice".parse().unwrap());
+            let token = Token { id, parent, serial, expires: WallTime::from_millis(7), policy, named: Label::all_in("a,b").ok() };
+            let sealed = token.seal(&secret("store"));
+            prop_assert_eq!(Token::open(&sealed, &secret("store")), Some(token));
+            prop_assert_eq!(Token::open(&sealed, &secret("other")), None);
+            let own = Token::secret(&sealed, &secret("store"), &secret("old"));
+            prop_assert_ne!(&own, &Token::secret(&sealed, &secret("store"), &secret("new")));
+            prop_assert_eq!(Token::open(&sealed, &own), None);
+            let (at, mut changed) = (at % sealed.len(), sealed.into_bytes());
+            changed[at] = if changed[at] == b'A' { b'B' } else { b'A' };
+            prop_assert_eq!(Token::open(str::from_utf8(&changed).unwrap(), &secret("store")), None);
+        }
+    }
+}

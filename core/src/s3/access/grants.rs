@@ -1,0 +1,216 @@
+//! The rights of a user, a service account or a temporary key.
+//!
+//! | the limits: the key's own policy | the user's and their groups' policies | the request is |
+//! |---|---|---|
+//! | one denies it, or does not allow it | any | refused |
+//! | all allow it | one denies it | refused |
+//! | all allow it | one allows it | allowed, unless the policy of the bucket denies it |
+//! | all allow it | none is about it | allowed if the policy of the bucket, or an ACL for all keys, allows it |
+
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::fmt;
+
+use super::policy::{IdentityPolicy, Rule};
+use super::{Access, Need, RequestContext};
+use crate::auth::access_key::KeyId;
+use crate::object::Bucket;
+use crate::s3::call::S3Call;
+
+/// A policy, and how a client has come by it.
+#[derive(Debug, Clone)]
+pub(crate) struct Attached {
+    /// Such as `the policy readonly of the group devs`.
+    pub(crate) origin: String,
+    pub(crate) policy: Arc<IdentityPolicy>,
+}
+
+/// All that a client may do by itself.
+#[derive(Debug, Clone)]
+pub(crate) struct Grants {
+    /// The user or key for whom the client acts, as policies name them.
+    pub(crate) principal: KeyId,
+    /// Set if that is the root key or an access key.
+    pub(crate) access: Option<Access>,
+    pub(crate) policies: Vec<Attached>,
+    /// One policy of each of these must allow a request, too.
+    pub(crate) limits: Vec<Vec<Attached>>,
+    /// Why the client may do nothing. A policy that is missing may have denied anything.
+    pub(crate) suspension: Option<String>,
+    /// See [`ServiceAccount::adds_only`](crate::auth::identity::ServiceAccount::adds_only).
+    pub(crate) adds_only: bool,
+}
+
+/// What [`Grants`] say about a need.
+pub(crate) enum Standing<'a> {
+    Allowed(Place<'a>),
+    /// The rights of the key for which the client acts decide.
+    OfKey(&'a Access),
+    /// No policy is about this action.
+    Silent(&'static str),
+    /// Nothing else can allow it. The text is a sentence.
+    Refused(String),
+}
+
+/// A statement of a policy.
+#[derive(Clone, Copy)]
+pub(crate) struct Place<'a>(&'a Attached, &'a Rule);
+
+impl fmt::Display for Place<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {}", self.1.title, self.0.origin)
+    }
+}
+
+/// An action as policies write it.
+pub(super) struct Spelled(pub(super) &'static str);
+
+impl fmt::Display for Spelled {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", if self.0.contains(':') { "" } else { "s3:" }, self.0)
+    }
+}
+
+fn rules(policies: &[Attached]) -> impl Iterator<Item = Place<'_>> {
+    policies.iter().flat_map(|attached| attached.policy.rules().iter().map(move |rule| Place(attached, rule)))
+}
+
+impl Grants {
+    /// Those of a principal without rights.
+    pub(crate) const fn of(principal: KeyId) -> Self {
+        Self { principal, access: None, policies: Vec::new(), limits: Vec::new(), suspension: None, adds_only: false }
+    }
+
+    /// The signer of the context must be the principal.
+    pub(crate) fn standing(&self, need: &Need<'_>, context: &RequestContext<'_>) -> Standing<'_> {
+        if let Some(why) = &self.suspension {
+            return Standing::Refused(why.clone());
+        }
+        let resource = need.resource();
+        for limit in &self.limits {
+            match self.by(limit, need, &resource, context) {
+                Standing::Allowed(_) | Standing::OfKey(_) => {}
+                Standing::Silent(action) => {
+                    let origin = limit.first().map_or("its policy", |attached| &attached.origin);
+                    return Standing::Refused(format!(
+                        "The key is limited by {origin}, which does not allow {}.",
+                        Spelled(action)
+                    ));
+                }
+                refused @ Standing::Refused(_) => return refused,
+            }
+        }
+        self.access.as_ref().map_or_else(|| self.by(&self.policies, need, &resource, context), Standing::OfKey)
+    }
+
+    /// What these policies say together.
+    fn by<'a>(
+        &self,
+        policies: &'a [Attached],
+        need: &Need<'_>,
+        resource: &str,
+        context: &RequestContext<'_>,
+    ) -> Standing<'a> {
+        if need.is_of_several() {
+            let allows = |Place(_, rule): &Place<'_>| {
+                !rule.denies() && need.actions().any(|action| rule.touches(action, need.bucket(), &self.principal))
+            };
+            return rules(policies).find(allows).map_or(Standing::Silent("DeleteObject"), Standing::Allowed);
+        }
+        let find = |action, denies| {
+            rules(policies)
+                .find(|Place(_, rule)| rule.denies() == denies && rule.applies(action, need, resource, context))
+        };
+        let needed = || need.actions().chain(context.actions_on_locks(need).into_iter().flatten());
+        if let Some((action, place)) =
+            needed().chain(context.action_on_tags(need)).find_map(|action| Some((action, find(action, true)?)))
+        {
+            return Standing::Refused(format!("{} is denied by {place}.", Spelled(action)));
+        }
+        let mut first = None;
+        for action in needed() {
+            let Some(place) = find(action, false) else { return Standing::Silent(action) };
+            first.get_or_insert(place);
+        }
+        first.map_or_else(|| unreachable!("each need has an action"), Standing::Allowed)
+    }
+
+    /// Decides about an action that no bucket's policy is asked about. `by_key` says whether the rights of an access key allow it.
+    /// Both results are sentences that say why.
+    pub(crate) fn decide(
+        &self,
+        need: &Need<'_>,
+        context: &RequestContext<'_>,
+        by_key: impl Fn(&Access) -> bool,
+    ) -> Result<String, String> {
+        match self.standing(need, context) {
+            Standing::Allowed(place) => Ok(format!("It is allowed by {place}.")),
+            Standing::OfKey(access) if by_key(access) => {
+                Ok(format!("The rights of the key {} include it.", self.principal))
+            }
+            Standing::OfKey(_) => Err(format!("The rights of the key {} do not include it.", self.principal)),
+            Standing::Silent(action) => Err(self.lack(action)),
+            Standing::Refused(why) => Err(why),
+        }
+    }
+
+    /// Whether a policy or a limit forbids what a user may otherwise do for themselves.
+    pub(crate) fn forbids(&self, need: &Need<'_>, context: &RequestContext<'_>) -> Option<String> {
+        if let Standing::Refused(why) = self.standing(need, context) { Some(why) } else { None }
+    }
+
+    /// The sentence for an action that nothing allows.
+    pub(crate) fn lack(&self, action: &'static str) -> String {
+        format!("No policy of the user {} allows {} here.", self.principal, Spelled(action))
+    }
+
+    /// Whether the client may do everything, and so may hand out any right.
+    pub(crate) fn is_unlimited(&self) -> bool {
+        let allow_all =
+            |policies: &[Attached]| IdentityPolicy::allow_everything(policies.iter().map(|attached| &*attached.policy));
+        self.suspension.is_none()
+            && !self.adds_only
+            && self.limits.iter().all(|limit| allow_all(limit))
+            && self.access.as_ref().map_or_else(|| allow_all(&self.policies), |access| *access == Access::FULL)
+    }
+
+    /// Whether the list of buckets shows this one to a client that may not list them all.
+    pub(crate) fn sees(&self, bucket: &Bucket) -> bool {
+        let shows = |policies: &[Attached]| {
+            ["ListBucket", "GetBucketLocation"].into_iter().any(|action| {
+                rules(policies).any(|Place(_, rule)| !rule.denies() && rule.touches(action, bucket, &self.principal))
+                    && !rules(policies)
+                        .any(|Place(_, rule)| rule.denies() && rule.covers(action, bucket, &self.principal))
+            })
+        };
+        self.suspension.is_none()
+            && self.limits.iter().all(|limit| shows(limit))
+            && self.access.as_ref().map_or_else(|| shows(&self.policies), |access| access.sees(bucket))
+    }
+
+    /// Whether the client may get round each retention in governance mode in this bucket, and so may pass that right on.
+    pub(crate) fn governs(&self, bucket: &Bucket) -> bool {
+        const ACTION: &str = "BypassGovernanceRetention";
+        let allow = |policies: &[Attached]| {
+            rules(policies).any(|Place(_, rule)| !rule.denies() && rule.covers(ACTION, bucket, &self.principal))
+                && !rules(policies).any(|Place(_, rule)| rule.denies() && rule.touches(ACTION, bucket, &self.principal))
+        };
+        self.limits.iter().all(|limit| allow(limit))
+            && self.access.as_ref().map_or_else(|| allow(&self.policies), Access::creates_buckets)
+    }
+
+    /// Whether a decision about this call can depend on the tags of an object.
+    pub(crate) fn asks_for_tags(&self, call: &S3Call) -> bool {
+        matches!(call, S3Call::Object { .. })
+            && self
+                .limits
+                .iter()
+                .chain([&self.policies])
+                .any(|policies| rules(policies).any(|Place(_, rule)| rule.asks_for_tags()))
+    }
+}
+
+#[cfg(test)]
+mod tests;

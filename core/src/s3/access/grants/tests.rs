@@ -1,0 +1,104 @@
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::select;
+use serde_json::{Value, json};
+
+use super::*;
+use crate::auth::identity::Claims;
+use crate::base::time::WallTime;
+use crate::s3::access::{SignaturePlace, Signer};
+use crate::s3::request::RequestHead;
+
+/// Each statement is an effect, an action and a resource.
+fn attached(statements: &[[&str; 3]]) -> Attached {
+    let statement = |[effect, action, resource]: &[&str; 3]| json!({ "Effect": effect, "Action": format!("s3:{action}"), "Resource": format!("arn:aws:s3:::{resource}") });
+    let text = json!({ "Version": "2012-10-17", "Statement": statements.iter().map(statement).collect::<Value>() })
+        .to_string();
+    Attached {
+        origin: "the policy p".into(),
+        policy: Arc::new(IdentityPolicy::read(text.as_bytes(), &Claims::new()).unwrap()),
+    }
+}
+
+fn of_ada(policies: &[Attached], limits: &[Attached]) -> Grants {
+    let limits = limits.iter().map(|limit| [limit.clone()].into()).collect();
+    Grants { policies: policies.into(), limits, ..Grants::of("ada".parse().unwrap()) }
+}
+
+fn decide(grants: &Grants, request: &str) -> Result<String, String> {
+    let (method, target) = request.split_once(' ').unwrap();
+    let head = RequestHead { method, target: target.as_bytes(), headers: &[] };
+    let context = RequestContext {
+        head: &head,
+        signer: Some(Signer {
+            key: &grants.principal,
+            is_root: false,
+            place: SignaturePlace::Header,
+            is_version_2: false,
+        }),
+        address: [192, 0, 2, 1].into(),
+        tls: None,
+        now: WallTime::EPOCH,
+        existing_tags: None,
+        existing_acl: None,
+        new_tags: None,
+        new_lock: None,
+    };
+    grants.decide(&Need::of(&S3Call::read(&head, &[]).unwrap()).unwrap(), &context, |_| false)
+}
+
+#[test]
+fn policies_for_minio_work_and_a_deny_of_a_version_holds() {
+    let own = [
+        ["Allow", "*Object", "pics/${aws:username}/*"],
+        ["Allow", "ListBucket", "pics/*"],
+        ["Deny", "DeleteObjectVersion", "pics/*"],
+    ];
+    let grants = of_ada(&[attached(&own)], &[]);
+    for (request, told) in [
+        ("GET /pics/ada/1?versionId=3", Ok("It is allowed by statement 1 of the policy p.")),
+        ("DELETE /pics/ada/1", Ok("It is allowed by statement 1 of the policy p.")),
+        ("GET /pics?versions", Ok("It is allowed by statement 2 of the policy p.")),
+        ("DELETE /pics/ada/1?versionId=3", Err("s3:DeleteObjectVersion is denied by statement 3 of the policy p.")),
+        ("GET /pics/bob/1", Err("No policy of the user ada allows s3:GetObject here.")),
+    ] {
+        assert_eq!(decide(&grants, request).as_deref().map_err(String::as_str), told, "{request}");
+    }
+}
+
+fn any_policy() -> impl Strategy<Value = Attached> {
+    let actions = select(&["*", "GetObject", "*Version", "Put*", "Delete*", "ListBucket"][..]);
+    let statement = (
+        select(&["Allow", "Allow", "Deny"][..]),
+        actions,
+        select(&["*", "pics", "pics/*", "pics/ada/*", "docs/*"][..]),
+    );
+    vec(statement.prop_map(<[&str; 3]>::from), 1..4).prop_map(|statements| attached(&statements))
+}
+
+fn any_request() -> impl Strategy<Value = &'static str> {
+    select(
+        &[
+            "GET /pics",
+            "PUT /pics?policy",
+            "GET /pics/ada/1",
+            "PUT /pics/1",
+            "DELETE /pics/ada/1?versionId=3",
+            "GET /docs/1",
+        ][..],
+    )
+}
+
+proptest! {
+    #[test]
+    fn a_key_may_do_what_both_its_owner_and_its_own_policy_allow(owner in vec(any_policy(), 0..3), limit in any_policy(), request in any_request()) {
+        let (may, limit) = (|grants: Grants| decide(&grants, request).is_ok(), [limit]);
+        prop_assert_eq!(may(of_ada(&owner, &limit)), may(of_ada(&owner, &[])) && may(of_ada(&limit, &[])));
+    }
+
+    #[test]
+    fn what_one_policy_denies_no_other_allows(one in any_policy(), others in vec(any_policy(), 1..3), request in any_request()) {
+        let denies = |policies: &[Attached]| decide(&of_ada(policies, &[]), request).is_err_and(|why| why.contains("is denied"));
+        prop_assert_eq!(denies(&[&others[..], core::slice::from_ref(&one)].concat()), denies(&others) || denies(&[one]));
+    }
+}

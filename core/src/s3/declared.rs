@@ -1,0 +1,316 @@
+//! A declared state: the buckets, policies, groups, users and keys that a store is to have.
+//!
+//! The file is that of `lode catalog export-settings`, in which nearly every member may be left out. What is left out stays as it
+//! is. Reading it checks all that can be checked without the store.
+
+mod export;
+mod node;
+
+use alloc::borrow::ToOwned as _;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+pub use self::export::sections_of;
+pub use self::node::Mistake;
+use self::node::Node;
+use super::access::{BucketPolicy, IdentityPolicy};
+use super::call::BucketSetting;
+use crate::auth::access_key::{Access, AccessKey, AccessKeyError, KeyId, SecretKey};
+use crate::auth::identity::{Claims, Label, MAX_ATTACHED};
+use crate::base::time::WallTime;
+use crate::catalog::{BucketLock, SettingName, SettingValue, Versioning};
+use crate::http::conditions::date;
+use crate::object::{Bucket, Retention};
+
+/// The longest file, in bytes. That is enough for 20,000 users.
+pub const MAX_DECLARED_BYTES: usize = 4 << 20;
+
+/// Where a secret is, if it is not in the file.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SecretSource {
+    Variable(String),
+    File(String),
+}
+
+/// Finds a secret, or says why it cannot.
+pub type FindSecret<'a> = &'a mut dyn FnMut(&SecretSource) -> Result<String, String>;
+
+/// Each item has the line in which it begins. `Debug` prints no secrets.
+#[derive(Debug, Clone, Default)]
+pub struct Declared {
+    pub buckets: Vec<(usize, DeclaredBucket)>,
+    pub policies: Vec<(usize, (Label, String))>,
+    pub groups: Vec<(usize, DeclaredGroup)>,
+    pub users: Vec<(usize, DeclaredUser)>,
+    pub service_accounts: Vec<(usize, DeclaredAccount)>,
+    pub keys: Vec<(usize, AccessKey)>,
+}
+
+#[derive(Debug, Clone)]
+pub struct DeclaredBucket {
+    pub name: Bucket,
+    pub versioning: Option<Versioning>,
+    pub old_versions: Option<Retention>,
+    pub has_locks: bool,
+    pub is_public: Option<bool>,
+    /// As the catalog stores them, with their lines. `None` removes one.
+    pub settings: Vec<(usize, SettingName, Option<String>)>,
+}
+
+#[derive(Debug, Clone)]
+pub struct DeclaredGroup {
+    pub name: Label,
+    pub is_enabled: Option<bool>,
+    pub policies: Option<BTreeSet<Label>>,
+}
+
+#[derive(Debug, Clone)]
+pub struct DeclaredUser {
+    pub name: KeyId,
+    /// A new user needs one.
+    pub secret: Option<SecretKey>,
+    pub is_enabled: Option<bool>,
+    pub policies: Option<BTreeSet<Label>>,
+    pub groups: Option<BTreeSet<Label>>,
+}
+
+/// Unlike the others, this is the whole key: without a policy, it has none.
+#[derive(Debug, Clone)]
+pub struct DeclaredAccount {
+    pub id: KeyId,
+    pub secret: SecretKey,
+    /// `None` for the root key.
+    pub user: Option<KeyId>,
+    pub policy: Option<String>,
+    pub adds_only: bool,
+    pub is_enabled: Option<bool>,
+    pub name: String,
+    pub description: String,
+    pub expires: Option<WallTime>,
+}
+
+impl Declared {
+    /// Parses a file, also behind a byte order mark.
+    ///
+    /// # Errors
+    /// The first mistake, with its line. It never repeats a secret.
+    pub fn read(text: &str, find: FindSecret<'_>) -> Result<Self, Mistake> {
+        let root = Node::of_document(text.trim_start_matches('\u{feff}'))?;
+        let file =
+            root.object(&["lode_settings", "buckets", "policies", "groups", "users", "service_accounts", "keys"])?;
+        if let Some(format) = file.get("lode_settings").filter(|format| format.json() != "1") {
+            return Err(format.mistake("this format needs another release of lode"));
+        }
+        let declared = Self {
+            buckets: file.list("buckets", read_bucket)?,
+            policies: file.list("policies", |node| {
+                let policy = node.object(&["name", "document"])?;
+                Ok((policy.needed("name")?.parsed()?, identity_policy(policy.needed("document")?)?))
+            })?,
+            groups: file.list("groups", |node| {
+                let group = node.object(&["name", "enabled", "policies"])?;
+                let (is_enabled, policies) =
+                    (group.optional("enabled", Node::flag)?, group.optional("policies", labels)?);
+                Ok(DeclaredGroup { name: group.needed("name")?.parsed()?, is_enabled, policies })
+            })?,
+            users: file.list("users", |node| read_user(node, find))?,
+            service_accounts: file.list("service_accounts", |node| read_account(node, find))?,
+            keys: file.list("keys", |node| read_key(node, find))?,
+        };
+        declared.check_unique().map(|()| declared)
+    }
+
+    fn check_unique(&self) -> Result<(), Mistake> {
+        fn named<'a, T>(all: &'a [(usize, T)], name: fn(&T) -> String) -> impl Iterator<Item = (usize, String)> + 'a {
+            all.iter().map(move |(line, item)| (*line, name(item)))
+        }
+        let mut all = named(&self.buckets, |bucket| format!("the bucket {}", bucket.name))
+            .chain(named(&self.policies, |(name, _)| format!("the policy {name}")))
+            .chain(named(&self.groups, |group| format!("the group {}", group.name)))
+            .chain(named(&self.users, |user| format!("the user or key {}", user.name)))
+            .chain(named(&self.service_accounts, |account| format!("the user or key {}", account.id)))
+            .chain(named(&self.keys, |key| format!("the user or key {}", key.id)));
+        let mut seen = BTreeSet::new();
+        all.find(|(_, name)| !seen.insert(name.clone()))
+            .map_or(Ok(()), |(line, name)| Err(Mistake { line, what: format!("{name} is there twice") }))
+    }
+}
+
+fn read_bucket(node: Node<'_>) -> Result<DeclaredBucket, Mistake> {
+    let bucket =
+        node.object(&["name", "created", "versioning", "old_versions", "object_lock", "public", "quota", "settings"])?;
+    let name: Bucket = bucket.needed("name")?.parsed()?;
+    if name.is_hidden() {
+        return Err(node.mistake("Lode keeps this bucket for itself"));
+    }
+    let versioning = bucket.optional("versioning", |node| {
+        // An export has a time behind it.
+        node.text()?
+            .split(' ')
+            .next()
+            .unwrap_or_default()
+            .parse()
+            .map_err(|_| node.mistake("versioning is Enabled or Suspended"))
+    })?;
+    let is_public = bucket.optional("public", |node| match &*node.text()? {
+        word @ ("read" | "none") => Ok(word == "read"),
+        _ => Err(node.mistake("public is read or none")),
+    })?;
+    let mut settings = Vec::new();
+    let members = bucket.optional("settings", Node::members)?.unwrap_or_default();
+    for (setting, value) in members.into_iter().chain(bucket.get("quota").map(|quota| ("quota".to_owned(), quota))) {
+        let stored = read_setting(&name, &setting, value)?;
+        stored.as_deref().map(str::parse::<SettingValue>).transpose().map_err(|error| value.mistake(error))?;
+        settings.push((value.line(), setting.parse().map_err(|error| value.mistake(error))?, stored));
+    }
+    let has_locks = bucket.optional("object_lock", Node::flag)? == Some(true)
+        || settings.iter().any(|(_, name, _): &(_, SettingName, _)| name.as_str() == BucketSetting::ObjectLock.name());
+    if has_locks && versioning == Some(Versioning::Suspended) {
+        return Err(node.mistake("Object Lock needs versioning"));
+    }
+    Ok(DeclaredBucket {
+        name,
+        versioning,
+        old_versions: bucket.optional("old_versions", Node::parsed)?,
+        has_locks,
+        is_public,
+        settings,
+    })
+}
+
+/// What the catalog stores for a setting. One that S3 does not set by a document stays as it is written.
+fn read_setting(bucket: &Bucket, name: &str, node: Node<'_>) -> Result<Option<String>, Mistake> {
+    let setting = BucketSetting::ALL.iter().copied().find(|setting| setting.name() == name);
+    if node.json() == "null" {
+        return if setting == Some(BucketSetting::ObjectLock) {
+            Err(node.mistake("Object Lock cannot be removed"))
+        } else {
+            Ok(None)
+        };
+    }
+    let text = node.document()?;
+    let read = match setting {
+        Some(BucketSetting::Acl) => Ok(Some(text)),
+        None if name != "quota" => Ok(Some(text)),
+        None if text == "none" => Ok(None),
+        None => {
+            return size(&text)
+                .map(|bytes| Some(bytes.to_string()))
+                .ok_or_else(|| node.mistake("write a quota like 10GiB, 500MB or none"));
+        }
+        Some(BucketSetting::Policy) => BucketPolicy::read_new(text.as_bytes(), bucket).map(|_| Some(packed(&text))),
+        Some(BucketSetting::ObjectLock) => BucketLock::read(text.as_bytes()).map(|lock| Some(lock.to_xml())),
+        Some(BucketSetting::Versioning) => return Err(node.mistake("write versioning beside the name of the bucket")),
+        Some(other) => other.accept(text.as_bytes()),
+    };
+    read.map_err(|error| node.mistake_within(&error))
+}
+
+/// A number of bytes, with or without a unit.
+fn size(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len()));
+    let unit = unit.trim().to_ascii_lowercase();
+    let factor = match unit.trim_end_matches('b').as_bytes() {
+        [] => 1,
+        [prefix, rest @ ..] => {
+            let power = (1..).zip(b"kmgtp").find_map(|(power, known)| (known == prefix).then_some(power))?;
+            [(&b""[..], 1000_u64), (b"i", 1024)].into_iter().find(|(binary, _)| *binary == rest)?.1.pow(power)
+        }
+    };
+    number.parse::<u64>().ok()?.checked_mul(factor).filter(|bytes| i64::try_from(*bytes).is_ok())
+}
+
+fn read_user(node: Node<'_>, find: FindSecret<'_>) -> Result<DeclaredUser, Mistake> {
+    let user = node.object(&["name", "secret", "enabled", "policies", "groups"])?;
+    Ok(DeclaredUser {
+        name: user.needed("name")?.parsed()?,
+        secret: user.get("secret").map(|node| secret(node, find)).transpose()?,
+        is_enabled: user.optional("enabled", Node::flag)?,
+        policies: user.optional("policies", labels)?,
+        groups: user.optional("groups", labels)?,
+    })
+}
+
+fn read_account(node: Node<'_>, find: FindSecret<'_>) -> Result<DeclaredAccount, Mistake> {
+    let account =
+        node.object(&["id", "secret", "user", "policy", "backup", "enabled", "name", "description", "expires"])?;
+    let time = |node: Node<'_>| {
+        date::read(&node.text()?).ok_or_else(|| node.mistake("write a time like 2027-01-31T00:00:00Z"))
+    };
+    let (mut policy, backup) = (account.optional("policy", identity_policy)?, account.get("backup"));
+    // An export has `true` beside the policy that was made then.
+    if let Some(backup) = backup.filter(|backup| backup.json() != "true" || policy.is_none()) {
+        let places = backup.object(&["buckets", "prefixes"])?;
+        let all =
+            |name| places.list(name, Node::text).map(|all| all.into_iter().map(|(_, text)| text).collect::<Vec<_>>());
+        let made = IdentityPolicy::for_backups(&all("buckets")?, &all("prefixes")?)
+            .map_err(|error| backup.mistake(error.message()))?;
+        if policy.replace(made).is_some() {
+            return Err(backup.mistake("a key for backups has no policy of its own"));
+        }
+    }
+    let user = account
+        .get_or_null("user")
+        .ok_or_else(|| node.mistake("user is missing: write their name, or null for the root key"))?;
+    Ok(DeclaredAccount {
+        id: account.needed("id")?.parsed()?,
+        secret: secret(account.needed("secret")?, find)?,
+        user: (user.json() != "null").then(|| user.parsed()).transpose()?,
+        policy,
+        adds_only: backup.is_some(),
+        is_enabled: account.optional("enabled", Node::flag)?,
+        name: account.optional("name", Node::text)?.unwrap_or_default(),
+        description: account.optional("description", Node::text)?.unwrap_or_default(),
+        expires: account.optional("expires", time)?,
+    })
+}
+
+fn read_key(node: Node<'_>, find: FindSecret<'_>) -> Result<AccessKey, Mistake> {
+    let key = node.object(&["id", "secret", "name", "access", "enabled"])?;
+    let (id, access) = (key.needed("id")?.parsed()?, key.needed("access")?.parsed::<Access>()?);
+    let (secret, name) = (secret(key.needed("secret")?, find)?, key.optional("name", Node::text)?.unwrap_or_default());
+    let new = AccessKey::new(id, secret, name, access).map_err(|error| node.mistake(error))?;
+    Ok(AccessKey { is_enabled: key.optional("enabled", Node::flag)?.unwrap_or(true), ..new })
+}
+
+fn secret(node: Node<'_>, find: FindSecret<'_>) -> Result<SecretKey, Mistake> {
+    let text = node.text().or_else(|_| {
+        let source = match node.members().ok().as_deref() {
+            Some([(kind, name)]) if kind == "env" => SecretSource::Variable(name.text()?),
+            Some([(kind, name)]) if kind == "file" => SecretSource::File(name.text()?),
+            Some(_) | None => {
+                return Err(node.mistake(r#"write a secret as {"env": "NAME"}, as {"file": "PATH"}, or as a text"#));
+            }
+        };
+        find(&source).map_err(|why| node.mistake(why))
+    })?;
+    Some(SecretKey::new(text)).filter(SecretKey::is_sound).ok_or_else(|| node.mistake(AccessKeyError::Secret))
+}
+
+fn labels(node: Node<'_>) -> Result<BTreeSet<Label>, Mistake> {
+    let all: BTreeSet<_> = node.items()?.into_iter().map(Node::parsed).collect::<Result<_, _>>()?;
+    if all.len() > MAX_ATTACHED {
+        Err(node.mistake(format!("this list has more than {MAX_ATTACHED} names")))
+    } else {
+        Ok(all)
+    }
+}
+
+fn identity_policy(node: Node<'_>) -> Result<String, Mistake> {
+    let text = node.document()?;
+    IdentityPolicy::read(text.as_bytes(), &Claims::new())
+        .map(|_| packed(&text))
+        .map_err(|error| node.mistake_within(&error))
+}
+
+/// Valid JSON in the one spelling by which documents are compared.
+pub(crate) fn packed(json: &str) -> String {
+    json.trim_start_matches('\u{feff}')
+        .parse::<serde_json::Value>()
+        .map_or_else(|_| json.to_owned(), |value| value.to_string())
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,140 @@
+//! The requests for temporary keys, and their answers: `AssumeRole` and `AssumeRoleWithWebIdentity` of Amazon's STS.
+
+use alloc::borrow::Cow;
+use alloc::format;
+use alloc::string::String;
+use core::ops::RangeInclusive;
+use core::time::Duration;
+
+use super::access::IdentityPolicy;
+use super::call::OtherApi;
+use super::error::{ErrorCode, S3Error};
+use super::request::RequestHead;
+use super::time::XmlTime;
+use super::xml::Element;
+use crate::auth::access_key::SecretKey;
+use crate::auth::identity::Claims;
+use crate::auth::token::Token;
+use crate::http::path_and_query;
+
+const NAMESPACE: &str = "https://sts.amazonaws.com/doc/2011-06-15/";
+
+/// The longest form, in bytes.
+pub const MAX_FORM_BYTES: usize = 64 * 1024;
+
+/// The longest session policy without its white space, in bytes.
+const MAX_SESSION_POLICY_BYTES: usize = 2048;
+
+/// From a quarter of an hour to a year, as in MinIO.
+const SECONDS: RangeInclusive<u64> = 900..=365 * 24 * 60 * 60;
+
+/// A request for a temporary key. There is no `Debug`, because it has tokens.
+pub struct StsCall {
+    /// `None` for `AssumeRole`, which is signed.
+    pub identity: Option<WebIdentity>,
+    pub duration: Option<Duration>,
+    /// It is valid, and has no white space.
+    pub policy: Option<String>,
+}
+
+pub struct WebIdentity {
+    pub id_token: String,
+    /// For the provider's endpoint `userinfo`.
+    pub access_token: Option<String>,
+    pub role_arn: Option<String>,
+}
+
+/// Whether a request is for STS, or for another API whose requests are forms.
+pub(crate) fn is_meant(head: &RequestHead<'_>, domains: &[&str]) -> bool {
+    OtherApi::of(head, domains) == Some(OtherApi::Query)
+}
+
+impl StsCall {
+    /// Reads the parameters from the form in the body, or else from the query.
+    ///
+    /// # Errors
+    /// `NotImplemented` for other actions; `InvalidArgument`; those of a policy.
+    pub fn read(head: &RequestHead<'_>, form: &[u8]) -> Result<Self, S3Error> {
+        let target = [b"/?", form, b"&", path_and_query(head.target).1].concat();
+        let all = RequestHead { target: &target, ..*head };
+        let given =
+            |name| Ok::<_, S3Error>(all.parameter(name)?.map(Cow::into_owned).filter(|value| !value.is_empty()));
+        let invalid = |message: String| S3Error::new(ErrorCode::InvalidArgument).with_message(message);
+        let identity = match given("Action")?.as_deref() {
+            Some("AssumeRole") => None,
+            Some("AssumeRoleWithWebIdentity") => Some(WebIdentity {
+                id_token: given("WebIdentityToken")?
+                    .ok_or_else(|| invalid("WebIdentityToken is missing.".into()))?
+                    .trim()
+                    .into(),
+                access_token: given("WebIdentityAccessToken")?,
+                role_arn: given("RoleArn")?,
+            }),
+            Some(_) | None => return Err(OtherApi::Query.refusal()),
+        };
+        // To ignore these would give more rights than the client has asked for.
+        if given("PolicyArns.member.1.arn")?.is_some() {
+            return Err(
+                S3Error::new(ErrorCode::NotImplemented).with_message("PolicyArns is not implemented: send a Policy.")
+            );
+        }
+        let duration = |text: String| {
+            let seconds = text.parse().ok().filter(|seconds| SECONDS.contains(seconds));
+            seconds
+                .map(Duration::from_secs)
+                .ok_or_else(|| invalid(format!("DurationSeconds is {} to {}.", SECONDS.start(), SECONDS.end())))
+        };
+        let policy = |text: String| {
+            IdentityPolicy::read(text.as_bytes(), &Claims::new())?;
+            let packed = super::declared::packed(&text);
+            let too_long = || {
+                invalid(format!("A session policy has at most {MAX_SESSION_POLICY_BYTES} bytes, without white space."))
+            };
+            Some(packed).filter(|packed| packed.len() <= MAX_SESSION_POLICY_BYTES).ok_or_else(too_long)
+        };
+        Ok(Self {
+            identity,
+            duration: given("DurationSeconds")?.map(duration).transpose()?,
+            policy: given("Policy")?.map(policy).transpose()?,
+        })
+    }
+
+    /// The name of its action.
+    #[must_use]
+    pub const fn action(&self) -> &'static str {
+        if self.identity.is_some() { "AssumeRoleWithWebIdentity" } else { "AssumeRole" }
+    }
+
+    /// The document with the temporary key. `subject` is that of the ID token.
+    pub(crate) fn answer(&self, token: &Token, sealed: &str, secret: &SecretKey, subject: Option<&str>) -> String {
+        let action = self.action();
+        Element::document(&format!("{action}Response"), Some(NAMESPACE), |root| {
+            root.nested(&format!("{action}Result"), |result| {
+                result.nested("AssumedRoleUser", |user| {
+                    user.text("Arn", &format!("arn:aws:iam::000000000000:user/{}", token.parent));
+                    user.text("AssumedRoleId", token.id.as_str());
+                });
+                result.nested("Credentials", |key| {
+                    key.text("AccessKeyId", token.id.as_str());
+                    key.text("SecretAccessKey", secret.expose());
+                    key.text("SessionToken", sealed);
+                    key.shown("Expiration", XmlTime(token.expires));
+                });
+                result.optional("SubjectFromWebIdentityToken", subject);
+            });
+            root.nested("ResponseMetadata", |metadata| metadata.text("RequestId", token.id.as_str()));
+        })
+    }
+}
+
+/// The document for an error of STS.
+pub(crate) fn error_to_xml(code: &str, message: &str, request_id: &str) -> String {
+    Element::document("ErrorResponse", Some(NAMESPACE), |root| {
+        root.nested("Error", |element| {
+            element.text("Type", "Sender");
+            element.text("Code", code);
+            element.text("Message", message);
+        });
+        root.text("RequestId", request_id);
+    })
+}

@@ -1,0 +1,130 @@
+//! Makes a store as a [file](crate::s3::declared) declares it. All is checked and planned first, and only then changed.
+//!
+//! No step deletes a bucket, an object, a version, a user or a key. Each can be repeated, so an interrupted run is simply run again.
+
+mod buckets;
+mod identities;
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::net::Ipv4Addr;
+
+use serde_json::{Value, json};
+
+use super::table::CALLS;
+use super::{Admin, Failure};
+use crate::auth::identity::{Identity, Name};
+use crate::catalog::{CatalogAnswer, CatalogRequest, KeyAnswer};
+use crate::s3::declared::{Declared, Mistake, SecretSource};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::request::RequestHead;
+use crate::s3_service::auth::Candidate;
+use crate::s3_service::{Request, Service, answer};
+
+/// What to change, with a line for people about each.
+#[derive(Default)]
+struct Plan(Vec<(String, Step)>);
+
+enum Step {
+    Identity { name: Name, old: Option<Identity>, new: Identity },
+    Catalog(CatalogRequest),
+}
+
+impl From<Mistake> for Failure {
+    fn from(mistake: Mistake) -> Self {
+        Self::named("InvalidFile", 400, mistake.to_string())
+    }
+}
+
+/// The failure as a mistake in this line. One of the server is not the file's.
+fn at_line(line: usize) -> impl Fn(Failure) -> Failure {
+    move |failure| {
+        if failure.status >= 500 { failure } else { Mistake { line, what: failure.error.message().into() }.into() }
+    }
+}
+
+impl Service {
+    /// Applies a file with the rights of the root key, and tells what that has changed.
+    ///
+    /// # Errors
+    /// The status 400 if the file does not fit the store; nothing is changed then. From 500 on, try again.
+    #[doc(hidden)]
+    pub async fn apply(&self, declared: &Declared) -> Result<Vec<String>, S3Error> {
+        let root = self.config.root.as_ref().map(|root| self.login_of(&Candidate::Key(Arc::clone(root))));
+        let (login, call) = root.zip(CALLS.iter().find(|call| call.name == "apply")).ok_or_else(answer::unexpected)?;
+        let request = Request::new(
+            RequestHead { method: "POST", target: b"/", headers: &[] },
+            Some(0),
+            Ipv4Addr::LOCALHOST.into(),
+        );
+        let admin = Admin { service: self, request: &request, login: &login, call, body: Vec::new() };
+        admin.apply_declared(declared, false).await.map_err(|failure| failure.error)
+    }
+}
+
+impl Admin<'_> {
+    /// The body has the `text` of the file, and the secrets that it names as `variables` and `files`.
+    pub(super) async fn apply(&self) -> Result<Value, Failure> {
+        let body = self.json()?;
+        let mut find = |source: &SecretSource| {
+            let (SecretSource::Variable(name) | SecretSource::File(name)) = source;
+            let all = &body[if matches!(source, SecretSource::File(_)) { "files" } else { "variables" }];
+            all[name].as_str().map(String::from).ok_or_else(|| format!("the secret in {name} was not sent"))
+        };
+        let declared = Declared::read(body["text"].as_str().unwrap_or_default(), &mut find)?;
+        Ok(json!({ "changes": self.apply_declared(&declared, body["dry_run"] == true).await? }))
+    }
+
+    async fn apply_declared(&self, declared: &Declared, is_dry_run: bool) -> Result<Vec<String>, Failure> {
+        let present: BTreeMap<_, _> = self.service.identities().await?.into_iter().collect();
+        let mut plan = Plan::default();
+        // Buckets come last: their policies may name the new users.
+        self.plan_identities(declared, &present, &mut plan).await?;
+        for (line, bucket) in &declared.buckets {
+            self.plan_bucket(*line, bucket, &mut plan).await?;
+        }
+        if !is_dry_run {
+            let steps = self.service.in_steps();
+            for (what, step) in &plan.0 {
+                steps.take_step(step).await.map_err(|error| {
+                    let message = format!(
+                        "It has stopped at \"{what}\": {} What came before is done; apply the file again.",
+                        error.message()
+                    );
+                    S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
+                })?;
+            }
+            self.service.after_steps(Ok(())).await?;
+        }
+        Ok(plan.0.into_iter().map(|(what, _)| what).collect())
+    }
+}
+
+impl Service {
+    async fn take_step(&self, step: &Step) -> Result<(), S3Error> {
+        let overtaken =
+            || S3Error::new(ErrorCode::OperationAborted).with_message("Somebody else has changed that meanwhile.");
+        match step {
+            Step::Identity { name, old, new } => {
+                let edit = |present: Option<&Identity>| {
+                    if present == old.as_ref() { Ok(Some(new.clone())) } else { Err(overtaken()) }
+                };
+                self.change_identity(name, edit).await.map(drop)
+            }
+            Step::Catalog(request) => {
+                let answer = self.ask_machine(request.clone()).await;
+                buckets::bucket_of(request).into_iter().for_each(|bucket| self.forget_settings(bucket));
+                let is_refused = matches!(
+                    answer?,
+                    CatalogAnswer::AccessKeys(KeyAnswer::IsTaken | KeyAnswer::NoSuchKey)
+                        | CatalogAnswer::Locked
+                        | CatalogAnswer::NoSuchBucket
+                );
+                if is_refused { Err(overtaken()) } else { Ok(()) }
+            }
+        }
+    }
+}

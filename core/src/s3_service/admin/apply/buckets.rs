@@ -1,0 +1,145 @@
+//! Plans the buckets of a declared state, and their settings.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+
+use super::{Admin, Failure, Plan, Step, at_line};
+use crate::catalog::{BucketLock, BucketRecord, BucketSettings, CatalogRequest, QUOTA, SettingName, Versioning, query};
+use crate::object::{Bucket, Retention};
+use crate::s3::access::{BucketPolicy, is_public, settings_for_public};
+use crate::s3::call::BucketSetting;
+use crate::s3::declared::{DeclaredBucket, packed};
+use crate::s3_service::{answer, unused_bucket};
+
+/// The bucket whose settings a step changes.
+pub(super) const fn bucket_of(request: &CatalogRequest) -> Option<&Bucket> {
+    if let CatalogRequest::SetBucketSetting { bucket, .. }
+    | CatalogRequest::SetVersioning { bucket, .. }
+    | CatalogRequest::SetRetention { bucket, .. }
+    | CatalogRequest::CreateBucket { bucket } = request
+    {
+        return Some(bucket);
+    }
+    None
+}
+
+fn set(settings: &mut BucketSettings, name: &str, text: Option<&str>) -> Result<(), Failure> {
+    let name: SettingName = name.parse().map_err(|_| answer::unexpected())?;
+    match text {
+        Some(text) => settings.values.insert(name, text.parse().map_err(|error| Failure::invalid(format!("{error}")))?),
+        None => settings.values.remove(&name),
+    };
+    Ok(())
+}
+
+impl Admin<'_> {
+    pub(super) async fn plan_bucket(
+        &self,
+        line: usize,
+        declared: &DeclaredBucket,
+        plan: &mut Plan,
+    ) -> Result<(), Failure> {
+        let bucket = &declared.name;
+        let mut push = |told: String, request| plan.0.push((told, Step::Catalog(request)));
+        let present = self.service.query(query::bucket_configuration(bucket.clone())).await?;
+        if present.is_none() {
+            push(format!("create the bucket {bucket}"), CatalogRequest::CreateBucket { bucket: bucket.clone() });
+        }
+        let present = present.unwrap_or_else(|| {
+            BucketSettings::new(BucketRecord::new(bucket.clone(), Retention::Old(0), None), [].into())
+        });
+        let refused = |why: &str| at_line(line)(Failure::invalid(format!("the bucket {bucket} {why}")));
+
+        let mut rules = present.record.rules();
+        let has_locks = declared.has_locks || present.record.lock.is_some();
+        let versioning = declared.versioning.or(declared.has_locks.then_some(Versioning::Enabled));
+        if let Some(versioning) = versioning.filter(|wanted| rules.versioning.map(|set| set.mode) != Some(*wanted)) {
+            if has_locks && versioning == Versioning::Suspended {
+                return Err(refused("has Object Lock, which needs versioning"));
+            }
+            rules = rules.with_mode(versioning, self.now());
+            push(
+                format!("set the versioning of {bucket} to {versioning}"),
+                CatalogRequest::SetVersioning { bucket: bucket.clone(), versioning },
+            );
+        }
+        if let Some(retention) = declared.old_versions.filter(|wanted| *wanted != rules.retention) {
+            if retention < present.record.retention || (retention == Retention::Old(0) && has_locks) {
+                return Err(refused(
+                    "keeps more old versions now. To delete these, use `lode bucket set --old-versions`",
+                ));
+            }
+            push(
+                format!("let {bucket} keep {retention} old versions"),
+                CatalogRequest::SetRetention { bucket: bucket.clone(), retention },
+            );
+        }
+
+        let wanted = self.wanted_settings(line, declared, &present)?;
+        let same = |name: &SettingName| match (present.get(name.as_str()), wanted.get(name.as_str())) {
+            (Some(old), Some(new)) => old == new || packed(old) == packed(new),
+            (old, new) => old == new,
+        };
+        let names: BTreeSet<_> = present.values.keys().chain(wanted.values.keys()).collect();
+        for name in names.into_iter().filter(|name| !same(name)) {
+            let value = wanted.values.get(name).cloned();
+            let told =
+                format!("{} the setting {} of {bucket}", if value.is_some() { "set" } else { "remove" }, name.as_str());
+            push(told, CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name: name.clone(), value });
+        }
+        Ok(())
+    }
+
+    /// The settings that the bucket is to have, with the checks that S3 makes.
+    fn wanted_settings(
+        &self,
+        line: usize,
+        declared: &DeclaredBucket,
+        present: &BucketSettings,
+    ) -> Result<BucketSettings, Failure> {
+        let (mut wanted, lock) = (present.clone(), BucketSetting::ObjectLock.name());
+        if declared.has_locks && wanted.get(lock).is_none() {
+            set(&mut wanted, lock, Some(&BucketLock::default().to_xml()))?;
+        }
+        for (line, name, text) in &declared.settings {
+            self.want(&mut wanted, name.as_str(), text.as_deref()).map_err(at_line(*line))?;
+        }
+        if let Some(public) = declared.is_public.filter(|public| *public || is_public(&wanted)) {
+            for (setting, text) in settings_for_public(&wanted, public).map_err(|error| at_line(line)(error.into()))? {
+                set(&mut wanted, setting.name(), text.as_deref()).map_err(at_line(line))?;
+            }
+        }
+        let policy = wanted
+            .get(BucketSetting::Policy.name())
+            .filter(|new| Some(*new) != present.get(BucketSetting::Policy.name()));
+        let is_blocked = wanted
+            .get(BucketSetting::PublicAccessBlock.name())
+            .is_some_and(|block| block.contains("<BlockPublicPolicy>true"));
+        if is_blocked && policy.is_some_and(|text| BucketPolicy::may_be_public(text, &declared.name)) {
+            return Err(at_line(line)(Failure::invalid(
+                "the public access block of the bucket does not allow public policies",
+            )));
+        }
+        if declared.name == Bucket::objects() && unused_bucket::is_unused(&wanted) {
+            set(&mut wanted, unused_bucket::CREATED.0, Some(unused_bucket::CREATED.1))?;
+        }
+        Ok(wanted)
+    }
+
+    fn want(&self, wanted: &mut BucketSettings, name: &str, text: Option<&str>) -> Result<(), Failure> {
+        let setting = BucketSetting::ALL.iter().copied().find(|setting| setting.name() == name);
+        let is_settable =
+            setting.map_or(name == QUOTA || name == unused_bucket::CREATED.0, |setting| setting != BucketSetting::Acl);
+        // The others have checks of their own, such as those of `lode redundancy set`. An export may still have them.
+        if !is_settable && wanted.get(name) != text {
+            return Err(Failure::invalid(format!(
+                "a file cannot change the setting {name}: write quota, or a setting of S3 such as policy, lifecycle, cors, tagging or encryption"
+            )));
+        }
+        if setting == Some(BucketSetting::Encryption) && text.is_some() {
+            self.service.require_operator_key()?;
+        }
+        set(wanted, name, text)
+    }
+}

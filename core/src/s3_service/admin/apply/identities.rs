@@ -1,0 +1,205 @@
+//! Plans the policies, groups, users and keys of a declared state.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::{Admin, Failure, Plan, Step, at_line};
+use crate::auth::access_key::{AccessKey, KeyId};
+use crate::auth::identity::{Group, Identity, Label, Name, Owner, ServiceAccount, User};
+use crate::catalog::{CatalogRequest, KeyRequest, query};
+use crate::s3::call::BucketSetting;
+use crate::s3::declared::{Declared, DeclaredAccount, DeclaredGroup, DeclaredUser};
+use crate::s3_service::admin::keys::check_text;
+use crate::s3_service::admin::policies::with_text;
+use crate::s3_service::admin::users::refuse_sign_on;
+use crate::s3_service::identities::built_in;
+
+/// The records as they will be after the steps so far.
+struct Planned<'a> {
+    records: BTreeMap<Name, Identity>,
+    plan: &'a mut Plan,
+}
+
+impl Planned<'_> {
+    fn set(&mut self, name: Name, what: &str, new: Identity) {
+        let old = self.records.insert(name.clone(), new.clone());
+        if old.as_ref() != Some(&new) {
+            let told = format!("{} the {what}", if old.is_some() { "change" } else { "add" });
+            self.plan.0.push((told, Step::Identity { name, old, new }));
+        }
+    }
+
+    /// Refuses names that neither the store nor the file has.
+    fn require(&self, names: Option<&BTreeSet<Label>>, kind: fn(Label) -> Name) -> Result<(), Failure> {
+        let missing = names
+            .into_iter()
+            .flatten()
+            .cloned()
+            .map(kind)
+            .find(|name| !self.records.contains_key(name) && built_in(name).is_none());
+        missing.map_or(Ok(()), |name| {
+            Err(Failure::invalid(format!("there is no {name}, neither in the store nor in the file")))
+        })
+    }
+}
+
+fn taken(id: &KeyId, by: &str) -> Failure {
+    Failure::invalid(format!("{id} is the id of {by}"))
+}
+
+impl Admin<'_> {
+    pub(super) async fn plan_identities(
+        &self,
+        declared: &Declared,
+        present: &BTreeMap<Name, Identity>,
+        plan: &mut Plan,
+    ) -> Result<(), Failure> {
+        let mut planned = Planned { records: present.clone(), plan };
+        for (_, (label, text)) in &declared.policies {
+            let name = Name::Policy(label.clone());
+            let new = with_text(planned.records.get(&name), text, self.now());
+            planned.set(name, &format!("policy {label}"), new);
+        }
+        for (line, group) in &declared.groups {
+            self.plan_group(group, &mut planned).map_err(at_line(*line))?;
+        }
+        for (line, user) in &declared.users {
+            self.plan_user(user, &mut planned).await.map_err(at_line(*line))?;
+        }
+        self.check_new_users(declared, present).await?;
+        for (line, account) in &declared.service_accounts {
+            self.plan_account(account, &mut planned).await.map_err(at_line(*line))?;
+        }
+        for (line, key) in &declared.keys {
+            self.plan_key(key, &mut planned).await.map_err(at_line(*line))?;
+        }
+        Ok(())
+    }
+
+    fn plan_group(
+        &self,
+        DeclaredGroup { name, is_enabled, policies }: &DeclaredGroup,
+        planned: &mut Planned<'_>,
+    ) -> Result<(), Failure> {
+        planned.require(policies.as_ref(), Name::Policy)?;
+        let record = Name::Group(name.clone());
+        let old = planned
+            .records
+            .get(&record)
+            .and_then(Identity::as_group)
+            .cloned()
+            .unwrap_or_else(|| Group::new(self.now()));
+        let new = Group {
+            is_enabled: is_enabled.unwrap_or(old.is_enabled),
+            policies: policies.clone().unwrap_or(old.policies),
+            ..old
+        };
+        planned.set(record, &format!("group {name}"), Identity::Group(new));
+        Ok(())
+    }
+
+    async fn plan_user(&self, user: &DeclaredUser, planned: &mut Planned<'_>) -> Result<(), Failure> {
+        let DeclaredUser { name, secret, is_enabled, policies, groups } = user.clone();
+        planned.require(policies.as_ref(), Name::Policy)?;
+        planned.require(groups.as_ref(), Name::Group)?;
+        let record = Name::Key(name.clone());
+        let old = match (planned.records.get(&record), &secret) {
+            (Some(Identity::User(old)), _) => refuse_sign_on(&name, old).map(|()| old.clone())?,
+            (Some(_), _) => return Err(taken(&name, "a service account")),
+            (None, None) => return Err(Failure::invalid(format!("the new user {name} needs a secret"))),
+            (None, Some(secret)) => self
+                .check_unused(&name)
+                .await
+                .map(|()| User::new(secret.clone(), self.service.host.random(), self.now()))?,
+        };
+        let new = User {
+            secret: secret.unwrap_or(old.secret),
+            is_enabled: is_enabled.unwrap_or(old.is_enabled),
+            policies: policies.unwrap_or(old.policies),
+            groups: groups.unwrap_or(old.groups),
+            ..old
+        };
+        planned.set(record, &format!("user {name}"), Identity::User(new));
+        Ok(())
+    }
+
+    /// A policy of a bucket that the file declares is meant for the users of the file.
+    async fn check_new_users(&self, declared: &Declared, present: &BTreeMap<Name, Identity>) -> Result<(), Failure> {
+        let new: Vec<_> =
+            declared.users.iter().filter(|(_, user)| !present.contains_key(&Name::Key(user.name.clone()))).collect();
+        let Some((line, _)) = new.first() else { return Ok(()) };
+        let buckets = declared.buckets.iter().map(|(_, bucket)| bucket);
+        let with_policy = buckets
+            .filter(|bucket| bucket.settings.iter().any(|(_, name, _)| name.as_str() == BucketSetting::Policy.name()));
+        let names: Vec<_> = new.iter().map(|(_, user)| &user.name).collect();
+        self.check_no_heirs(&names, &with_policy.map(|bucket| &bucket.name).collect()).await.map_err(at_line(*line))
+    }
+
+    async fn plan_account(&self, account: &DeclaredAccount, planned: &mut Planned<'_>) -> Result<(), Failure> {
+        let DeclaredAccount { id, secret, user, policy, adds_only, is_enabled, name, description, expires } =
+            account.clone();
+        [&name, &description].into_iter().try_for_each(|text| check_text(text))?;
+        let owner = match user.filter(|user| !self.service.is_root(user.as_str())) {
+            None => Owner::Root,
+            Some(user) => {
+                let found = planned.records.get(&Name::Key(user.clone())).and_then(Identity::as_user);
+                found
+                    .ok_or_else(|| {
+                        Failure::invalid(format!("there is no user {user}, neither in the store nor in the file"))
+                    })?
+                    .as_owner(&user)
+            }
+        };
+        let record = Name::Key(id.clone());
+        let old = match planned.records.get(&record) {
+            Some(Identity::ServiceAccount(old)) => Some(old),
+            Some(_) => return Err(taken(&id, "a user")),
+            None => self.check_unused(&id).await.map(|()| None)?,
+        };
+        let (created, was_enabled) = old.map_or((self.now(), true), |old| (old.created, old.is_enabled));
+        let new = ServiceAccount {
+            secret,
+            owner,
+            policy,
+            adds_only,
+            is_enabled: is_enabled.unwrap_or(was_enabled),
+            name,
+            description,
+            expires,
+            created,
+        };
+        if old != Some(&new) {
+            self.check_root(&new.owner)?;
+        }
+        planned.set(record, &format!("service account {id}"), Identity::ServiceAccount(new));
+        Ok(())
+    }
+
+    async fn plan_key(&self, key: &AccessKey, planned: &mut Planned<'_>) -> Result<(), Failure> {
+        let (id, is_enabled) = (key.id.clone(), key.is_enabled);
+        if self.service.is_root(id.as_str()) || planned.records.contains_key(&Name::Key(id.clone())) {
+            return Err(taken(&id, "the root key, a user or a service account"));
+        }
+        let mut push =
+            |told: String, request| planned.plan.0.push((told, Step::Catalog(CatalogRequest::AccessKeys(request))));
+        match self.service.query(query::access_keys(Some(id.clone()))).await?.first() {
+            Some(old) if old.is_same(key) && old.is_enabled == is_enabled => {}
+            Some(old) if old.is_same(key) => {
+                push(
+                    format!("{} the key {id}", if is_enabled { "enable" } else { "disable" }),
+                    KeyRequest::Enable { id, is_enabled },
+                );
+            }
+            old => {
+                // A key cannot be changed, only made anew.
+                if old.is_some() {
+                    push(format!("take back the key {id}"), KeyRequest::Remove { id: id.clone() });
+                }
+                push(format!("add the key {id}"), KeyRequest::Add(key.clone()));
+            }
+        }
+        Ok(())
+    }
+}

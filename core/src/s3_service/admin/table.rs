@@ -1,0 +1,147 @@
+//! All calls of administration, with the right that each needs.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+use serde_json::{Value, json};
+
+use self::Right::{Action, Everything, Login, OwnOr};
+use self::Sealed::{Answer, Both, Nothing, Request};
+use super::{Admin, Failure};
+use crate::s3::declared::MAX_DECLARED_BYTES;
+use crate::s3_service::BoxFuture;
+
+/// What a client needs. An access key has the actions of administration if it may do everything.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Right {
+    /// Any user or key.
+    Login,
+    /// This action, unless a user asks about themselves or their own keys.
+    OwnOr(&'static str),
+    Action(&'static str),
+    /// All rights, because the call can hand out any.
+    Everything,
+}
+
+/// Which bodies MinIO's clients encrypt.
+#[derive(Clone, Copy)]
+enum Sealed {
+    Nothing,
+    Request,
+    Answer,
+    Both,
+}
+
+/// `Null` stands for an empty answer.
+type Run = for<'a> fn(&'a Admin<'a>) -> BoxFuture<'a, Result<Value, Failure>>;
+
+pub(super) struct Call {
+    pub(super) method: &'static str,
+    pub(super) name: &'static str,
+    pub(super) right: Right,
+    sealed: Sealed,
+    pub(super) run: Run,
+}
+
+macro_rules! calls {
+    ($($method:literal $name:literal $right:expr, $sealed:ident => $run:ident;)*) => {
+        &[$(Call { method: $method, name: $name, right: $right, sealed: $sealed, run: |admin| Box::pin(admin.$run()) }),*]
+    };
+}
+
+pub(super) static CALLS: &[Call] = calls! {
+    "PUT" "add-user" OwnOr("admin:CreateUser"), Request => add_user;
+    "GET" "user-info" OwnOr("admin:GetUser"), Nothing => describe_user;
+    "GET" "list-users" Action("admin:ListUsers"), Answer => list_users;
+    "PUT" "set-user-status" Action("admin:EnableUser"), Nothing => set_user_status;
+    "DELETE" "remove-user" Action("admin:DeleteUser"), Nothing => remove_user;
+
+    "PUT" "update-group-members" Action("admin:AddUserToGroup"), Nothing => update_group;
+    "GET" "group" Action("admin:GetGroup"), Nothing => describe_group;
+    "GET" "groups" Action("admin:ListGroups"), Nothing => list_groups;
+    "PUT" "set-group-status" Action("admin:EnableGroup"), Nothing => set_group_status;
+
+    "PUT" "add-canned-policy" Action("admin:CreatePolicy"), Nothing => add_policy;
+    "GET" "info-canned-policy" Action("admin:GetPolicy"), Nothing => describe_policy;
+    "GET" "list-canned-policies" Action("admin:ListUserPolicies"), Nothing => list_policies;
+    "DELETE" "remove-canned-policy" Action("admin:DeletePolicy"), Nothing => remove_policy;
+    "POST" "idp/builtin/policy/attach" Action("admin:AttachUserOrGroupPolicy"), Both => attach_policies;
+    "POST" "idp/builtin/policy/detach" Action("admin:AttachUserOrGroupPolicy"), Both => detach_policies;
+    "PUT" "set-user-or-group-policy" Action("admin:AttachUserOrGroupPolicy"), Nothing => set_policies;
+    "GET" "idp/builtin/policy-entities" Action("admin:ListUserPolicies"), Answer => list_attachments;
+
+    "PUT" "add-service-account" OwnOr("admin:CreateServiceAccount"), Both => add_key;
+    "POST" "update-service-account" OwnOr("admin:UpdateServiceAccount"), Request => update_key;
+    "DELETE" "delete-service-account" OwnOr("admin:RemoveServiceAccount"), Nothing => remove_key;
+    "GET" "info-service-account" OwnOr("admin:ListServiceAccounts"), Answer => describe_key;
+    "GET" "info-access-key" OwnOr("admin:ListServiceAccounts"), Answer => describe_key;
+    "GET" "list-service-accounts" OwnOr("admin:ListServiceAccounts"), Answer => list_keys;
+    "GET" "list-access-keys-bulk" OwnOr("admin:ListServiceAccounts"), Answer => list_keys_of_users;
+
+    "PUT" "set-bucket-quota" Action("admin:SetBucketQuota"), Nothing => set_quota;
+    "GET" "get-bucket-quota" Action("admin:GetBucketQuota"), Nothing => describe_quota;
+    "GET" "info" Action("admin:ServerInfo"), Nothing => describe_store;
+    "GET" "datausageinfo" Action("admin:DataUsageInfo"), Nothing => describe_usage;
+    "GET" "accountinfo" Login, Nothing => describe_account;
+    "POST" "service" Action("admin:ServiceRestart"), Nothing => restart;
+
+    // MinIO has none of these.
+    "GET" "whoami" Login, Nothing => describe_client;
+    "GET" "calls" Login, Nothing => list_calls;
+    "GET" "check-access" OwnOr("admin:GetUser"), Nothing => check_access;
+    "POST" "apply" Everything, Nothing => apply;
+};
+
+impl Call {
+    pub(super) fn is_read(&self) -> bool {
+        self.method == "GET"
+    }
+
+    pub(super) const fn has_sealed_request(&self) -> bool {
+        matches!(self.sealed, Request | Both)
+    }
+
+    pub(super) const fn has_sealed_answer(&self) -> bool {
+        matches!(self.sealed, Answer | Both)
+    }
+
+    /// The longest body. That of `apply` has a file as a text of JSON, and its secrets.
+    pub(super) fn most_bytes(&self) -> usize {
+        if self.name == "apply" { 3 * MAX_DECLARED_BYTES } else { 256 * 1024 }
+    }
+
+    /// MinIO's clients insist on the status.
+    pub(super) fn empty_status(&self) -> u16 {
+        if matches!(self.name, "update-service-account" | "delete-service-account") { 204 } else { 200 }
+    }
+}
+
+impl Admin<'_> {
+    async fn list_calls(&self) -> Result<Value, Failure> {
+        let row = |call: &Call| {
+            let (needs, own) = match call.right {
+                Login => ("login", false),
+                OwnOr(action) => (action, true),
+                Action(action) => (action, false),
+                Everything => ("everything", false),
+            };
+            json!({ "method": call.method, "name": call.name, "needs": needs, "or_own": own })
+        };
+        Ok(CALLS.iter().map(row).collect::<Vec<_>>().into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::s3::access::ADMIN_ACTIONS;
+
+    #[test]
+    fn policies_know_each_action_of_the_table() {
+        for call in CALLS {
+            if let OwnOr(action) | Action(action) = call.right {
+                assert!(ADMIN_ACTIONS.contains(&action), "{}", call.name);
+            }
+        }
+    }
+}

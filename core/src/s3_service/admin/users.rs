@@ -1,0 +1,200 @@
+//! The calls about users.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+
+use serde_json::{Map, Value, json};
+
+use super::{Admin, Failure, joined, member, read_status, status, texts, time};
+use crate::auth::access_key::{AccessKeyError, KeyId, SecretKey};
+use crate::auth::identity::{Identity, Name, Owner, User};
+use crate::auth::openid::is_id_of_person;
+use crate::catalog::query;
+use crate::object::Bucket;
+use crate::s3::access::{BucketPolicy, denied};
+use crate::s3::call::BucketSetting;
+use crate::s3::error::S3Error;
+
+pub(super) fn no_such_user(name: &KeyId) -> Failure {
+    Failure::named("XMinioAdminNoSuchUser", 404, format!("The specified user does not exist: {name}."))
+}
+
+/// A secret that a client has sent.
+pub(super) fn secret_in(body: &Value, name: &str) -> Result<Option<SecretKey>, Failure> {
+    match member::<String>(body, name)?.map(SecretKey::new) {
+        Some(secret) if !secret.is_sound() => Err(Failure::named(
+            "XMinioAdminInvalidSecretKey",
+            400,
+            format!("The secret key is invalid: {}.", AccessKeyError::Secret),
+        )),
+        secret => Ok(secret),
+    }
+}
+
+/// Refuses to change what the provider of a user decides.
+pub(super) fn refuse_sign_on(name: &KeyId, user: &User) -> Result<(), Failure> {
+    let Some(sign_on) = &user.sign_on else { return Ok(()) };
+    Err(Failure::invalid(format!(
+        "{name} is {}, who signs on through a provider. That decides about their rights.",
+        sign_on.name
+    )))
+}
+
+fn describe(user: &User) -> Value {
+    json!({
+        "policyName": joined(&user.policies),
+        "status": status(user.is_enabled),
+        "memberOf": texts(&user.groups),
+        "updatedAt": time(user.updated),
+        "signsOnAs": user.sign_on.as_ref().map(|sign_on| &sign_on.name),
+    })
+}
+
+impl Admin<'_> {
+    pub(super) async fn user(&self, name: &KeyId) -> Result<User, Failure> {
+        self.service.rely_on_catalog().await?;
+        let found = self.service.identity(&Name::Key(name.clone())).await?;
+        found.as_ref().and_then(Identity::as_user).cloned().ok_or_else(|| no_such_user(name))
+    }
+
+    /// Changes a user who exists. Returns them as they were.
+    pub(super) async fn change_user(
+        &self,
+        name: &KeyId,
+        edit: impl Fn(&mut User) -> Result<(), Failure>,
+    ) -> Result<User, Failure> {
+        let record = Name::Key(name.clone());
+        let changed = self.service.change_identity(&record, |old| {
+            let mut user = old.and_then(Identity::as_user).cloned().ok_or_else(|| no_such_user(name))?;
+            edit(&mut user).map(|()| Some(Identity::User(user)))
+        });
+        changed.await?.0.as_ref().and_then(Identity::as_user).cloned().ok_or_else(|| no_such_user(name))
+    }
+
+    /// Refuses an id for a new user or service account that something else has.
+    pub(super) async fn check_unused(&self, id: &KeyId) -> Result<(), Failure> {
+        let other = if self.service.is_root(id.as_str()) {
+            "the root key"
+        } else if is_id_of_person(id) {
+            "a user who signs on"
+        } else if self.service.query(query::access_keys(Some(id.clone()))).await?.is_empty() {
+            return Ok(());
+        } else {
+            "an access key"
+        };
+        Err(Failure::named("XMinioInvalidIAMCredentials", 403, format!("{id} is the id of {other}: choose another.")))
+    }
+
+    /// Refuses new users whom the policy of a bucket already gives rights: it was written for somebody else of that name.
+    pub(super) async fn check_no_heirs(&self, names: &[&KeyId], except: &BTreeSet<&Bucket>) -> Result<(), Failure> {
+        for record in self.service.query(query::bucket_records(None)).await? {
+            let settings = self.service.query(query::bucket_configuration(record.bucket.clone())).await?;
+            let text = settings.as_ref().and_then(|settings| settings.get(BucketSetting::Policy.name()));
+            let policy = text
+                .filter(|_| !except.contains(&record.bucket))
+                .and_then(|text| BucketPolicy::read(text.as_bytes(), &record.bucket).ok());
+            if let Some(name) = policy.and_then(|policy| names.iter().find(|name| policy.allows_by_name(name))) {
+                return Err(Failure::invalid(format!(
+                    "The policy of the bucket {} allows something to {name}, and a new user must not inherit that. Take the name out \
+                     of that policy first, or choose another.",
+                    record.bucket
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a user. For one who exists, it sets the secret and the status, and keeps the rest.
+    pub(super) async fn add_user(&self) -> Result<Value, Failure> {
+        let (name, body): (KeyId, _) = (self.parameter("accessKey")?, self.json()?);
+        let is_own = self.own_name() == Some(&name);
+        self.require_unless_own(is_own)?;
+        let secret = secret_in(&body, "secretKey")?
+            .ok_or_else(|| Failure::named("XMinioAdminInvalidSecretKey", 400, "The secret key is missing."))?;
+        let is_enabled = member::<String>(&body, "status")?.map(|text| read_status(&text)).transpose()?.unwrap_or(true);
+        self.check_unused(&name).await?;
+        let record = Name::Key(name.clone());
+        if self.service.identity(&record).await?.is_none() {
+            self.check_no_heirs(&[&name], &BTreeSet::new()).await?;
+        }
+        let new = User::new(secret.clone(), self.service.host.random(), self.now());
+        let changed = self.service.change_identity(&record, |old| {
+            let user =
+                match (old, self.login.member.as_ref().and_then(|member| member.owner.as_ref()).filter(|_| is_own)) {
+                    // The client may have been disabled or deleted a moment ago, and must not undo that.
+                    (Some(Identity::User(user)), Some(own)) if user.is_enabled && user.as_owner(&name) == *own => {
+                        user.clone()
+                    }
+                    (_, Some(_)) => return Err(Failure::from(denied("This user was disabled or deleted."))),
+                    (Some(Identity::User(user)), None) => User { is_enabled, ..user.clone() },
+                    (None, None) => User { is_enabled, ..new.clone() },
+                    (Some(_), None) => {
+                        return Err(Failure::named(
+                            "XMinioInvalidIAMCredentials",
+                            403,
+                            format!("{name} is the id of a service account: choose another."),
+                        ));
+                    }
+                };
+            Ok(Some(Identity::User(User { secret: secret.clone(), ..user })))
+        });
+        changed.await.map(|_| Value::Null)
+    }
+
+    pub(super) async fn describe_user(&self) -> Result<Value, Failure> {
+        let name = self.parameter("accessKey")?;
+        self.require_unless_own(self.own_name() == Some(&name))?;
+        Ok(describe(&self.user(&name).await?))
+    }
+
+    pub(super) async fn list_users(&self) -> Result<Value, Failure> {
+        let all = self.service.identities().await?;
+        let users =
+            all.iter().filter_map(|(name, identity)| Some((name.as_key()?.to_string(), describe(identity.as_user()?))));
+        Ok(users.collect::<Map<_, _>>().into())
+    }
+
+    pub(super) async fn set_user_status(&self) -> Result<Value, Failure> {
+        let is_enabled = read_status(&self.parameter::<String>("status")?)?;
+        let change = |user: &mut User| {
+            user.is_enabled = is_enabled;
+            Ok(())
+        };
+        self.change_user(&self.other_user()?, change).await.map(|_| Value::Null)
+    }
+
+    /// Their keys stop working with this one change. They are removed afterwards, also by a repeated call.
+    pub(super) async fn remove_user(&self) -> Result<Value, Failure> {
+        let (name, service) = (self.other_user()?, self.service);
+        let unless_user = |old: Option<&Identity>| Ok::<_, S3Error>(old.filter(|old| old.as_user().is_none()).cloned());
+        let (old, _) = service.change_identity(&Name::Key(name.clone()), unless_user).await?;
+        let all = service.identities().await?;
+        let successor = all
+            .iter()
+            .find(|(of, _)| of.as_key() == Some(&name))
+            .and_then(|(_, user)| Some(user.as_user()?.as_owner(&name)));
+        let is_orphan = |identity: &&Identity| {
+            identity.as_service_account().is_some_and(|account| {
+                matches!(&account.owner, Owner::User { name: of, .. } if *of == name)
+                    && Some(&account.owner) != successor.as_ref()
+            })
+        };
+        let steps = service.in_steps();
+        for (key, _) in all.iter().filter(|(_, identity)| is_orphan(&identity)) {
+            steps.change_identity(key, |old| Ok::<_, S3Error>(old.filter(|old| !is_orphan(old)).cloned())).await?;
+        }
+        service.after_steps(Ok(())).await?;
+        old.as_ref().and_then(Identity::as_user).map(|_| Value::Null).ok_or_else(|| no_such_user(&name))
+    }
+
+    /// The user whom the call is about. Nobody can lock themselves out.
+    fn other_user(&self) -> Result<KeyId, Failure> {
+        let name = self.parameter("accessKey")?;
+        if name == *self.principal() {
+            Err(Failure::invalid("You cannot disable or delete yourself."))
+        } else {
+            Ok(name)
+        }
+    }
+}

@@ -1,0 +1,415 @@
+//! Single sign-on: asks [providers](crate::auth::openid), and makes users of the people whom they vouch for.
+//!
+//! No server stores a login in progress. The browser keeps a random *verifier*, and the state, the nonce and the challenge of PKCE
+//! are hashes of it. So any API server can end the login.
+//!
+//! | the documents of a provider | a login |
+//! |---|---|
+//! | are fresh, and have the key of its token | uses them |
+//! | are being fetched | waits for that |
+//! | were fetched a moment ago, or that has failed | uses what there is, or fails at once |
+//! | otherwise | fetches them |
+
+use alloc::borrow::ToOwned as _;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+
+use super::admin::Failure;
+use super::auth::Candidate;
+use super::members::Member;
+use super::{Event, Fetch, Login, Request, Service, answer};
+use crate::auth::identity::{Identity, MAX_ATTACHED, Name, User};
+use crate::auth::openid::{IdToken, Metadata, Person, Provider, Redirect, SigningKeys, WebUrl};
+use crate::base::name::escape::{escape_except, is_unreserved};
+use crate::base::time::Instant;
+use crate::s3::access::denied;
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::sts::WebIdentity;
+
+/// How long a key that a provider has withdrawn may still count.
+const FRESH: Duration = Duration::from_secs(5 * 60);
+
+/// How long the keys count while the provider is down.
+const LASTS: Duration = Duration::from_secs(12 * 60 * 60);
+
+/// The least time between two fetches, so that tokens with unknown keys cannot flood the provider.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// The time limit of one request to a provider.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What a server remembers of each provider, by its name.
+#[derive(Default)]
+pub(super) struct Providers(BTreeMap<String, Known>);
+
+#[derive(Default, Clone)]
+struct Known {
+    documents: Option<(Instant, Arc<Documents>)>,
+    /// When the fetch began that has not ended yet.
+    begun: Option<Instant>,
+    /// When the last fetch ended, and why it failed.
+    ended: Option<(Instant, String)>,
+}
+
+struct Documents {
+    metadata: Metadata,
+    keys: SigningKeys,
+}
+
+/// What a browser brings back from a provider. There is no `Debug`, because it has secrets.
+pub struct SignOnReturn<'a> {
+    pub provider: &'a str,
+    pub verifier: &'a str,
+    pub code: &'a str,
+    pub state: &'a str,
+}
+
+impl Service {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn providers(&self) -> &[Provider] {
+        &self.config.providers
+    }
+
+    /// Begins a login of the console. Returns where the browser must go, and the verifier that it must keep.
+    ///
+    /// # Errors
+    /// If there is no such provider, or if it cannot be used.
+    #[doc(hidden)]
+    pub async fn begin_sign_on(&self, request: &Request<'_>, provider: &str) -> Result<(String, String), S3Error> {
+        let (provider, redirect) = self.provider_of_console(request, provider)?;
+        let documents = self.documents(provider, |_| true).await.map_err(|failure| failure.error)?;
+        let url = documents
+            .metadata
+            .authorization_url
+            .as_ref()
+            .ok_or_else(|| self.unusable(provider, "it has no page for logins").error)?;
+        let verifier = [self.random_secret()?.expose(), self.random_secret()?.expose()].concat();
+        let query = form(&[
+            ("response_type", "code"),
+            ("client_id", &provider.client_id),
+            ("redirect_uri", &redirect),
+            ("scope", &provider.scopes),
+            ("state", &hash(&["state", &provider.name, &verifier])),
+            ("nonce", &hash(&["nonce", &verifier])),
+            ("code_challenge", &hash(&[&verifier])),
+            ("code_challenge_method", "S256"),
+        ]);
+        Ok((format!("{url}{}{query}", if url.target.contains('?') { '&' } else { '?' }), verifier))
+    }
+
+    /// Ends a login of the console.
+    ///
+    /// # Errors
+    /// If the provider does not vouch for the person, or gives them no policy.
+    #[doc(hidden)]
+    pub async fn end_sign_on(&self, request: &Request<'_>, back: &SignOnReturn<'_>) -> Result<Login, S3Error> {
+        let (provider, redirect) = self.provider_of_console(request, back.provider)?;
+        if back.state != hash(&["state", &provider.name, back.verifier]) {
+            return Err(denied("This login was not begun in this tab of the browser. Log in again."));
+        }
+        let signed_on = async {
+            let tokens = self.redeem(provider, back, &redirect).await?;
+            let id_token =
+                tokens["id_token"].as_str().ok_or_else(|| self.unusable(provider, "it has sent no ID token"))?;
+            let nonce = hash(&["nonce", back.verifier]);
+            self.vouched(provider, id_token, tokens["access_token"].as_str(), Some(&nonce)).await
+        };
+        match signed_on.await {
+            Ok((member, _)) => Ok(self.login_of(&Candidate::Member(member))),
+            Err(failure) => {
+                self.slow_down(request).await;
+                Err(failure.error)
+            }
+        }
+    }
+
+    /// The person of `AssumeRoleWithWebIdentity`, with those of their policies that exist.
+    pub(super) async fn assume_web_identity(
+        &self,
+        request: &Request<'_>,
+        identity: &WebIdentity,
+    ) -> Result<(Arc<Member>, Person), Failure> {
+        let (all, token) = (&self.config.providers, IdToken::read(&identity.id_token).map_err(invalid_token)?);
+        let by_role =
+            all.iter().find(|provider| identity.role_arn.as_deref().is_some_and(|arn| provider.has_role(arn)));
+        // Amazon's SDKs insist on a role, so one that does not exist is ignored.
+        let by_claim = all.iter().filter(|provider| provider.role.is_none() && token.is_for(provider));
+        let mut failure =
+            invalid_token(match all.iter().find(|provider| token.is_for(provider)).and_then(Provider::role_arn) {
+                Some(arn) => format!("its provider has a role: send the RoleArn {arn}"),
+                None => "no provider of this server has its audience as the client id".to_owned(),
+            });
+        // Two providers may have given this store the same client id.
+        for provider in by_role.into_iter().chain(by_claim.filter(|_| by_role.is_none())) {
+            match self.vouched(provider, &identity.id_token, identity.access_token.as_deref(), None).await {
+                Ok(vouched) => return Ok(vouched),
+                Err(refused) if refused.name == Some(INVALID_TOKEN) || refused.status == 503 => failure = refused,
+                Err(other) => return Err(other),
+            }
+        }
+        if failure.name == Some(INVALID_TOKEN) {
+            self.slow_down(request).await;
+        }
+        Err(failure)
+    }
+
+    /// The provider, and the address to which it sends the browser back. That is never made of the header `Host`.
+    fn provider_of_console(&self, request: &Request<'_>, name: &str) -> Result<(&Provider, String), S3Error> {
+        let invalid = |message| S3Error::new(ErrorCode::InvalidRequest).with_message(message);
+        let provider = self.config.providers.iter().find(|provider| provider.name == name);
+        let provider = provider.ok_or_else(|| invalid("This server has no such provider."))?;
+        let redirect = match &provider.redirect {
+            Redirect::To(uri) => Some(uri.clone()),
+            Redirect::ToOrigin => request.header("origin").map(|origin| format!("{origin}/oauth_callback")),
+            Redirect::Unset => None,
+        };
+        let unset = "The server does not know its own address. Its operator must set LODE_CONSOLE_URL, such as https://console.example.org.";
+        redirect.map(|redirect| (provider, redirect)).ok_or_else(|| invalid(unset))
+    }
+
+    /// Gives the code to the provider, and returns its tokens.
+    async fn redeem(&self, provider: &Provider, back: &SignOnReturn<'_>, redirect: &str) -> Result<Value, Failure> {
+        let documents = self.documents(provider, |_| true).await?;
+        let url = documents
+            .metadata
+            .token_url
+            .clone()
+            .ok_or_else(|| self.unusable(provider, "it has no endpoint for tokens"))?;
+        let mut fields = Vec::from([
+            ("grant_type", "authorization_code"),
+            ("code", back.code),
+            ("redirect_uri", redirect),
+            ("code_verifier", back.verifier),
+        ]);
+        let mut authorization = None;
+        match provider.client_secret.as_ref().map(|secret| secret.expose()) {
+            Some(secret) if !documents.metadata.wants_secret_in_form => {
+                authorization = Some(format!(
+                    "Basic {}",
+                    STANDARD.encode(format!("{}:{}", escaped(&provider.client_id), escaped(secret)))
+                ));
+            }
+            secret => fields.extend(
+                [("client_id", &*provider.client_id)].into_iter().chain(secret.map(|secret| ("client_secret", secret))),
+            ),
+        }
+        let (status, body) = self
+            .call_provider(Fetch { url, form: Some(form(&fields)), authorization })
+            .await
+            .map_err(|why| self.unusable(provider, &why))?;
+        let answer: Value = serde_json::from_slice(&body).unwrap_or_default();
+        match (status, answer["error"].as_str().unwrap_or("no reason")) {
+            (200, _) => Ok(answer),
+            (_, "invalid_grant") => Err(denied("The provider does not know this login any more. Log in again.").into()),
+            (_, why) => Err(self.unusable(
+                provider,
+                &format!("it refuses this store with the status {status} ({why:.60}): check the client id and secret"),
+            )),
+        }
+    }
+
+    /// Checks an ID token, and brings the user up to date whom it is about.
+    async fn vouched(
+        &self,
+        provider: &Provider,
+        text: &str,
+        access_token: Option<&str>,
+        nonce: Option<&str>,
+    ) -> Result<(Arc<Member>, Person), Failure> {
+        let refused = |why: String| {
+            self.host.report(Event::SignOnFailed { provider: &provider.name, reason: &why });
+            invalid_token(why)
+        };
+        let mut token = IdToken::read(text).map_err(refused)?;
+        let is_signed = |documents: &Documents| {
+            documents
+                .keys
+                .fitting(token.algorithm, token.key_id.as_deref())
+                .any(|key| self.host.has_signed(key, &token))
+        };
+        let documents = self
+            .documents(provider, |known| token.issuer() != Some(&known.metadata.issuer) || is_signed(known))
+            .await?;
+        token.check(provider, &documents.metadata.issuer, nonce, self.host.time_of_day()).map_err(refused)?;
+        if !is_signed(&documents) {
+            return Err(refused("no key of the provider has signed it".to_owned()));
+        }
+        let access_token =
+            access_token.filter(|token| provider.asks_userinfo && token.bytes().all(|byte| byte.is_ascii_graphic()));
+        if let Some((url, access_token)) = documents.metadata.userinfo_url.as_ref().zip(access_token) {
+            let more = self
+                .download(url, Some(format!("Bearer {access_token}")))
+                .await
+                .map_err(|why| self.unusable(provider, &why))?;
+            token.add_userinfo(&more).map_err(refused)?;
+        }
+        self.admit_person(provider, token.person(provider, self.host.time_of_day())).await
+    }
+
+    async fn admit_person(&self, provider: &Provider, mut person: Person) -> Result<(Arc<Member>, Person), Failure> {
+        // The claim often lists groups that mean nothing here.
+        let mut existing = BTreeSet::new();
+        for name in &person.policies {
+            if self.has_policy(name).await? {
+                existing.insert(name.clone());
+            }
+        }
+        person.policies = existing;
+        if person.policies.len() > MAX_ATTACHED {
+            return Err(Failure::invalid(format!("The provider gives this user more than {MAX_ATTACHED} policies.")));
+        }
+        let (name, new) = (
+            Name::Key(person.id.clone()),
+            User::new(self.random_secret()?, self.host.random(), self.host.time_of_day()),
+        );
+        // Also without any policy: the keys of a known user then lose their rights.
+        let update = |old: Option<&Identity>| {
+            let user =
+                old.and_then(Identity::as_user).or(Some(&new).filter(|_| old.is_none() && !person.policies.is_empty()));
+            let is_current = |user: &&User| {
+                user.sign_on.as_ref().is_some_and(|known| {
+                    known.issued > person.sign_on.issued
+                        || (known.claims == person.sign_on.claims && user.policies == person.policies)
+                })
+            };
+            let updated = |user: &User| User {
+                policies: person.policies.clone(),
+                sign_on: Some(person.sign_on.clone()),
+                ..user.clone()
+            };
+            user.filter(|user| !is_current(user)).map(|user| Identity::User(updated(user))).or_else(|| old.cloned())
+        };
+        let known = self.identity(&name).await?;
+        if update(known.as_ref()) != known {
+            self.change_identity(&name, |old| Ok::<_, S3Error>(update(old))).await?;
+        }
+        if person.policies.is_empty() {
+            let source = provider
+                .role
+                .as_ref()
+                .map_or_else(|| format!("The claim {:?}", provider.claim_name), |_| "The role".to_owned());
+            return Err(Failure::invalid(format!(
+                "{source} names no policy that exists, so {} would have no rights.",
+                person.sign_on.name
+            )));
+        }
+        // Another server may have changed the user a moment ago.
+        self.forget_record(&name);
+        match self.read_member(person.id.as_str()).await? {
+            Some(member) if member.key.is_enabled => Ok((member, person)),
+            Some(_) => Err(denied(format!("The user {} is disabled.", person.sign_on.name)).into()),
+            None => Err(answer::unexpected().into()),
+        }
+    }
+
+    /// The documents of a provider. They are fetched again unless they are fresh and `will_do`.
+    async fn documents(
+        &self,
+        provider: &Provider,
+        will_do: impl Fn(&Documents) -> bool,
+    ) -> Result<Arc<Documents>, Failure> {
+        let look = || self.host.state(|state| state.providers.0.get(&provider.name).cloned().unwrap_or_default());
+        let within = |known: &Known, age| {
+            known.documents.clone().filter(|(at, _)| self.host.now() < *at + age).map(|(_, documents)| documents)
+        };
+        if let Some(documents) = within(&look(), FRESH).filter(|documents| will_do(documents)) {
+            return Ok(documents);
+        }
+        loop {
+            let now = self.host.now();
+            let turn = self.host.state(|state| {
+                let known = state.providers.0.entry(provider.name.clone()).or_default();
+                // A request that was dropped never ends its fetch.
+                if known.begun.is_some_and(|at| now < at + 2 * TIMEOUT) {
+                    return None;
+                }
+                let is_due = known.ended.as_ref().is_none_or(|(at, _)| *at + PAUSE <= now);
+                known.begun = is_due.then_some(now);
+                Some(is_due)
+            });
+            match turn {
+                Some(true) => self.fetch_documents(provider).await,
+                Some(false) => {}
+                None => {
+                    self.host.sleep(Duration::from_millis(50)).await;
+                    continue;
+                }
+            }
+            let known = look();
+            return within(&known, LASTS)
+                .ok_or_else(|| unreachable_provider(provider, known.ended.as_ref().map_or("", |(_, why)| why)));
+        }
+    }
+
+    async fn fetch_documents(&self, provider: &Provider) {
+        let fetched = async {
+            let metadata = Metadata::read(&self.download(&provider.config_url, None).await?, &provider.config_url)?;
+            let keys = SigningKeys::read(&self.download(&metadata.keys_url, None).await?);
+            Ok::<_, String>(Documents {
+                keys: keys.ok_or_else(|| format!("{} has no set of keys", metadata.keys_url))?,
+                metadata,
+            })
+        };
+        let (fetched, now) = (fetched.await, self.host.now());
+        let why = fetched.as_ref().err().cloned();
+        why.iter().for_each(|reason| self.host.report(Event::SignOnFailed { provider: &provider.name, reason }));
+        self.host.state(|state| {
+            let known = state.providers.0.entry(provider.name.clone()).or_default();
+            (known.begun, known.ended) = (None, Some((now, why.unwrap_or_default())));
+            known.documents = fetched.ok().map(|documents| (now, Arc::new(documents))).or(known.documents.take());
+        });
+    }
+
+    async fn download(&self, url: &WebUrl, authorization: Option<String>) -> Result<Vec<u8>, String> {
+        match self.call_provider(Fetch { url: url.clone(), form: None, authorization }).await? {
+            (200, body) => Ok(body),
+            (status, _) => Err(format!("{url} has answered with the status {status}")),
+        }
+    }
+
+    async fn call_provider(&self, request: Fetch) -> Result<(u16, Vec<u8>), String> {
+        let late = format!("{} has not answered within {} s", request.url, TIMEOUT.as_secs());
+        self.host.within(TIMEOUT, self.host.fetch(request)).await.unwrap_or(Err(late))
+    }
+
+    fn unusable(&self, provider: &Provider, reason: &str) -> Failure {
+        self.host.report(Event::SignOnFailed { provider: &provider.name, reason });
+        unreachable_provider(provider, reason)
+    }
+}
+
+const INVALID_TOKEN: &str = "InvalidIdentityToken";
+
+fn invalid_token(why: String) -> Failure {
+    Failure::named(INVALID_TOKEN, 400, format!("The ID token does not count: {why}."))
+}
+
+fn unreachable_provider(provider: &Provider, why: &str) -> Failure {
+    Failure::named(
+        "IDPCommunicationError",
+        503,
+        format!("The provider for {} cannot be used: {why}.", provider.display_name),
+    )
+}
+
+fn hash(parts: &[&str]) -> String {
+    URL_SAFE_NO_PAD.encode(Sha256::digest(parts.join("\n")))
+}
+
+fn escaped(text: &str) -> String {
+    escape_except(text.as_bytes(), is_unreserved)
+}
+
+fn form(fields: &[(&str, &str)]) -> String {
+    fields.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect::<Vec<_>>().join("&")
+}

@@ -1,0 +1,267 @@
+//! Arguments of `lode user`, `lode group`, `lode policy`, `lode access` and `lode apply`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use lode_core::auth::access_key::KeyId;
+use lode_core::auth::identity::Label;
+
+use super::client::{ClusterArgs, OutputArgs};
+
+/// What each of these commands has.
+#[derive(Debug, Args)]
+pub(crate) struct Common {
+    #[command(flatten)]
+    pub(crate) cluster: ClusterArgs,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct OneUser {
+    /// The name of the user, which is also the id of their key
+    pub(crate) name: KeyId,
+
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Named {
+    /// The name of the group or policy
+    pub(crate) name: Label,
+
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
+
+/// Manage users
+///
+/// A user logs in to the console and signs S3 requests with their name and secret. They may do what their policies allow, and
+/// those of their groups. All servers know of a change within two seconds.
+#[derive(Debug, Subcommand)]
+#[command(after_help = "\
+Examples:
+  lode user add ada --policy readwrite
+  lode user add bob --group staff --secret-file bob.txt
+  lode user disable bob")]
+pub(crate) enum UserAction {
+    /// Add a user and print their secret, which is shown only this once
+    Add {
+        #[command(flatten)]
+        user: WithSecret,
+
+        /// Policy to attach; may be given several times
+        #[arg(long = "policy", value_name = "NAME")]
+        policies: Vec<Label>,
+
+        /// Group to join, which is made if needed; may be given several times
+        #[arg(long = "group", value_name = "NAME")]
+        groups: Vec<Label>,
+    },
+    /// Give a user another secret. Their keys for programs go on working
+    Secret(WithSecret),
+    /// Show all users with their policies and groups
+    List(Common),
+    /// Show one user
+    Show(OneUser),
+    /// Stop a user, with all their keys and sessions
+    Disable(OneUser),
+    /// Let a disabled user work again
+    Enable(OneUser),
+    /// Delete a user and their keys. Their objects stay
+    Delete(OneUser),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct WithSecret {
+    #[command(flatten)]
+    pub(crate) user: OneUser,
+
+    /// File with the secret; - for standard input [default: a new secret]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) secret_file: Option<PathBuf>,
+}
+
+/// Manage groups of users
+///
+/// The members of a group have its policies.
+#[derive(Debug, Subcommand)]
+#[command(after_help = "\
+Examples:
+  lode group add staff ada bob
+  lode policy attach readonly --group staff")]
+pub(crate) enum GroupAction {
+    /// Add users to a group, which is made if needed
+    Add {
+        #[command(flatten)]
+        group: Named,
+
+        /// The new members
+        users: Vec<KeyId>,
+    },
+    /// Take users out of a group
+    Remove {
+        #[command(flatten)]
+        group: Named,
+
+        /// The members who leave
+        #[arg(required = true)]
+        users: Vec<KeyId>,
+    },
+    /// Show the names of all groups
+    List(Common),
+    /// Show the members and policies of a group
+    Show(Named),
+    /// Stop all members of a group
+    Disable(Named),
+    /// Let them work again
+    Enable(Named),
+    /// Delete a group that has no members
+    Delete(Named),
+}
+
+/// Manage the policies that give users their rights
+///
+/// A policy is a document of JSON, as in Amazon's IAM. readonly, writeonly, readwrite, diagnostics and consoleAdmin are built in.
+#[derive(Debug, Subcommand)]
+#[command(after_help = "\
+Examples:
+  lode policy show readonly > own.json
+  lode policy create own own.json
+  lode policy attach own --user ada")]
+pub(crate) enum PolicyAction {
+    /// Create a policy, or replace its document
+    Create {
+        #[command(flatten)]
+        policy: Named,
+
+        /// File with the document; - for standard input
+        file: PathBuf,
+    },
+    /// Show the names of all policies, and who has them
+    List(Common),
+    /// Print the document of a policy
+    Show(Named),
+    /// Delete a policy that nobody has
+    Delete(Named),
+    /// Give policies to a user or group
+    Attach(Attachment),
+    /// Take policies from a user or group
+    Detach(Attachment),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Attachment {
+    /// The names of the policies
+    #[arg(value_name = "POLICY", required = true)]
+    pub(crate) policies: Vec<Label>,
+
+    /// The user who has them
+    #[arg(long, value_name = "NAME", required_unless_present = "group", conflicts_with = "group")]
+    pub(crate) user: Option<KeyId>,
+
+    /// The group that has them
+    #[arg(long, value_name = "NAME")]
+    pub(crate) group: Option<Label>,
+
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
+
+/// Find out why a request is allowed or refused
+#[derive(Debug, Subcommand)]
+#[command(after_help = "\
+Examples:
+  lode access check ada s3:PutObject s3://photos/2026/a.jpg
+  lode access check anonymous s3:ListBucket s3://photos
+  lode access check bob admin:CreateUser")]
+pub(crate) enum AccessAction {
+    /// Say whether somebody may do something, and name the statement that decides
+    ///
+    /// The exit status is 0 if they may, and 1 if not. Conditions see a request from this machine, without further headers.
+    Check {
+        /// A user, the id of a key, root or anonymous
+        who: String,
+
+        /// An action as in policies, such as s3:GetObject
+        action: String,
+
+        /// The bucket or object, unless the action is about the whole store
+        #[arg(value_name = "s3://BUCKET[/KEY]")]
+        place: Option<String>,
+
+        #[command(flatten)]
+        common: Common,
+    },
+}
+
+/// Make buckets, their settings, users, policies and keys as a file says
+///
+/// The whole file is checked before anything is changed, and it can be applied again and again. What it leaves out stays as it
+/// is: nothing is ever deleted. `lode catalog export-settings` writes such a file.
+#[derive(Debug, Args)]
+#[command(after_help = r#"Examples:
+  lode apply store.json --dry-run
+  ADA_SECRET=… lode apply store.json
+
+A file:
+  {
+    "buckets": [{"name": "photos", "versioning": "Enabled", "quota": "100GiB"}, {"name": "www", "public": "read"}],
+    "policies": [{"name": "photos", "document": {"Version": "2012-10-17", "Statement": [
+      {"Effect": "Allow", "Action": "s3:*", "Resource": ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"]}]}}],
+    "groups": [{"name": "staff", "policies": ["photos"]}],
+    "users": [{"name": "ada", "secret": {"env": "ADA_SECRET"}, "groups": ["staff"]}],
+    "service_accounts": [{"id": "nightly", "user": "ada", "secret": {"file": "nightly.txt"}, "backup": {"buckets": ["photos"]}}]
+  }"#)]
+pub(crate) struct ApplyArgs {
+    /// The file, in JSON; - for standard input
+    pub(crate) file: PathBuf,
+
+    /// Only show what would be changed
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
+
+impl UserAction {
+    pub(crate) const fn common(&self) -> &Common {
+        match self {
+            Self::Add { user: WithSecret { user, .. }, .. }
+            | Self::Secret(WithSecret { user, .. })
+            | Self::Show(user)
+            | Self::Disable(user)
+            | Self::Enable(user)
+            | Self::Delete(user) => &user.common,
+            Self::List(common) => common,
+        }
+    }
+}
+
+impl GroupAction {
+    pub(crate) const fn common(&self) -> &Common {
+        match self {
+            Self::Add { group, .. }
+            | Self::Remove { group, .. }
+            | Self::Show(group)
+            | Self::Disable(group)
+            | Self::Enable(group)
+            | Self::Delete(group) => &group.common,
+            Self::List(common) => common,
+        }
+    }
+}
+
+impl PolicyAction {
+    pub(crate) const fn common(&self) -> &Common {
+        match self {
+            Self::Create { policy, .. } | Self::Show(policy) | Self::Delete(policy) => &policy.common,
+            Self::List(common) | Self::Attach(Attachment { common, .. }) | Self::Detach(Attachment { common, .. }) => {
+                common
+            }
+        }
+    }
+}

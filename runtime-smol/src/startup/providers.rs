@@ -1,0 +1,29 @@
+//! The providers of single sign-on, from the variables of the process.
+
+use lode_core::auth::openid::{Provider, Redirect};
+
+use super::failure::Failure;
+
+/// Reads them, and calls none.
+///
+/// # Errors
+/// If a variable is invalid, or lacks another one.
+pub(crate) fn of_environment() -> Result<Vec<Provider>, Failure> {
+    let text = |text: std::ffi::OsString| text.to_string_lossy().trim().to_owned();
+    let all = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
+    Provider::all_of(&all.filter(|(_, value)| !value.is_empty()).collect()).map_err(Failure::Usage)
+}
+
+/// Logs what clients and the operator need to know about each.
+pub(crate) fn log(providers: &[Provider]) {
+    for provider in providers {
+        let (name, url, role_arn) = (&provider.name, &provider.config_url, provider.role_arn());
+        tracing::info!(provider = name, %url, role_arn, "people can sign on");
+        if matches!(provider.redirect, Redirect::Unset) {
+            tracing::warn!(
+                provider = name,
+                "the console cannot use this provider until LODE_CONSOLE_URL says where the console is"
+            );
+        }
+    }
+}
