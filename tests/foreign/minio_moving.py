@@ -22,7 +22,8 @@ from botocore.exceptions import ClientError
 LODE, CONDA, FOLDER = map(Path, sys.argv[1:4])
 MANUAL = Path(__file__).resolve().parents[2] / "runtime-smol/docs/minio.md"
 USER, PASSWORD = "admin@example.org", "a pa$$wörd/with+signs!"
-KEYS = {"web": "it's a $ecret", "backup": "backup-secret"}
+KEYS = {name: f"it's {name}'s $ecret" for name in ("web", "anna", "former", "paused", "idle", "backup", "reader", "off", "job", "blank")}
+END = str(datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days=30))
 OLD, NEW = "http://127.0.0.1:9000", "http://127.0.0.1:9100"
 ENVIRONMENT = {
     "PATH": f"{FOLDER}/bin:{CONDA}:{os.environ['PATH']}",
@@ -76,11 +77,6 @@ class Moving(unittest.TestCase):
             self.assertTrue(server.poll() is None and time.monotonic() < deadline, log.read_text())
             time.sleep(0.05)
 
-    def refused(self, code, call, **arguments):
-        with self.assertRaises(ClientError) as raised:
-            call(**arguments)
-        self.assertEqual(raised.exception.response["Error"]["Code"], code)
-
     def fill(self, old):
         """Gives MinIO one of each thing that the manual talks about."""
         shell(
@@ -95,15 +91,9 @@ class Moving(unittest.TestCase):
             mc ilm rule add --expire-days 7 --prefix tmp/ old/photos
             mc ilm rule add --noncurrent-expire-days 30 old/backups
             mc quota set old/photos --size 1GiB
-            mc admin user add old web "$WEB"
-            mc admin policy attach old readwrite --user web
-            mc admin user add old former former-secret
-            mc admin user disable old former
-            mc admin user svcacct add old web --access-key backup --secret-key "$BACKUP"
-            """,
-            WEB=KEYS["web"],
-            BACKUP=KEYS["backup"],
+            """
         )
+        self.add_users()
         old.put_bucket_tagging(Bucket="photos", Tagging={"TagSet": [{"Key": "team", "Value": "web + app"}]})
         # Of this policy, mc mirror copies only what it allows.
         policy = json.loads(shell("mc anonymous set download old/backups > /dev/null; mc anonymous get-json old/backups"))
@@ -121,6 +111,52 @@ class Moving(unittest.TestCase):
         until = datetime.datetime(2099, 1, 1, tzinfo=datetime.UTC)
         lock = {"ObjectLockMode": "COMPLIANCE", "ObjectLockRetainUntilDate": until, "ObjectLockLegalHoldStatus": "ON"}
         old.put_object(Bucket="locked", Key="a", Body=b"a", **lock)
+
+    def add_users(self):
+        reads = {"Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"}
+        for name, statements in {"photos": [reads], "blank": []}.items():
+            (FOLDER / f"{name}.json").write_text(json.dumps({"Version": "2012-10-17", "Statement": statements}))
+        shell(
+            """
+            mc admin policy create old photos photos.json
+            mc admin user add old web "$web"
+            mc admin user add old anna "$anna"
+            mc admin user add old former "$former"
+            mc admin user add old paused "$paused"
+            mc admin user add old idle "$idle"
+            mc admin policy attach old readwrite --user web
+            mc admin policy attach old readwrite --user former
+            mc admin user disable old former
+            mc admin group add old staff anna paused
+            mc admin policy attach old photos writeonly --group staff
+            mc admin group add old away paused
+            mc admin group disable old away
+            mc admin group add old nobody idle
+            mc admin group remove old nobody idle
+            mc admin user svcacct add old web --access-key backup --secret-key "$backup"
+            mc admin user svcacct add old web --access-key reader --secret-key "$reader" --policy photos.json --name ci --expiry "$END"
+            mc admin user svcacct add old web --access-key off --secret-key "$off"
+            mc admin user svcacct disable old off
+            mc admin user svcacct add old "$MINIO_ROOT_USER" --access-key job --secret-key "$job" --policy photos.json
+            mc admin user svcacct add old anna --access-key blank --secret-key "$blank"
+            mc admin user svcacct edit old blank --policy blank.json
+            """,
+            END=END,
+            **KEYS,
+        )
+
+    def rights(self, url):
+        """Who may read photos, read backups, and write."""
+        def allows(name, call, bucket, key):
+            try:
+                return bool(getattr(clients[name], call)(Bucket=bucket, Key=key))
+            except ClientError as error:
+                self.assertEqual(error.response["ResponseMetadata"]["HTTPStatusCode"], 403)
+                return False
+
+        clients = {name: client(url, name, secret) for name, secret in KEYS.items()}
+        requests = [("get_object", "photos", "changed"), ("get_object", "backups", "a.key"), ("put_object", "empty", "a")]
+        return [[name for name in KEYS if allows(name, *request)] for request in requests]
 
     def contents(self, s3):
         """All that is said to be carried over."""
@@ -145,7 +181,7 @@ class Moving(unittest.TestCase):
         self.assertIn("MinIO", shell(start.replace("/srv/lode", "minio-data"), is_good=False))
         self.start(start.replace("/srv/lode", "lode-data"), NEW, LODE_ENCRYPTION_KEY=shell("lode encryption-key 2> /dev/null").strip())
         shell(buckets + settings + objects + export)
-        self.assertEqual(sorted(os.listdir(FOLDER / "keys")), ["backup", "web"])
+        self.assertEqual((FOLDER / "users.json").stat().st_mode & 0o077, 0)
         shell(keys)
         old.put_object(Bucket="photos", Key="changed", Body=b"later")
         old.put_object(Bucket="photos", Key="added", Body=b"a")
@@ -160,12 +196,10 @@ class Moving(unittest.TestCase):
         for url in (OLD, NEW):
             paths = ("photos/public/a%20b%2B%C3%A9", "photos/large", "backups/a.txt", "backups/a.key")
             self.assertEqual([status(f"{url}/{path}") for path in paths], [200, 403, 200, 403])
-        web, backup = (client(NEW, *key) for key in KEYS.items())
-        self.assertEqual(web.get_object(Bucket="photos", Key="changed")["Body"].read(), b"later")
-        self.refused("AccessDenied", web.put_object, Bucket="photos", Key="b", Body=b"")
-        for s3 in (client(OLD, "backup", KEYS["backup"]), backup):
-            self.assertEqual(s3.get_object(Bucket="backups", Key="a.key")["Body"].read(), b"a")
-        self.assertEqual([bucket["Name"] for bucket in backup.list_buckets()["Buckets"]], ["backups"])
+        rights = [["web", "anna", "backup", "reader", "job", "blank"], ["web", "backup"], ["web", "anna", "backup", "blank"]]
+        self.assertEqual([self.rights(url) for url in (OLD, NEW)], [rights, rights])
+        reader = json.loads(shell("mc admin user svcacct info --json new reader"))
+        self.assertEqual((reader["parentUser"], reader["name"], reader["expiration"]), ("web", "ci", f"{END}T00:00:00Z"))
 
         # What the manual says is not carried over.
         versions = new.list_object_versions(Bucket="backups")
@@ -190,7 +224,9 @@ class Moving(unittest.TestCase):
                 found = [[status(f"{NEW}/files/{key}", method) for method in ("GET", "PUT")] for key in ("in/a", "a")]
                 self.assertEqual(found, [inside, outside], f"{access} for {target}")
                 shell(f"mc anonymous set none new/{target}")
-        self.assertIn("lode key", shell("mc admin user add new anna anna-secret", is_good=False))
+        shell("mc admin user add new anna anna-secret; mc admin policy attach new writeonly --user anna")
+        client(NEW, "anna", "anna-secret").put_object(Bucket="files", Key="b", Body=b"b")
+        self.assertIn("Lode does not implement", shell("mc admin config get new api", is_good=False))
 
 
 if __name__ == "__main__":

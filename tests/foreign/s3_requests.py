@@ -283,14 +283,15 @@ class Refusals(Case):
 
     def test_other_apis(self):
         sts, role = client("sts"), {"RoleArn": "arn:aws:iam::000000000000:role/a", "RoleSessionName": "name"}
-        for call, arguments in [(sts.get_caller_identity, {}), (sts.assume_role, role), (client("iam").list_users, {}),
-                                (sts.assume_role_with_web_identity, {**role, "WebIdentityToken": "token"})]:
-            error = self.refused(501, call, **arguments)
+        for call in (sts.get_caller_identity, client("iam").list_users):
+            error = self.refused(501, call)
             self.assertEqual(error["Code"], "NotImplemented")
-            self.assertIn("lode key create", error["Message"])
+            self.assertIn("lode user", error["Message"])
+        self.assertIn("SessionToken", sts.assume_role(**role)["Credentials"])
+        self.refused(400, sts.assume_role_with_web_identity, **role, WebIdentityToken="token")
         self.assertEqual(status_of(f"{ENDPOINT}/photos?events=s3%3AObjectCreated%3A%2A"), 501)
-        admin = {"Bucket": "minio", "Key": "admin/v3/info"}
-        self.assertIn("administration", self.refused(501, S3.get_object, **admin)["Message"])
+        admin = {"Bucket": "minio", "Key": "admin/v3/top/locks"}
+        self.refused(501, S3.get_object, **admin)
         S3.create_bucket(Bucket="minio")
         S3.put_object(**admin, Body=b"mine")
         self.assertEqual(S3.get_object(**admin)["Body"].read(), b"mine")
