@@ -1,5 +1,6 @@
 // The frame of the console: the login, the navigation, and the page that the address names.
 
+import { admin, may } from "./lib/admin.js";
 import { fill, h, name } from "./lib/dom.js";
 import { Failure, call, isOperator, logOut, sessionEvents, storedSession, watchOtherTabs } from "./lib/http.js";
 import { icon } from "./lib/icons.js";
@@ -31,6 +32,10 @@ const PAGES = new Map(
     "/buckets/*/cors": () => import("./pages/cors.js"),
     "/buckets/*/uploads": () => import("./pages/unfinished.js"),
     "/keys": () => import("./pages/keys.js"),
+    "/users": () => import("./pages/users.js"),
+    "/groups": () => import("./pages/groups.js"),
+    "/policies": () => import("./pages/policies.js"),
+    "/check": () => import("./pages/check.js"),
     "/servers": () => import("./pages/servers.js"),
   }),
 );
@@ -44,13 +49,19 @@ let session = null;
 let leaving = new AbortController();
 
 /** The parts of the console that this key may use. @param {Session} session */
-function sections({ key, has_catalog }) {
+function sections(session) {
+  const { has_catalog } = session;
+  const hasKeys = has_catalog && (isOperator(session) || Boolean(session.member));
   /** @type {[path: string, title: string, icon: import("./lib/icons.js").Icon, isOpen: boolean][]} */
   const all = [
-    ["/", "Overview", "overview", isOperator(key)],
+    ["/", "Overview", "overview", may(session, "ServerInfo")],
     ["/buckets", "Buckets", "bucket", has_catalog],
-    ["/keys", "Keys", "key", isOperator(key) && has_catalog],
-    ["/servers", "Servers", "server", isOperator(key)],
+    ["/keys", "Keys", "key", hasKeys],
+    ["/users", "Users", "user", has_catalog && may(session, "ListUsers")],
+    ["/groups", "Groups", "group", has_catalog && may(session, "ListGroups")],
+    ["/policies", "Policies", "policy", has_catalog && may(session, "ListUserPolicies")],
+    ["/check", "Check access", "good", hasKeys],
+    ["/servers", "Servers", "server", isOperator(session)],
   ];
   return all.filter(([, , , isOpen]) => isOpen);
 }
@@ -61,7 +72,7 @@ async function route(hasMoved) {
   const [, path = "", search = ""] = /^#?([^?]*)\??(.*)$/.exec(location.hash) ?? [];
   const [section = "", bucket = "", ...rest] = path.split("/").filter(Boolean);
   const open = sections(session);
-  if (!section && !isOperator(session.key)) return location.replace("#/buckets");
+  if (!section && !may(session, "ServerInfo")) return location.replace("#/buckets");
   leaving.abort();
   const { signal } = (leaving = new AbortController());
   const link = (/** @type {typeof open[0]} */ [to, title, picture]) =>
@@ -121,7 +132,9 @@ async function start(reason) {
     return (await import("./pages/login.js")).showLogin(frame, reason, () => start());
   }
   try {
-    session = /** @type {Session} */ (await call("GET", "session"));
+    /** @type {Session} */
+    const told = await call("GET", "session");
+    session = { ...told, member: told.user ? await admin("GET", "whoami") : undefined };
   } catch (error) {
     if (storedSession())
       fill(
@@ -142,7 +155,8 @@ async function start(reason) {
 }
 
 /** @param {Session} session */
-function sidebar({ key, is_root, software }) {
+function sidebar({ key, member, is_root, software }) {
+  const detail = member?.kind === "user" ? "User" : member?.kind === "signed on" ? "Single sign-on" : key.id;
   const leave = async () => {
     if (dispatchEvent(new Event("beforeunload", { cancelable: true })) || confirm("Uploads are still running. Log out?")) {
       sessionEvents.dispatchEvent(new CustomEvent("user", { detail: "" }));
@@ -160,7 +174,7 @@ function sidebar({ key, is_root, software }) {
     h(
       "div",
       { class: "account" },
-      h("div", { class: "who" }, h("strong", {}, is_root ? "Root key" : name(key.name || "Access key")), h("span", {}, key.id)),
+      h("div", { class: "who" }, h("strong", {}, is_root ? "Root key" : name(key.name || "Access key")), h("span", {}, detail)),
       button("Switch between light and dark", switchTheme, { icon: "theme", kind: "bare" }),
       button("Log out", leave, { icon: "exit", kind: "bare" }),
     ),
@@ -198,4 +212,13 @@ for (const type of /** @type {const} */ (["dragover", "drop"])) {
 }
 sessionEvents.addEventListener("ended", (event) => start(/** @type {CustomEvent<string>} */ (event).detail));
 watchOtherTabs(() => start());
-start();
+if (location.pathname.endsWith("/oauth_callback")) {
+  import("./lib/sign-on.js")
+    .then(({ endSignOn }) => endSignOn())
+    .then(
+      () => start(),
+      (error) => start(messageOf(error) ?? undefined),
+    );
+} else {
+  start();
+}

@@ -69,7 +69,8 @@ def scratch():
 class Process:
     """A program that can be started again. It ends with the tests, also if they are killed."""
 
-    def __init__(self, *words, folder=None):
+    def __init__(self, *words, folder=None, variables=None):
+        self.variables = variables or {}
         self.words, self.folder = [str(word) for word in words], folder or scratch()
         self.log = scratch() / "log"
         self.start()
@@ -78,7 +79,7 @@ class Process:
         variables = {"LODE_ROOT_KEY": ROOT[0], "LODE_ROOT_SECRET": ROOT[1], "PATH": f"{os.environ['PATH']}:/usr/sbin"}
         with self.log.open("a") as log:
             words = ["setpriv", "--pdeathsig", "KILL", *self.words]
-            self.child = subprocess.Popen(words, cwd=self.folder, env=variables, stdout=log, stderr=log)
+            self.child = subprocess.Popen(words, cwd=self.folder, env=variables | self.variables, stdout=log, stderr=log)
 
     def kill(self):
         self.child.kill()
@@ -88,11 +89,11 @@ class Process:
 class Server(Process):
     """A process with a console and S3."""
 
-    def __init__(self, *words, s3_option="--address", folder=None):
-        self.port, self.s3_port = free_port(), free_port()
+    def __init__(self, *words, s3_option="--address", folder=None, port=None, variables=None):
+        self.port, self.s3_port = port or free_port(), free_port()
         self.url = f"http://{HOST}:{self.port}/"
         addresses = [s3_option, f"127.0.0.1:{self.s3_port}", "--console-address", f"127.0.0.1:{self.port}"]
-        super().__init__(LODE, *words, *addresses, folder=folder)
+        super().__init__(LODE, *words, *addresses, folder=folder, variables=variables)
         self.s3 = self.client(ROOT)
 
     def ready(self):
@@ -125,6 +126,19 @@ class Server(Process):
         answer = self.send(method, target, {**password(ROOT), **(headers or {})})
         assert answer.status < 300, (target, answer.body)
         return json.loads(answer.body or "null")
+
+    def admin(self, method, call, body=None, **parameters):
+        """A call of administration by the root key."""
+        target = f"/console/s3?/-/admin/{call}?{urlencode(parameters, quote_via=quote)}".rstrip("?")
+        answer = self.send(method, target, self.session(ROOT), body and json.dumps(body))
+        assert answer.status < 300, (target, answer.body)
+        return json.loads(answer.body or "null")
+
+    def add_user(self, name, *policies):
+        key = (name, f"secret-of-{name}")
+        self.admin("PUT", "add-user", {"secretKey": key[1]}, accessKey=name)
+        self.admin("PUT", "set-user-or-group-policy", userOrGroup=name, policyName=",".join(policies))
+        return key
 
     def add_key(self, name, rights="read-write", **limits):
         key = (name, f"secret-of-{name}")
@@ -178,7 +192,7 @@ def browser():
     atexit.register(playwright.stop)
     program = shutil.which("chromium")
     assert program, "chromium is missing: apt-get install chromium, or run tests/run"
-    rules = f"--host-resolver-rules=MAP {HOST} 127.0.0.1, MAP * ~NOTFOUND"
+    rules = f"--host-resolver-rules=MAP {HOST} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
     return playwright.chromium.launch(executable_path=program, args=[rules, "--no-proxy-server", "--disable-gpu"])
 
 
@@ -232,6 +246,13 @@ class Browsing(unittest.TestCase):
 
     def link(self, name):
         return self.main.get_by_role("link", name=name, exact=True)
+
+    def fill(self, values, within=None):
+        for label, value in values.items():
+            (within or self.dialog).get_by_label(label, exact=True).fill(value)
+
+    def sections(self):
+        return self.page.get_by_role("navigation", name="Main").get_by_role("link")
 
     def confirm(self, name):
         self.button(name, self.dialog).click()

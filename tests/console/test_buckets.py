@@ -10,10 +10,6 @@ from harness import MIB, Browsing, Server, code_of, expect, page_of, scratch, sh
 
 
 class Buckets(Browsing):
-    def fill(self, values):
-        for label, value in values.items():
-            self.dialog.get_by_label(label, exact=True).fill(value)
-
     def test_a_new_store_says_how_to_begin(self):
         self.server = self.own(Server("server", "data")).ready()
         s3 = self.server.s3
@@ -21,7 +17,7 @@ class Buckets(Browsing):
         self.sees("All is well")
         self.check("overview-empty")
         self.go("#/keys")
-        self.sees("No keys yet")
+        self.sees("No access keys yet")
         self.check("keys-empty")
         self.page.get_by_role("link", name="Buckets").click()
         self.sees("No buckets yet")
@@ -229,7 +225,7 @@ class Buckets(Browsing):
             self.server.put(bucket, key)
         self.s3.create_bucket(Bucket="not-for-readers")
         self.log_in(key=shared_server().add_key("limited", "read-only", bucket=bucket, prefix="shared/"))
-        expect(self.page.get_by_role("navigation", name="Main").get_by_role("link")).to_have_text(["Buckets"])
+        expect(self.sections()).to_have_text(["Buckets"])
         expect(self.page.locator("tbody a")).to_have_text([bucket])
         self.link(bucket).click()
         expect(self.page.locator("tbody .name")).to_have_text(["shared"])

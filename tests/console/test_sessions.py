@@ -33,6 +33,9 @@ ALL, KEYS, READERS, ROOT_ONLY, NOBODY = "nobody stranger reader root", "stranger
 ROUTES = {
     "GET /": {"/": ALL},
     "GET /console/files/{name}": {"/console/files/app.js": ALL},
+    "GET /oauth_callback": {"/oauth_callback?code=a&state=b": ALL},
+    "GET /console/sign-on": {"/console/sign-on": ALL},
+    "POST /console/sign-on": {"/console/sign-on": ALL},
     "GET /healthz": {"/healthz": ALL},
     "GET /readyz": {"/readyz": ALL},
     "POST /session": {"/session": ALL},
@@ -49,6 +52,8 @@ ROUTES = {
         "/console/s3?/routes/a": READERS,
         "/console/s3?/routes/a?x-lode-locate=parts": READERS,
         "/console/s3?/routes?policy": READERS,
+        "/console/s3?/-/admin/whoami": KEYS,
+        "/console/s3?/-/admin/list-users": ROOT_ONLY,
     },
     "PUT /console/s3": {"/console/s3?/routes/b": ROOT_ONLY, "/console/s3?/routes?policy": ROOT_ONLY, "/console/s3?/routes-new": ROOT_ONLY},
     "POST /console/s3": {

@@ -2,6 +2,8 @@
 
 import { bucketPage, folderPage } from "../lib/address.js";
 import { h, name, objectName } from "../lib/dom.js";
+import { isOperator } from "../lib/http.js";
+import { rights, target } from "../lib/s3.js";
 import { heading } from "../lib/widgets.js";
 
 /** @typedef {import("../lib/dom.js").Content} Content */
@@ -21,8 +23,10 @@ const TABS = {
  * @param {keyof typeof TABS} tab
  * @param {...Content} content
  */
-export function showTab({ bucket, show, session }, tab, ...content) {
-  const offered = Object.entries(TABS).filter(([path]) => path !== "uploads" || session.key.rights !== "read-only");
+export async function showTab(page, tab, ...content) {
+  const { bucket, show } = page;
+  const may = await openTabs(page);
+  const offered = Object.entries(TABS).filter(([path]) => path === tab || may[path] !== false);
   const links = offered.map(([path, title]) =>
     h("a", { href: bucketPage(bucket, path), "aria-current": path === tab && "page" }, title),
   );
@@ -33,6 +37,20 @@ export function showTab({ bucket, show, session }, tab, ...content) {
     tabs,
     ...content,
   );
+}
+
+/** Which tabs are of use. Those that it leaves out are. @param {import("../app.js").Page} page @returns {Promise<Record<string, boolean>>} */
+async function openTabs({ bucket, session, signal }) {
+  if (isOperator(session)) return {};
+  if (!session.member) return { uploads: session.key.rights !== "read-only" };
+  /** @param {string} which @returns {[string, string]} */
+  const read = (which) => ["GET", target(bucket, "", { [which]: "" })];
+  const tabs = { access: read("policy"), lifecycle: read("lifecycle"), cors: read("cors"), uploads: read("uploads") };
+  const { versioning, lock, encryption, ...may } = await rights(
+    { ...tabs, versioning: read("versioning"), lock: read("object-lock"), encryption: read("encryption") },
+    signal,
+  );
+  return { ...may, settings: versioning && lock && encryption };
 }
 
 /** Links to the bucket and to each folder down to this one. @param {string} bucket @param {string} prefix */

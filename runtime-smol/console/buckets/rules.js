@@ -62,5 +62,5 @@ export async function showRules(page, { tags: [rootTag, ruleTag], ...kind }) {
   const content = rules.length
     ? card(kind.title, { about: kind.about, actions: add }, h("ul", { class: "rules" }, rules.map(item)))
     : h("div", { class: "card" }, empty(kind.icon, "No rules yet", kind.advice, add));
-  showTab(page, kind.setting, content);
+  await showTab(page, kind.setting, content);
 }

@@ -12,9 +12,21 @@
  */
 
 /**
+ * Somebody whose rights come from policies: the answer to the call `whoami`.
+ * @typedef {object} Member
+ * @property {"user" | "signed on" | "service account" | "temporary key"} kind
+ * @property {string} principal The id of the user.
+ * @property {string} name
+ * @property {boolean} may_everything
+ * @property {string[]} actions Those of administration.
+ */
+
+/**
  * The answer to `GET /session`.
  * @typedef {object} Session
- * @property {Key} key
+ * @property {Key} key With a `user`, its rights, buckets and prefixes mean nothing.
+ * @property {string | null} user
+ * @property {Member} [member] The console adds it if there is a `user`.
  * @property {boolean} is_root
  * @property {string} software
  * @property {boolean} has_catalog
@@ -35,7 +47,7 @@
  */
 
 /** Consoles below different paths of one origin keep different sessions. */
-const STORED = `lode-session ${location.pathname}`;
+const STORED = `lode-session ${new URL(".", location.href).pathname}`;
 
 /**
  * Has the event `ended` when the server no longer takes the session, with the reason as its `detail`; and `user` at a login or
@@ -134,12 +146,12 @@ const REASONS = {
 /** The error in an answer. @param {XMLHttpRequest} request @param {number} [status] */
 export function failureOf(request, status = request.status) {
   const isJson = !request.responseType && request.getResponseHeader("content-type") === "application/json";
-  /** @type {{ error?: { code: string, message: string } }} */
-  const { error } = isJson && request.responseText ? JSON.parse(request.responseText) : {};
+  /** @type {{ error?: { code: string, message: string }, Code?: string, Message?: string }} */
+  const { error, Code, Message } = isJson && request.responseText ? JSON.parse(request.responseText) : {};
   return new Failure(
     status,
-    error?.code ?? "",
-    error?.message ?? REASONS[status] ?? `The server has answered with status ${status}.`,
+    error?.code ?? Code ?? "",
+    error?.message ?? Message ?? REASONS[status] ?? `The server has answered with status ${status}.`,
   );
 }
 
@@ -163,10 +175,10 @@ export function query(parameters) {
   return given.map(([key, value]) => (value ? `${key}=${value}` : key)).join("&");
 }
 
-/** @param {string} id @param {string} secret */
-export async function logIn(id, secret) {
+/** @param {{ id: string, secret: string } | { provider: string, verifier: string, code: string, state: string }} proof */
+export async function logIn(proof) {
   /** @type {{ session: string }} */
-  const { session } = await call("POST", "session", { body: JSON.stringify({ id, secret }) });
+  const { session } = await call("POST", "session", { body: JSON.stringify(proof) });
   localStorage.setItem(STORED, session);
 }
 
@@ -176,8 +188,13 @@ export async function logOut() {
   await call("DELETE", "session").catch(() => {});
 }
 
-/** Whether the key may do everything. @param {Key} key */
-export function isOperator(key) {
+/** Whether the session may do everything. @param {Session} session */
+export function isOperator({ key, member }) {
+  return member ? member.may_everything : isUnlimited(key);
+}
+
+/** @param {Key} key */
+export function isUnlimited(key) {
   return key.rights === "read-write" && key.buckets.length === 0 && key.prefixes.length === 0;
 }
 

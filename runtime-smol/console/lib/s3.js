@@ -100,6 +100,9 @@ export async function persist(attempt, signal, waiting) {
   }
 }
 
+/** How many questions the server takes at a time. */
+export const MOST_QUESTIONS = 32;
+
 /**
  * Asks the server which requests the key may send. It knows the policy of the bucket, too.
  * @template {string} Name

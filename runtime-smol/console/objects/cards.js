@@ -159,7 +159,7 @@ export function copiesCard({ session, signal }, place) {
   const draw = async () => {
     const [answer, cluster] = await Promise.all([
       s3("GET", targetOf(place, { "x-lode-locate": "parts" }), { signal }),
-      isOperator(session.key) ? readCluster(signal) : null,
+      isOperator(session) ? readCluster(signal) : null,
     ]);
     /** @type {Holders} */
     const { parts, searched, fewest_copies, codes = [], holders, unanswered } = JSON.parse(answer.responseText);

@@ -1,9 +1,10 @@
 // Who may use a bucket without a key of its own: private, public, or by a policy.
 
 import { showTab } from "../buckets/frame.js";
-import { fill, h } from "../lib/dom.js";
+import { h } from "../lib/dom.js";
+import { policyEditor } from "../lib/editor.js";
 import { ask, form } from "../lib/forms.js";
-import { Failure, call, isOperator, isPlainInterfaceOpen } from "../lib/http.js";
+import { call, isOperator, isPlainInterfaceOpen } from "../lib/http.js";
 import { rights, s3, setting, target, text, unless } from "../lib/s3.js";
 import { badge, button, card, copyable, notice, toast, withCode } from "../lib/widgets.js";
 
@@ -24,7 +25,7 @@ export async function open(page) {
     unless(s3("GET", to, { signal }), 404),
     rights({ change: ["PUT", to] }, signal),
   ]);
-  showTab(
+  await showTab(
     page,
     "access",
     isOpen && notice("warning", withCode(OPEN)),
@@ -45,8 +46,7 @@ function visibility({ bucket, session, refresh }, isPublic) {
         "Everybody who reaches the server can then read each object whose name they know. Listing and writing still need a key.",
       ),
     );
-  const actions =
-    isOperator(session.key) && (isPublic ? button("Make private", () => set("none")) : button("Make public", publish));
+  const actions = isOperator(session) && (isPublic ? button("Make private", () => set("none")) : button("Make public", publish));
   const told = isPublic
     ? "Clients without a key can use this bucket, as far as its policy or ACL allows."
     : "Clients need a key or a link, unless the policy or the ACL of an object lets them in.";
@@ -84,58 +84,19 @@ function policy({ bucket, refresh }, stored, mayChange) {
   const to = target(bucket, "", { policy: "" });
   const draft = `${bucket} ${stored}`;
   const placeholder = "This bucket has no policy. Paste one, or begin with an example.";
-  const area = h(
-    "textarea",
-    { "aria-label": "Policy", spellcheck: "false", wrap: "off", placeholder, oninput: () => mark(0) },
-    drafts.get(draft) ?? inLines(stored),
-  );
-  const gutter = h("div", { class: "gutter", "aria-hidden": "true" });
-  /** Numbers the lines, and marks the one with an error. @param {number} wrong */
-  const mark = (wrong) => {
-    drafts.set(draft, area.value);
-    area.rows = Math.max(area.value.split("\n").length + 1, 10);
-    area.ariaInvalid = wrong ? "true" : null;
-    fill(
-      gutter,
-      area.value.split("\n").map((_, at) => h("div", { class: at + 1 === wrong && "wrong" }, String(at + 1))),
-    );
-  };
+  const editor = policyEditor(drafts.get(draft) ?? inLines(stored), placeholder, (typed) => drafts.set(draft, typed));
   const action = async () => {
     if (((await unless(s3("GET", to), 404))?.responseText ?? "") !== stored) {
       throw new Error("Somebody else has changed the policy meanwhile. Copy your text, and load the page again.");
     }
-    try {
-      await (area.value.trim() ? s3("PUT", to, { body: area.value }) : s3("DELETE", to));
-    } catch (error) {
-      const line = error instanceof Failure ? Number([...error.message.matchAll(/\bline (\d+)/g)].at(-1)?.[1] ?? 0) : 0;
-      if (line) {
-        const start =
-          area.value
-            .split("\n")
-            .slice(0, line - 1)
-            .join("\n").length + Math.min(line - 1, 1);
-        mark(line);
-        area.setSelectionRange(start, start);
-        area.focus();
-      }
-      if (error instanceof Failure)
-        error.message = error.message.replace(/^Policies must be valid JSON[^:]*/, "This is no valid JSON");
-      throw error;
-    }
+    const body = editor.read();
+    await (body.trim() ? s3("PUT", to, { body }) : s3("DELETE", to)).catch(editor.blame);
     drafts.delete(draft);
-    toast(area.value.trim() ? "The policy is saved." : "The policy is removed.");
+    toast(body.trim() ? "The policy is saved." : "The policy is removed.");
     refresh();
   };
-  /** Adds a statement to those that are there. @param {object} statement */
-  const add = (statement) => {
-    /** @type {{ Statement?: object | object[] }} */
-    const present = JSON.parse(area.value.trim() || '{"Version": "2012-10-17"}');
-    area.value = JSON.stringify({ ...present, Statement: [present.Statement ?? [], statement].flat() }, null, 2);
-    mark(0);
-  };
-  mark(0);
   const offered = examples(bucket).map(([title, statement]) =>
-    button(title, () => add(statement), { icon: "plus", kind: "small" }),
+    button(title, () => editor.add(statement), { icon: "plus", kind: "small" }),
   );
   return card(
     "Policy",
@@ -146,7 +107,7 @@ function policy({ bucket, refresh }, stored, mayChange) {
     form(
       { submit: "Save the policy", action, isLocked: !mayChange },
       mayChange && h("div", { class: "actions" }, h("span", { class: "muted" }, "Add an example:"), offered),
-      h("div", { class: "editor" }, gutter, area),
+      editor.shown,
     ),
   );
 }

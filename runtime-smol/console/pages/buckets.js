@@ -1,12 +1,13 @@
 // The list of buckets.
 
 import { bucketPage } from "../lib/address.js";
+import { placesOf } from "../lib/admin.js";
 import { fill, h } from "../lib/dom.js";
 import { moment, number, size } from "../lib/format.js";
 import { ask, checkbox, field, input } from "../lib/forms.js";
 import { Failure, call, isOperator } from "../lib/http.js";
 import { icon } from "../lib/icons.js";
-import { s3, target, text, unless, xml } from "../lib/s3.js";
+import { MOST_QUESTIONS, rights, s3, target, text, unless, xml } from "../lib/s3.js";
 import { badge, button, empty, gauge, heading, table } from "../lib/widgets.js";
 
 /** @typedef {import("../app.js").Page} Page */
@@ -17,32 +18,38 @@ import { badge, button, empty, gauge, heading, table } from "../lib/widgets.js";
 const MOST_ROWS = 500;
 
 /** @param {Page} page */
-export async function open({ session: { key }, signal, show }) {
+export async function open({ session, signal, show }) {
+  const { key, member } = session;
   /** @template Row @param {string} address @returns {Promise<Row[]>} */
   const forOperators = async (address) =>
-    isOperator(key) ? /** @type {{ buckets: Row[] }} */ (await call("GET", address, { signal })).buckets : [];
-  /** @type {[Element, Size[], Settings[]]} */
+    isOperator(session) ? /** @type {{ buckets: Row[] }} */ (await call("GET", address, { signal })).buckets : [];
+  /** @type {[Element | null, Size[], Settings[]]} */
   const [listing, sizes, settings] = await Promise.all([
-    xml("GET", "/", { signal }),
+    unless(xml("GET", "/", { signal }), 403),
     forOperators("buckets?sizes"),
     forOperators("buckets"),
   ]);
   const [sizeOf, settingsOf] = [new Map(sizes.map((row) => [row.name, row])), new Map(settings.map((row) => [row.name, row]))];
-  const buckets = [...listing.getElementsByTagName("Bucket")].map((bucket) => ({
+  const buckets = [...(listing?.getElementsByTagName("Bucket") ?? [])].map((bucket) => ({
     name: text(bucket, "Name"),
     created: text(bucket, "CreationDate"),
   }));
-  const mayCreate =
-    key.rights !== "read-only" && (key.buckets.length ? key.buckets.length > buckets.length : !key.prefixes.length);
+  const mayCreate = member
+    ? member.may_everything || (await mayCreateSome(session, buckets, signal))
+    : key.rights !== "read-only" && (key.buckets.length ? key.buckets.length > buckets.length : !key.prefixes.length);
   const create = () => mayCreate && button("Create a bucket", createBucket, { icon: "plus", kind: "primary" });
 
   /** @type {Parameters<typeof table>[0]} */
-  const columns = isOperator(key) ? [["Name"], ["Objects", "number wide"], ["Size", "number"]] : [["Name"]];
+  const columns = isOperator(session) ? [["Name"], ["Objects", "number wide"], ["Size", "number"]] : [["Name"]];
   const row = (/** @type {typeof buckets[0]} */ { name, created }) => {
     const [held, set] = [sizeOf.get(name), settingsOf.get(name)];
     const marks = [set?.public && badge("Public", "warning"), Boolean(set?.old_versions) && badge("Versions")];
     const title = h("div", { class: "entry" }, h("a", { href: bucketPage(name) }, icon("bucket"), name), marks);
-    return [title, ...(isOperator(key) ? [held ? number(held.objects) : "–", held ? usage(held) : "–"] : []), moment(created)];
+    return [
+      title,
+      ...(isOperator(session) ? [held ? number(held.objects) : "–", held ? usage(held) : "–"] : []),
+      moment(created),
+    ];
   };
   const listed = h("div");
   const filter = input("", {
@@ -57,7 +64,9 @@ export async function open({ session: { key }, signal, show }) {
       found.length > MOST_ROWS && h("p", { class: "paging muted" }, `${number(found.length - MOST_ROWS)} more: use the filter.`);
     const advice = mayCreate
       ? "A bucket holds objects. Create one, and drop files into it."
-      : "None of the buckets of your key exists. If a policy lets it into another one, open that by its name.";
+      : member
+        ? "Your policies show you no bucket. If they let you into one, open it by its name."
+        : "None of the buckets of your key exists. If a policy lets it into another one, open that by its name.";
     if (!buckets.length) fill(listed, empty("bucket", "No buckets yet", advice, create()));
     else if (!found.length) fill(listed, empty("search", "No bucket has this in its name", "Try fewer letters."));
     else fill(listed, table([...columns, ["Created", "wide when"]], found.slice(0, MOST_ROWS).map(row)), more);
@@ -65,8 +74,21 @@ export async function open({ session: { key }, signal, show }) {
   draw();
   const tools = buckets.length > 10 && h("div", { class: "toolbar" }, h("div", { class: "search" }, icon("search"), filter));
   // A policy can give a key rights in a bucket that it cannot see.
-  const other = key.buckets.length > 0 && button("Open another bucket", openByName);
+  const other = (member ? !member.may_everything : key.buckets.length > 0) && button("Open another bucket", openByName);
   show("Buckets", heading("Buckets", other, buckets.length > 0 && create()), h("div", { class: "card flush" }, tools, listed));
+}
+
+/**
+ * A policy may allow only some names, so this asks about one for each of its patterns.
+ * @param {Page["session"]} session
+ * @param {{ name: string }[]} existing
+ * @param {AbortSignal} signal
+ */
+async function mayCreateSome(session, existing, signal) {
+  const names = new Set((await placesOf(session, signal)).map((place) => place.replace(/\/.*/s, "").replace(/[*?]/g, "new")));
+  const free = [...names].filter((name) => name && !existing.some((other) => other.name === name)).slice(0, MOST_QUESTIONS);
+  const may = await rights(Object.fromEntries(free.map((name) => [name, ["PUT", target(name)]])), signal);
+  return Object.values(may).includes(true);
 }
 
 /** @param {Size} held */

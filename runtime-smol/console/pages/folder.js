@@ -2,12 +2,13 @@
 
 import { crumbs, showTab } from "../buckets/frame.js";
 import { bucketPage, folderPage, objectPage } from "../lib/address.js";
+import { placesOf } from "../lib/admin.js";
 import { fill, h, name, objectName, plainName } from "../lib/dom.js";
 import { moment, number, size } from "../lib/format.js";
 import { ask, checkbox, field, input } from "../lib/forms.js";
 import { pause } from "../lib/http.js";
 import { icon } from "../lib/icons.js";
-import { contentAddress, lastName, list, rights, s3, setting, target, text, unless } from "../lib/s3.js";
+import { MOST_QUESTIONS, contentAddress, lastName, list, rights, s3, setting, target, text, unless } from "../lib/s3.js";
 import { badge, button, copyable, empty, messageOf, notice, table, withCode } from "../lib/widgets.js";
 import { rename, undelete } from "../objects/copy.js";
 import { deleteObjects } from "../objects/delete.js";
@@ -73,7 +74,7 @@ class Folder {
       this.#selection,
       this.#listed,
     );
-    showTab(page, "", h("div", { class: "heading" }, crumbs(bucket, prefix), may.write && this.#adding()), shown);
+    await showTab(page, "", h("div", { class: "heading" }, crumbs(bucket, prefix), may.write && this.#adding()), shown);
     if (may.write) acceptDrops(shown, signal, () => uploader(page, prefix));
     uploadEvents.addEventListener("stored", () => this.#selected.size || this.#reload(), { signal });
   }
@@ -88,9 +89,24 @@ class Folder {
     const prefix = this.prefix + this.find;
     const parameters = { prefix, delimiter: "/", "max-keys": PAGE_ROWS, ...this.start };
     const listing = await unless(list(this.bucket, this.showsDeleted ? "versions" : "objects", parameters, signal), 403);
-    // A key with prefixes cannot list what is above them, but must find its way down.
-    const own = this.page.session.key.prefixes.filter((allowed) => allowed.startsWith(prefix) && allowed !== prefix);
-    return listing ?? (own.length ? { entries: [], folders: own } : null);
+    if (listing) return listing;
+    // Who is limited to some folders cannot list what is above them, but must find their way down.
+    const folders = await this.#ownFolders(prefix, signal);
+    return folders.length ? { entries: [], folders } : null;
+  }
+
+  /** @param {string} prefix @param {AbortSignal} signal */
+  async #ownFolders(prefix, signal) {
+    const { session, bucket } = this.page;
+    const isBelow = (/** @type {string} */ folder) => folder.startsWith(prefix) && folder !== prefix;
+    if (!session.member) return session.key.prefixes.filter(isBelow);
+    const places = (await placesOf(session, signal)).filter((place) => place.startsWith(`${bucket}/`));
+    const named = new Set(places.map((place) => place.slice(bucket.length + 1).replace(/[*?].*/s, "")));
+    const folders = [...named].filter(isBelow).slice(0, MOST_QUESTIONS);
+    /** @param {string} folder @returns {[string, [string, string]]} */
+    const question = (folder) => [folder, ["GET", target(bucket, "", { "list-type": 2, prefix: folder, delimiter: "/" })]];
+    const may = await rights(Object.fromEntries(folders.map(question)), signal);
+    return folders.filter((folder) => may[folder]);
   }
 
   /** @param {number} [delayMs] */

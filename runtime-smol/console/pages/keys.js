@@ -1,10 +1,13 @@
-// The access keys.
+// The access keys and the service accounts.
 
+import { isInPerson } from "../lib/admin.js";
 import { fill, h, name } from "../lib/dom.js";
 import { moment } from "../lib/format.js";
-import { ask, dialog, field, input, lines, select } from "../lib/forms.js";
-import { call, isOperator, query } from "../lib/http.js";
-import { badge, button, copyable, empty, facts, heading, notice, table, toast } from "../lib/widgets.js";
+import { ask, field, input, lines, select } from "../lib/forms.js";
+import { call, isOperator, isUnlimited, query } from "../lib/http.js";
+import { badge, button, empty, heading, notice, table } from "../lib/widgets.js";
+import { accountList, createAccount } from "../team/accounts.js";
+import { changeOwnSecret, randomText, showSecret } from "../team/secrets.js";
 
 /** @typedef {import("../app.js").Page} Page */
 /** @typedef {import("../lib/http.js").Key} Key */
@@ -13,6 +16,25 @@ const RIGHTS = { "read-write": "Read and write", "read-only": "Read only", "writ
 
 /** @param {Page} page */
 export async function open(page) {
+  const { session, show } = page;
+  const [keys, accounts] = await Promise.all([isOperator(session) && keyList(page), accountList(page)]);
+  const change = session.member?.kind === "user" && button("Change your secret", () => changeOwnSecret(session.key.id));
+  const create =
+    (isOperator(session) || isInPerson(session)) &&
+    button("Create a service account", () => createAccount(page), { icon: "plus", kind: keys ? "" : "primary" });
+  if (!keys) return show("Keys", heading("Keys", change, create), accounts);
+  const about = "Keys of a user or of the root key. They can expire, have a policy, or make backups that they cannot destroy.";
+  const between = h(
+    "header",
+    { class: "heading later" },
+    h("div", {}, h("h2", {}, "Service accounts"), h("p", { class: "muted" }, about)),
+    create,
+  );
+  show("Keys", heading("Keys", change, keys.create), keys.shown, between, accounts);
+}
+
+/** @param {Page} page */
+async function keyList(page) {
   /** @type {{ keys: Key[] }} */
   const { keys } = await call("GET", "keys", { signal: page.signal });
   keys.sort((one, other) => other.created.localeCompare(one.created));
@@ -30,14 +52,14 @@ export async function open(page) {
   ]);
   const listed = keys.length
     ? table([["Key"], ["Rights"], ["Created", "wide when"], ["", "tools"]], rows)
-    : empty("key", "No keys yet", "Give each program a key of its own, with no more rights than it needs.", create());
+    : empty("key", "No access keys yet", "Give each program a key of its own, with no more rights than it needs.", create());
   const note = h("p", { class: "hint" }, "The root key is not listed: the server gets it at its start.");
-  page.show("Keys", heading("Keys", keys.length > 0 && create()), h("div", { class: "card flush keys" }, listed), note);
+  return { create: keys.length > 0 && create(), shown: [h("div", { class: "card flush keys" }, listed), note] };
 }
 
 /** @param {Key} key */
 function rightsOf(key) {
-  if (isOperator(key)) return [badge("Everything", "busy"), h("p", { class: "hint" }, "Also keys and servers")];
+  if (isUnlimited(key)) return [badge("Everything", "busy"), h("p", { class: "hint" }, "Also keys and servers")];
   const where = (key.buckets.join(", ") || "All buckets") + (key.prefixes.length ? `, below ${key.prefixes.join(" or ")}` : "");
   return [RIGHTS[key.rights], h("p", { class: "hint" }, name(where))];
 }
@@ -66,13 +88,6 @@ function tools({ session, refresh }, { id, name: title, enabled }) {
   ];
 }
 
-/** The same kind of text as `lode key create` makes. @param {number} length */
-function randomText(length) {
-  return [...crypto.getRandomValues(new Uint8Array(length))]
-    .map((byte) => "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"[byte % 32])
-    .join("");
-}
-
 /** @param {Page} page */
 async function createKey(page) {
   /** @type {{ buckets: { name: string }[] }} */
@@ -85,11 +100,11 @@ async function createKey(page) {
   const named = () => buckets.value.split(/[\s,]+/).filter(Boolean);
   const warning = h("div");
   const warn = () => {
-    const isUnlimited = rights.value === "read-write" && !named().length && !prefixes.read().length;
+    const hasNoLimit = rights.value === "read-write" && !named().length && !prefixes.read().length;
     const missing = named().filter((bucket) => !known.some((other) => other.name === bucket));
     fill(
       warning,
-      isUnlimited && notice("warning", "Without a limit, this key may do everything: also create keys and drain servers."),
+      hasNoLimit && notice("warning", "Without a limit, this key may do everything: also create keys and drain servers."),
       missing.length > 0 && notice("busy", "Not created yet: ", name(missing.join(", "))),
     );
   };
@@ -130,53 +145,4 @@ async function createKey(page) {
   );
   warn();
   ask({ title: "Create a key", submit: "Create", action }, fields, warning);
-}
-
-/** @param {import("../lib/http.js").Session} session @param {{ id: string, secret: string, bucket: string, prefix: string, mayRead: boolean }} key */
-function showSecret({ s3_url, region }, { id, secret, bucket, prefix, mayRead }) {
-  const url = s3_url ?? "http://S3-ADDRESS";
-  const quoted = (/** @type {string} */ text) => (/^[\w./:-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
-  const exported = `export AWS_ACCESS_KEY_ID=${id}\nexport AWS_SECRET_ACCESS_KEY=${secret}\nexport AWS_DEFAULT_REGION=${region}\n`;
-  const clients = new Map([
-    [
-      "aws-cli",
-      `${exported}aws --endpoint-url ${quoted(url)} s3 ${mayRead ? "ls" : "cp FILE"} ${quoted(`s3://${bucket}/${prefix}`)}`,
-    ],
-    [
-      "rclone",
-      `rclone config create lode s3 provider=Other region=${region} endpoint=${quoted(url)} \\\n  access_key_id=${id} \\\n` +
-        `  secret_access_key=${secret}\nrclone ${mayRead ? "lsf" : "copy --no-check-dest --s3-no-head FILE"} ${quoted(`lode:${bucket}/${prefix}`)}`,
-    ],
-    ["restic", `${exported}export RESTIC_REPOSITORY=${quoted(`s3:${url}/${bucket}/${prefix}restic`)}\nrestic init`],
-    [
-      "boto3",
-      `import boto3\n\ns3 = boto3.client(\n    "s3",\n    endpoint_url="${url}",\n    region_name="${region}",\n` +
-        `    aws_access_key_id="${id}",\n    aws_secret_access_key="${secret}",\n)`,
-    ],
-  ]);
-  const [tabs, code] = [h("div", { class: "segments", role: "group", "aria-label": "Client" }), h("div")];
-  const choose = (/** @type {string} */ client) => {
-    for (const tab of tabs.children) tab.ariaPressed = String(tab.textContent === client);
-    fill(code, copyable(clients.get(client) ?? "", `Lines for ${client}`));
-  };
-  fill(
-    tabs,
-    [...clients.keys()].map((client) => button(client, () => choose(client), { kind: "small" })),
-  );
-  choose("aws-cli");
-  const { show, close, signal } = dialog("The key is ready");
-  signal.addEventListener("abort", () => toast("The key is created."));
-  const key = facts([
-    ["Access key", copyable(id, "Access key")],
-    ["Secret key", copyable(secret, "Secret key")],
-  ]);
-  const content = h(
-    "div",
-    { class: "stack roomy" },
-    notice("warning", "Copy the secret now. It is never shown again."),
-    key,
-    tabs,
-    code,
-  );
-  show(content, h("footer", {}, button("Done", close, { kind: "primary" })));
 }

@@ -6,7 +6,7 @@ import { serversOf, watchCluster } from "../cluster/state.js";
 import { verdict } from "../cluster/verdict.js";
 import { h, patch } from "../lib/dom.js";
 import { counted, number, size } from "../lib/format.js";
-import { isPlainInterfaceOpen } from "../lib/http.js";
+import { isOperator, isPlainInterfaceOpen } from "../lib/http.js";
 import { card, gauge, heading, notice, withCode } from "../lib/widgets.js";
 
 /** @typedef {import("../cluster/state.js").Cluster} Cluster */
@@ -26,7 +26,11 @@ export async function open({ session, signal, show }) {
     "Overview",
     heading("Overview"),
     top,
-    card("Cluster", { about: "Each spike is a heartbeat.", actions: h("a", { href: "#/servers" }, "Manage servers") }, drawing),
+    card(
+      "Cluster",
+      { about: "Each spike is a heartbeat.", actions: isOperator(session) && h("a", { href: "#/servers" }, "Manage servers") },
+      drawing,
+    ),
     card("Traffic", { about: "Requests of clients to this API server." }, traffic),
   );
 }

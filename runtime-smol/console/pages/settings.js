@@ -22,11 +22,11 @@ export async function open(page) {
     setting(bucket, "object-lock", signal),
     unless(setting(bucket, "encryption", signal), 501),
     rights({ ...questions, delete: ["DELETE", target(bucket)] }, signal),
-    isOperator(session.key) && usage(page),
+    isOperator(session) && usage(page),
   ]);
   const status = text(versions, "Status");
   const remove = button("Delete the bucket", () => deleteBucket(bucket), { icon: "trash", kind: "danger" });
-  showTab(
+  await showTab(
     page,
     "settings",
     h(

@@ -68,7 +68,7 @@ export async function open(page) {
         next && h("div", { class: "paging" }, h("a", { class: "button", href: next }, "Next page")),
       ]
     : empty("upload", "No unfinished uploads", "Large uploads show here while they run, and when their client has given up.");
-  showTab(page, "uploads", h("div", { class: "card flush" }, content));
+  await showTab(page, "uploads", h("div", { class: "card flush" }, content));
   for (const upload of shown) {
     upload.held.textContent = await uploaded(bucket, upload, signal).catch(() => "–");
   }
