@@ -45,7 +45,8 @@ pub struct Declared {
     pub groups: Vec<(usize, DeclaredGroup)>,
     pub users: Vec<(usize, DeclaredUser)>,
     pub service_accounts: Vec<(usize, DeclaredAccount)>,
-    pub keys: Vec<(usize, AccessKey)>,
+    /// Each with whether it is to be enabled.
+    pub keys: Vec<(usize, (AccessKey, Option<bool>))>,
 }
 
 #[derive(Debug, Clone)]
@@ -76,7 +77,6 @@ pub struct DeclaredUser {
     pub groups: Option<BTreeSet<Label>>,
 }
 
-/// Unlike the others, this is the whole key: without a policy, it has none.
 #[derive(Debug, Clone)]
 pub struct DeclaredAccount {
     pub id: KeyId,
@@ -85,10 +85,14 @@ pub struct DeclaredAccount {
     pub user: Option<KeyId>,
     pub policy: Option<String>,
     pub adds_only: bool,
+    /// Whether the file says nothing about these two. Only `null` takes them away.
+    pub keeps_policy: bool,
     pub is_enabled: Option<bool>,
-    pub name: String,
-    pub description: String,
+    pub name: Option<String>,
+    pub description: Option<String>,
     pub expires: Option<WallTime>,
+    /// The same for its end.
+    pub keeps_end: bool,
 }
 
 impl Declared {
@@ -131,7 +135,7 @@ impl Declared {
             .chain(named(&self.groups, |group| format!("the group {}", group.name)))
             .chain(named(&self.users, |user| format!("the user or key {}", user.name)))
             .chain(named(&self.service_accounts, |account| format!("the user or key {}", account.id)))
-            .chain(named(&self.keys, |key| format!("the user or key {}", key.id)));
+            .chain(named(&self.keys, |(key, _)| format!("the user or key {}", key.id)));
         let mut seen = BTreeSet::new();
         all.find(|(_, name)| !seen.insert(name.clone()))
             .map_or(Ok(()), |(line, name)| Err(Mistake { line, what: format!("{name} is there twice") }))
@@ -241,7 +245,9 @@ fn read_account(node: Node<'_>, find: FindSecret<'_>) -> Result<DeclaredAccount,
     };
     let (mut policy, backup) = (account.optional("policy", identity_policy)?, account.get("backup"));
     // An export has `true` beside the policy that was made then.
-    if let Some(backup) = backup.filter(|backup| backup.json() != "true" || policy.is_none()) {
+    if let Some(backup) =
+        backup.filter(|backup| backup.json() != "true" || !policy.as_deref().is_some_and(is_for_backups))
+    {
         let places = backup.object(&["buckets", "prefixes"])?;
         let all =
             |name| places.list(name, Node::text).map(|all| all.into_iter().map(|(_, text)| text).collect::<Vec<_>>());
@@ -261,18 +267,30 @@ fn read_account(node: Node<'_>, find: FindSecret<'_>) -> Result<DeclaredAccount,
         policy,
         adds_only: backup.is_some(),
         is_enabled: account.optional("enabled", Node::flag)?,
-        name: account.optional("name", Node::text)?.unwrap_or_default(),
-        description: account.optional("description", Node::text)?.unwrap_or_default(),
+        keeps_policy: account.get_or_null("policy").or(account.get_or_null("backup")).is_none(),
+        name: account.optional("name", Node::text)?,
+        description: account.optional("description", Node::text)?,
         expires: account.optional("expires", time)?,
+        keeps_end: account.get_or_null("expires").is_none(),
     })
 }
 
-fn read_key(node: Node<'_>, find: FindSecret<'_>) -> Result<AccessKey, Mistake> {
+/// Whether a policy has the effects and actions of a key for backups.
+fn is_for_backups(policy: &str) -> bool {
+    let outline = |text: &str| {
+        let document = text.parse::<serde_json::Value>().unwrap_or_default();
+        let statements = document["Statement"].as_array().into_iter().flatten();
+        statements.map(|statement| [statement["Effect"].clone(), statement["Action"].clone()]).collect::<Vec<_>>()
+    };
+    IdentityPolicy::for_backups(&[], &[]).is_ok_and(|made| outline(&made) == outline(policy))
+}
+
+fn read_key(node: Node<'_>, find: FindSecret<'_>) -> Result<(AccessKey, Option<bool>), Mistake> {
     let key = node.object(&["id", "secret", "name", "access", "enabled"])?;
     let (id, access) = (key.needed("id")?.parsed()?, key.needed("access")?.parsed::<Access>()?);
     let (secret, name) = (secret(key.needed("secret")?, find)?, key.optional("name", Node::text)?.unwrap_or_default());
     let new = AccessKey::new(id, secret, name, access).map_err(|error| node.mistake(error))?;
-    Ok(AccessKey { is_enabled: key.optional("enabled", Node::flag)?.unwrap_or(true), ..new })
+    Ok((new, key.optional("enabled", Node::flag)?))
 }
 
 fn secret(node: Node<'_>, find: FindSecret<'_>) -> Result<SecretKey, Mistake> {

@@ -189,7 +189,7 @@ impl Admin<'_> {
         }
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
         let body = ReceivedBody::new(&self.request.head, self.login.payload.clone(), self.request.body_bytes, false)?;
-        self.body = body.whole(exchange, call.most_bytes()).await?;
+        self.body = body.whole_of_any_length(exchange, call.most_bytes()).await?;
         if is_of_minio && call.has_sealed_request() {
             let opened = host.open_admin_body(secret.clone(), core::mem::take(&mut self.body)).await;
             self.body = opened

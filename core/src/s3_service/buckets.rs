@@ -91,7 +91,7 @@ impl Service {
         // MinIO refuses a user who sees none. The console would have nothing to show.
         let is_refused = visible.is_empty()
             && request.is_at_s3_address()
-            && client.grants().is_some_and(|grants| grants.access.is_none());
+            && client.grants().is_some_and(|grants| grants.access.is_none() || !grants.limits.is_empty());
         sees_all.err().filter(|_| is_refused).map_or(Ok(visible), |why| Err(denied(why)))
     }
 

@@ -150,15 +150,17 @@ impl Service {
 impl Reader<'_> {
     async fn record(&mut self, name: Name) -> Result<Arc<Record>, S3Error> {
         let (host, asked) = (&self.service.host, self.service.host.now());
-        if let Some((since, record)) =
-            host.state(|state| state.members.records.get(&name).filter(|(since, _)| asked < *since + FRESH).cloned())
-        {
+        let known = host.state(|state| state.members.records.get(&name).cloned());
+        if let Some((since, record)) = known.clone().filter(|(since, _)| asked < *since + FRESH) {
             self.since = self.since.min(since);
             return Ok(record);
         }
         let identity = self.service.identity(&name).await?.or_else(|| built_in(&name));
-        let policy = identity.as_ref().and_then(Identity::as_policy).map(|policy| parse(&policy.text, &Claims::new()));
-        let record = Arc::new(Record { identity, policy });
+        let record =
+            known.map(|(_, record)| record).filter(|record| record.identity == identity).unwrap_or_else(|| {
+                let text = identity.as_ref().and_then(Identity::as_policy).map(|policy| &policy.text);
+                Arc::new(Record { policy: text.map(|text| parse(text, &Claims::new())), identity })
+            });
         // What another server has just added must work at once.
         if record.identity.is_some() {
             self.unless_changed(|members| remember(&mut members.records, name, asked, Arc::clone(&record)));

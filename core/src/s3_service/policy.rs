@@ -580,7 +580,8 @@ fn must_only_add(call: &S3Call, details: Details<'_>, rules: VersionRules) -> Re
 
 pub(super) fn would_destroy() -> S3Error {
     denied(
-        "This is a key for backups. It replaces and deletes objects only in a bucket that keeps all old versions: enable versioning there.",
+        "This key for backups could destroy data with this request. It never removes a version. To overwrite, to delete, or to send a \
+         form, it needs a bucket that keeps all old versions; where versioning is suspended or limited, it needs that for each upload.",
     )
 }
 

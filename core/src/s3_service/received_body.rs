@@ -161,6 +161,26 @@ impl ReceivedBody {
         Ok(content)
     }
 
+    /// Like [`whole`](Self::whole), also without a length: `mc` sends empty bodies in chunks.
+    pub(super) async fn whole_of_any_length(
+        mut self,
+        from: &mut dyn RequestBody,
+        bytes_max: usize,
+    ) -> Result<Vec<u8>, S3Error> {
+        if self.declared_bytes.is_some() {
+            return self.whole(from, bytes_max).await;
+        }
+        let (mut content, mut piece) = (Vec::new(), vec![0; 4096]);
+        while !self.is_checked() {
+            let count = self.take_next(from, &mut piece).await?;
+            content.extend(piece.iter().take(count));
+            if content.len() > bytes_max {
+                return Err(ErrorCode::MaxMessageLengthExceeded.into());
+            }
+        }
+        Ok(content)
+    }
+
     async fn take_next(&mut self, from: &mut dyn RequestBody, into: &mut [u8]) -> Result<usize, S3Error> {
         if self.is_checked() {
             return Ok(0);

@@ -13,7 +13,7 @@
 use alloc::borrow::ToOwned as _;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -140,17 +140,21 @@ impl Service {
         identity: &WebIdentity,
     ) -> Result<(Arc<Member>, Person), Failure> {
         let (all, token) = (&self.config.providers, IdToken::read(&identity.id_token).map_err(invalid_token)?);
-        let by_role =
-            all.iter().find(|provider| identity.role_arn.as_deref().is_some_and(|arn| provider.has_role(arn)));
+        let has_role = |provider: &&Provider| identity.role_arn.as_deref().is_some_and(|arn| provider.has_role(arn));
+        let mut fitting: Vec<_> = all.iter().filter(has_role).collect();
         // Amazon's SDKs insist on a role, so one that does not exist is ignored.
-        let by_claim = all.iter().filter(|provider| provider.role.is_none() && token.is_for(provider));
+        if fitting.is_empty() {
+            fitting.extend(all.iter().filter(|provider| provider.role.is_none() && token.is_for(provider)));
+        }
+        // Two providers may have given this store the same client id. One that hangs must not delay the other.
+        let issuer = token.issuer().unwrap_or_default().trim_end_matches('/');
+        fitting.sort_by_key(|provider| !provider.config_url.to_string().starts_with(issuer));
         let mut failure =
             invalid_token(match all.iter().find(|provider| token.is_for(provider)).and_then(Provider::role_arn) {
                 Some(arn) => format!("its provider has a role: send the RoleArn {arn}"),
                 None => "no provider of this server has its audience as the client id".to_owned(),
             });
-        // Two providers may have given this store the same client id.
-        for provider in by_role.into_iter().chain(by_claim.filter(|_| by_role.is_none())) {
+        for provider in fitting {
             match self.vouched(provider, &identity.id_token, identity.access_token.as_deref(), None).await {
                 Ok(vouched) => return Ok(vouched),
                 Err(refused) if refused.name == Some(INVALID_TOKEN) || refused.status == 503 => failure = refused,
@@ -253,7 +257,14 @@ impl Service {
                 .map_err(|why| self.unusable(provider, &why))?;
             token.add_userinfo(&more).map_err(refused)?;
         }
-        self.admit_person(provider, token.person(provider, self.host.time_of_day())).await
+        let person = token.person(provider, self.host.time_of_day());
+        // The claim may be only in what was not asked, so the user must not lose their policies.
+        if provider.asks_userinfo && access_token.is_none() && person.policies.is_empty() {
+            return Err(Failure::invalid(
+                "The token names no policy. Send WebIdentityAccessToken, too, so that the provider can be asked.",
+            ));
+        }
+        self.admit_person(provider, person).await
     }
 
     async fn admit_person(&self, provider: &Provider, mut person: Person) -> Result<(Arc<Member>, Person), Failure> {
@@ -278,8 +289,9 @@ impl Service {
                 old.and_then(Identity::as_user).or(Some(&new).filter(|_| old.is_none() && !person.policies.is_empty()));
             let is_current = |user: &&User| {
                 user.sign_on.as_ref().is_some_and(|known| {
+                    // The time is kept even if nothing else changes: an earlier token must not bring back what it says.
                     known.issued > person.sign_on.issued
-                        || (known.claims == person.sign_on.claims && user.policies == person.policies)
+                        || (*known == person.sign_on && user.policies == person.policies)
                 })
             };
             let updated = |user: &User| User {

@@ -42,7 +42,7 @@ impl Service {
             Some(0) => Vec::new(),
             bytes => {
                 ReceivedBody::new(&request.head, Payload::Unsigned, bytes, false)?
-                    .whole(exchange, MAX_FORM_BYTES)
+                    .whole_of_any_length(exchange, MAX_FORM_BYTES)
                     .await?
             }
         };

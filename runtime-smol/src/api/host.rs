@@ -36,7 +36,9 @@ pub(super) fn service(engine: &Arc<Engine<Node>>, mut settings: Settings) -> Ser
     settings.calendar = day.map(Calendar::new).unwrap_or_default();
     settings.has_catalog = engine.own.catalog.is_some();
     settings.operator_keys.clone_from(&engine.own.encryption);
-    settings.providers.clone_from(&engine.own.providers);
+    if settings.has_catalog {
+        settings.providers.clone_from(&engine.own.providers);
+    }
     Service::new(Arc::new(Server(Arc::clone(engine))), settings)
 }
 

@@ -44,10 +44,11 @@ impl Admin {
             query.join("&")
         );
         let request = Request::new(method, &target);
-        let response = match method {
-            Method::Get => self.0.read(&request).await?,
+        let response = if method == Method::Get {
+            self.0.read(&request).await?
+        } else {
             // A long file takes its time.
-            _ => self.0.send(&request.body(body.as_bytes()).head_limit(std::time::Duration::from_secs(3600))).await?,
+            self.0.send(&request.body(body.as_bytes()).head_limit(std::time::Duration::from_secs(3600))).await?
         };
         if !(200..300).contains(&response.status()) {
             return Err(refusal(response).await);
@@ -74,7 +75,7 @@ fn names(value: &Value) -> Vec<&str> {
 
 /// Those names for people.
 fn listed(value: &Value) -> String {
-    for_people(&names(value).join(" ")).to_string()
+    for_people(&names(value).join(" "))
 }
 
 const fn status(is_enabled: bool) -> &'static str {

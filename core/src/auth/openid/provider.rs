@@ -85,7 +85,7 @@ impl Provider {
             for (variable, value) in set() {
                 if let Some((setting, name)) = setting_of(variable, prefix) {
                     all.entry(name).or_default().0.insert(setting, (variable, value));
-                } else if variable.starts_with("LODE_OPENID_") {
+                } else if prefix == "LODE_OPENID_" && variable.starts_with(prefix) {
                     return Err(format!(
                         "{variable} is unknown: behind LODE_OPENID_, write one of {}",
                         SETTINGS.join(", ")

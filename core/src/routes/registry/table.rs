@@ -136,8 +136,8 @@ pub static ROUTES: &[Route] = &[
         .told("Log in with the JSON body `{id, secret}`, or `{provider, verifier, code, state}`", &[(200, "`{session}`, and a cookie."), (401, "The key is refused.")]),
     route("DELETE", "/session", Right::OwnPage, "session", LogOut, Console)
         .told("Log out", &[(204, "The cookie is removed.")]),
-    route("GET", "/console/sign-on", Right::Anybody, "sign-on", SignOn, ConsoleAndCatalog)
-        .told("List the providers of single sign-on", &[(200, "`{providers: [{name, title}]}`")]),
+    route("GET", "/console/sign-on", Right::Anybody, "sign-on", SignOn, Console)
+        .told("List the providers of single sign-on", &[(200, "`{providers: [{name, display_name}]}`")]),
     route("POST", "/console/sign-on", Right::OwnPage, "sign-on", SignOn, ConsoleAndCatalog)
         .told("Begin a login at the provider in the JSON body `{provider}`", &[(200, "`{url, verifier}`"), (503, "It does not answer.")]),
     route("GET", "/oauth_callback", Right::Anybody, "console", File, Console)

@@ -13,7 +13,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-use super::policy::{IdentityPolicy, Rule};
+use super::policy::{Actions, IdentityPolicy, Rule};
 use super::{Access, Need, RequestContext};
 use crate::auth::access_key::KeyId;
 use crate::object::Bucket;
@@ -120,8 +120,10 @@ impl Grants {
             return rules(policies).find(allows).map_or(Standing::Silent("DeleteObject"), Standing::Allowed);
         }
         let find = |action, denies| {
-            rules(policies)
-                .find(|Place(_, rule)| rule.denies() == denies && rule.applies(action, need, resource, context))
+            let wanted = Actions::of(action);
+            rules(policies).find(|Place(_, rule)| {
+                rule.denies() == denies && rule.has_one_of(wanted) && rule.applies(action, need, resource, context)
+            })
         };
         let needed = || need.actions().chain(context.actions_on_locks(need).into_iter().flatten());
         if let Some((action, place)) =

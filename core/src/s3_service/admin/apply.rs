@@ -10,8 +10,10 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::mem::discriminant;
 use core::net::Ipv4Addr;
 
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use super::table::CALLS;
@@ -24,6 +26,8 @@ use crate::s3::request::RequestHead;
 use crate::s3_service::auth::Candidate;
 use crate::s3_service::{Request, Service, answer};
 
+const STEPS_AT_A_TIME: usize = 32;
+
 /// What to change, with a line for people about each.
 #[derive(Default)]
 struct Plan(Vec<(String, Step)>);
@@ -31,6 +35,13 @@ struct Plan(Vec<(String, Step)>);
 enum Step {
     Identity { name: Name, old: Option<Identity>, new: Identity },
     Catalog(CatalogRequest),
+}
+
+impl Step {
+    /// Whether both change records of one kind. No such record depends on another, so they can share a sync of the catalog.
+    fn is_like(&self, other: &Self) -> bool {
+        matches!((self, other), (Self::Identity { new: one, .. }, Self::Identity { new: other, .. }) if discriminant(one) == discriminant(other))
+    }
 }
 
 impl From<Mistake> for Failure {
@@ -85,17 +96,21 @@ impl Admin<'_> {
         self.plan_identities(declared, &present, &mut plan).await?;
         for (line, bucket) in &declared.buckets {
             self.plan_bucket(*line, bucket, &mut plan).await?;
+            self.check_principals(declared, bucket).await?;
         }
         if !is_dry_run {
             let steps = self.service.in_steps();
-            for (what, step) in &plan.0 {
-                steps.take_step(step).await.map_err(|error| {
-                    let message = format!(
-                        "It has stopped at \"{what}\": {} What came before is done; apply the file again.",
-                        error.message()
-                    );
-                    S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
-                })?;
+            let alike = plan.0.chunk_by(|(_, one), (_, next)| one.is_like(next));
+            for some in alike.flat_map(|alike| alike.chunks(STEPS_AT_A_TIME)) {
+                let outcomes = join_all(some.iter().map(|(_, step)| steps.take_step(step))).await;
+                for ((what, _), outcome) in some.iter().zip(outcomes) {
+                    outcome.map_err(|error| {
+                        let why = error.message();
+                        let message =
+                            format!("It has stopped at \"{what}\": {why} A part is done; apply the file again.");
+                        S3Error::new(ErrorCode::ServiceUnavailable).with_message(message)
+                    })?;
+                }
             }
             self.service.after_steps(Ok(())).await?;
         }

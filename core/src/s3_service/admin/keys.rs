@@ -12,12 +12,13 @@ use serde_json::{Map, Value, json};
 
 use super::policies::{accept, shown};
 use super::users::secret_in;
-use super::{Admin, Failure, member, members, parsed, read_status, time};
+use super::{Admin, Failure, MINIO_PATH, member, members, parsed, read_status, time};
 use crate::auth::access_key::KeyId;
 use crate::auth::identity::{Identity, Name, Owner, ServiceAccount};
 use crate::base::time::WallTime;
 use crate::http::conditions::date;
 use crate::s3::access::{EVERYTHING, IdentityPolicy, denied};
+use crate::s3_service::Request;
 
 /// The most keys that a user can make for themselves.
 const MAX_OWN_KEYS: usize = 1000;
@@ -38,8 +39,9 @@ pub(super) fn check_text(text: &str) -> Result<(), Failure> {
     }
 }
 
-/// The policy in a member of a body, which is a document or its text. An empty one stands for none.
-fn policy_in(value: &Value) -> Result<Option<String>, Failure> {
+/// The policy in a member of a body, which is a document or its text. An empty text stands for none. So does a document
+/// without statements, but only from MinIO's clients: others would be surprised that it allows everything.
+fn policy_in(request: &Request<'_>, value: &Value) -> Result<Option<String>, Failure> {
     let text = value.as_str().map_or_else(|| value.to_string(), String::from);
     let is_empty = |document: Value| {
         let is_blank = |(name, value): (&String, &Value)| {
@@ -48,7 +50,14 @@ fn policy_in(value: &Value) -> Result<Option<String>, Failure> {
         };
         document.is_null() || document.as_object().is_some_and(|elements| elements.iter().all(is_blank))
     };
-    if text.is_empty() || text.parse().is_ok_and(is_empty) { Ok(None) } else { accept(text.as_bytes()).map(Some) }
+    if value.is_null()
+        || text.is_empty()
+        || (request.head.target.starts_with(MINIO_PATH.as_bytes()) && text.parse().is_ok_and(is_empty))
+    {
+        Ok(None)
+    } else {
+        accept(text.as_bytes()).map(Some)
+    }
 }
 
 impl Admin<'_> {
@@ -65,10 +74,15 @@ impl Admin<'_> {
         self.check_root(&owner)?;
         let id = member(&body, "accessKey")?.map_or_else(|| self.service.random_id(), Ok)?;
         let secret = secret_in(&body, "secretKey")?.map_or_else(|| self.service.random_secret(), Ok)?;
-        let mut account =
-            ServiceAccount { policy: policy_in(&body["policy"])?, ..ServiceAccount::new(secret, owner, self.now()) };
+        let mut account = ServiceAccount {
+            policy: policy_in(self.request, &body["policy"])?,
+            ..ServiceAccount::new(secret, owner, self.now())
+        };
         self.describe_by(&mut account, &body, ["name", "description", "expiration"])?;
-        if let places @ Value::Object(_) = &body["backup"] {
+        if let Some(places) = body.get("backup").filter(|places| !places.is_null()) {
+            if !places.is_object() {
+                return Err(Failure::invalid("backup is an object with lists of buckets and prefixes."));
+            }
             let policy = IdentityPolicy::for_backups(&members(places, "buckets")?, &members(places, "prefixes")?)?;
             account.adds_only = true;
             if account.policy.replace(policy).is_some() {
@@ -96,7 +110,7 @@ impl Admin<'_> {
 
     pub(super) async fn update_key(&self) -> Result<Value, Failure> {
         let body = self.json()?;
-        let (secret, policy) = (secret_in(&body, "newSecretKey")?, policy_in(&body["newPolicy"])?);
+        let (secret, policy) = (secret_in(&body, "newSecretKey")?, policy_in(self.request, &body["newPolicy"])?);
         let is_enabled = member::<String>(&body, "newStatus")?.map(|text| read_status(&text)).transpose()?;
         self.change_key(|old, is_own| {
             let mut new = old.clone();
@@ -112,6 +126,9 @@ impl Admin<'_> {
             if !is_own && (secret.is_some() || (&new.policy, new.expires) != (&old.policy, old.expires)) {
                 self.require_everything("this, because the key could get more rights than its maker")?;
                 self.check_root(&old.owner)?;
+                if self.parameter::<KeyId>("accessKey")? == self.login.key.id {
+                    return Err(denied("A key cannot change its own secret, policy or end.").into());
+                }
             }
             Ok(Some(new))
         })
@@ -219,11 +236,11 @@ impl Admin<'_> {
         }
     }
 
-    /// A key of the root key would outlive the user who has made it.
+    /// A key of the root key would outlive the user or key that has made it.
     pub(super) fn check_root(&self, owner: &Owner) -> Result<(), Failure> {
-        let is_user = matches!(self.own_owner(), Some(Owner::User { .. }));
-        if *owner == Owner::Root && is_user {
-            Err(denied("A user cannot make or change keys of the root key.").into())
+        if *owner == Owner::Root && self.login.member.is_some() {
+            Err(denied("A user, a service account or a temporary key cannot make or change keys of the root key.")
+                .into())
         } else {
             Ok(())
         }

@@ -77,6 +77,7 @@ impl Admin<'_> {
         let name = self.parameter("name")?;
         let NamedPolicy { text, created, updated } = self.policy(&name).await?;
         Ok(match self.optional::<u8>("v")? {
+            Some(2) if updated == WallTime::EPOCH => json!({ "PolicyName": name.as_str(), "Policy": shown(&text) }),
             Some(2) => {
                 json!({ "PolicyName": name.as_str(), "Policy": shown(&text), "CreateDate": time(created), "UpdateDate": time(updated) })
             }
@@ -119,6 +120,19 @@ impl Admin<'_> {
                 format!("The policy cannot be removed, as it is in use by the {holder}."),
             ));
         }
+        // A missing policy would take all rights from them.
+        for (person, _) in
+            all.iter().filter(|(_, identity)| policies_of(identity).is_some_and(|all| all.contains(&name)))
+        {
+            let without = |old: Option<&Identity>| {
+                let mut new = old.cloned();
+                if let Some(Identity::User(user)) = &mut new {
+                    user.policies.remove(&name);
+                }
+                Ok::<_, S3Error>(new)
+            };
+            self.service.in_steps().change_identity(person, without).await?;
+        }
         self.service.change_identity(&record, |_| Ok::<_, S3Error>(None)).await?;
         Ok(Value::Null)
     }
@@ -159,13 +173,24 @@ impl Admin<'_> {
             [head.parameters("user")?, head.parameters("group")?, head.parameters("policy")?];
         let asks_for_all = users.is_empty() && groups.is_empty() && policies.is_empty();
         let (mut of_users, mut of_groups, mut holders) = (Vec::new(), Vec::new(), BTreeMap::<_, [Vec<&str>; 2]>::new());
-        for (name, attached) in all.iter().filter_map(|(name, identity)| Some((name, policies_of(identity)?))) {
+        let of_group = |group: &Label| {
+            let at = all.binary_search_by(|(name, _)| name.cmp(&Name::Group(group.clone()))).ok()?;
+            let attached = policies_of(&all.get(at)?.1).filter(|attached| !attached.is_empty())?;
+            Some(json!({ "group": group.as_str(), "policies": texts(attached) }))
+        };
+        for (name, identity) in &all {
+            let Some(attached) = policies_of(identity) else { continue };
             let (is_group, name) =
                 name.as_key().map_or_else(|| (true, name.label().map_or("", Label::as_str)), |id| (false, id.as_str()));
             let (kind, asked, rows) =
                 if is_group { ("group", &groups, &mut of_groups) } else { ("user", &users, &mut of_users) };
-            if asked.iter().any(|asked| asked == name) && !attached.is_empty() {
-                rows.push(json!({ kind: name, "policies": texts(attached) }));
+            if asked.iter().any(|asked| asked == name) {
+                let inherited: Vec<_> =
+                    identity.as_user().into_iter().flat_map(|user| &user.groups).filter_map(of_group).collect();
+                let has_any = !attached.is_empty() || !inherited.is_empty();
+                rows.extend(
+                    has_any.then(|| json!({ kind: name, "policies": texts(attached), "memberOfMappings": inherited })),
+                );
             }
             for policy in
                 attached.iter().filter(|policy| asks_for_all || policies.iter().any(|asked| asked == policy.as_str()))

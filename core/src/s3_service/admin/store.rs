@@ -1,7 +1,6 @@
 //! The calls about the store as a whole, about quotas, and about the client.
 
 use alloc::collections::BTreeMap;
-use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
@@ -83,7 +82,7 @@ impl Admin<'_> {
             },
             "servers": [{
                 "state": "online", "endpoint": endpoint, "uptime": (self.service.host.now() - Instant::START).as_secs(),
-                "version": format!("Lode {}", SoftwareVersion::of_this_crate()), "edition": "", "network": { &endpoint: "online" },
+                "version": SoftwareVersion::of_this_crate().to_string(), "edition": "", "network": { &endpoint: "online" },
                 "poolNumber": 1, "poolNumbers": [1], "drives": disks.iter().enumerate().map(drive).collect::<Vec<_>>(),
             }],
             "pools": { "0": { "0": {

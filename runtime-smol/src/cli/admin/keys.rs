@@ -34,8 +34,8 @@ impl Admin {
         };
         let policy = args.policy.as_deref().map(text_of).transpose()?;
         // The server would take an empty one for none, and give the key all rights of its owner.
-        if policy.as_ref().is_some_and(|text| !text.contains("Effect")) {
-            return Err(Failure::Usage("the file of --policy has no statement".to_owned()));
+        if policy.as_ref().is_some_and(|text| text.is_empty()) {
+            return Err(Failure::Usage("the file of --policy is empty".to_owned()));
         }
         let body = json!({
             "accessKey": key.access_key(),

@@ -57,7 +57,7 @@ impl Announcement {
             (capacity.copies, capacity.code) = (copies, form.code());
         }
         // What is stored has lost its pieces on the disks that are missing, or new and still empty.
-        let lost = store.missing().into_iter().count() + store.set.replaced.len();
+        let lost = store.missing().len() + store.set.replaced.len();
         let left = redundancy
             .unwrap_or(Redundancy::Copies(configured.among(store.set.disks.len())))
             .survives()

@@ -1,3 +1,5 @@
+use alloc::string::ToString as _;
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;

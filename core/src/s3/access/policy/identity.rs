@@ -107,9 +107,36 @@ pub struct IdentityPolicy(Vec<Rule>);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Rule {
     statement: Statement,
-    actions: BTreeSet<&'static str>,
+    actions: Actions,
     /// How people find it: `statement 2 "ReadPhotos"`.
     pub(crate) title: String,
+}
+
+/// A set of actions, with a bit for each. Each request asks each statement several times.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Actions([u128; 2]);
+
+impl Actions {
+    /// Only this action, or none if there is no such action.
+    pub(crate) fn of(action: &str) -> Self {
+        let mut bits = [0; 2];
+        if let Some(at) = all_actions().position(|known| known == action) {
+            bits[at / 128] = 1 << (at % 128);
+        }
+        Self(bits)
+    }
+
+    const fn with(self, other: Self) -> Self {
+        Self([self.0[0] | other.0[0], self.0[1] | other.0[1]])
+    }
+
+    const fn meets(self, other: Self) -> bool {
+        (self.0[0] & other.0[0]) | (self.0[1] & other.0[1]) != 0
+    }
+
+    fn contains(self, action: &str) -> bool {
+        self.meets(Self::of(action))
+    }
 }
 
 fn all_actions() -> impl Iterator<Item = &'static str> {
@@ -234,7 +261,7 @@ impl IdentityPolicy {
                 .filter(is_free)
                 .any(|rule| rule.actions.contains(action) && (is_global(action) || rule.is_about_all()))
         };
-        !rules().any(|rule| rule.denies() && !rule.actions.is_empty()) && all_actions().all(allows)
+        !rules().any(|rule| rule.denies() && rule.actions != Actions::default()) && all_actions().all(allows)
     }
 }
 
@@ -267,7 +294,7 @@ impl Rule {
             format!("statement {}{}", index + 1, sid.map(|sid| format!(" {}", quoted(sid))).unwrap_or_default());
         let clients = Clients::Keys { all: true, some: BTreeSet::new() };
         let statement = Statement { effect, clients, actions: Listed::These(Vec::new()), resources, conditions };
-        let mut rule = Self { statement, actions: BTreeSet::new(), title };
+        let mut rule = Self { statement, actions: Actions::default(), title };
         let is_about_all = rule.is_about_all();
         let fits = |name: &str| named.iter().any(|pattern| matches(pattern, name));
         let is_meant = |action: &&str| {
@@ -286,7 +313,8 @@ impl Rule {
                 Listed::Others(_) => !is_listed && (is_about_all || !is_global(action)),
             }
         };
-        rule.actions = all_actions().filter(is_meant).collect();
+        rule.actions =
+            all_actions().filter(is_meant).fold(Actions::default(), |all, action| all.with(Actions::of(action)));
         Ok(applies.then_some(rule))
     }
 
@@ -301,7 +329,11 @@ impl Rule {
         }
     }
 
-    /// Whether it is about this action of a need. `resource` is that of the need.
+    pub(crate) const fn has_one_of(&self, actions: Actions) -> bool {
+        self.actions.meets(actions)
+    }
+
+    /// Whether it is about a request with an action that it [has](Self::has_one_of).
     pub(crate) fn applies(&self, action: &str, need: &Need<'_>, resource: &str, context: &RequestContext<'_>) -> bool {
         let has = |resource: &str| self.statement.has_resource(resource, context.signer.map(|signer| signer.key));
         let has_resource = || match self.statement.resources {
@@ -309,9 +341,7 @@ impl Rule {
             Listed::These(_) => has(resource) || has(&format!("{resource}/")),
             Listed::Others(_) => has(resource) && has(&format!("{resource}/")),
         };
-        self.actions.contains(action)
-            && (is_global(action) || has_resource())
-            && self.statement.applies(action, need, context)
+        (is_global(action) || has_resource()) && self.statement.applies(action, need, context)
     }
 
     /// Whether it may be about this action somewhere in the bucket, whatever its conditions are.

@@ -5,11 +5,12 @@ use alloc::format;
 use alloc::string::String;
 
 use super::{Admin, Failure, Plan, Step, at_line};
+use crate::auth::identity::{Identity, Name};
 use crate::catalog::{BucketLock, BucketRecord, BucketSettings, CatalogRequest, QUOTA, SettingName, Versioning, query};
 use crate::object::{Bucket, Retention};
 use crate::s3::access::{BucketPolicy, is_public, settings_for_public};
 use crate::s3::call::BucketSetting;
-use crate::s3::declared::{DeclaredBucket, packed};
+use crate::s3::declared::{Declared, DeclaredBucket, packed};
 use crate::s3_service::{answer, unused_bucket};
 
 /// The bucket whose settings a step changes.
@@ -52,6 +53,14 @@ impl Admin<'_> {
         let refused = |why: &str| at_line(line)(Failure::invalid(format!("the bucket {bucket} {why}")));
 
         let mut rules = present.record.rules();
+        // Versioning would keep all old versions. If the run stopped then, the next one would refuse to keep fewer.
+        if let Some(retention) = declared.old_versions.filter(|wanted| *wanted > rules.retention) {
+            rules.retention = retention;
+            push(
+                format!("let {bucket} keep {retention} old versions"),
+                CatalogRequest::SetRetention { bucket: bucket.clone(), retention },
+            );
+        }
         let has_locks = declared.has_locks || present.record.lock.is_some();
         let versioning = declared.versioning.or(declared.has_locks.then_some(Versioning::Enabled));
         if let Some(versioning) = versioning.filter(|wanted| rules.versioning.map(|set| set.mode) != Some(*wanted)) {
@@ -87,6 +96,28 @@ impl Admin<'_> {
             let told =
                 format!("{} the setting {} of {bucket}", if value.is_some() { "set" } else { "remove" }, name.as_str());
             push(told, CatalogRequest::SetBucketSetting { bucket: bucket.clone(), name: name.clone(), value });
+        }
+        Ok(())
+    }
+
+    /// Refuses a policy that names a service account, also one of the file. A Deny of it would never apply.
+    pub(super) async fn check_principals(&self, file: &Declared, bucket: &DeclaredBucket) -> Result<(), Failure> {
+        for (line, _, text) in
+            bucket.settings.iter().filter(|(_, name, _)| name.as_str() == BucketSetting::Policy.name())
+        {
+            let Some(Ok(policy)) = text.as_ref().map(|text| BucketPolicy::read(text.as_bytes(), &bucket.name)) else {
+                continue;
+            };
+            for id in policy.keys() {
+                let stored = self.service.identity(&Name::Key(id.clone())).await?;
+                if file.service_accounts.iter().any(|(_, account)| account.id == *id)
+                    || matches!(stored, Some(Identity::ServiceAccount(_)))
+                {
+                    return Err(at_line(*line)(Failure::invalid(format!(
+                        "{id} is a service account, which acts as its user: name the user"
+                    ))));
+                }
+            }
         }
         Ok(())
     }

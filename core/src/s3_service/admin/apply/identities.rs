@@ -72,8 +72,8 @@ impl Admin<'_> {
         for (line, account) in &declared.service_accounts {
             self.plan_account(account, &mut planned).await.map_err(at_line(*line))?;
         }
-        for (line, key) in &declared.keys {
-            self.plan_key(key, &mut planned).await.map_err(at_line(*line))?;
+        for (line, (key, is_enabled)) in &declared.keys {
+            self.plan_key(key, *is_enabled, &mut planned).await.map_err(at_line(*line))?;
         }
         Ok(())
     }
@@ -138,9 +138,20 @@ impl Admin<'_> {
     }
 
     async fn plan_account(&self, account: &DeclaredAccount, planned: &mut Planned<'_>) -> Result<(), Failure> {
-        let DeclaredAccount { id, secret, user, policy, adds_only, is_enabled, name, description, expires } =
-            account.clone();
-        [&name, &description].into_iter().try_for_each(|text| check_text(text))?;
+        let DeclaredAccount {
+            id,
+            secret,
+            user,
+            policy,
+            adds_only,
+            keeps_policy,
+            is_enabled,
+            name,
+            description,
+            expires,
+            keeps_end,
+        } = account.clone();
+        [&name, &description].into_iter().flatten().try_for_each(|text| check_text(text))?;
         let owner = match user.filter(|user| !self.service.is_root(user.as_str())) {
             None => Owner::Root,
             Some(user) => {
@@ -158,17 +169,18 @@ impl Admin<'_> {
             Some(_) => return Err(taken(&id, "a user")),
             None => self.check_unused(&id).await.map(|()| None)?,
         };
-        let (created, was_enabled) = old.map_or((self.now(), true), |old| (old.created, old.is_enabled));
+        let before = old.cloned().unwrap_or_else(|| ServiceAccount::new(secret.clone(), owner.clone(), self.now()));
+        let (policy, adds_only) = if keeps_policy { (before.policy, before.adds_only) } else { (policy, adds_only) };
         let new = ServiceAccount {
             secret,
             owner,
             policy,
             adds_only,
-            is_enabled: is_enabled.unwrap_or(was_enabled),
-            name,
-            description,
-            expires,
-            created,
+            is_enabled: is_enabled.unwrap_or(before.is_enabled),
+            name: name.unwrap_or(before.name),
+            description: description.unwrap_or(before.description),
+            expires: if keeps_end { before.expires } else { expires },
+            created: before.created,
         };
         if old != Some(&new) {
             self.check_root(&new.owner)?;
@@ -177,14 +189,21 @@ impl Admin<'_> {
         Ok(())
     }
 
-    async fn plan_key(&self, key: &AccessKey, planned: &mut Planned<'_>) -> Result<(), Failure> {
-        let (id, is_enabled) = (key.id.clone(), key.is_enabled);
+    async fn plan_key(
+        &self,
+        key: &AccessKey,
+        is_enabled: Option<bool>,
+        planned: &mut Planned<'_>,
+    ) -> Result<(), Failure> {
+        let id = key.id.clone();
         if self.service.is_root(id.as_str()) || planned.records.contains_key(&Name::Key(id.clone())) {
             return Err(taken(&id, "the root key, a user or a service account"));
         }
         let mut push =
             |told: String, request| planned.plan.0.push((told, Step::Catalog(CatalogRequest::AccessKeys(request))));
-        match self.service.query(query::access_keys(Some(id.clone()))).await?.first() {
+        let old = self.service.query(query::access_keys(Some(id.clone()))).await?.pop();
+        let is_enabled = is_enabled.unwrap_or_else(|| old.as_ref().is_none_or(|old| old.is_enabled));
+        match old {
             Some(old) if old.is_same(key) && old.is_enabled == is_enabled => {}
             Some(old) if old.is_same(key) => {
                 push(
@@ -197,7 +216,7 @@ impl Admin<'_> {
                 if old.is_some() {
                     push(format!("take back the key {id}"), KeyRequest::Remove { id: id.clone() });
                 }
-                push(format!("add the key {id}"), KeyRequest::Add(key.clone()));
+                push(format!("add the key {id}"), KeyRequest::Add(AccessKey { is_enabled, ..key.clone() }));
             }
         }
         Ok(())
