@@ -5,7 +5,7 @@ import json
 import unittest
 
 import urllib3
-from callers import BEHIND_PROXY, account, fill, join, may, state, unsigned
+from callers import BEHIND_PROXY, account, apply, fill, join, may, state, unsigned
 from harness import HTTP, LIMIT, Store, policy, scratch, until
 
 ADA, NIGHTLY = ("ada", "secret-from-variable"), ("nightly", "secret-from-file")
@@ -184,6 +184,26 @@ class Apply(unittest.TestCase):
         self.addCleanup(store.lode, "user", "enable", "ada")
         store.lode("user", "disable", "ada")
         self.assertEqual(self.changes(self.file), [])
+
+    def test_a_file_lifts_no_limit_that_it_does_not_name(self):
+        store, whose = self.store, {"user": None, "secret": "secret-of-key"}
+        read, kept = policy(("Allow", "s3:GetObject", "*")), {"name": "kept", "expires": "2099-01-01T00:00:00Z"}
+        key = {"id": "older", "secret": "secret-of-the-older-key", "access": "rights=read-write"}
+        apply(store, service_accounts=[whose | kept | {"id": "limited", "policy": read}, whose | {"id": "saver", "backup": {}}], keys=[key])
+        store.lode("key", "disable", "older")
+        self.assertEqual(apply(store, service_accounts=[whose | {"id": name} for name in ["limited", "saver"]], keys=[key]), [])
+        self.assertFalse(may(store.url, ("limited", whose["secret"]), "PUT", "photos/a"))
+        apply(store, service_accounts=[whose | {"id": "limited", "policy": None}])
+        self.assertTrue(may(store.url, ("limited", whose["secret"]), "PUT", "photos/a"))
+
+        wide, of_bucket = policy(("Allow", "s3:*", "*")), policy(("Deny", "s3:GetObject", "photos/*"))
+        of_bucket["Statement"][0]["Principal"] = {"AWS": "arn:aws:iam::000000000000:user/nightly"}
+        for lists in [
+            {"service_accounts": [whose | {"id": "false-saver", "backup": True, "policy": wide}]},
+            {"buckets": [{"name": "photos", "settings": {"policy": of_bucket}}]},
+        ]:
+            self.assertRegex(store.lode("apply", self.written(json.dumps(lists)), status=2), r"line 1\b")
+        self.assertEqual(store.call("PUT", "add-service-account", {"backup": True})[0], 400)
 
     def test_an_export_makes_a_new_store_alike(self):
         old, new = Store("disk", "--apply", self.file, variables=VARIABLES), Store()

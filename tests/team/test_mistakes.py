@@ -108,6 +108,14 @@ class Mistakes(unittest.TestCase):
         self.assertEqual(self.store.call("POST", "apply", {"text": json.dumps(declared)}, self.boss)[0], 400)
         self.assertTrue(may(self.url, of_root, "GET", "data/a"))
 
+    def test_a_key_with_all_rights_cannot_outlast_its_end(self):
+        end = {"expiration": "2098-01-01T00:00:00Z"}
+        for caller in [account(self.store, **end), assume(self.url, ROOT)]:
+            self.refuses(caller, "PUT", "add-service-account", {})
+            self.refuses(caller, "PUT", "add-service-account", {"targetUser": ROOT[0]})
+        for key in [account(self.store, owner, **end) for owner in [ROOT, self.boss]]:
+            self.refuses(key, "POST", "update-service-account", {"newExpiration": "2099-01-01T00:00:00Z"}, accessKey=key[0])
+
     def test_only_its_owner_changes_a_key(self):
         key, other = account(self.store, self.ada), self.store.user("bob", "readwrite")
         for change in [{"newSecretKey": "taken-over"}, {"newStatus": "off"}, {"newName": "mine"}]:

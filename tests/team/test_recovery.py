@@ -71,16 +71,24 @@ class Recovery(unittest.TestCase):
         self.catalog.mkdir()
         shutil.copy(self.store.folder / "backup.db", self.catalog / "catalog.db")
 
+    def known_commits(self):
+        return [file.read_bytes() for file in sorted(self.store.folder.glob("disk/**/catalogs/" + "[0-9a-f]" * 16))]
+
     def start(self):
         self.store.spawn()
         until("a user can read", self.only_kept_rights_work)
         until("the store is ready", lambda: unsigned("GET", f"{self.store.console}/readyz").status == 200)
 
-    def test_a_revocation_just_before_a_crash_survives_a_restore(self):
+    def test_a_revocation_survives_a_crash_and_a_restore(self):
         for name in ["disabled", "later"]:
             self.add(name)
         self.back_up()
         self.store.admin("PUT", "set-user-status", accessKey="disabled", status="disabled")
+        # A disk learns of commits a second later. The first news may have been on its way before the revocation.
+        for _ in range(2):
+            known = self.known_commits()
+            self.store.s3.put_object(Bucket="data", Key="b", Body=b"new")
+            until("the disk knows of a commit", lambda known=known: self.known_commits() != known)
         self.store.kill()
         self.restore()
         self.start()

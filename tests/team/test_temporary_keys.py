@@ -42,6 +42,8 @@ class TemporaryKeys(unittest.TestCase):
     def setUpClass(cls):
         cls.provider, cls.with_role = Provider(), Provider("with-role")
         variables = cls.provider.variables() | cls.with_role.variables("_ROLE", "MINIO_IDENTITY_OPENID_", ROLE_POLICY="readonly")
+        cls.twin, cls.asking = Provider("with-role"), Provider("asking")
+        variables |= cls.twin.variables("_TWIN", ROLE_POLICY="writeonly") | cls.asking.variables("_ASKING", CLAIM_USERINFO="on")
         cls.store = Store("disk", *BEHIND_PROXY, variables=variables)
         cls.addClassCleanup(cls.store.stop)
         cls.url = cls.store.url
@@ -149,6 +151,24 @@ class TemporaryKeys(unittest.TestCase):
         self.assertEqual([self.rights(key) for key in [wide, again]], [[True, True, False]] * 2)
         self.assertEqual(code_of(web_identity, url=self.url, token=token(0, None)), "InvalidParameterValue")
         self.assertEqual(self.rights(wide), [False] * 3)
+
+    def test_two_providers_with_one_client_id_keep_their_roles(self):
+        arn = "arn:minio:iam:::role/" + encoded(sha1(b"with-role").digest())
+        keys = [key_in(web_identity(self.url, provider.token(), RoleArn=arn)) for provider in [self.with_role, self.twin]]
+        self.assertEqual([self.rights(key) for key in keys], [[True, True, False], [False, False, True]])
+
+    def test_a_removed_policy_does_not_return_to_a_person_with_its_name(self):
+        self.store.admin("PUT", "add-canned-policy", policy(("Allow", "s3:PutObject", "*")), name="passing")
+        key = key_in(web_identity(self.url, self.provider.token(sub="passing", policy="readonly,passing")))
+        self.assertEqual(self.rights(key), [True, True, True])
+        self.store.admin("DELETE", "remove-canned-policy", name="passing")
+        self.store.admin("PUT", "add-canned-policy", policy(("Allow", "s3:*", "*")), name="passing")
+        self.assertEqual(self.rights(key), [True, True, False])
+
+    def test_a_login_that_cannot_ask_for_the_claims_takes_no_rights_away(self):
+        key = key_in(web_identity(self.url, self.asking.token(iat=int(time.time()) - 10)))
+        self.assertIsNotNone(code_of(web_identity, url=self.url, token=self.asking.token(policy=None)))
+        self.assertEqual(self.rights(key), [True, True, True])
 
     def test_keys_work_after_a_restart_until_the_secret_changes(self):
         bob = self.store.user("bob", "readwrite")
