@@ -1,7 +1,8 @@
 //! Who a client is, whichever interface it uses.
 //!
-//! This floor has access keys, users, temporary keys and single sign-on. It decides what a key grants, when failed logins are slowed down, and which client is served when the server
-//! is busy. It may use the floors up to `cluster`. Signatures and bucket policies are in [`s3`](crate::s3).
+//! This floor has access keys, users, temporary keys and single sign-on. It decides what a key grants, when failed logins are
+//! slowed down, and which client is served when the server is busy. It may use the floors up to `cluster`. Signatures
+//! and bucket policies are in [`s3`](crate::s3).
 
 pub mod access_key;
 pub mod failed_logins;

@@ -27,7 +27,7 @@
 //! | [`http`] | ranges, conditions, digests, refusals, and how a transfer ends |
 //! | [`redundancy`] | copies, shards, and where they go |
 //! | [`cluster`] | the bus, heartbeats, expiry, health and locate |
-//! | [`auth`] | access keys, failed logins, fair shares |
+//! | [`auth`] | access keys, users, single sign-on, failed logins, fair shares |
 //! | [`catalog`] | which versions exist: requests, answers, and the rules that all databases share |
 //! | [`data_server`] | the machine that stores blobs; segments; the disks of one process |
 //! | [`s3`] | the protocol: calls, signatures, policies, documents |

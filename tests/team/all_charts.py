@@ -171,7 +171,9 @@ class Both(unittest.TestCase):
             rights = self.same_rights([*names, None], ["app", "logs", "vault"])
             self.assertEqual([one for one in rights["web-narrow"] if one.endswith("/a")], ["GET /app/a", "GET /app/ada/a"])
             self.assertEqual([one for one in rights["ada-key"] if one.startswith("PUT")], ["PUT /app/ada/a"])
-            self.assertIn("GET /site/a", self.same_rights([None], ["site"])[None])
+            # In the policy of a bucket, only MinIO lets ListBucket include versions.
+            ours, theirs = (set(found[None]) for found in self.on_both(Side.rights, [None], ["site"]))
+            self.assertEqual((ours - theirs, theirs - ours, "GET /site/a" in ours), (set(), {"GET /site?versions"}, True))
 
     def test_the_job_of_bitnamis_chart(self):
         users = {"web": (["app", "logs"], "enable"), "ada": (["homes"], "enable"), "bob": ([], "enable"), "eve": (["readwrite"], "disable")}

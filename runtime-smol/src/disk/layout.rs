@@ -405,7 +405,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let mut stat = rustix::fs::statvfs(dir.path()).unwrap();
         (stat.f_frsize, stat.f_blocks, stat.f_bavail) = (4096, 100, 50);
-        for (files, free, free_bytes) in [(1000, 1, 50 * 4096), (1000, 0, 0), (0, 0, 50 * 4096)] {
+        for (files, free, free_bytes) in [(1000, 9, 50 * 4096), (1000, 1, 0), (1000, 0, 0), (0, 0, 50 * 4096)] {
             (stat.f_files, stat.f_favail) = (files, free);
             assert_eq!(space_of(&stat), Space { free_bytes, total_bytes: 100 * 4096 });
         }

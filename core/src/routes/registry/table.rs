@@ -138,7 +138,7 @@ pub static ROUTES: &[Route] = &[
         .told("Log out", &[(204, "The cookie is removed.")]),
     route("GET", "/console/sign-on", Right::Anybody, "sign-on", SignOn, Console)
         .told("List the providers of single sign-on", &[(200, "`{providers: [{name, display_name}]}`")]),
-    route("POST", "/console/sign-on", Right::OwnPage, "sign-on", SignOn, ConsoleAndCatalog)
+    route("POST", "/console/sign-on", Right::OwnPage, "sign-on", SignOn, Console)
         .told("Begin a login at the provider in the JSON body `{provider}`", &[(200, "`{url, verifier}`"), (503, "It does not answer.")]),
     route("GET", "/oauth_callback", Right::Anybody, "console", File, Console)
         .told("Open the console after a login at a provider", &[(200, "Its page, which ends the login.")]),

@@ -308,7 +308,7 @@ With any of them, --cors-origin is every origin by default.
 Single sign-on by OpenID Connect; MINIO_IDENTITY_OPENID_… counts like LODE_OPENID_…:
   LODE_OPENID_CONFIG_URL                 https://…/.well-known/openid-configuration
   LODE_OPENID_CLIENT_ID, …_CLIENT_SECRET this store as a client of the provider
-  LODE_OPENID_CLAIM_NAME                 the claim that names a person's policies [default: policy]
+  LODE_OPENID_CLAIM_NAME                 the claim that names policies [default: policy]
   LODE_OPENID_ROLE_POLICY                instead: the policies of everybody who signs on
-  LODE_CONSOLE_URL                       the provider sends browsers back to this and /oauth_callback
+  LODE_CONSOLE_URL                       browsers come back to this address and /oauth_callback
 ";

@@ -208,12 +208,14 @@ pub(crate) enum AccessAction {
 
 A file:
   {
-    "buckets": [{"name": "photos", "versioning": "Enabled", "quota": "100GiB"}, {"name": "www", "public": "read"}],
+    "buckets": [{"name": "photos", "versioning": "Enabled", "quota": "100GiB"},
+                {"name": "www", "public": "read"}],
     "policies": [{"name": "photos", "document": {"Version": "2012-10-17", "Statement": [
-      {"Effect": "Allow", "Action": "s3:*", "Resource": ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"]}]}}],
+      {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::photos/*"}]}}],
     "groups": [{"name": "staff", "policies": ["photos"]}],
     "users": [{"name": "ada", "secret": {"env": "ADA_SECRET"}, "groups": ["staff"]}],
-    "service_accounts": [{"id": "nightly", "user": "ada", "secret": {"file": "nightly.txt"}, "backup": {"buckets": ["photos"]}}]
+    "service_accounts": [{"id": "nightly", "user": "ada", "secret": {"file": "nightly.txt"},
+                          "backup": {"buckets": ["photos"]}}]
   }"#)]
 pub(crate) struct ApplyArgs {
     /// The file, in JSON; - for standard input

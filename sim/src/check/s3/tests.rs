@@ -113,7 +113,9 @@ fn keys_policies_and_quotas_work_after_some_seconds() {
     let key = set(1, Facet::Key, None, Value::New);
     let write = |second| vec![(second, Signer::User, put(1), done(""))];
     let revoked = set(2, Facet::Key, None, Value::Off);
-    holds(&[&key, &revoked, &write(8)]);
+    // This key is a user, whose rights end sooner than those of an access key.
+    holds(&[&key, &revoked, &write(3)]);
+    assert_eq!(blamed(&[&key, &revoked, &write(5)]), ["s3_access"]);
     let (denied, full) = (Value::Policy(S3Policy::DenyPuts), Value::Number(7));
     for change in [revoked, set(2, Facet::Policy, None, denied), set(2, Facet::Quota, None, full)] {
         assert_eq!(blamed(&[&key, &change, &write(10)]), ["s3_access"]);

@@ -162,9 +162,11 @@ impl<'a> RequestContext<'a> {
 
     /// What the client also needs permission for because the new object gets a lock.
     pub(in crate::s3::access) fn actions_on_locks(&self, need: &Need<'_>) -> [Option<&'static str>; 2] {
+        if need.is_source() || !stores_headers(need.call) {
+            return [None; 2];
+        }
         // A malformed lock is refused later.
-        let lock = Lock::of_upload(self.head).ok().filter(|_| !need.is_source() && stores_headers(need.call));
-        let lock = lock.unwrap_or_default();
+        let lock = Lock::of_upload(self.head).unwrap_or_default();
         [lock.retention.map(|_| "PutObjectRetention"), lock.legal_hold.map(|_| "PutObjectLegalHold")]
     }
 

@@ -21,7 +21,7 @@ fn variable_at(text: &str) -> Option<(&'static str, Option<&'static str>)> {
 
 /// The rest of the text from each place at which a variable could begin.
 fn beginnings(text: &str) -> impl Iterator<Item = &str> {
-    text.match_indices("${").filter_map(|(at, _)| text.get(at..))
+    text.match_indices('$').filter_map(|(at, _)| text.get(at..)).filter(|rest| rest.starts_with("${"))
 }
 
 pub(super) fn has_variable(text: &str) -> bool {
