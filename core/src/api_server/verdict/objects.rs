@@ -44,7 +44,8 @@ impl Judge<'_> {
                 "Some data cannot be read: {} no copy or too few shards on working disks.",
                 counted(tally.without_copy, "version or part has", "versions or parts have")
             );
-            let remedy = match (self.has(&OF_DISKS[..4]), is_current) {
+            // A disk that is only silent so far may have them.
+            let remedy = match (self.has(&OF_DISKS[..4]) || self.has(&[Cause::DiskSlow]), is_current) {
                 (true, _) => BRING_BACK,
                 (false, false) => "This is the last count; the next one may find them.",
                 (false, true) => {

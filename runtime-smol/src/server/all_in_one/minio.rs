@@ -65,8 +65,8 @@ impl Variables {
     }
 
     /// The names of those that have no effect.
-    pub(super) fn ignored(self) -> Vec<String> {
-        self.unread.into_keys().filter(|name| !Provider::reads(name)).collect()
+    pub(super) fn ignored(self, has_providers: bool) -> Vec<String> {
+        self.unread.into_keys().filter(|name| !(has_providers && Provider::reads(name))).collect()
     }
 
     fn take(&mut self, name: &str) -> Option<String> {

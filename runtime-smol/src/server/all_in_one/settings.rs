@@ -95,6 +95,7 @@ impl Settings {
         if is_cors_of_minio {
             cors.extend("*".parse::<CorsOrigin>());
         }
+        let providers = providers::of_environment()?;
         let files = args.tls.read()?;
         let tls = || files.clone().map(|files| args.tls.mode.server(files));
         let given_key = cluster_key::of_server(&args.cluster_key)?;
@@ -116,7 +117,6 @@ impl Settings {
             domains,
             buckets,
             declared: args.apply.as_deref().map(declared_file::read).transpose()?.map(|file| file.declared),
-            providers: providers::of_environment()?,
             cors,
             tls: tls(),
             console_tls: tls().filter(|_| args.tls.interfaces == Interfaces::All),
@@ -127,7 +127,8 @@ impl Settings {
             credentials,
             cluster,
             is_cors_of_minio,
-            ignored: minio.ignored(),
+            ignored: minio.ignored(!providers.is_empty()),
+            providers,
         })
     }
 

@@ -101,7 +101,7 @@ fn about_upkeep() -> impl Strategy<Value = UpkeepRequest> {
             RunRequest::SkipNumbers { bucket, last }
         ))),
         about_runs().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Run(request))),
-        about_identities().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Identity(request))),
+        about_identities().prop_map(|request| UpkeepRequest::Lease(LeaseRequest::Identity(request.into()))),
     ]
 }
 

@@ -67,6 +67,7 @@ pub(super) const PLAIN: Table = &[
     // These belong to the address of the console, whose table is in `tests/console/test_sessions.py`.
     ("GET /", OPERATORS),
     ("POST /session", OPERATORS),
+    ("GET /oauth_callback", OPERATORS),
     ("GET /console/s3?/photos/a", OPERATORS),
     // These belong to data servers.
     ("GET /blobs/", OPERATORS),
