@@ -105,12 +105,14 @@ async fn losses(engine: &Engine<Node>, server: &ServerAddress, search: Search) -
     let page = listed(engine, server, &search).await?;
     let is_first = search == Search::default();
     let is_unlisted = is_first && page.is_empty();
-    if is_unlisted && !is_known(engine, server).await {
+    // After a recovery without this server, the catalog lists only the copies that it knew before.
+    let is_unknown = is_first && may_hold_unlisted(engine, server).await?;
+    // The other data servers may never have heard of one that a recovery has left out.
+    let may_be_left_out = is_unknown && engine.own.catalog.is_some();
+    if is_unlisted && !may_be_left_out && !is_known(engine, server).await {
         let message = format!("{server} is not a data server of this cluster: `lode status` shows their addresses");
         return Ok(Reply::error(StatusCode::NotFound, "no_such_server", &message));
     }
-    // After a recovery without this server, the catalog lists only the copies that it knew before.
-    let is_unknown = is_first && may_hold_unlisted(engine, server).await?;
     let on_server = if search.reads_all { &[] } else { &page[..] };
     let readable = readable_elsewhere(engine, on_server).await;
     let lost: BTreeSet<_> =

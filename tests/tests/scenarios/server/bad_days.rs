@@ -150,12 +150,12 @@ fn deleting_objects_in_parts_makes_room_whatever_the_reserve() {
     let disk = SmallDisk::mount(100 << 20);
     let store = on_small_disk(&disk, &["--reserve", "20MiB"]);
     let mut count = 0;
-    while rustix::fs::statvfs(disk.path()).is_ok_and(|disk| disk.f_bavail * disk.f_frsize > 19 << 20)
-        && store.page("/readyz").status == 200
-    {
+    while rustix::fs::statvfs(disk.path()).is_ok_and(|disk| disk.f_bavail * disk.f_frsize > 26 << 20) {
         super::redundancy::upload(&store, &format!("/photos/{count}"));
         count += 1;
     }
+    // An upload that reaches the reserve could be refused at any of its steps.
+    fs::write(disk.path().join("other"), vec![1; 7 << 20]).unwrap();
     assert_says(&store.await_cause("disk_full"), &["Delete objects"]);
     let is_balanced_to = lode_tests::http::get(store.s3, "/minio/health/ready").status() == 200;
     assert!(is_balanced_to && store.page("/readyz").status == 503);

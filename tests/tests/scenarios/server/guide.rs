@@ -49,6 +49,8 @@ fn a_store_grows_to_a_cluster_and_recovers_a_stale_and_a_lost_catalog() {
     }
     let examples = [("/mnt/d1 /mnt/d2", ""), ("cluster.key", key), ("10.0.0.11:9002", &address)];
     store.options = words(MACHINES, "lode server", &examples).into_iter().map(Into::into).collect();
+    // The guide's other machines would take the third copy.
+    store.options.extend(["--copies", "2"].map(Into::into));
     store.start();
     store.await_health();
     assert_holds(&store, 0..10);
