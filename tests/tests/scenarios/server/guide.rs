@@ -2,13 +2,14 @@
 
 use std::process::Command;
 
+use lode_tests::base::wait;
 use lode_tests::lode;
 use lode_tests::peers::broker::Broker;
 use lode_tests::peers::postgres::Postgres;
 use lode_tests::server::OneMachine;
 use lode_tests::verdict::{Judged as _, commands};
 
-use super::{assert_holds, fill, filled, printed};
+use super::{LIMIT, assert_holds, fill, filled, printed};
 
 const MACHINES: &str = include_str!("../../../../runtime-smol/docs/machines.md");
 const BACKUP: &str = include_str!("../../../../runtime-smol/docs/backup.md");
@@ -54,6 +55,10 @@ fn a_store_grows_to_a_cluster_and_recovers_a_stale_and_a_lost_catalog() {
     store.start();
     store.await_health();
     assert_holds(&store, 0..10);
+    // Within seconds, the root key takes the place of the key that one machine has for its copy of the settings.
+    let mut search = Command::new("grep");
+    search.args(["-rq", "lode-settings 1", folder]);
+    wait::until_true(LIMIT, "the settings are copied again", || search.status().is_ok_and(|status| status.success()));
 
     let recover = |store: &OneMachine, cause: &str| {
         let advice = store.await_cause(cause);
