@@ -36,6 +36,7 @@ MISTAKES = {
     '"users": [{"name": "eve"}]': "needs a secret",
     '"users": [{"name": "eve", "secret": "hidden"}]': "secret",
     '"users": [{"name": "eve", "secret": {"env": "UNSET"}}]': "UNSET",
+    '"users": [{"name": "eve", "secret": "${EVE_SECRET}"}]': "env",
     '"users": [{"name": "eve", "secret": {"file": "missing.txt"}}]': "missing.txt",
     '"users": [{"name": "eve", "secret": "hidden-secret", "enabled": "yes"}]': "true or false",
     '"users": [{"name": "eve", "secret": "hidden-secret", "policies": ["missing"]}]': "missing",

@@ -294,6 +294,10 @@ fn read_key(node: Node<'_>, find: FindSecret<'_>) -> Result<(AccessKey, Option<b
 }
 
 fn secret(node: Node<'_>, find: FindSecret<'_>) -> Result<SecretKey, Mistake> {
+    // Taken as it is, such a secret would be easy to guess.
+    if node.text().is_ok_and(|text| text.starts_with("${") && text.ends_with('}')) {
+        return Err(node.mistake(r#"variables are not replaced in a text: write {"env": "NAME"}"#));
+    }
     let text = node.text().or_else(|_| {
         let source = match node.members().ok().as_deref() {
             Some([(kind, name)]) if kind == "env" => SecretSource::Variable(name.text()?),

@@ -27,7 +27,7 @@ pub(crate) fn read(file: &Path) -> Result<DeclaredFile, Failure> {
         let secret = match source {
             SecretSource::Variable(name) => {
                 let value = std::env::var(name).ok().filter(|value| !value.is_empty());
-                value.ok_or_else(|| format!("the variable {name} is not set"))?
+                value.ok_or_else(|| format!("the variable {name} is not set, or is empty"))?
             }
             SecretSource::File(path) => {
                 secret_in(&file.with_file_name("").join(path)).map_err(|failure| failure.to_string())?

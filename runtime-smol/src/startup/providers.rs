@@ -1,7 +1,10 @@
 //! The providers of single sign-on, from the variables of the process.
 
+use std::collections::BTreeMap;
+
 use lode_core::auth::openid::{Provider, Redirect};
 
+use super::declared_file::secret_in;
 use super::failure::Failure;
 
 /// Reads them, and calls none.
@@ -11,7 +14,15 @@ use super::failure::Failure;
 pub(crate) fn of_environment() -> Result<Vec<Provider>, Failure> {
     let text = |text: std::ffi::OsString| text.to_string_lossy().trim().to_owned();
     let all = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
-    Provider::all_of(&all.filter(|(_, value)| !value.is_empty()).collect()).map_err(Failure::Usage)
+    let mut variables = BTreeMap::new();
+    for (name, value) in all.filter(|(_, value)| !value.is_empty()) {
+        match name.strip_suffix("_FILE").filter(|name| name.contains("_OPENID_CLIENT_SECRET") && Provider::reads(name))
+        {
+            Some(name) => variables.insert(name.to_owned(), secret_in(value.as_ref())?),
+            None => variables.insert(name, value),
+        };
+    }
+    Provider::all_of(&variables).map_err(Failure::Usage)
 }
 
 /// Logs what clients and the operator need to know about each.
