@@ -51,10 +51,12 @@ use async_io::Timer;
 use futures::future::{BoxFuture, join3};
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiInput;
+use lode_core::auth::openid::Provider;
 use lode_core::base::address::{DiskId, ServerAddress};
 use lode_core::cluster::config::ApiConfig;
 use lode_core::cluster::wire::FolderName;
 use lode_core::data_server::disk_set::DiskSet;
+use lode_core::s3::declared::Declared;
 use lode_core::s3::encryption::OperatorKeys;
 use lode_core::s3::health::HealthCheck;
 use lode_core::s3::proxy::TrustedProxies;
@@ -93,8 +95,6 @@ use crate::node::data_client::failure;
 use crate::node::engine::Engine;
 use crate::node::start::{ReservedPort, StartError, fresh_incarnation};
 use crate::tls::{ServerTls, Trust};
-use lode_core::auth::openid::Provider;
-use lode_core::s3::declared::Declared;
 
 /// How often connections to data servers are checked for having been idle too long.
 const IDLE_SWEEP_PERIOD: Duration = Duration::from_secs(10);

@@ -34,7 +34,7 @@ pub struct Token {
     pub expires: WallTime,
     /// A policy that must allow each request, too.
     pub policy: Option<String>,
-    /// Named policies of which one must allow each request, too: those that a provider has given for this login.
+    /// The policies that the provider names for this login. One of them must also allow each request.
     pub named: Option<BTreeSet<Label>>,
 }
 

@@ -62,11 +62,6 @@ impl Admin {
     }
 }
 
-/// Whether the server has refused a call with this code.
-fn has_code(failure: &Failure, code: &str) -> bool {
-    failure.code() == code
-}
-
 /// The items of a list, or of a text with commas, as MinIO has both.
 fn names(value: &Value) -> Vec<&str> {
     let listed = value.as_array().into_iter().flatten().filter_map(Value::as_str);

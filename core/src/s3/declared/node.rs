@@ -1,4 +1,4 @@
-//! The values of a JSON file, each of which knows its line.
+//! Reads the values of a JSON file with their line numbers.
 
 use alloc::collections::BTreeMap;
 use alloc::format;

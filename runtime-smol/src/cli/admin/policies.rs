@@ -5,7 +5,7 @@ use lode_core::auth::access_key::KeyId;
 use lode_core::auth::identity::Label;
 use serde_json::{Value, json};
 
-use super::{Admin, has_code, listed, names};
+use super::{Admin, listed, names};
 use crate::cli::table::{Cell, Table};
 use crate::startup::args::{Attachment, PolicyAction};
 use crate::startup::declared_file::text_of;
@@ -60,7 +60,7 @@ async fn attach(admin: &Admin, args: &Attachment, verb: &str, output: Output) ->
     let policies: Vec<_> = args.policies.iter().map(Label::as_str).collect();
     let body = json!({ "user": user, "group": group, "policies": policies }).to_string();
     let is_changed = match admin.call(Method::Post, &format!("idp/builtin/policy/{verb}"), &[], &body).await {
-        Err(failure) if has_code(&failure, "XMinioAdminPolicyChangeAlreadyApplied") => false,
+        Err(failure) if failure.code() == "XMinioAdminPolicyChangeAlreadyApplied" => false,
         outcome => outcome.map(|_| true)?,
     };
     let (holder, has) = (user.or(group).unwrap_or_default(), if verb == "attach" { "has" } else { "does not have" });

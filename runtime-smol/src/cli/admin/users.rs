@@ -5,7 +5,7 @@ use lode_core::auth::identity::Label;
 use lode_smol::catalog::root_key::RootKey;
 use serde_json::{Map, Value, json};
 
-use super::{Admin, has_code, listed, names, status};
+use super::{Admin, listed, names, status};
 use crate::cli::table::{Cell, Table};
 use crate::startup::args::{OneUser, UserAction, WithSecret};
 use crate::startup::declared_file::secret_in;
@@ -70,7 +70,7 @@ async fn add(
             );
             return Err(Failure::Refused { status: 409, code: "user_exists".to_owned(), message });
         }
-        Err(failure) if has_code(&failure, "XMinioAdminNoSuchUser") => {}
+        Err(failure) if failure.code() == "XMinioAdminNoSuchUser" => {}
         Err(failure) => return Err(failure),
     }
     // A mistyped policy must not leave half a user.

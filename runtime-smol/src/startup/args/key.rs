@@ -107,7 +107,7 @@ pub(crate) struct CreateKeyArgs {
     #[arg(long, value_name = "FILE", conflicts_with_all = ["read_only", "write_only", "buckets", "prefixes"])]
     pub(crate) policy: Option<PathBuf>,
 
-    /// How long the key works, such as 90d [default: for ever]
+    /// How long the key works, such as 90d [default: no limit]
     #[arg(long, value_name = "DURATION")]
     pub(crate) expires: Option<humantime::Duration>,
 
