@@ -13,8 +13,11 @@ pub(crate) mod encryption;
 pub(crate) mod flood_log;
 pub mod liveness;
 pub(crate) mod mailbox;
+#[doc(hidden)]
+pub mod poller;
 pub mod shutdown;
 #[cfg(test)]
 pub(crate) mod small_disk;
+pub(crate) mod system;
 pub(crate) mod url_text;
 pub mod workers;

@@ -34,6 +34,7 @@ use self::reactor::Reactor;
 pub use self::socket::Socket;
 use self::time_slice::{SmallRequests, TimeSlice};
 pub(crate) use self::yielding::let_others_go_first;
+use super::poller::Events;
 
 /// How many tasks run before we check the sockets again, and before a task that moves a large body gets its turn. Such
 /// a turn takes up to a millisecond.
@@ -161,7 +162,7 @@ fn reactor_of_others() -> io::Result<Arc<Reactor>> {
     let shared = Arc::clone(SHARED.get_or_init(|| Arc::clone(&fresh)));
     if Arc::ptr_eq(&fresh, &shared) {
         thread::Builder::new().name("lode-sockets".to_owned()).spawn(move || {
-            let mut events = Vec::new();
+            let mut events = Events::default();
             loop {
                 fresh.turn(&mut events);
             }
@@ -201,7 +202,7 @@ impl Worker {
             },
             tasks
         ));
-        let mut events = Vec::new();
+        let mut events = Events::default();
         let mut slice = TimeSlice::begin();
         loop {
             self.here.reactor.hush();

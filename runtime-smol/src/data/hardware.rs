@@ -3,18 +3,18 @@
 //! The name of the machine comes from the random number that the kernel draws when it boots. Containers of one machine
 //! share it, although each has its own host name. Clones of a virtual machine do not, although they may have the same
 //! `/etc/machine-id` and host name. The name changes with each boot, which does no harm: it is stored nowhere, and all
-//! data servers of the machine start anew.
+//! data servers of the machine start anew. On macOS, it comes from the host name.
 //!
 //! The disk is the device below the partitions and logical volumes, or several joined by `+`. In case of doubt, two
 //! folders get the same name.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use lode_core::redundancy::placement::hardware::{HardwareName, MAX_NAME_BYTES};
 
+#[cfg(target_os = "linux")]
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const MOUNTS: &str = "/proc/self/mountinfo";
 const SYS: &str = "/sys";
@@ -24,7 +24,10 @@ const MOST_LAYERS: usize = 8;
 
 /// The name of this machine; `None` if the system does not tell it.
 pub(super) fn machine() -> Option<HardwareName> {
-    let boot = fs::read_to_string(BOOT_ID).ok()?;
+    let boot = cfg_select! {
+        target_os = "linux" => fs::read_to_string(BOOT_ID).ok()?,
+        _ => rustix::system::uname().nodename().to_string_lossy().into_owned(),
+    };
     // Heartbeats are no place for the number itself: other programs derive secrets from it.
     blake3::hash(boot.trim().as_bytes()).to_hex().get(..8)?.parse().ok()
 }
@@ -48,7 +51,7 @@ pub(super) fn file_system(folder: &Path) -> Option<HardwareName> {
 }
 
 fn device_number(folder: &Path) -> Option<String> {
-    let device = fs::metadata(folder).ok()?.dev();
+    let device = rustix::fs::stat(folder).ok()?.st_dev;
     Some(format!("{}:{}", rustix::fs::major(device), rustix::fs::minor(device)))
 }
 

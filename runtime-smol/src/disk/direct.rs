@@ -15,6 +15,7 @@ use rustix::io::Errno;
 use super::file_system::writes_in_place;
 use super::pool::Pool;
 use crate::base::chunks::{Buffer, CHUNK_BYTES, PAGE_BYTES};
+use crate::base::system;
 
 /// Shorter bodies go through the page cache. They gain little, and are often read soon.
 pub(super) const DIRECT_FROM_BYTES: u64 = 2 << 20;
@@ -50,7 +51,7 @@ impl DirectWriter {
     /// `None` if the file is better written through the page cache.
     pub(super) fn begin(file: &Arc<OwnedFd>, pool: &Pool, upload: &Arc<LargeUploads>) -> Option<Self> {
         let has_room = Arc::strong_count(&upload.0) <= 1 + MOST_UPLOADS;
-        (has_room && writes_in_place(file.as_fd()) && fcntl_setfl(file, OFlags::DIRECT).is_ok()).then(|| Self {
+        (has_room && writes_in_place(file.as_fd()) && system::bypass_cache(file).is_ok()).then(|| Self {
             target: Arc::new((Arc::clone(file), Arc::clone(upload))),
             pool: pool.clone(),
             offset: 0,

@@ -7,6 +7,8 @@ use lode_core::base::name::ObjectName;
 use lode_core::data_server::messages::DiskFailure;
 use rustix::io::Errno;
 
+use crate::base::system;
+
 /// What went wrong in a blob store.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
@@ -229,11 +231,8 @@ pub(super) const fn passes(error: Errno) -> bool {
 }
 
 /// Whether an error is one of those that [`passes`] names for damage.
-pub(super) const fn is_damage(error: Errno) -> bool {
-    matches!(
-        error,
-        Errno::IO | Errno::UCLEAN | Errno::BADMSG | Errno::BADE | Errno::NODATA | Errno::ILSEQ | Errno::REMOTEIO
-    )
+pub(super) fn is_damage(error: Errno) -> bool {
+    system::DAMAGE.contains(&error)
 }
 
 impl StoreError {

@@ -8,6 +8,7 @@ use rustix::fs::{Timespec, Timestamps, UTIME_NOW};
 use rustix::io::{Errno, retry_on_intr};
 
 use super::error::{Doing, StoreError};
+use crate::base::system;
 
 /// The first kernel whose syncfs(2) reports earlier writes that failed.
 const FIRST_KERNEL: (u32, u32) = (5, 8);
@@ -43,16 +44,16 @@ pub(super) fn writes_in_place(file: BorrowedFd<'_>) -> bool {
 }
 
 fn kind_of(file: BorrowedFd<'_>) -> Option<u32> {
-    rustix::fs::fstatfs(file).ok().and_then(|stat| u32::try_from(stat.f_type).ok())
+    rustix::fs::fstatfs(file).ok().and_then(|stat| system::file_system_type(&stat))
 }
 
 /// Makes everything that was written to the file system of this folder durable.
 pub(super) fn sync_all(folder: BorrowedFd<'_>) -> Result<(), Errno> {
-    retry_on_intr(|| rustix::fs::syncfs(folder))?;
+    retry_on_intr(|| system::sync_file_system(folder))?;
     // Before Linux 5.17, syncfs(2) does not report whether the file system's own journal was written. So we add one
     // more change to that journal, and sync it: that reports it.
     retry_on_intr(|| rustix::fs::futimens(folder, &TOUCHED))?;
-    retry_on_intr(|| rustix::fs::fsync(folder))
+    retry_on_intr(|| system::sync_all(folder))
 }
 
 /// Makes the entries of a folder durable.

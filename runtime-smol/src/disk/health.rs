@@ -10,12 +10,13 @@ use std::time::{Duration, Instant};
 use lode_core::base::name::ObjectName;
 use lode_core::data_server::segments::SegmentId;
 use lode_core::data_server::unreadable::{Trial, Unreadable};
-use rustix::fs::{Advice, Dir, Mode, OFlags};
+use rustix::fs::{Dir, Mode, OFlags};
 use rustix::io::Errno;
 
 use super::error::{Damage, Doing, StoreError, passes};
 use super::layout::{BlobPath, FolderId, Layout, SEGMENTS, Tree};
 use super::pool::Pool;
+use crate::base::system;
 
 /// How long we wait before we try a broken disk again. Each file may take it half a minute.
 const BROKEN_FOR: Duration = if cfg!(test) { Duration::from_millis(20) } else { Duration::from_secs(5) };
@@ -172,8 +173,7 @@ fn can_read(path: &Path) -> bool {
 /// Reads the end of a file from the disk, even if it is in the page cache.
 fn read_from_disk(file: &OwnedFd) -> Result<(), Errno> {
     let length = u64::try_from(rustix::fs::fstat(file)?.st_size).unwrap_or(0);
-    // This evicts the file from the page cache, except for data that is not on the disk yet.
-    rustix::fs::fadvise(file.as_fd(), 0, None, Advice::DontNeed)?;
+    system::evict(file.as_fd(), 0, None)?;
     let mut end = [0; TRIED_BYTES];
     rustix::io::pread(file, &mut end, length.saturating_sub(TRIED_BYTES as u64)).map(drop)
 }

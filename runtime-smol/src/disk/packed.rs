@@ -20,7 +20,7 @@ use lode_core::base::time::WallTime;
 use lode_core::data_server::segments::{FileName, Index, NewBlob, Place, SegmentId};
 use lode_core::object::BlobId;
 use lru::LruCache;
-use rustix::fs::{Advice, AtFlags, Mode, OFlags};
+use rustix::fs::{AtFlags, Mode, OFlags};
 use rustix::io::Errno;
 use rustix::process::{Resource, getrlimit};
 
@@ -30,6 +30,7 @@ use super::format::{Tail, metadata};
 use super::pool::DroppedOnPool;
 use super::positioned::{read_if_cached, read_range};
 use super::{Shared, locked};
+use crate::base::system;
 
 /// The longest body that is packed. With the longest description, it is well below the limit of a record.
 pub(crate) const MAX_BODY_BYTES: u64 = 64 << 10;
@@ -210,13 +211,13 @@ impl Shared {
             return Ok(file);
         }
         // To update the time of access, even a read from the cache would wait for the disk. Only the owner may skip that.
-        let opened = match self.open_in_segments(segment.file(), OFlags::RDONLY | OFlags::NOATIME) {
+        let opened = match self.open_in_segments(segment.file(), OFlags::RDONLY | system::KEEP_ACCESS_TIME) {
             Err(Errno::PERM) => self.open_in_segments(segment.file(), OFlags::RDONLY),
             opened => opened,
         };
         let file = Arc::new(DroppedOnPool::new(opened?, &self.pool));
         // Otherwise even a read from the cache may start read-ahead, and wait for the device.
-        let _only_advice = rustix::fs::fadvise(file.get(), 0, None, Advice::Random);
+        let _only_advice = system::stop_reading_ahead(file.get());
         locked(&self.packed.open).put(segment, Arc::clone(&file));
         // Compaction may have removed it just now.
         if self.segment_length(segment.file()) == Ok(0) {

@@ -1,14 +1,14 @@
 //! Reads and writes at a position that always process all bytes. The reads do not block the executor if the disk is
 //! needed.
 
-use std::io::IoSliceMut;
 use std::ops::DerefMut;
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 
-use rustix::io::{Errno, ReadWriteFlags};
+use rustix::io::Errno;
 
 use super::pool::Pool;
+use crate::base::system;
 
 /// Fills `buffer` with the bytes at `offset`. Also returns their number, which is lower only at the end of the file.
 ///
@@ -102,7 +102,7 @@ enum Cached {
 fn read_now(file: &OwnedFd, buffer: &mut [u8], offset: u64) -> Result<usize, Errno> {
     #[cfg(test)]
     let buffer = bad_sectors::before(file, buffer, offset).map_err(|_| Errno::AGAIN)?;
-    rustix::io::preadv2(file, &mut [IoSliceMut::new(buffer)], offset, ReadWriteFlags::NOWAIT)
+    system::read_without_waiting(file, buffer, offset)
 }
 
 fn read_cached(read_now: ReadNow, file: &OwnedFd, buffer: &mut [u8], offset: u64) -> Result<Cached, Errno> {
@@ -199,8 +199,8 @@ mod tests {
     fn the_part_that_is_not_cached_is_read_on_the_pool() {
         let bytes: Vec<u8> = (0..1_000_000_u32).flat_map(u32::to_le_bytes).collect();
         let file = file_with(&bytes);
-        rustix::fs::fsync(&file).unwrap();
-        rustix::fs::fadvise(&file, 4096, None, rustix::fs::Advice::DontNeed).unwrap();
+        system::sync_all(&file).unwrap();
+        system::evict(&file, 4096, None).unwrap();
         let read = smol::block_on(read_at(&file, vec![9; bytes.len()], 0, &Pool::default())).map(filled).unwrap();
         assert!(read == bytes);
         let mut half = bytes.clone();

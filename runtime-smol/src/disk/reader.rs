@@ -11,7 +11,7 @@ use lode_core::base::name::ObjectName;
 use lode_core::base::time::WallTime;
 use lode_core::cluster::inventory::{CommittedBlob, FullEntry, Notes};
 use lode_core::object::{BlobId, VersionLabel};
-use rustix::fs::Stat;
+use rustix::fs::{Dev, Stat};
 use rustix::io::Errno;
 
 use super::checksums::TablePart;
@@ -98,15 +98,15 @@ struct FileStream {
 /// Identifies a file in its current state. If the file is written to or replaced, this value changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct FileState {
-    device: u64,
+    device: Dev,
     inode: u64,
     size_bytes: i64,
-    changed_at: (i64, u64),
+    changed_at: (i64, u32),
 }
 
 impl From<&Stat> for FileState {
     fn from(stat: &Stat) -> Self {
-        let changed_at = (stat.st_ctime, stat.st_ctime_nsec);
+        let changed_at = (stat.st_ctime, u32::try_from(stat.st_ctime_nsec).unwrap_or(0));
         Self { device: stat.st_dev, inode: stat.st_ino, size_bytes: stat.st_size, changed_at }
     }
 }

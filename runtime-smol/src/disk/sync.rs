@@ -23,6 +23,7 @@ use rustix::io::{Errno, retry_on_intr};
 use super::error::{Doing, StoreError};
 use super::file_system;
 use super::layout::{BlobPath, FolderId, Layout, Tree};
+use crate::base::system;
 
 /// The system calls that make data durable. They are a trait so that tests can slow them down, make them fail, and
 /// count them.
@@ -39,11 +40,11 @@ pub(super) struct SystemCalls;
 impl SyncCalls for SystemCalls {
     fn sync_file(&self, file: BorrowedFd<'_>) -> Result<(), Errno> {
         // An interrupted call has not started to write, so it did not fail.
-        retry_on_intr(|| rustix::fs::fdatasync(file))
+        retry_on_intr(|| system::sync_data(file))
     }
 
     fn sync_folder(&self, folder: BorrowedFd<'_>) -> Result<(), Errno> {
-        retry_on_intr(|| rustix::fs::fsync(folder))
+        retry_on_intr(|| system::sync_all(folder))
     }
 }
 

@@ -20,7 +20,6 @@ use lode_core::cluster::inventory::Notes;
 use lode_core::data_server::segments::{Change, NewBlob};
 use lode_core::http::digest::ComputedDigests;
 use lode_core::object::{BlobId, Properties, PropertiesError};
-use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
 use super::checksums::{BodyChecksums, RunningChecksums, WantedDigests};
@@ -33,6 +32,7 @@ use super::positioned::write_at;
 use super::sync::sync_outcome;
 use super::{BlobInfo, BlobStore, Shared};
 use crate::base::chunks::ChunkRoom;
+use crate::base::system;
 
 /// Chunks of at least this many bytes are written as they come.
 const UNGATHERED_BYTES: usize = 64 * 1024;
@@ -357,8 +357,7 @@ impl TempFile {
             return Ok(());
         }
         let file = Arc::clone(&self.file);
-        let keep_size = FallocateFlags::KEEP_SIZE;
-        match self.shared.upload_pool.run(move || Ok(rustix::fs::fallocate(&file, keep_size, 0, bytes))).await? {
+        match self.shared.upload_pool.run(move || Ok(system::reserve(&file, bytes))).await? {
             Ok(()) => self.reserved_bytes = bytes,
             Err(error @ (Errno::NOSPC | Errno::DQUOT | Errno::FBIG)) => return Err(self.error(Doing::Writing, error)),
             // The file system does not support this call, or the call was interrupted. We then find out while writing

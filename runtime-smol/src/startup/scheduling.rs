@@ -1,5 +1,6 @@
 //! Scheduling policy of the server process.
 
+#[cfg(target_os = "linux")]
 use preempt_rt::sched::{Pid, PreemptRtError, Scheduler, SchedulerParams, get_scheduler, set_scheduler};
 
 /// Lets a thread that wakes up wait for a free processor instead of interrupting another: `SCHED_BATCH` of sched(7).
@@ -10,11 +11,13 @@ use preempt_rt::sched::{Pid, PreemptRtError, Scheduler, SchedulerParams, get_sch
 /// interrupted, which increases the rate of small reads by a sixth. Nothing changes while a processor is free, or if
 /// the operator has chosen another policy.
 pub(crate) fn let_others_finish() {
+    #[cfg(target_os = "linux")]
     if let Err(error) = wait_for_a_free_processor() {
         tracing::debug!(%error, "this process preempts others when it wakes up");
     }
 }
 
+#[cfg(target_os = "linux")]
 fn wait_for_a_free_processor() -> Result<(), PreemptRtError> {
     let this = Pid::current_thread();
     if get_scheduler(this)? == Scheduler::SCHED_NORMAL {
@@ -24,6 +27,7 @@ fn wait_for_a_free_processor() -> Result<(), PreemptRtError> {
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use std::thread;
 

@@ -2,34 +2,24 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Wake, Waker};
 use std::time::{Duration, Instant};
 
 use futures::task::AtomicWaker;
-use rustix::buffer::spare_capacity;
-use rustix::event::epoll::{self, CreateFlags, Event, EventData, EventFlags};
-use rustix::event::{EventfdFlags, Timespec, eventfd};
-use rustix::io::Errno;
 
-/// How many events we take at a time.
-const EVENTS: usize = 256;
+use crate::base::poller::{Event, Events, Poller};
 
 /// The longest wait. Some systems do not accept longer ones.
 const LONGEST_WAIT: Duration = Duration::from_secs(3600);
-
-/// Identifies the bell among the sources of events.
-const BELL: u64 = u64::MAX;
 
 /// Watches sockets. Each socket is registered once, for all kinds of events, and reports only changes (edge-triggered).
 /// So a wait costs one system call, however many sockets there are.
 #[derive(Debug)]
 pub(super) struct Reactor {
-    epoll: OwnedFd,
-    /// Another thread uses this eventfd to end a wait.
-    bell: OwnedFd,
+    poller: Poller,
     rung: AtomicBool,
     waits: AtomicBool,
     sources: Mutex<Sources>,
@@ -69,21 +59,17 @@ struct Sources {
 
 impl Reactor {
     pub(super) fn new() -> io::Result<Self> {
-        let epoll = epoll::create(CreateFlags::CLOEXEC)?;
-        let bell = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
-        epoll::add(&epoll, &bell, EventData::new_u64(BELL), EventFlags::IN | EventFlags::ET)?;
         let (rung, waits) = (AtomicBool::new(false), AtomicBool::new(false));
-        Ok(Self { epoll, bell, rung, waits, sources: Mutex::default(), alarms: Mutex::default() })
+        Ok(Self { poller: Poller::new()?, rung, waits, sources: Mutex::default(), alarms: Mutex::default() })
     }
 
     /// Registers a socket. From now on, `source` is told about its events, starting with its current state. Pass the
     /// returned number to [`Reactor::forget`] in the end.
     pub(super) fn register(&self, socket: impl AsFd, source: &Arc<Source>) -> io::Result<usize> {
         let number = self.sources().insert(Arc::clone(source));
-        let all = EventFlags::IN | EventFlags::OUT | EventFlags::RDHUP | EventFlags::ET;
-        if let Err(error) = epoll::add(&self.epoll, socket, EventData::new_u64(number as u64), all) {
+        if let Err(error) = self.poller.add(socket, number) {
             self.forget(number);
-            return Err(error.into());
+            return Err(error);
         }
         Ok(number)
     }
@@ -97,7 +83,7 @@ impl Reactor {
     /// Stops watching a socket that stays open.
     pub(super) fn let_go(&self, socket: impl AsFd, number: usize) -> io::Result<()> {
         self.forget(number);
-        Ok(epoll::delete(&self.epoll, socket)?)
+        self.poller.remove(socket)
     }
 
     /// Wakes a task at this time. Returns the number of the alarm.
@@ -109,7 +95,7 @@ impl Reactor {
         let is_first = alarms.set.first_key_value().is_some_and(|(first, _)| *first == (at, number));
         drop(alarms);
         if is_first && self.waits.load(Ordering::SeqCst) {
-            self.ring();
+            self.poller.ring();
         }
         number
     }
@@ -138,23 +124,20 @@ impl Reactor {
 
     /// Waits until something happens, and wakes the tasks that wait for it. Does not wait if the bell was rung since
     /// the last call of [`hush`](Self::hush). `events` is a buffer to reuse.
-    pub(super) fn turn(&self, events: &mut Vec<Event>) {
-        events.clear();
-        events.reserve(EVENTS);
+    pub(super) fn turn(&self, events: &mut Events) {
         // Set this before looking at `rung`. A thread that rings later then sees that it must end the wait.
         self.waits.store(true, Ordering::SeqCst);
         let mut woken = Vec::new();
         let next_alarm = self.take_due(&mut woken);
         let limit =
             if woken.is_empty() && !self.rung.load(Ordering::SeqCst) { next_alarm } else { Some(Duration::ZERO) };
-        let limit = limit.and_then(|limit| Timespec::try_from(limit.min(LONGEST_WAIT)).ok());
-        let waited = epoll::wait(&self.epoll, spare_capacity(events), limit.as_ref());
+        let waited = self.poller.wait(events, limit.map(|limit| limit.min(LONGEST_WAIT)));
         self.waits.store(false, Ordering::SeqCst);
-        assert!(matches!(waited, Ok(_) | Err(Errno::INTR)), "waiting for sockets cannot fail");
+        assert!(waited.is_ok(), "waiting for sockets cannot fail");
         let sources = self.sources();
-        for event in events {
-            if let Some(source) = sources.get(event.data.u64()) {
-                source.note(event.flags, &mut woken);
+        for event in events.iter() {
+            if let Some(source) = sources.get(event.number) {
+                source.note(event, &mut woken);
             }
         }
         drop(sources);
@@ -175,11 +158,6 @@ impl Reactor {
         None
     }
 
-    fn ring(&self) {
-        // This fails only if the bell was rung 2^64 times.
-        let _rung = rustix::io::write(&self.bell, &1_u64.to_ne_bytes());
-    }
-
     fn alarms(&self) -> MutexGuard<'_, Alarms> {
         self.alarms.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -197,18 +175,16 @@ impl Wake for Reactor {
 
     fn wake_by_ref(self: &Arc<Self>) {
         if !self.rung.swap(true, Ordering::SeqCst) && self.waits.load(Ordering::SeqCst) {
-            self.ring();
+            self.poller.ring();
         }
     }
 }
 
 impl Source {
-    fn note(&self, flags: EventFlags, woken: &mut Vec<Waker>) {
-        let broken = flags.intersects(EventFlags::HUP | EventFlags::ERR);
-        let read_over = broken || flags.contains(EventFlags::RDHUP);
+    fn note(&self, event: Event, woken: &mut Vec<Waker>) {
         for (direction, changed, over) in [
-            (&self.reading, flags.contains(EventFlags::IN), read_over),
-            (&self.writing, flags.contains(EventFlags::OUT), broken),
+            (&self.reading, event.readable, event.broken || event.ended),
+            (&self.writing, event.writable, event.broken),
         ] {
             if over {
                 direction.over.store(true, Ordering::Release);
@@ -240,7 +216,7 @@ impl Sources {
         }
     }
 
-    fn get(&self, number: u64) -> Option<&Arc<Source>> {
-        self.slots.get(usize::try_from(number).ok()?)?.as_ref()
+    fn get(&self, number: usize) -> Option<&Arc<Source>> {
+        self.slots.get(number)?.as_ref()
     }
 }

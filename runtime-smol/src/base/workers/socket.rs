@@ -16,6 +16,7 @@ use futures::{AsyncRead, AsyncWrite};
 
 use super::reactor::{Reactor, Source};
 use super::{is_here, is_near, reactor_here};
+use crate::base::system;
 
 /// A connection that tasks can read and write on any thread. It is registered with the reactor of the thread where a
 /// task waits for it. Only one task at a time may use each direction.
@@ -83,7 +84,7 @@ impl Socket {
     /// file.
     pub(crate) async fn send_file(&mut self, file: BorrowedFd<'_>, range: &Range<u64>) -> io::Result<usize> {
         let count = usize::try_from(range.end - range.start).unwrap_or(usize::MAX);
-        let send = |stream: &TcpStream| Ok(rustix::fs::sendfile(stream, file, Some(&mut range.start.clone()), count)?);
+        let send = |stream: &TcpStream| Ok(system::send_file(stream, file, range.start, count)?);
         poll_fn(|cx| self.poll_write_with(cx, send)).await
     }
 

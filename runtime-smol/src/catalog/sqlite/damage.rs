@@ -14,13 +14,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
-use rustix::fs::Advice;
 
 use super::journal::{FRAME_HEAD_BYTES, HEAD_BYTES};
 use super::open::TIMEOUT;
 use super::place::{FileId, behind_links, with_suffix};
 use super::seal::{self, PAGE_BYTES};
 use super::vfs::{self, Seals};
+use crate::base::system;
 
 /// How each message about damage ends.
 pub(super) const ADVICE: &str = "the file of the catalog is damaged. `lode server` ends, and its next start recovers it. \
@@ -101,7 +101,7 @@ pub(super) fn are_seals_whole(path: &Path, pages: u32) -> io::Result<bool> {
     let size_bytes = file.metadata()?.len();
     for offset in (0..size_bytes).step_by(PAGE_BYTES) {
         if offset % UNCACHED_BYTES == 0 {
-            let _only_advice = rustix::fs::fadvise(&file, offset, NonZero::new(UNCACHED_BYTES), Advice::DontNeed);
+            let _only_advice = system::evict(&file, offset, NonZero::new(UNCACHED_BYTES));
         }
         if offset != LOCK_PAGE_AT && !is_whole(&file, offset, Some(seal::number_at(offset)))? {
             return Ok(false);

@@ -7,7 +7,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags};
+use crate::base::system;
 
 /// Suffixes of the files that SQLite and Lode create for a catalog.
 pub(super) const PARTS: [&str; 5] = ["", "-wal", "-shm", "-journal", "-reserve"];
@@ -90,8 +90,7 @@ pub(super) fn unsafe_name(path: &Path) -> Option<&'static str> {
              the other name, or copy the file",
         );
     }
-    let found = rustix::fs::statx(CWD, path, AtFlags::empty(), StatxFlags::BASIC_STATS).ok()?;
-    found.stx_attributes.contains(StatxAttributes::MOUNT_ROOT).then_some(
+    system::is_mounted_file(path).then_some(
         "the file itself is a mount point, but the journal next to it is not, so writes can be lost: mount the folder \
          of the catalog instead",
     )

@@ -49,7 +49,10 @@ impl Seals {
 pub(super) fn connect(path: &Path, access: OpenFlags, seals: Seals) -> Result<Connection, rusqlite::Error> {
     static REGISTERED: LazyLock<()> = LazyLock::new(|| [Seals::IfSealed, Seals::All].into_iter().for_each(register));
     LazyLock::force(&REGISTERED);
-    Connection::open_with_flags_and_vfs(path, access | OpenFlags::SQLITE_OPEN_NO_MUTEX, seals.name())
+    let connection = Connection::open_with_flags_and_vfs(path, access | OpenFlags::SQLITE_OPEN_NO_MUTEX, seals.name())?;
+    // On macOS, commits and checkpoints then use `F_FULLFSYNC`. It reads no page, and changes nothing on Linux.
+    connection.pragma_update(None, "fullfsync", true)?;
+    Ok(connection)
 }
 
 /// Whether the catalog is sealed.

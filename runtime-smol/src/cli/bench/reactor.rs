@@ -1,7 +1,7 @@
 //! Runs many clients on one thread with little overhead per request, so that the benchmark measures the store and not
 //! itself.
 //!
-//! Each client is a future with one socket. The socket is registered once with epoll, edge-triggered. When an event
+//! Each client is a future with one socket. The socket is registered once, edge-triggered. When an event
 //! arrives, the future is polled directly: there are no wakers, no queue, and no system call to register again. An
 //! exchange of small messages takes one system call to send, one to receive, and a share of one to wait.
 
@@ -13,15 +13,10 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-use rustix::buffer::spare_capacity;
-use rustix::event::epoll::{self, CreateFlags, Event, EventFlags};
-use rustix::fd::OwnedFd;
-use rustix::io::Errno;
-use rustix::time::Timespec;
+use lode_smol::base::poller::{Event, Events, Poller};
 
 /// The precision of timeouts and pauses.
 const TICK: Duration = Duration::from_millis(10);
-const EVENTS_AT_ONCE: usize = 256;
 
 /// The maximum number of bytes per read.
 const CHUNK_BYTES: usize = 256 * 1024;
@@ -29,7 +24,7 @@ const CHUNK_BYTES: usize = 256 * 1024;
 /// The state that all clients of one thread share.
 #[derive(Debug)]
 pub(super) struct Reactor {
-    pub(super) epoll: OwnedFd,
+    pub(super) poller: Poller,
     /// The time of the last events. Accurate enough for time limits.
     now: Cell<Instant>,
     /// The longest time without any byte moving.
@@ -53,7 +48,7 @@ pub(super) struct Signs {
     pub(super) readable: Cell<bool>,
     /// There may be space to write.
     pub(super) writable: Cell<bool>,
-    /// The peer has closed the connection, so epoll will report no further event.
+    /// The peer has closed the connection, so the poller will report no further event.
     pub(super) ended: Cell<bool>,
     /// When to poll the client even without an event.
     due: Cell<Option<Instant>>,
@@ -62,14 +57,14 @@ pub(super) struct Signs {
 /// Runs `count` clients on this thread until all have finished.
 ///
 /// # Errors
-/// If epoll cannot be created or fails.
+/// If the poller cannot be created or fails.
 pub(super) fn run<F: Future<Output = ()>>(
     count: usize,
     timeout: Duration,
     client: impl Fn(Seat) -> F,
 ) -> io::Result<()> {
     let reactor = Rc::new(Reactor {
-        epoll: epoll::create(CreateFlags::CLOEXEC)?,
+        poller: Poller::new()?,
         now: Cell::new(Instant::now()),
         timeout,
         received: RefCell::new(vec![0; CHUNK_BYTES]),
@@ -77,15 +72,14 @@ pub(super) fn run<F: Future<Output = ()>>(
     let seat = |number| Seat { reactor: Rc::clone(&reactor), number, signs: Rc::default() };
     let mut clients: Vec<Polled<F>> = (0..count as u64).map(|number| Polled::new(seat(number), &client)).collect();
     clients.iter_mut().for_each(Polled::poll);
-    let mut events: Vec<Event> = Vec::with_capacity(EVENTS_AT_ONCE);
+    let mut events = Events::default();
     let mut next_tick = reactor.now.get() + TICK;
     while clients.iter().any(|client| client.future.is_some()) {
-        wait(&reactor.epoll, &mut events)?;
+        reactor.poller.wait(&mut events, Some(TICK))?;
         reactor.now.set(Instant::now());
-        for event in events.drain(..) {
-            let client = usize::try_from(event.data.u64()).ok().and_then(|number| clients.get_mut(number));
-            if let Some(client) = client {
-                client.signs.note(event.flags);
+        for event in events.iter() {
+            if let Some(client) = clients.get_mut(event.number) {
+                client.signs.note(event);
                 client.poll();
             }
         }
@@ -95,14 +89,6 @@ pub(super) fn run<F: Future<Output = ()>>(
         }
     }
     Ok(())
-}
-
-fn wait(epoll: &OwnedFd, events: &mut Vec<Event>) -> io::Result<()> {
-    let tick = Timespec::try_from(TICK).unwrap_or_default();
-    match epoll::wait(epoll, spare_capacity(events), Some(&tick)) {
-        Ok(_) | Err(Errno::INTR) => Ok(()),
-        Err(error) => Err(error.into()),
-    }
 }
 
 struct Polled<F> {
@@ -125,11 +111,11 @@ impl<F: Future<Output = ()>> Polled<F> {
 }
 
 impl Signs {
-    fn note(&self, flags: EventFlags) {
-        let ended = flags.intersects(EventFlags::RDHUP | EventFlags::HUP | EventFlags::ERR);
+    fn note(&self, event: Event) {
+        let ended = event.ended || event.broken;
         self.ended.set(self.ended.get() || ended);
-        self.readable.set(self.readable.get() || ended || flags.contains(EventFlags::IN));
-        self.writable.set(self.writable.get() || ended || flags.contains(EventFlags::OUT));
+        self.readable.set(self.readable.get() || ended || event.readable);
+        self.writable.set(self.writable.get() || ended || event.writable);
     }
 
     /// Clears the state for a new socket.

@@ -7,12 +7,17 @@ use std::io::{self, IoSlice, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::task::{Poll, ready};
 
-use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::io::Errno;
-use rustix::net::{AddressFamily, RecvFlags, SocketFlags, SocketType, connect, recv, socket_with};
+use rustix::net::{AddressFamily, RecvFlags, SocketType, connect, recv, socket};
 
 use self::encrypted::Encrypted;
 use super::reactor::Seat;
+
+/// Only Linux can drop received bytes without copying them.
+const DISCARD: RecvFlags = cfg_select! {
+    target_os = "linux" => RecvFlags::TRUNC,
+    _ => RecvFlags::empty(),
+};
 
 /// An open connection. Dropping it closes it.
 #[derive(Debug)]
@@ -39,15 +44,14 @@ impl Socket {
     /// Any error of the operating system; [`io::ErrorKind::TimedOut`] if the peer does not answer.
     pub(super) async fn connect(seat: &Seat, address: SocketAddr) -> io::Result<Self> {
         let family = if address.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-        let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
-        let socket = socket_with(family, SocketType::STREAM, flags, None)?;
+        let socket = socket(family, SocketType::STREAM, None)?;
+        rustix::io::ioctl_fionbio(&socket, true)?;
         match connect(&socket, &address) {
             Ok(()) | Err(Errno::INPROGRESS) => {}
             Err(error) => return Err(error.into()),
         }
         seat.signs.reset();
-        let flags = EventFlags::IN | EventFlags::OUT | EventFlags::RDHUP | EventFlags::ET;
-        epoll::add(&seat.reactor.epoll, &socket, EventData::new_u64(seat.number), flags)?;
+        seat.reactor.poller.add(&socket, usize::try_from(seat.number).map_err(io::Error::other)?)?;
         seat.until(|| if seat.signs.writable.get() { Poll::Ready(Ok(())) } else { Poll::Pending }).await?;
         let stream = TcpStream::from(socket);
         if let Some(error) = stream.take_error()? {
@@ -147,7 +151,7 @@ impl Socket {
                 let mut buffer = self.seat.reactor.received.borrow_mut();
                 let room = usize::try_from(bytes).unwrap_or(usize::MAX).min(buffer.len());
                 let room = buffer.get_mut(..room).unwrap_or_default();
-                self.try_read(room.len(), || Ok(recv(&self.stream, room, RecvFlags::TRUNC)?.1))
+                self.try_read(room.len(), || Ok(recv(&self.stream, room, DISCARD)?.1))
             })
             .await
     }
@@ -159,7 +163,7 @@ impl Socket {
         }
         match read() {
             Ok(count) => {
-                // A short read means that nothing more has arrived. The next epoll event reports new data.
+                // A short read means that nothing more has arrived. The next event reports new data.
                 signs.readable.set(count == room || signs.ended.get());
                 Poll::Ready(Ok(count))
             }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::super::error::{Doing, StoreError};
 use super::super::file_system::sync_folder;
 use super::place::Tree;
+use crate::base::system;
 
 pub(super) const LAYOUT_VERSION: u32 = 4;
 /// The last version without segments.
@@ -129,7 +130,7 @@ fn sync_above(root: &Path, above: &Path) -> Result<(), StoreError> {
         // A user may be allowed to use the content of a folder, but not to list it. We cannot open such a folder, so we
         // sync the whole file system once.
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-            let synced = File::open(root).and_then(|root| Ok(rustix::fs::syncfs(root)?));
+            let synced = File::open(root).and_then(|root| Ok(system::sync_file_system(root)?));
             synced.map_err(|error| StoreError::from_io(Doing::Syncing, root, &error))
         }
         Ok(_) | Err(_) => sync_folder(above),

@@ -6,9 +6,10 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use std::sync::Arc;
 
 use lode_core::data_server::segments::{FileError, FileName, Files, Index, SegmentId, SharedIndex};
-use rustix::fs::{Advice, AtFlags, Dir, FallocateFlags, OFlags};
+use rustix::fs::{AtFlags, Dir, OFlags};
 use rustix::io::{Errno, retry_on_intr};
 
+use crate::base::system;
 use crate::disk::Shared;
 use crate::disk::error::{Doing, StoreError, is_damage};
 use crate::disk::positioned::{read_direct, read_range, write_at};
@@ -122,11 +123,11 @@ impl Files for Folder {
     fn read_durable(&mut self, file: FileName, offset: u64, length: usize) -> Outcome<Vec<u8>> {
         let opened = self.shared.open_in_segments(file, OFlags::RDONLY).map_err(self.failed(Doing::Opening, file))?;
         // The first sync may report a failure of the last run. The read shows what came of it.
-        let sync = || retry_on_intr(|| rustix::fs::fdatasync(&opened));
+        let sync = || retry_on_intr(|| system::sync_data(&opened));
         if self.replayed.replace(file) != Some(file) {
             sync().or_else(|_| sync()).map_err(self.failed(Doing::Syncing, file))?;
         }
-        match rustix::fs::fcntl_setfl(&opened, OFlags::DIRECT).and_then(|()| read_direct(&opened, offset, length)) {
+        match system::bypass_cache(&opened).and_then(|()| read_direct(&opened, offset, length)) {
             // This file system has no direct reads.
             Err(Errno::INVAL) => self.forget_cache(file).and_then(|()| self.read(file, offset, length)),
             read => read.map_err(|error| self.read_failed(file, error)),
@@ -135,7 +136,7 @@ impl Files for Folder {
 
     fn forget_cache(&mut self, file: FileName) -> Outcome<()> {
         let opened = self.shared.open_in_segments(file, OFlags::RDONLY).map_err(self.failed(Doing::Opening, file))?;
-        let _only_advice = rustix::fs::fadvise(opened, 0, None, Advice::DontNeed);
+        let _only_advice = system::evict(opened, 0, None);
         Ok(())
     }
 
@@ -148,7 +149,7 @@ impl Files for Folder {
         }
         // Random bytes, because zeros might be compressed.
         let fill = || write_at(&opened, &(0..length).map(|_| fastrand::u8(..)).collect::<Vec<_>>(), 0);
-        let allocated = match rustix::fs::fallocate(&opened, FallocateFlags::empty(), 0, length) {
+        let allocated = match system::allocate(&opened, length) {
             Err(Errno::OPNOTSUPP) => fill(),
             // ZFS reports success, and takes no space.
             Ok(()) if self.shared.segment_length(file).is_ok_and(|taken| taken < length) => fill(),

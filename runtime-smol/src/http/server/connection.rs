@@ -22,6 +22,7 @@ use super::respond_error::RespondError;
 use super::response::{Afterwards, Announced, HeadRefused, ResponseHead};
 use super::turn::{Sent, Turn};
 use crate::base::shutdown::ShutdownWaiter;
+use crate::base::system;
 use crate::base::workers::{Lane, lane, let_others_go_first};
 use crate::http::body::BodyError;
 use crate::http::deadline::{Deadline, Elapsed};
@@ -207,7 +208,7 @@ impl Connection {
     /// file, the kernel takes 64 KiB at a time, and a segment holds a little less, so it would otherwise send two
     /// segments instead of one.
     pub(super) fn gather(&self, gathers: bool) {
-        if let Err(error) = rustix::net::sockopt::set_tcp_cork(&self.stream, gathers) {
+        if let Err(error) = system::gather_segments(&self.stream, gathers) {
             tracing::debug!(peer = %self.peer, %error, "the connection cannot collect data into full segments");
         }
     }

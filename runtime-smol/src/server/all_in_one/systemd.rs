@@ -2,6 +2,7 @@
 
 use std::ffi::OsStr;
 use std::io;
+#[cfg(target_os = "linux")]
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
@@ -30,8 +31,9 @@ fn tell(message: &str) {
 /// The crate `sd-notify` would do this, but it knows no abstract sockets.
 fn send(socket: &OsStr, message: &str) -> io::Result<()> {
     let address = match socket.as_encoded_bytes().strip_prefix(b"@") {
+        #[cfg(target_os = "linux")]
         Some(name) => SocketAddr::from_abstract_name(name)?,
-        None => SocketAddr::from_pathname(socket)?,
+        _ => SocketAddr::from_pathname(socket)?,
     };
     UnixDatagram::unbound()?.send_to_addr(message.as_bytes(), &address).map(drop)
 }

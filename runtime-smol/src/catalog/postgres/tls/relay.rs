@@ -1,11 +1,11 @@
 //! Lets sqlx use a stream that we have opened.
 //!
 //! sqlx only opens its sockets itself. So it connects to a Unix socket of this process, and a task copies the bytes in
-//! both directions. The socket has a random, abstract name, and accepts a single connection, from this process only.
+//! both directions. The socket has a random name, and accepts a single connection.
 
 use std::io;
-use std::os::linux::net::SocketAddrExt as _;
-use std::os::unix::net::{SocketAddr, UnixListener};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::PathBuf;
 
 use async_io::Async;
 use futures::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
@@ -26,22 +26,50 @@ impl Relay {
         stream: impl AsyncRead + AsyncWrite + Send + 'static,
         options: PgConnectOptions,
     ) -> io::Result<(Self, PgConnectOptions)> {
-        let folder = format!("lode-{:032x}", fastrand::u128(..));
-        let address = SocketAddr::from_abstract_name(format!("{folder}/.s.PGSQL.{}", options.get_port()))?;
-        let listener = Async::new(UnixListener::bind_addr(&address)?)?;
-        Ok((Self { _task: smol::spawn(relay(listener, stream)) }, options.socket(format!("\0{folder}"))))
+        let (accepted, folder) = listen(&format!(".s.PGSQL.{}", options.get_port()))?;
+        Ok((Self { _task: smol::spawn(async { relay(accepted.await?, stream).await }) }, options.socket(folder)))
     }
 }
 
-/// Ends when either side closes its connection.
-async fn relay(listener: Async<UnixListener>, stream: impl AsyncRead + AsyncWrite) -> io::Result<()> {
-    let local = loop {
-        let (local, _) = listener.accept().await?;
-        if rustix::net::sockopt::socket_peercred(&local).is_ok_and(|peer| peer.pid == rustix::process::getpid()) {
-            break local;
+type Local = Async<UnixStream>;
+
+/// Returns the connection to come, and the folder of the socket. The name is abstract, and only this process is accepted.
+#[cfg(target_os = "linux")]
+fn listen(name: &str) -> io::Result<(impl Future<Output = io::Result<Local>> + use<>, PathBuf)> {
+    use std::os::linux::net::SocketAddrExt as _;
+    use std::os::unix::net::SocketAddr;
+
+    let folder = format!("lode-{:032x}", fastrand::u128(..));
+    let listener = Async::new(UnixListener::bind_addr(&SocketAddr::from_abstract_name(format!("{folder}/{name}"))?)?)?;
+    let accepted = async move {
+        loop {
+            let (local, _) = listener.accept().await?;
+            if rustix::net::sockopt::socket_peercred(&local).is_ok_and(|peer| peer.pid == rustix::process::getpid()) {
+                return Ok(local);
+            }
         }
     };
-    drop(listener);
+    Ok((accepted, format!("\0{folder}").into()))
+}
+
+/// Without abstract names, the socket is in a folder that only this user can enter.
+#[cfg(not(target_os = "linux"))]
+fn listen(name: &str) -> io::Result<(impl Future<Output = io::Result<Local>> + use<>, PathBuf)> {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let folder = tempfile::Builder::new().permissions(std::fs::Permissions::from_mode(0o700)).tempdir()?;
+    let path = folder.path().to_owned();
+    let listener = Async::<UnixListener>::bind(path.join(name))?;
+    let accepted = async move {
+        let (local, _) = listener.accept().await?;
+        drop(folder);
+        Ok(local)
+    };
+    Ok((accepted, path))
+}
+
+/// Ends when either side closes its connection.
+async fn relay(local: Local, stream: impl AsyncRead + AsyncWrite) -> io::Result<()> {
     let (from_server, to_server) = stream.split();
     smol::future::or(copy(from_server, &local), copy(&local, to_server)).await
 }

@@ -12,6 +12,8 @@
 
 use std::path::Path;
 
+use crate::base::system;
+
 /// Who can access a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Reach {
@@ -37,7 +39,7 @@ pub(super) fn suits(path: &Path, folder: &Path) -> bool {
     let is_there = path.metadata().is_ok_and(|metadata| metadata.len() > 0);
     // Check the file itself if it exists: it may be a link to another file system.
     let Ok(found) = rustix::fs::statfs(if is_there { path } else { folder }) else { return true };
-    match verdict(reach_of(u64::try_from(found.f_type).unwrap_or_default()), is_there) {
+    match verdict(reach_of(system::file_system_type(&found).map_or(0, u64::from)), is_there) {
         Verdict::Suits => true,
         Verdict::Refused => false,
         Verdict::Doubtful(where_it_lies) => {

@@ -319,3 +319,11 @@ fn without_room_it_works_without_seals_until_another_start_adds_them() {
     assert!(is_written(&ask(&first, commit("after", 101, 1))) && is_there(&first, "before"));
     assert_sealed_and_whole(&file);
 }
+
+#[test]
+fn each_connection_asks_for_full_syncs() {
+    use crate::catalog::sqlite::vfs::{Seals, connect};
+    let dir = tempfile::tempdir().unwrap();
+    let connection = connect(&dir.path().join("catalog.db"), rusqlite::OpenFlags::default(), Seals::IfSealed).unwrap();
+    assert!(connection.pragma_query_value(None, "fullfsync", |row| row.get::<_, bool>(0)).unwrap());
+}
