@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import subprocess
 import unittest
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -28,10 +29,10 @@ class Image:
         for layer in blobs[1:]:
             run("tar", "--extract", "--numeric-owner", "--file", layer, "--directory", self.root)
 
-    def volume(self) -> Path:
-        """A new volume, which has the owner and the mode of /data in the image."""
+    def volume(self, place: str = "/data") -> Path:
+        """A new volume, which has the owner and the mode of its place in the image."""
         volume = folder() / "volume"
-        run("cp", "--archive", self.root / "data", volume)
+        run("cp", "--archive", self.root / place[1:], volume)
         return volume
 
 
@@ -48,6 +49,8 @@ class Container:
     etc: dict[str, str] = field(default_factory=dict)
     # The name of a network namespace, if it is not that of the tests.
     network: str | None = None
+    # Further volumes, by their places.
+    mounts: dict[str, Path] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.volume = self.image.volume()
@@ -65,9 +68,22 @@ class Container:
             # An engine makes the mount point, too.
             (self.image.root / "etc" / name).touch()
             line += ["--ro-bind", file, f"/etc/{name}"]
-        for name, value in (dict(entry.split("=", 1) for entry in self.image.config["Env"]) | self.environment).items():
+        for place, volume in self.mounts.items():
+            (self.image.root / place[1:]).mkdir(parents=True, exist_ok=True)
+            line += ["--bind", volume, place]
+        for name, value in self.variables().items():
             line += ["--setenv", name, value]
         return [*line, *arguments]
+
+    def variables(self) -> dict[str, str]:
+        return dict(entry.split("=", 1) for entry in self.image.config["Env"]) | self.environment
+
+    def execute(self, *arguments: Word) -> subprocess.CompletedProcess[str]:
+        """Runs a program beside the first process, as `docker exec` does."""
+        user, group = self.image.config["User"].split(":")
+        first = self.process.until("it has a process", self.process.descendants)[0]
+        enter = ["nsenter", f"--target={first}", "--mount", "--pid", "--net", "--root", "--wd", f"--setuid={user}", f"--setgid={group}"]
+        return attempt(*enter, *arguments, env=self.variables())
 
     def start(self, test: unittest.TestCase, command: Sequence[str] = (), entry_point: Sequence[str] = ()) -> None:
         config = self.image.config

@@ -28,7 +28,55 @@ def cluster_secrets():
     return ROOT_KEY | passwords | {"LODE_CLUSTER_KEY": run(package("lode"), "cluster-key", stderr=subprocess.PIPE).strip()}
 
 
-class Compose(unittest.TestCase):
+class WithCluster(unittest.TestCase):
+    def connect(self, addresses):
+        """Gives each name a network namespace with its address."""
+        run("sh", "-ec", f"ip link add cluster up type bridge; ip address add {BRIDGE}/24 dev cluster")
+        self.addCleanup(run, "ip", "link", "delete", "cluster")
+        for name, address in addresses.items():
+            run("ip", "netns", "add", name)
+            run("sh", "-ec", f"ip link add {name} up master cluster type veth peer name eth0 netns {name}")
+            self.addCleanup(run, "sh", "-ec", f"ip link delete {name}; ip netns delete {name}")
+            run("ip", "netns", "exec", name, "sh", "-ec", f"ip link set lo up; ip link set eth0 up; ip address add {address}/24 dev eth0")
+
+    def start_broker(self, service):
+        """Starts the RabbitMQ of this machine with the variables of the service."""
+        home = str(folder())
+        places = {name: home for name in ["HOME", "RABBITMQ_MNESIA_BASE", "RABBITMQ_LOG_BASE"]}
+        files = {f"RABBITMQ_{name}_FILE": f"{home}/{name}" for name in ["CONFIG", "CONF_ENV", "ENABLED_PLUGINS"]}
+        variables = {"PATH": os.environ["PATH"], "RABBITMQ_NODENAME": "rabbit@localhost"} | places | files | service["environment"]
+        # All of its processes end with this one.
+        broker = Process(
+            self, "unshare", "--pid", "--mount-proc", "--kill-child", "/usr/lib/rabbitmq/bin/rabbitmq-server", env=variables, cwd=home
+        )
+        broker.until("the broker is healthy", lambda: attempt(*service["healthcheck"]["test"][1:]).returncode == 0)
+
+    def start_database(self, service):
+        """Starts the PostgreSQL of this machine, with the user and the database that its image makes of the variables."""
+        programs = Path(shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))).resolve().parent
+        home, user = folder(owner=65534), service["environment"]["POSTGRES_USER"]
+        nobody = {"user": 65534, "group": 65534, "cwd": home}
+        (home / "password").write_text(service["environment"]["POSTGRES_PASSWORD"])
+        run(
+            programs / "initdb",
+            "--username",
+            user,
+            "--pwfile",
+            "password",
+            "--auth-local=trust",
+            "--auth-host=scram-sha-256",
+            "data",
+            **nobody,
+        )
+        with (home / "data/pg_hba.conf").open("a") as rules:
+            rules.write("host all all all scram-sha-256\n")
+        database = Process(self, programs / "postgres", "-D", "data", "-h", "*", "-k", home, **nobody)
+        self.addCleanup(run, programs / "pg_ctl", "stop", "--mode=immediate", "--no-wait", "-D", "data", **nobody)
+        database.until("the database is healthy", lambda: attempt(*service["healthcheck"]["test"][1:]).returncode == 0)
+        run(programs / "createdb", "--host", home, "--username", user, user)
+
+
+class Compose(WithCluster):
     def start(self, service, **more):
         self.assertEqual([volume["target"] for volume in service["volumes"]], ["/data"])
         container = Container(image(service["image"]), service["environment"], **more)
@@ -67,47 +115,3 @@ class Compose(unittest.TestCase):
         self.assertEqual(containers["lode-1"].stop(), 0)
         for client in others:
             read(client)
-
-    def connect(self, addresses):
-        """Gives each name a network namespace with its address."""
-        run("sh", "-ec", f"ip link add cluster up type bridge; ip address add {BRIDGE}/24 dev cluster")
-        for name, address in addresses.items():
-            run("ip", "netns", "add", name)
-            run("sh", "-ec", f"ip link add {name} up master cluster type veth peer name eth0 netns {name}")
-            run("ip", "netns", "exec", name, "sh", "-ec", f"ip link set lo up; ip link set eth0 up; ip address add {address}/24 dev eth0")
-
-    def start_broker(self, service):
-        """Starts the RabbitMQ of this machine with the variables of the service."""
-        home = str(folder())
-        places = {name: home for name in ["HOME", "RABBITMQ_MNESIA_BASE", "RABBITMQ_LOG_BASE"]}
-        files = {f"RABBITMQ_{name}_FILE": f"{home}/{name}" for name in ["CONFIG", "CONF_ENV", "ENABLED_PLUGINS"]}
-        variables = {"PATH": os.environ["PATH"], "RABBITMQ_NODENAME": "rabbit@localhost"} | places | files | service["environment"]
-        # All of its processes end with this one.
-        broker = Process(
-            self, "unshare", "--pid", "--mount-proc", "--kill-child", "/usr/lib/rabbitmq/bin/rabbitmq-server", env=variables, cwd=home
-        )
-        broker.until("the broker is healthy", lambda: attempt(*service["healthcheck"]["test"][1:]).returncode == 0)
-
-    def start_database(self, service):
-        """Starts the PostgreSQL of this machine, with the user and the database that its image makes of the variables."""
-        programs = Path(shutil.which("initdb") or max(Path("/usr/lib/postgresql").glob("*/bin/initdb"))).resolve().parent
-        home, user = folder(owner=65534), service["environment"]["POSTGRES_USER"]
-        nobody = {"user": 65534, "group": 65534, "cwd": home}
-        (home / "password").write_text(service["environment"]["POSTGRES_PASSWORD"])
-        run(
-            programs / "initdb",
-            "--username",
-            user,
-            "--pwfile",
-            "password",
-            "--auth-local=trust",
-            "--auth-host=scram-sha-256",
-            "data",
-            **nobody,
-        )
-        with (home / "data/pg_hba.conf").open("a") as rules:
-            rules.write("host all all all scram-sha-256\n")
-        database = Process(self, programs / "postgres", "-D", "data", "-h", "*", "-k", home, **nobody)
-        self.addCleanup(run, programs / "pg_ctl", "stop", "--mode=immediate", "--no-wait", "-D", "data", **nobody)
-        database.until("the database is healthy", lambda: attempt(*service["healthcheck"]["test"][1:]).returncode == 0)
-        run(programs / "createdb", "--host", home, "--username", user, user)

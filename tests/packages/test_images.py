@@ -123,7 +123,7 @@ class Images(unittest.TestCase):
                     self.assertEqual(container.stop(), 0)
 
     def test_mc_says_what_it_is_not(self):
-        ended = attempt(*Container(image(SHELL)).command(["mc", "mb", "local/photos"]))
+        ended = attempt(*Container(image(SHELL)).command(["mc", "mirror", "/data", "local/photos"]))
         self.assertEqual(ended.returncode, 1)
         self.assertIn("not MinIO's client", ended.stdout)
 
