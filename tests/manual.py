@@ -107,7 +107,7 @@ class Guide(unittest.TestCase):
         self.assertRegex(self.shell("lode key list"), f"{key}.*disabled")
 
         self.shell(*blocks("retention.md"))
-        link = self.shell(*blocks("web.md")).strip()
+        link = self.shell(*blocks("web.md")).split()[-1]
         self.shell(f"curl --silent --show-error --fail '{link}' | cmp - photo.jpg")
 
     def test_users(self):

@@ -133,6 +133,8 @@ pub mod tags;
 pub(crate) mod time;
 pub mod upload;
 pub mod upload_listing;
+#[doc(hidden)]
+pub mod website;
 mod xml;
 
 #[doc(hidden)]

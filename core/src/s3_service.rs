@@ -14,6 +14,7 @@ mod acls;
 mod admin;
 mod admission;
 mod answer;
+mod archive;
 mod auth;
 mod borrowing;
 mod buckets;
@@ -52,6 +53,7 @@ mod sts;
 mod tagging;
 mod uploads;
 mod versions;
+mod website;
 
 use alloc::borrow::ToOwned as _;
 use alloc::boxed::Box;
@@ -87,6 +89,8 @@ use crate::s3::signature::{Claim, Payload};
 
 #[doc(hidden)]
 pub use self::admission::{Admission, Arrival, Rejection};
+#[doc(hidden)]
+pub use self::archive::{Archive, ArchiveCheck, ArchiveEntry};
 pub use self::auth::{Login, Proof};
 #[doc(hidden)]
 pub use self::change_log::UnknownOutcome;
@@ -207,6 +211,8 @@ struct Context<'a> {
     payload: Payload,
     client: Client<'a>,
     permit: Permit,
+    /// Set if a website sends an object as the page for this error.
+    stands_for: Option<&'a S3Error>,
 }
 
 impl<'a> Context<'a> {
@@ -220,7 +226,7 @@ impl<'a> Context<'a> {
         permit: Permit,
     ) -> Result<Self, S3Error> {
         exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
-        Ok(Self { request, exchange, payload, client, permit })
+        Ok(Self { request, exchange, payload, client, permit, stands_for: None })
     }
 
     /// The body, as the content of an object or a part.
@@ -273,9 +279,7 @@ impl Service {
             self.serve(request, exchange).await
         };
         match outcome {
-            Ok(Response::Reply(Reply { head, body })) => Response::Reply(Reply { head: self.identified(head), body }),
-            Ok(Response::Head { head, length_bytes }) => Response::Head { head: self.identified(head), length_bytes },
-            Ok(response @ (Response::Located(_) | Response::Sent)) => response,
+            Ok(response) => self.with_id(response),
             Err(error) => Response::Reply(self.refusal(request, error)),
         }
     }

@@ -31,6 +31,7 @@ mod readiness;
 mod redundancy;
 mod relay;
 mod replies;
+mod run;
 pub mod s3;
 mod s3_handler;
 mod serve;
@@ -40,6 +41,7 @@ mod uncatalogued;
 mod upkeep;
 mod upload;
 mod versions;
+mod website;
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
@@ -48,7 +50,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_io::Timer;
-use futures::future::{BoxFuture, join3};
+use futures::future::BoxFuture;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::auth::openid::Provider;
@@ -66,21 +68,17 @@ pub use self::console::ConsoleEndpoint;
 pub use self::readiness::Readiness;
 #[doc(hidden)]
 pub use self::redundancy::json as redundancy_json;
+pub use self::website::WebsiteEndpoint;
 
 use self::auth::Auth;
 use self::bucket_figures::BucketFigures;
 use self::buffered::BufferMemory;
-use self::console::{Console, Traffic};
+use self::console::Traffic;
 use self::maintenance::CatalogScrub;
 use self::node::Node;
-use self::s3_handler::S3Handler;
-use self::serve::Service;
-use self::settings_copy::Copier;
 use self::slots::Slots;
 use crate::api::s3::S3Endpoint;
-use crate::base::clock::within;
 use crate::base::liveness::Liveness;
-use crate::base::shutdown::Shutdown;
 use crate::base::workers::Workers;
 use crate::bus::Bus;
 use crate::catalog::Catalog;
@@ -89,20 +87,12 @@ use crate::catalog::settings::{KeySealer, Secret, SettingsKey};
 use crate::data::LocalDisks;
 use crate::http::client::{ClientLimits, Directory, HttpClient};
 use crate::http::cluster_key::Credentials;
-use crate::http::server::{Limits, serve_fairly};
+use crate::http::server::Limits;
 use crate::node::audit::AuditLog;
 use crate::node::data_client::failure;
 use crate::node::engine::Engine;
 use crate::node::start::{ReservedPort, StartError, fresh_incarnation};
 use crate::tls::{ServerTls, Trust};
-
-/// How often connections to data servers are checked for having been idle too long.
-const IDLE_SWEEP_PERIOD: Duration = Duration::from_secs(10);
-
-/// When the server shuts down, how long it waits for work that continues after requests were answered, and how often it
-/// checks.
-const LOOSE_ENDS_LIMIT: Duration = Duration::from_secs(5);
-const LOOSE_ENDS_LOOK: Duration = Duration::from_millis(20);
 
 /// How often a server whose clients wait checks whether it has started.
 const START_LOOK: Duration = Duration::from_millis(5);
@@ -140,6 +130,7 @@ pub struct ApiServer {
     unlisted: Option<S3Endpoint>,
     /// It has no listener if it shares that of the plain interface.
     console: Option<(Option<Async<TcpListener>>, ConsoleEndpoint)>,
+    website: Option<(Async<TcpListener>, WebsiteEndpoint)>,
     auth: Arc<Auth>,
     /// For the copy of the settings.
     secret: Option<Secret>,
@@ -167,6 +158,7 @@ pub struct ApiServerBuilder {
     catalog: Option<Arc<dyn Catalog>>,
     s3: Option<S3Endpoint>,
     console: Option<ConsoleEndpoint>,
+    website: Option<WebsiteEndpoint>,
     root: Option<RootKey>,
     settings_key: Option<SettingsKey>,
     reserved: Vec<ReservedPort>,
@@ -268,6 +260,13 @@ impl ApiServerBuilder {
     #[must_use]
     pub fn console(mut self, endpoint: ConsoleEndpoint) -> Self {
         self.console = Some(endpoint);
+        self
+    }
+
+    /// Serves buckets as websites at an address of its own. That needs a [catalog](Self::catalog).
+    #[must_use]
+    pub fn website(mut self, endpoint: WebsiteEndpoint) -> Self {
+        self.website = Some(endpoint);
         self
     }
 
@@ -436,6 +435,10 @@ impl ApiServerBuilder {
             Ok::<_, StartError>((own.map(|(listener, _)| listener), endpoint))
         };
         let console = self.console.map(listen_for_console).transpose()?;
+        let listen_for_websites = |endpoint: WebsiteEndpoint| {
+            listen(endpoint.listen).map(|(listener, listen)| (listener, WebsiteEndpoint { listen, ..endpoint }))
+        };
+        let website = self.website.map(listen_for_websites).transpose()?;
         let root = self.root.or_else(|| s3.as_ref().map(|(_, endpoint)| endpoint.root().clone()));
         let secret = self.settings_key.map(Secret::Random).or_else(|| root.clone().map(Secret::Root));
         let idle_connections_per_server = MAX_IDLE_CONNECTIONS;
@@ -479,6 +482,7 @@ impl ApiServerBuilder {
             unlisted: s3.is_none().then(|| unlisted(address, root.clone())).flatten(),
             s3,
             console,
+            website,
             auth,
             secret,
             clients_wait: self.clients_wait,
@@ -510,6 +514,7 @@ impl ApiServer {
             catalog: None,
             s3: None,
             console: None,
+            website: None,
             root: None,
             settings_key: None,
             reserved: Vec::new(),
@@ -546,6 +551,12 @@ impl ApiServer {
     #[must_use]
     pub fn console_address(&self) -> Option<SocketAddr> {
         self.console.as_ref().map(|(_, endpoint)| endpoint.listen)
+    }
+
+    /// The address of the websites, if they are served.
+    #[must_use]
+    pub fn website_address(&self) -> Option<SocketAddr> {
+        self.website.as_ref().map(|(_, endpoint)| endpoint.listen)
     }
 
     /// Returns a handle that can be used to check the server while it runs.
@@ -588,115 +599,6 @@ impl ApiServer {
             }
         }
     }
-
-    /// Serves requests until the shutdown. Then it accepts no more connections, completes the current requests, waits
-    /// up to a few seconds for copies that are still being sent, and disconnects from the bus.
-    pub async fn run(self, shutdown: Shutdown) {
-        let Self {
-            engine,
-            listener,
-            address,
-            s3,
-            unlisted,
-            console,
-            auth,
-            secret,
-            clients_wait,
-            applied,
-            tls,
-            limits,
-            executor,
-            workers,
-            bus_work,
-        } = self;
-        let endpoint = s3.as_ref().map(|(_, endpoint)| endpoint.clone()).or(unlisted);
-        let s3_service = endpoint.map(|endpoint| Arc::new(S3Handler::new(Arc::clone(&engine), endpoint)));
-        let service_with = |console: Option<&ConsoleEndpoint>| Service {
-            engine: Arc::clone(&engine),
-            address: address.to_string(),
-            auth: Arc::clone(&auth),
-            s3: s3_service.clone().filter(|_| engine.own.catalog.is_some()),
-            console: console.map(|console| Console::new(console.clone(), s3.as_ref().map(|(_, s3)| s3.clone()))),
-        };
-        let has_console = console.is_some();
-        let (service, own_console) = match console {
-            Some((Some(listener), endpoint)) => {
-                (service_with(None), Some((listener, service_with(Some(&endpoint)), endpoint)))
-            }
-            Some((None, endpoint)) => (service_with(Some(&endpoint)), None),
-            None => (service_with(None), None),
-        };
-        // The task is cancelled when this is dropped at the end of the function.
-        let _sweeper = executor.spawn(sweep(engine.own.client.clone()));
-        let serving = async {
-            let served_s3 = async {
-                let Some(((listener, endpoint), service)) = s3.zip(s3_service) else { return };
-                tracing::info!(address = %endpoint.address(), "S3 is served");
-                let tls = endpoint.server_tls();
-                let threads = (Arc::clone(&executor), workers.clone());
-                let limits = (limits.clone(), Some(&engine.own.slots.s3_connections));
-                serve_fairly(listener, service, limits, threads, shutdown.clone(), tls).await;
-            };
-            let served_console = async {
-                let Some((listener, service, endpoint)) = own_console else { return };
-                tracing::info!(address = %endpoint.listen, "the console is served");
-                let threads = (Arc::clone(&executor), workers.clone());
-                let limits = (limits.clone(), Some(&engine.own.slots.console_connections));
-                serve_fairly(listener, Arc::new(service), limits, threads, shutdown.clone(), endpoint.tls).await;
-            };
-            let threads = (Arc::clone(&executor), workers.clone());
-            let limits = (limits.clone(), Some(&engine.own.slots.plain_connections));
-            let served = serve_fairly(listener, Arc::new(service), limits, threads, shutdown.clone(), tls);
-            let served = async {
-                if !clients_wait.is_zero() {
-                    let started = async {
-                        has_started(&engine, &auth).await;
-                        if let Some(applied) = &applied {
-                            _ = applied.recv().await;
-                        }
-                    };
-                    within(clients_wait, smol::future::or(shutdown.requested(), started)).await;
-                }
-                join3(served, served_s3, served_console).await;
-            };
-            let beside = smol::future::or(members::watch(&engine), heartbeats::ask_when_none_come(&engine));
-            let beside = smol::future::or(beside, departures::watch(&engine));
-            let beside = smol::future::or(beside, health::log_changes(&engine));
-            let beside = smol::future::or(beside, lifecycle::watch(&engine));
-            let beside = smol::future::or(beside, auth.watch(address));
-            let beside = smol::future::or(beside, slots::watch_keys(&engine.own, &auth.service));
-            let recording =
-                async { if has_console { engine.own.traffic.record().await } else { std::future::pending().await } };
-            let beside = smol::future::or(beside, recording);
-            let logging = async {
-                if engine.own.catalog.is_none() {
-                    return std::future::pending().await;
-                }
-                change_log::keep_up(&auth.service).await;
-            };
-            let beside = smol::future::or(beside, logging);
-            let mut copier = Copier::new(&engine, secret.as_ref());
-            let copying = async {
-                let Some(copier) = &mut copier else { return std::future::pending().await };
-                copier.keep_up().await;
-            };
-            smol::future::or(served, engine.liveness().while_alive(smol::future::or(beside, copying))).await;
-            if engine.driver.has_failed() {
-                return;
-            }
-            if let Some(copier) = copier {
-                copier.finish().await;
-            }
-            // A client may have got its answer while the log was slow, and no other server may be left to write it.
-            if engine.own.catalog.is_some() {
-                auth.service.try_to_log_changes().await;
-            }
-            tie_up(&engine).await;
-        };
-        tracing::info!(%address, "the API server is listening");
-        Arc::clone(&engine).run(bus_work, Box::pin(serving)).await;
-        tracing::info!(%address, "the API server has stopped");
-    }
 }
 
 /// An endpoint that does not listen. If the server has no root key, it gets one that nobody knows.
@@ -713,25 +615,5 @@ async fn has_started(engine: &Engine<Node>, auth: &Auth) {
     }
     if engine.own.catalog.is_some() {
         auth.service.try_to_log_changes().await;
-    }
-}
-
-/// Makes the state machine stop waiting for anything, then waits for work that continues after requests were answered.
-async fn tie_up(engine: &Engine<Node>) {
-    engine.feed(ApiInput::Ending);
-    let tied_up = async {
-        while engine.driver.look(|machine, _| machine.loose_ends()) > 0 {
-            Timer::after(LOOSE_ENDS_LOOK).await;
-        }
-    };
-    if within(LOOSE_ENDS_LIMIT, tied_up).await.is_none() {
-        tracing::warn!("some copies are still being sent; other API servers will add those that are missing");
-    }
-}
-
-async fn sweep(client: HttpClient) {
-    loop {
-        Timer::after(IDLE_SWEEP_PERIOD).await;
-        client.close_idle();
     }
 }

@@ -30,7 +30,7 @@ LEFT_OUT = {
     "AWS KMS is refused": ["*.SSEKMS*", "*Object.BucketKeyEnabled", "*Upload*.BucketKeyEnabled", "*.KMSMasterKeyID"],
     "event holds are refused": ["*EventHold*"],
     "these settings are refused": [
-        "*.WebsiteRedirectLocation", "GetBucketWebsite.*", "GetBucketReplication.*", "*.ReplicationStatus",
+        "GetBucketReplication.*", "*.ReplicationStatus",
         "GetBucketLogging.*", "GetBucketNotification*", "GetBucketLifecycle*.Rules.*Transition*",
         "GetBucketVersioning.MFADelete",
     ],
@@ -106,6 +106,12 @@ def tour_of_settings(bucket):
     S3.put_bucket_policy(**bucket, Policy=json.dumps({"Version": "2012-10-17", "Statement": [statement]}))
     S3.put_bucket_tagging(**bucket, Tagging={"TagSet": [TAG]})
     S3.put_public_access_block(**bucket, PublicAccessBlockConfiguration={"IgnorePublicAcls": False})
+    host = {"HostName": "example.org", "Protocol": "https"}
+    rules = [{"Condition": {"KeyPrefixEquals": "a", "HttpErrorCodeReturnedEquals": "404"},
+              "Redirect": {**host, "HttpRedirectCode": "302", name: "b"}} for name in ["ReplaceKeyWith", "ReplaceKeyPrefixWith"]]
+    for site in [{"RedirectAllRequestsTo": host}, {"IndexDocument": {"Suffix": "a"}, "ErrorDocument": {"Key": "b"}, "RoutingRules": rules}]:
+        S3.put_bucket_website(**bucket, WebsiteConfiguration=site)
+        S3.get_bucket_website(**bucket)
     for period in ["Days", "Years"]:
         lock = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", period: 1}}}
         S3.put_object_lock_configuration(**bucket, ObjectLockConfiguration=lock)
@@ -121,7 +127,7 @@ def tour_of_an_object(bucket):
     a = {**bucket, "Key": "b/object"}
     S3.put_object(**a, Body=b"12", ACL="public-read", CacheControl="no-cache", ContentDisposition="inline",
                   ContentEncoding="identity", ContentLanguage="en", Expires=MIDNIGHT, Metadata={"a": "b"}, Tagging="a=b",
-                  StorageClass="STANDARD_IA", ObjectLockLegalHoldStatus="ON")
+                  StorageClass="STANDARD_IA", ObjectLockLegalHoldStatus="ON", WebsiteRedirectLocation="/a")
     for read in [S3.get_object, S3.head_object]:
         read(**a, Range="bytes=0-0")
     for read in [S3.get_object_acl, S3.get_object_legal_hold, S3.get_object_retention, S3.get_object_tagging]:

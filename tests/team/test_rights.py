@@ -122,6 +122,7 @@ ROUTES = {
     "DELETE /console/s3": ("s3:DeleteObject", "/console/s3?/objects/missing", 204),
     "POST /console/rights": (SESSION, "/console/rights", 400),
     "POST /console/link": (SESSION, "/console/link?bucket=data&key=a&seconds=60", 200),
+    "POST /console/zip": (SESSION, "/console/zip", 400),
     "GET /console/traffic": ("admin:ServerInfo", "/console/traffic", 200),
 }
 ACTIONS = sorted({right for right, *_ in [*CALLS.values(), *ROUTES.values()] if ":" in right})

@@ -89,6 +89,8 @@ pub enum Handler {
     Redundancy,
     /// The providers of single sign-on, and the beginning of a login there.
     SignOn,
+    /// A selection of objects as one archive.
+    Zip,
 }
 
 /// What a server must have to offer a route.

@@ -7,6 +7,7 @@
 //! | `s3-tagging` | the tags, in the format of the header `x-amz-tagging` | before the body |
 //! | `s3-acl` | the [`Acl`], unless only the owner of the bucket may do anything | before the body |
 //! | `s3-storage-class` | the storage class, unless it is the default | before the body |
+//! | `s3-website-redirect` | where a website leads those who ask for the object | before the body |
 //! | `s3-retention`, `s3-legal-hold` | the [lock](crate::catalog::lock) | before the body |
 //! | `s3-upload` | the id of the multipart upload that created the object, if the data was copied | before the body |
 //! | `s3-completed` | the same, if the object refers to the [parts](super::manifest) of the upload | before the body |
@@ -28,6 +29,7 @@ use super::error::{ErrorCode, S3Error};
 use super::request::RequestHead;
 use super::tags::Tags;
 use super::upload::UploadHeaders;
+use super::website::{REDIRECT, REDIRECT_HEADER};
 use crate::base::checksum::Checksum;
 use crate::catalog::extents::Extents;
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
@@ -184,13 +186,14 @@ pub struct Directives {
 
 impl UploadHeaders {
     /// The metadata for a copy with these request headers. `content_type` and `source` come from the source object. The
-    /// storage class is never copied from the source.
+    /// storage class and the redirect of a website are never copied from the source.
     #[must_use]
     pub fn of_copy(mut self, content_type: Option<&ContentType>, source: &Metadata, directives: Directives) -> Self {
         if !directives.replaces_metadata {
             let headers = Properties::HEADERS.into_iter();
             let kept = headers.filter_map(|name| Some((name, source.properties().get(name)?.to_string())));
-            self.standard = kept.chain(content_type.map(|value| ("content-type", value.to_string()))).collect();
+            self.standard.retain(|(name, _)| *name == REDIRECT_HEADER);
+            self.standard.extend(kept.chain(content_type.map(|value| ("content-type", value.to_string()))));
             self.metadata = source.clone().with_properties(Properties::default());
         }
         if !directives.replaces_tags {
@@ -210,6 +213,8 @@ impl UploadHeaders {
             if *name == "content-type" {
                 let parsed = value.parse::<ContentType>();
                 content_type = Some(parsed.map_err(|error| S3Error::argument(name, value, error.to_string()))?);
+            } else if *name == REDIRECT_HEADER {
+                properties.insert(REDIRECT, value).map_err(too_much)?;
             } else {
                 properties.insert(name, value).map_err(too_much)?;
             }

@@ -12,6 +12,7 @@ use super::error::{ErrorCode, S3Error};
 use super::header_text;
 use super::request::RequestHead;
 use super::tags::Tags;
+use super::website::{REDIRECT_HEADER, check_redirect};
 use crate::catalog::Lock;
 use crate::object::s3_properties::STORAGE_CLASSES;
 pub use crate::object::s3_properties::{DEFAULT_STORAGE_CLASS, storage_class_named};
@@ -23,8 +24,8 @@ pub const DEFAULT_CONTENT_TYPE: &str = "binary/octet-stream";
 /// The metadata that is stored with an object and returned with it. All values are valid header values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UploadHeaders {
-    /// Those of `cache-control`, `content-disposition`, `content-encoding`, `content-language`, `content-type` and
-    /// `expires` that the client sent. Names are in lower case.
+    /// Those of `cache-control`, `content-disposition`, `content-encoding`, `content-language`, `content-type`,
+    /// `expires` and `x-amz-website-redirect-location` that the client sent. Names are in lower case.
     pub standard: Vec<(&'static str, String)>,
     /// The `x-amz-meta-*` headers, without that prefix.
     pub metadata: Metadata,
@@ -60,6 +61,10 @@ impl UploadHeaders {
             if !value.is_empty() {
                 standard.push((name, value));
             }
+        }
+        if let Some(location) = head.field(REDIRECT_HEADER)? {
+            check_redirect(&location)?;
+            standard.push((REDIRECT_HEADER, location.into_owned()));
         }
         let mut metadata = Metadata::default();
         for name in head.names_with(META) {

@@ -112,6 +112,24 @@ pub(super) fn unexpected() -> S3Error {
     ErrorCode::InternalError.into()
 }
 
+/// Makes this the head of the page for an error, if there is one.
+pub(super) fn standing_for(error: Option<&S3Error>, mut head: Head) -> Head {
+    let Some(error) = error else { return head };
+    (head.status, head.error) = (error.status(), Some(error.clone()));
+    head.header("x-amz-error-code", error.code().as_str())
+}
+
+/// Adds the headers that tell a client how to try again.
+pub(super) fn with_advice(mut head: Head, error: &S3Error) -> Head {
+    if error.status() == 503 {
+        head = head.header("retry-after", "1");
+    }
+    if let Some(size) = error.detail("ActualObjectSize") {
+        head = head.header("content-range", &format!("bytes */{size}"));
+    }
+    head
+}
+
 impl Service {
     /// The value of a `Last-Modified` header, which is never in the future.
     pub(super) fn last_modified(&self, written: WallTime) -> HttpDate {
@@ -124,6 +142,15 @@ impl Service {
             return head;
         }
         head.header_of(REQUEST_ID, format_args!("{:016X}", self.host.random()))
+    }
+
+    /// Like [`identified`](Self::identified), for whatever is left to send.
+    pub(super) fn with_id(&self, response: Response) -> Response {
+        match response {
+            Response::Reply(Reply { head, body }) => Response::Reply(Reply { head: self.identified(head), body }),
+            Response::Head { head, length_bytes } => Response::Head { head: self.identified(head), length_bytes },
+            Response::Located(_) | Response::Sent => response,
+        }
     }
 
     /// Responds with the document that `work` produces. If that takes long, the response starts early, and white space
@@ -167,12 +194,7 @@ impl Service {
         let error = subject.complete(error);
         let mut head = self.identified(Head::new(error.status())).header("content-type", "application/xml");
         head.is_quiet = error.status() < 500 && !request.is_at_s3_address() && request.header(QUIET_HEADER).is_some();
-        if error.status() == 503 {
-            head = head.header("retry-after", "1");
-        }
-        if let Some(size) = error.detail("ActualObjectSize") {
-            head = head.header("content-range", &format!("bytes */{size}"));
-        }
+        head = with_advice(head, &error);
         let is_marker = error.detail("DeleteMarker") == Some("true");
         for (detail, name) in MARKER_HEADERS {
             // The version that is missing is the client's own text, and no header.

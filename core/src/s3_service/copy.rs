@@ -34,6 +34,7 @@ use crate::s3::kept::{self, Directives};
 use crate::s3::manifest::Manifest;
 use crate::s3::request::RequestHead;
 use crate::s3::upload::{UploadHeaders, replaces};
+use crate::s3::website::REDIRECT_HEADER;
 
 /// The headers of a copy request that describe the new object.
 pub(super) struct CopyTerms {
@@ -122,9 +123,10 @@ impl Service {
             return Err(source_refusal(source_conditions, &from.object.content));
         }
         let opened = self.open(from.metadata.properties(), source_key.as_ref())?;
+        let redirects = upload.standard.iter().any(|(name, _)| *name == REDIRECT_HEADER);
         let changes_something =
             directives.replaces_metadata || directives.replaces_tags || terms.names_class || encryption.is_explicit();
-        if source.path == *path && source.version.is_none() && !changes_something {
+        if source.path == *path && source.version.is_none() && !changes_something && !redirects {
             let message = "This copy request is illegal because it is trying to copy an object to itself without changing the \
                            object's metadata, storage class, website redirect location or encryption attributes.";
             return Err(S3Error::new(ErrorCode::InvalidRequest).with_message(message));

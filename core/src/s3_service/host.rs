@@ -24,7 +24,7 @@ use crate::base::checksum::Checksum;
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use crate::http::refusal::Refusal;
-use crate::object::Key;
+use crate::object::{Bucket, Key};
 use crate::s3::answer::Deletion;
 use crate::s3::body::ObjectToDelete;
 use crate::s3::body_check::BodySums;
@@ -233,6 +233,8 @@ pub enum Note<'a> {
     Deletions(&'a [ObjectToDelete], &'a [Deletion]),
     /// It has failed after the status 200 was sent.
     LateError(&'a S3Error),
+    /// It visits the website of this bucket, and means this object unless it is led elsewhere.
+    Page { bucket: &'a Bucket, key: Option<&'a Key> },
 }
 
 /// Something that an operator may want to know.

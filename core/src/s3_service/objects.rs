@@ -31,6 +31,7 @@ use crate::s3::request::RequestHead;
 use crate::s3::tags::{MAX_OBJECT_TAGS, Tags};
 use crate::s3::time::HttpDate;
 use crate::s3::upload::{DEFAULT_CONTENT_TYPE, DEFAULT_STORAGE_CLASS, UploadHeaders};
+use crate::s3::website::{REDIRECT, REDIRECT_HEADER};
 use crate::s3::{header_text, kept};
 
 /// What to include in the response for an object.
@@ -59,7 +60,7 @@ impl Service {
         part: Option<PartNumber>,
         overrides: Overrides,
     ) -> Result<Response, S3Error> {
-        let (request, permit) = (cx.request, cx.permit);
+        let (request, permit, stands_for) = (cx.request, cx.permit, cx.stands_for);
         let mode = request.head.header("x-amz-checksum-mode")?;
         let has_checksum = mode.is_some_and(|mode| mode.eq_ignore_ascii_case("enabled"));
         let (selection, client_key) = (selection(&request.head, is_head, part)?, CustomerKey::of_read(&request.head)?);
@@ -91,7 +92,9 @@ impl Service {
             {
                 shown.check_key(&head)?;
             }
-            let head_of = |head: &VersionHead| self.identified(shown.head_of(head, self.last_modified(head.written)));
+            let head_of = |head: &VersionHead| {
+                answer::standing_for(stands_for, self.identified(shown.head_of(head, self.last_modified(head.written))))
+            };
             let get = VersionOperation::Get { path: path.clone(), version: wanted, selection };
             let response = match cx.exchange.get(get, &head_of).await {
                 Some(ApiResponse::Version(VersionResponse::Pieces(found))) => {
@@ -285,6 +288,12 @@ impl Service {
     }
 }
 
+/// The call that reads the current version of an object.
+pub(super) fn get_of(path: &ObjectPath) -> S3Call {
+    let call = ObjectCall::Get { head_only: false, part: None, overrides: Overrides::default() };
+    S3Call::Object { path: path.clone(), version: None, call }
+}
+
 fn selection(head: &RequestHead<'_>, head_only: bool, part: Option<PartNumber>) -> Result<Selection, S3Error> {
     let range = head.header("range")?.and_then(ByteRange::parse);
     if part.is_some() && range.is_some() {
@@ -350,6 +359,9 @@ impl Shown {
         }
         for (name, value) in head.metadata.iter() {
             answer = answer.header(&format!("x-amz-meta-{name}"), value);
+        }
+        if let Some(location) = properties.get(REDIRECT) {
+            answer = answer.header(REDIRECT_HEADER, location);
         }
         let is_whole = matches!(content, Content::Whole { .. });
         let of_object = kept::checksum(properties);

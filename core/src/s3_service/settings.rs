@@ -23,6 +23,7 @@ use crate::s3::call::{BucketSetting, VersionId};
 use crate::s3::cors::CorsRules;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::lifecycle::Lifecycle;
+use crate::s3::website::Website;
 
 /// How many buckets are remembered.
 const BUCKETS: usize = 256;
@@ -53,6 +54,7 @@ struct Parsed {
     cors: Option<CorsRules>,
     guard: BucketGuard,
     lifecycle: Option<Lifecycle>,
+    website: Option<Website>,
 }
 
 impl KnownSettings {
@@ -64,6 +66,7 @@ impl KnownSettings {
                 cors: text(BucketSetting::Cors).and_then(|text| CorsRules::read(text).ok()),
                 guard: BucketGuard::of(&settings),
                 lifecycle: text(BucketSetting::Lifecycle).and_then(|text| Lifecycle::read(text).ok()),
+                website: text(BucketSetting::Website).and_then(|text| Website::read(text).ok()),
             })
         };
         let same = before.filter(|before| before.values == settings.values);
@@ -78,6 +81,11 @@ impl KnownSettings {
     /// The lifecycle rules of the bucket, if it has any.
     pub(super) fn lifecycle(&self) -> Option<&Lifecycle> {
         self.parsed.lifecycle.as_ref()
+    }
+
+    /// How the bucket is served as a website, if it is one.
+    pub(super) fn website(&self) -> Option<&Website> {
+        self.parsed.website.as_ref()
     }
 
     /// What decides about access to the bucket, besides the rights of keys.

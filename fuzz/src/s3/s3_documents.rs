@@ -1,13 +1,15 @@
-//! The XML documents that S3 clients send.
+//! The XML documents that S3 clients send, and the form with which the console asks for a zip.
 
 use lode_core::catalog::{BucketLock, Lock, LockChange};
 use lode_core::object::Properties;
+use lode_core::routes::console::archive::{Names, Selection};
 use lode_core::s3::acl::{Acl, User};
 use lode_core::s3::body::{CompleteUpload, CreateBucket, DeleteObjects, MAX_DELETED_KEYS, Versioning};
 use lode_core::s3::call::{BucketSetting, Owner};
 use lode_core::s3::cors::{CorsRules, CrossOrigin, MAX_CORS_RULES};
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::tags::Tags;
+use lode_core::s3::website::{Route, Visit, Website};
 
 /// Accepted documents keep within S3's limits, and tags, rules and settings that we write are read back unchanged.
 pub fn s3_documents(data: &[u8]) {
@@ -26,6 +28,12 @@ pub fn s3_documents(data: &[u8]) {
     if let Ok(rules) = CorsRules::read(data) {
         check_rules(rules);
     }
+    if let Ok(site) = Website::read(data) {
+        check_site(site);
+    }
+    if let Ok(selection) = Selection::read(data) {
+        check_selection(&selection);
+    }
     if let Ok(lock) = BucketLock::read(data) {
         assert_eq!(BucketLock::read(lock.to_xml().as_bytes()), Ok(lock));
     }
@@ -40,6 +48,28 @@ pub fn s3_documents(data: &[u8]) {
     let owner = Owner { id: "a".to_owned(), display_name: String::new() };
     let _parsed_or_refused =
         (CreateBucket::read(data), Versioning::read(data), Acl::read(data, User::BucketOwner, &owner));
+}
+
+/// Wherever a website leads a visitor, that fits into a header.
+fn check_site(site: Website) {
+    for target in ["/", "/docs/a%0D%0A?é"] {
+        let head = RequestHead { method: "GET", target: target.as_bytes(), headers: &[] };
+        let visit = Visit::read(&head, "example.org".to_owned(), false).expect("it is escaped");
+        let at_once = if let Ok(Route::Moved(moved)) = site.route(&visit) { Some(moved) } else { None };
+        for moved in at_once.into_iter().chain(site.by_rule(&visit, Some(404))) {
+            assert!(moved.status / 100 == 3 && moved.location.bytes().all(|byte| byte.is_ascii_graphic()), "{moved:?}");
+        }
+    }
+    assert_eq!(Website::read(site.to_xml().as_bytes()), Ok(site));
+}
+
+/// No name leaves the archive, or its header.
+fn check_selection(selection: &Selection) {
+    assert!(selection.disposition().bytes().all(|byte| byte.is_ascii_graphic() || byte == b' '));
+    let mut names = Names::default();
+    for path in selection.names.iter().map(|name| names.path_of(name, false)) {
+        assert!(!path.contains(['\\', ':']) && !path.split('/').any(|part| matches!(part, "" | "." | "..")), "{path}");
+    }
 }
 
 /// A lock is read back from the properties of an object.

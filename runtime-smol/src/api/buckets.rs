@@ -11,6 +11,7 @@ use lode_core::http::refusal::Refusal;
 use lode_core::object::Bucket;
 use lode_core::routes::versions::{VersionResource, VersionResourceError};
 use lode_core::s3::access::{self, settings_for_public};
+use lode_core::s3::call::BucketSetting;
 use lode_core::s3_service::UnknownOutcome;
 
 use super::node::Node;
@@ -58,29 +59,28 @@ pub(super) async fn answer(engine: &Engine<Node>, exchange: &Exchange) -> Result
     Ok(reply_of(ask(engine, operation).await))
 }
 
-/// All buckets, with what they keep, and whether everybody may use them.
+/// All buckets, with what they keep, whether everybody may use them, and whether they are websites.
 async fn list(engine: &Engine<Node>) -> Reply {
     let asked = ask(engine, VersionOperation::AskCatalog(CatalogRequest::Buckets)).await;
     let ApiResponse::Version(VersionResponse::Catalog(CatalogAnswer::Buckets(buckets))) = asked else {
         return reply_of(asked);
     };
 
-    let mut public = BTreeSet::new();
+    let (mut public, mut websites) = (BTreeSet::new(), BTreeSet::new());
     for some in buckets.chunks(AT_A_TIME) {
-        for (bucket, is_public) in join_all(some.iter().map(|(bucket, _)| is_public(engine, bucket))).await {
-            match is_public {
-                Ok(true) => _ = public.insert(bucket),
-                Ok(false) => {}
+        for settings in join_all(some.iter().map(|(bucket, _)| settings_of(engine, bucket))).await {
+            match settings {
+                Ok(Some(settings)) => {
+                    let bucket = &settings.record.bucket;
+                    public.extend(access::is_public(&settings).then(|| bucket.clone()));
+                    websites.extend(settings.get(BucketSetting::Website.name()).map(|_| bucket.clone()));
+                }
+                Ok(None) => {}
                 Err(refused) => return reply_of(*refused),
             }
         }
     }
-    reply_of_buckets(buckets, &public)
-}
-
-/// Whether the policy or the access control list of the bucket is public.
-async fn is_public(engine: &Engine<Node>, bucket: &Bucket) -> (Bucket, Result<bool, Box<ApiResponse>>) {
-    (bucket.clone(), settings_of(engine, bucket).await.map(|settings| settings.as_ref().is_some_and(access::is_public)))
+    reply_of_buckets(buckets, &public, &websites)
 }
 
 /// Lets clients without a key read the objects of a bucket, or do nothing.

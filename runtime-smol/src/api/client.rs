@@ -20,9 +20,14 @@ use super::replies::reply_of;
 use super::slots::{Class, Slot, client_of};
 use super::versions::{CopiesBody, FirstBytes, carry_out};
 use crate::http::body::BodyError;
-use crate::http::server::{BodyWriter, ErrorSaid, Exchange, NamedObject, Outcome, RespondError, ResponseHead};
+use crate::http::server::{
+    BodyWriter, ErrorSaid, Exchange, NamedObject, Operation, Outcome, RespondError, ResponseHead,
+};
 use crate::node::engine::Engine;
 use crate::node::request;
+
+/// The operation of all visits to websites, in logs and metrics.
+pub(super) const WEBSITE: &str = "website";
 
 /// The client of one request.
 pub(super) struct Client<'a> {
@@ -161,7 +166,11 @@ impl s3_service::Exchange for Client<'_> {
             Note::Deletions(objects, outcomes) if is_audited => {
                 noted.note_outcome(Outcome::Objects(objects.iter().zip(outcomes).map(named).collect()));
             }
-            Note::FormKey(_) | Note::Deletions(..) | _ => {}
+            Note::Page { bucket, key } if is_audited => {
+                let (bucket, key) = (Some(bucket.to_string()), key.map(ToString::to_string));
+                noted.note_operation(Operation { name: WEBSITE.into(), bucket, key, ..Operation::default() });
+            }
+            Note::FormKey(_) | Note::Deletions(..) | Note::Page { .. } | _ => {}
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod files;
 mod traffic;
+mod zip;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -21,10 +22,12 @@ use serde_json::json;
 
 pub(super) use self::files::file;
 pub(crate) use self::traffic::Traffic;
+pub(super) use self::zip::zip;
 use super::auth::Auth;
 use super::keys::KeyRow;
 use super::node::Node;
 use super::s3_handler::S3Handler;
+use super::website::WebsiteEndpoint;
 use crate::api::s3::S3Endpoint;
 use crate::base::clock::time_of_day;
 use crate::http::server::{Exchange, HeadCopy};
@@ -74,6 +77,7 @@ pub(super) struct Console {
     endpoint: ConsoleEndpoint,
     /// `None` if this server has no address for S3.
     s3: Option<S3Endpoint>,
+    website: Option<WebsiteEndpoint>,
 }
 
 #[derive(Deserialize)]
@@ -89,8 +93,12 @@ struct Chosen {
 }
 
 impl Console {
-    pub(super) const fn new(endpoint: ConsoleEndpoint, s3: Option<S3Endpoint>) -> Self {
-        Self { endpoint, s3 }
+    pub(super) const fn new(
+        endpoint: ConsoleEndpoint,
+        s3: Option<S3Endpoint>,
+        website: Option<WebsiteEndpoint>,
+    ) -> Self {
+        Self { endpoint, s3, website }
     }
 
     /// Begins a session for a client that has sent the secret of a key, or comes back from a provider of single sign-on.
@@ -143,6 +151,7 @@ impl Console {
             "s3_url": self.s3_url(exchange).map(|url| url.to_string()),
             "s3_url_is_set": self.endpoint.s3_url.is_some(),
             "region": s3.map(|s3| &s3.region),
+            "website": self.website.as_ref().map(WebsiteEndpoint::describe),
         });
         Reply::json(StatusCode::Ok, &told)
     }

@@ -60,6 +60,14 @@ impl Handler for Service {
             self.guard(&mut exchange);
             return Box::pin(s3.serve(Box::new(exchange), Some(&key))).await;
         }
+        if let Some(s3) = self.s3.as_ref().filter(|_| routed.handler() == Some(Routing::Zip) && admitted.is_ok())
+            && let Some(key) = exchange.noted().login().map(|login| Arc::clone(&login.key))
+        {
+            exchange.noted().note_label(routed.name());
+            identify(&mut exchange);
+            self.guard(&mut exchange);
+            return Box::pin(console::zip(&self.engine, &s3.service, exchange, &key)).await;
+        }
         if self.engine.own.audit.is_some() || is_probe(&exchange) {
             note(&mut exchange, routed);
         }
@@ -111,7 +119,7 @@ impl Handler for Service {
 }
 
 /// The names of the routes for clients.
-const OF_CLIENTS: [&str; 4] = ["objects", "list", "locate", "versions"];
+const OF_CLIENTS: [&str; 5] = ["objects", "list", "locate", "versions", "zip"];
 
 /// Whose slots a request uses. What needs no key takes none, so that strangers cannot keep operators out.
 fn class_of(routed: Routed) -> Option<Class> {
@@ -137,7 +145,7 @@ fn is_answer_to_probe(answered: &Answered<'_>) -> bool {
     is_harmless && noted.operation().is_some_and(|operation| operation.name == PROBE && operation.key.is_none())
 }
 
-/// Notes what the request asks for, and gives it an id with which the client can find it in the audit log.
+/// Notes what the request asks for.
 fn note(exchange: &mut Exchange, routed: Routed) {
     let routes::operation::Operation { name, bucket, key } =
         routes::operation::Operation::routed(routed, exchange.target().as_bytes());
@@ -145,6 +153,11 @@ fn note(exchange: &mut Exchange, routed: Routed) {
     let bucket = bucket.map(|bucket| bucket.to_string());
     let parameters = routes::operation::logged_parameters(exchange.target().as_bytes());
     exchange.noted().note_operation(Operation { name: name.into(), bucket, key, parameters, source: None });
+    identify(exchange);
+}
+
+/// Gives the request an id with which the client can find it in the audit log.
+fn identify(exchange: &mut Exchange) {
     let id = format!("{:016X}", fastrand::u64(..));
     exchange.add_to_answer(ResponseHead::new(StatusCode::Ok).header(REQUEST_ID, &id));
 }
@@ -225,7 +238,7 @@ impl Service {
             }
             Routing::Traffic => engine.own.traffic.reply(),
             // These come here only without a target for S3.
-            Routing::S3 | Routing::ConsoleS3 | Routing::Objects | _ => return Err(Misunderstood::Path),
+            Routing::S3 | Routing::ConsoleS3 | Routing::Zip | Routing::Objects | _ => return Err(Misunderstood::Path),
         })
     }
 

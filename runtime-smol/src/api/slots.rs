@@ -55,6 +55,7 @@ pub(crate) struct Slots {
     pub(super) plain_connections: Arc<Crowd>,
     pub(super) console_connections: Arc<Crowd>,
     pub(super) s3_connections: Arc<Crowd>,
+    pub(super) website_connections: Arc<Crowd>,
     refused: AtomicU64,
     displaced: AtomicU64,
     revoked: AtomicU64,
@@ -90,10 +91,10 @@ pub(super) fn client_of(exchange: &Exchange) -> Client {
 }
 
 /// How many requests the state machine must take beyond `max_requests`, so that it does not refuse one that has a slot.
-/// Besides, each connection at the three addresses may be looking up a key.
+/// Besides, each connection at the four addresses may be looking up a key or a bucket.
 pub(super) const fn headroom(max_requests: usize, max_connections: usize) -> usize {
     let of_slots = max_requests.saturating_add(FOR_OPERATORS).saturating_mul(STEPS_AT_A_TIME);
-    (of_slots - max_requests).saturating_add(max_connections.saturating_mul(3))
+    (of_slots - max_requests).saturating_add(max_connections.saturating_mul(4))
 }
 
 impl Slots {
@@ -107,6 +108,7 @@ impl Slots {
             plain_connections: Arc::default(),
             console_connections: Arc::default(),
             s3_connections: Arc::default(),
+            website_connections: Arc::default(),
             refused: AtomicU64::new(0),
             displaced: AtomicU64::new(0),
             revoked: AtomicU64::new(0),
@@ -169,7 +171,8 @@ impl Slots {
                 "Idle connections closed to make room for new ones.",
                 self.plain_connections.displaced()
                     + self.console_connections.displaced()
-                    + self.s3_connections.displaced(),
+                    + self.s3_connections.displaced()
+                    + self.website_connections.displaced(),
             )
     }
 

@@ -1,5 +1,7 @@
 //! `lode bucket`: which buckets there are, how many old versions of objects are kept, how much buckets may hold, and who may read them.
 
+mod website;
+
 use bytesize::ByteSize;
 use http_types::Method;
 use lode_core::object::{Bucket, NOTES, Retention};
@@ -12,7 +14,7 @@ use super::api_servers::ApiServers;
 use super::bucket_sizes::Sizes;
 use super::cluster::small_body;
 use super::table::{Cell, Table};
-use crate::startup::args::{BucketAction, BucketArgs, ClusterArgs, OneBucketArgs, Public, Quota};
+use crate::startup::args::{BucketAction, BucketArgs, ClusterArgs, OneBucketArgs, Public, Quota, WebsiteArgs};
 use crate::startup::failure::Failure;
 use crate::startup::output::Output;
 
@@ -30,6 +32,8 @@ struct Row {
     /// Missing in the answer of earlier releases.
     #[serde(default)]
     public: bool,
+    #[serde(default)]
+    website: bool,
 }
 
 /// Carries out the command.
@@ -38,8 +42,8 @@ pub(super) async fn run(args: &BucketArgs, output: Output) -> Result<(), Failure
         BucketAction::Create(args) => create(args, output).await,
         BucketAction::Delete(args) => delete(args, output).await,
         BucketAction::List { cluster, .. } => list(cluster, output).await,
-        BucketAction::Set { name, old_versions, quota, public, cluster, .. } => {
-            set(name, (*old_versions, *quota, *public), cluster, output).await
+        BucketAction::Set { name, old_versions, quota, public, website, cluster, .. } => {
+            set(name, (*old_versions, *quota, *public), website, cluster, output).await
         }
     }
 }
@@ -74,11 +78,18 @@ async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
 async fn set(
     bucket: &Bucket,
     (retention, quota, public): (Option<Retention>, Option<Quota>, Option<Public>),
+    site: &WebsiteArgs,
     cluster: &ClusterArgs,
     output: Output,
 ) -> Result<(), Failure> {
     let servers = ApiServers::new(cluster);
     let (mut said, mut json) = (String::new(), json!({ "name": bucket.as_str() }));
+    // First, so that a mistake in these options changes nothing.
+    if site.is_given() {
+        let site = website::set(&servers, bucket, site).await?;
+        said += &format!("{bucket} {}\n", website::told(site.as_ref()));
+        json["website"] = json!(site.is_some());
+    }
     if let Some(retention) = retention {
         change(&servers, &format!("/buckets/{bucket}?old_versions={retention}")).await?;
         said += &format!("{bucket} keeps {}\n", told(retention));
@@ -132,10 +143,15 @@ fn told(retention: Retention) -> String {
 
 fn table(buckets: &Buckets, sizes: &Sizes) -> String {
     let mut table = Table::new(&["BUCKET", "OBJECTS", "SIZE", "QUOTA", "OLD VERSIONS KEPT", ""]);
-    for Row { name, old_versions, public } in &buckets.buckets {
+    for Row { name, old_versions, public, website } in &buckets.buckets {
         let kept = old_versions.as_str().map_or_else(|| old_versions.to_string(), str::to_owned);
         let [objects, bytes, quota] = sizes.cells(name).map(Cell::right);
-        let remark = if *public { "public" } else { internal_use(name).unwrap_or_default() };
+        let remark = match (public, website) {
+            (true, true) => "public, website",
+            (true, false) => "public",
+            (false, true) => "website, not public",
+            (false, false) => internal_use(name).unwrap_or_default(),
+        };
         table.row(vec![Cell::left(name), objects, bytes, quota, Cell::right(kept), Cell::left(remark)]);
     }
     table.render(false)

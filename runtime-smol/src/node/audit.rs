@@ -50,6 +50,7 @@ enum Order {
 pub(crate) enum Interface {
     Plain,
     S3,
+    Website,
 }
 
 #[derive(Debug, Default)]

@@ -189,6 +189,7 @@ impl Calls {
         let interface = match interface {
             Interface::Plain => "plain",
             Interface::S3 => "s3",
+            Interface::Website => "website",
         };
         let operation = answered.noted.and_then(|noted| noted.label().cloned()).unwrap_or(Cow::Borrowed("unknown"));
         let (method, status) = (method_label(answered.method), answered.status.map_or(0, u16::from));

@@ -9,12 +9,13 @@ use lode_core::catalog::query;
 use lode_core::cluster::config::{ApiConfig, Timing, UpkeepConfig};
 use lode_core::routes::console::S3Url;
 use lode_smol::api::s3::S3Endpoint;
-use lode_smol::api::{ApiServer, ConsoleEndpoint};
+use lode_smol::api::{ApiServer, ConsoleEndpoint, WebsiteEndpoint};
 use lode_smol::catalog::{Catalog, CatalogUrl};
 use lode_smol::node::audit::AuditLog;
 use lode_smol::tls::ServerTls;
 
 use crate::startup::args::{ApiArgs, Interfaces, S3Args, UpkeepArgs};
+use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
 use crate::startup::providers;
@@ -48,7 +49,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     let credentials = cluster_key::of_server(&args.cluster_key)?;
     let encryption_keys = encryption_key::of_server(&args.encryption_key)?;
     encryption_key::assert_separate(encryption_keys.as_deref(), credentials.as_ref())?;
-    let providers = providers::of_environment()?;
+    let providers = providers::of(&Environment::of_process())?;
     let Process { workers, shutdown } = Process::prepare(args.log, args.threads.threads)?;
     providers::log(&providers);
     let mut server = ApiServer::builder(address, bus).config(config).limits(args.bounds.limits()).workers(workers);
@@ -73,6 +74,12 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     if let Some(address) = console {
         let endpoint = console_endpoint(address, args.s3_url.clone());
         server = server.console(tls.clone().into_iter().fold(endpoint, ConsoleEndpoint::speaking));
+    }
+    if let Some(address) = &args.website_address {
+        if *catalog == CatalogUrl::None {
+            return Err(Failure::Usage("--website-address needs a catalog, but --catalog is none".to_owned()));
+        }
+        server = server.website(website_endpoint(resolve(address, "--website-address")?, tls.clone()));
     }
     let plain_tls = tls.clone().filter(|_| args.tls.interfaces == Some(Interfaces::All) || console == Some(address));
     let is_plain_open = plain_tls.is_none();
@@ -109,7 +116,7 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     if let Some(warning) = args.s3.key_file.as_deref().and_then(|file| secret_file::exposed(file, "root key")) {
         tracing::warn!("{warning}");
     }
-    if args.s3.tls.is_given() && args.s3.listen.is_none() && console.is_none() && is_plain_open {
+    if args.s3.tls.is_given() && !has_further_address(args) && is_plain_open {
         tracing::warn!("the certificate of --tls-cert is not used: add --tls-interfaces all for the plain interface");
     }
     if *catalog == CatalogUrl::None && !args.require_key {
@@ -142,6 +149,15 @@ pub(crate) fn console_endpoint(address: SocketAddr, s3_url: Option<S3Url>) -> Co
     s3_url.into_iter().fold(ConsoleEndpoint::new(address), ConsoleEndpoint::s3_url)
 }
 
+pub(crate) fn website_endpoint(address: SocketAddr, tls: Option<ServerTls>) -> WebsiteEndpoint {
+    tls.into_iter().fold(WebsiteEndpoint::new(address), WebsiteEndpoint::speaking)
+}
+
+/// Whether there is an address besides `--listen`. These speak TLS whenever there is a certificate.
+const fn has_further_address(args: &ApiArgs) -> bool {
+    args.s3.listen.is_some() || args.console_address.is_some() || args.website_address.is_some()
+}
+
 /// Opens the log that `--audit-log` names.
 pub(crate) fn audit_log(file: &Path) -> Result<Arc<AuditLog>, Failure> {
     let opened = if file.as_os_str() == "-" { AuditLog::on_stdout() } else { AuditLog::in_file(file) };
@@ -155,7 +171,7 @@ fn chosen(args: &ApiArgs) -> Result<&CatalogUrl, Failure> {
 
 /// How the interfaces with TLS speak it, if there are any.
 fn server_tls(args: &ApiArgs) -> Result<Option<ServerTls>, Failure> {
-    if args.s3.listen.is_none() && args.console_address.is_none() && args.tls.interfaces != Some(Interfaces::All) {
+    if !has_further_address(args) && args.tls.interfaces != Some(Interfaces::All) {
         return Ok(None);
     }
     Ok(args.s3.tls.read()?.map(|files| args.tls.mode.server(files)))

@@ -24,11 +24,12 @@ use self::layout::Layout;
 use self::s3::S3;
 use super::api::audit_log;
 use crate::startup::args::{DevArgs, LogArgs};
+use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
 use crate::startup::output::print;
 use crate::startup::providers;
-use crate::startup::serve::{Process, rabbit, start_failed};
+use crate::startup::serve::{Process, rabbit, resolve, start_failed};
 use crate::startup::{encryption_key, open_catalog};
 
 /// Longest time that data servers wait for all API servers to be on the bus, and that `ready` waits for all API servers
@@ -56,7 +57,11 @@ pub(crate) fn run(args: &DevArgs) -> Result<(), Failure> {
     let encryption_keys = encryption_key::of_server(&args.encryption_key)?;
     encryption_key::log(&args.encryption_key);
     let prepare = |_| S3::prepare(&layout, tls, args.s3_region.clone(), args.cors.origins.clone(), encryption_keys);
-    let s3 = catalog.as_ref().map(prepare).transpose()?;
+    let mut s3 = catalog.as_ref().map(prepare).transpose()?;
+    if let Some(address) = &args.website_address {
+        let no_catalog = || Failure::Usage("--website-address needs a catalog, but --catalog is none".to_owned());
+        s3.as_mut().ok_or_else(no_catalog)?.website_address = Some(resolve(address, "--website-address")?);
+    }
     if let Some(catalog) = &catalog {
         smol::block_on(s3::create_buckets(&**catalog, &args.buckets))?;
     }
@@ -102,15 +107,19 @@ impl Cluster {
         process: &Process,
     ) -> Result<Self, Failure> {
         let workers = || Arc::clone(&process.workers);
-        let providers = providers::of_environment()?;
+        let providers = providers::of(&Environment::of_process())?;
         providers::log(&providers);
         let mut s3_addresses = layout.s3();
         let mut console = catalog.and_then(|(_, s3)| s3.console());
+        let mut website = catalog.and_then(|(_, s3)| s3.website());
         let api = |address| {
             let mut api = ApiServer::builder(address, Arc::clone(bus)).config(config.clone()).workers(workers());
             api = api.trusted_proxies(proxies.clone()).providers(providers.clone());
             if let Some((endpoint, key)) = console.take() {
                 api = api.console(endpoint).root_key(key);
+            }
+            if let Some(endpoint) = website.take() {
+                api = api.website(endpoint);
             }
             if let Some(audit) = audit {
                 api = api.audit_log(Arc::clone(audit));

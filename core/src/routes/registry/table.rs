@@ -95,7 +95,7 @@ pub static ROUTES: &[Route] = &[
         ]),
 
     route("GET", "/buckets", Right::Operator, "buckets", Buckets, Catalog)
-        .told("List the buckets", &[(200, "`{buckets: [{name, old_versions, public}]}`, or `[{name, objects, bytes, quota}]`.")])
+        .told("List the buckets", &[(200, "`{buckets: [{name, old_versions, public, website}]}`, or `[{name, objects, bytes, quota}]`.")])
         .with(&[("sizes", "Without a value: tell the sizes instead of the settings.")]),
     route("PUT", "/buckets/{bucket}", Right::Operator, "buckets", Buckets, Catalog)
         .told("Change one setting of a bucket", &[(204, "It is changed."), (404, "There is no such bucket.")])
@@ -152,8 +152,14 @@ pub static ROUTES: &[Route] = &[
             ("bucket", "Required."),
             ("key", "Required."),
             ("versionId", "By default the version that is current when the link is used."),
-            ("seconds", "How long the link works, up to a week. Required."),
+            ("seconds", "How long the link works, up to 100 years. Required."),
         ]),
+    route("POST", "/console/zip", Right::Session, "zip", Zip, ConsoleAndCatalog)
+        .told(
+            "Download what the JSON `{bucket, folder, names, file}` in the form's field `selection` names",
+            &[(200, "A zip. Errors are those of S3; after the first byte, they reset the connection.")],
+        )
+        .with(&[("check", "Only check the objects, for up to 3 s, and answer `{files, bytes, is_complete}`.")]),
     route("GET", "/console/traffic", Right::Operator, "traffic", Traffic, Console)
         .told("Read the requests to this API server in the last hour", &[(200, "`{now_ms, step_ms, points}`")]),
 ];

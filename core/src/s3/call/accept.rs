@@ -13,6 +13,7 @@ use crate::s3::encryption;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::lifecycle::Lifecycle;
 use crate::s3::tags::{MAX_BUCKET_TAGS, Tags};
+use crate::s3::website::Website;
 use crate::s3::xml::read::{Received, document, malformed};
 use crate::s3::xml::{Element, NAMESPACE};
 
@@ -64,6 +65,7 @@ impl BucketSetting {
             Self::Notification => document(body, "NotificationConfiguration", |root| nothing_in(root, refused)),
             Self::Cors => CorsRules::read(body).map(|rules| Some(rules.to_xml())),
             Self::Lifecycle => Lifecycle::read(body).map(|rules| Some(rules.to_xml())),
+            Self::Website => Website::read(body).map(|site| Some(site.to_xml())),
             Self::ObjectLock => BucketLock::read(body).map(|lock| Some(lock.to_xml())),
             Self::Encryption => encryption::accept(body),
             Self::Acl => Err(ErrorCode::AccessControlListNotSupported.into()),
@@ -76,8 +78,7 @@ impl BucketSetting {
             | Self::Policy
             | Self::PolicyStatus
             | Self::Replication
-            | Self::Versioning
-            | Self::Website => Err(refused()),
+            | Self::Versioning => Err(refused()),
         }
     }
 }
@@ -137,7 +138,7 @@ mod tests {
                 Err(ErrorCode::NotImplemented),
             ),
             (BucketSetting::Encryption, "<ServerSideEncryptionConfiguration/>", Err(ErrorCode::MalformedXML)),
-            (BucketSetting::Website, "<WebsiteConfiguration/>", Err(ErrorCode::NotImplemented)),
+            (BucketSetting::Website, "<WebsiteConfiguration/>", Err(ErrorCode::InvalidArgument)),
         ] {
             assert_eq!(accept(setting, body), expected, "{body}");
         }

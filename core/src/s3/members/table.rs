@@ -81,7 +81,7 @@ const NEW_OBJECT: &[Members] = &[
     carried_out(
         "cache-control content-disposition content-encoding content-language content-type expires x-amz-meta- \
          x-amz-storage-class x-amz-tagging x-amz-object-lock-mode x-amz-object-lock-retain-until-date \
-         x-amz-object-lock-legal-hold",
+         x-amz-object-lock-legal-hold x-amz-website-redirect-location",
     ),
     refused("x-amz-object-lock-event-hold", AllBut("OFF"), USE_LEGAL_HOLD),
     refused(
@@ -89,7 +89,6 @@ const NEW_OBJECT: &[Members] = &[
         Any,
         USE_LEGAL_HOLD,
     ),
-    refused("x-amz-website-redirect-location", Any, "Buckets are not served as websites."),
     refused_when_read("x-amz-server-side-encryption", KMS),
     refused_when_read("x-amz-server-side-encryption-aws-kms-key-id", Any),
     refused("x-amz-server-side-encryption-context", Any, "There is no AWS KMS here: use AES256 without a context."),
@@ -127,6 +126,18 @@ const ACL_DOCUMENT: &[Members] = &[
     ),
     harmless("AccessControlPolicy/Owner/ID AccessControlPolicy/Owner/DisplayName", "an ACL cannot change the owner"),
 ];
+
+const WEBSITE: &[Members] = &[carried_out(
+    "WebsiteConfiguration/IndexDocument/Suffix WebsiteConfiguration/ErrorDocument/Key \
+     WebsiteConfiguration/RedirectAllRequestsTo/HostName WebsiteConfiguration/RedirectAllRequestsTo/Protocol \
+     WebsiteConfiguration/RoutingRules/RoutingRule/Condition/KeyPrefixEquals \
+     WebsiteConfiguration/RoutingRules/RoutingRule/Condition/HttpErrorCodeReturnedEquals \
+     WebsiteConfiguration/RoutingRules/RoutingRule/Redirect/HostName \
+     WebsiteConfiguration/RoutingRules/RoutingRule/Redirect/Protocol \
+     WebsiteConfiguration/RoutingRules/RoutingRule/Redirect/HttpRedirectCode \
+     WebsiteConfiguration/RoutingRules/RoutingRule/Redirect/ReplaceKeyPrefixWith \
+     WebsiteConfiguration/RoutingRules/RoutingRule/Redirect/ReplaceKeyWith",
+)];
 
 const READ: &[Members] = &[carried_out(
     "if-match if-none-match if-modified-since if-unmodified-since range x-amz-checksum-mode ?partNumber \
@@ -391,6 +402,7 @@ pub const OPERATIONS: &[Operations] = &[
             ],
         ],
     ),
+    of("PutBucketWebsite", &[COMMON, DOCUMENT, WEBSITE]),
     of("PutObjectLockConfiguration", &[COMMON, DOCUMENT, BUCKET_LOCK]),
     of("PutPublicAccessBlock", &[COMMON, DOCUMENT, PUBLIC_ACCESS_BLOCK]),
 ];
@@ -468,7 +480,7 @@ pub const MISSING: &[Missing] = &[
          ListBucketAnalyticsConfigurations ListBucketIntelligentTieringConfigurations \
          ListBucketInventoryConfigurations ListBucketMetricsConfigurations PutBucketAbac \
          PutBucketAnalyticsConfiguration PutBucketDefaultStorageClass PutBucketIntelligentTieringConfiguration \
-         PutBucketInventoryConfiguration PutBucketMetricsConfiguration PutBucketReplication PutBucketWebsite \
+         PutBucketInventoryConfiguration PutBucketMetricsConfiguration PutBucketReplication \
          WriteGetObjectResponse",
         "",
         "this operation",

@@ -41,7 +41,9 @@ pub(super) fn reply_of(response: VersionResponse) -> Reply {
         VersionResponse::Removed => Reply::empty(StatusCode::NoContent),
         VersionResponse::Head(head) => Reply { head: version_head(&head), body: Vec::new() },
         VersionResponse::Catalog(CatalogAnswer::BucketSizes(sizes)) => Reply::json(StatusCode::Ok, &Sizes::of(sizes)),
-        VersionResponse::Catalog(CatalogAnswer::Buckets(buckets)) => reply_of_buckets(buckets, &BTreeSet::new()),
+        VersionResponse::Catalog(CatalogAnswer::Buckets(buckets)) => {
+            reply_of_buckets(buckets, &BTreeSet::new(), &BTreeSet::new())
+        }
         VersionResponse::Catalog(CatalogAnswer::Done) => Reply::empty(StatusCode::NoContent),
         VersionResponse::Catalog(CatalogAnswer::ListedTagged(Some(page))) => {
             Reply::json(StatusCode::Ok, &PageRow::of(&page))
@@ -52,8 +54,12 @@ pub(super) fn reply_of(response: VersionResponse) -> Reply {
 }
 
 /// The list of buckets. Everybody may do something in those of `public`.
-pub(in super::super) fn reply_of_buckets(buckets: Vec<(Bucket, Retention)>, public: &BTreeSet<Bucket>) -> Reply {
-    Reply::json(StatusCode::Ok, &Buckets::of(buckets, public))
+pub(in super::super) fn reply_of_buckets(
+    buckets: Vec<(Bucket, Retention)>,
+    public: &BTreeSet<Bucket>,
+    websites: &BTreeSet<Bucket>,
+) -> Reply {
+    Reply::json(StatusCode::Ok, &Buckets::of(buckets, public, websites))
 }
 
 /// The head of a response about a version.
@@ -179,6 +185,8 @@ struct BucketRow {
     /// Left out for buckets that are not.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     public: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    website: bool,
 }
 
 #[derive(Serialize)]
@@ -189,7 +197,7 @@ enum OldVersions {
 }
 
 impl Buckets {
-    fn of(buckets: Vec<(Bucket, Retention)>, public: &BTreeSet<Bucket>) -> Self {
+    fn of(buckets: Vec<(Bucket, Retention)>, public: &BTreeSet<Bucket>, websites: &BTreeSet<Bucket>) -> Self {
         let row = |(bucket, retention): (Bucket, Retention)| BucketRow {
             name: bucket.to_string(),
             old_versions: match retention {
@@ -197,6 +205,7 @@ impl Buckets {
                 Retention::Unlimited => OldVersions::Word("unlimited"),
             },
             public: public.contains(&bucket),
+            website: websites.contains(&bucket),
         };
         Self { buckets: buckets.into_iter().map(row).collect() }
     }

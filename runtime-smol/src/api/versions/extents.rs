@@ -64,6 +64,15 @@ impl FirstBytes {
         self.body.length_bytes()
     }
 
+    /// Reads the next bytes, at least one.
+    ///
+    /// # Errors
+    /// If the body breaks off, or has ended.
+    pub(in super::super) async fn read<'a>(&mut self, into: &'a mut [u8]) -> Result<&'a [u8], Refusal> {
+        let count = self.body.read(into).await?;
+        into.get(..count).filter(|_| count > 0).ok_or_else(|| Unreadable::BrokenOff.into())
+    }
+
     /// Passes the body on. If it breaks off, so does the response.
     pub(in super::super) async fn pass_on(self, mut writer: BodyWriter) {
         match self.body.send_to(&mut writer).await {

@@ -8,12 +8,13 @@ use lode_core::catalog::CatalogRequest;
 use lode_core::object::Bucket;
 use lode_core::s3::cors::CorsOrigin;
 use lode_core::s3::encryption::OperatorKeys;
-use lode_smol::api::ConsoleEndpoint;
 use lode_smol::api::s3::{Region, S3Endpoint};
+use lode_smol::api::{ConsoleEndpoint, WebsiteEndpoint};
 use lode_smol::catalog::Catalog;
 use lode_smol::catalog::root_key::RootKey;
-use lode_smol::tls::TlsFiles;
+use lode_smol::tls::{ServerTls, TlsFiles, TlsMode};
 
+use super::super::api::website_endpoint;
 use super::layout::Layout;
 use crate::startup::failure::Failure;
 use crate::startup::root_key;
@@ -40,6 +41,7 @@ pub(super) struct S3 {
     taken: Vec<SocketAddr>,
     /// The error is an address that is in use.
     console: Result<SocketAddr, SocketAddr>,
+    pub(super) website_address: Option<SocketAddr>,
     tls: Option<Arc<TlsFiles>>,
     region: Region,
     cors_origins: Vec<CorsOrigin>,
@@ -64,7 +66,13 @@ impl S3 {
         let (addresses, taken) = layout.s3().partition(|address| TcpListener::bind(address).is_ok());
         let console =
             TcpListener::bind(layout.console()).and_then(|free| free.local_addr()).map_err(|_| layout.console());
-        Ok(Self { key, addresses, taken, console, tls, region, cors_origins, encryption_keys })
+        Ok(Self { key, addresses, taken, console, website_address: None, tls, region, cors_origins, encryption_keys })
+    }
+
+    /// Where the first API server serves websites.
+    pub(super) fn website(&self) -> Option<WebsiteEndpoint> {
+        let tls = self.tls.clone().map(|files| ServerTls::new(files, TlsMode::Require));
+        Some(website_endpoint(self.website_address?, tls))
     }
 
     /// The console, if its port is free, and the key for it.

@@ -3,9 +3,10 @@
 use std::str::FromStr;
 
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
-use lode_core::object::{Bucket, Retention};
+use lode_core::object::{Bucket, Key, Retention};
 
 use super::client::{ClusterArgs, OutputArgs};
+use super::key::Switch;
 use super::values::{SizeError, bytes};
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::s3_url::bucket_named;
@@ -27,7 +28,7 @@ pub(crate) enum BucketAction {
     Create(OneBucketArgs),
     /// Delete a bucket that has no objects, old versions or delete markers. This needs an access key
     Delete(OneBucketArgs),
-    /// Show all buckets, how much they hold and may hold, how many old versions they keep, and whether they are public
+    /// Show all buckets, how much they hold and may hold, how many old versions they keep, and whether they are public or websites
     ///
     /// Lode uses two more buckets itself, once it needs them. `lode.uploads` contains the parts of uploads, also
     /// those of finished objects, which count in their own bucket too. `lode.buckets` has the change log, for the
@@ -39,7 +40,7 @@ pub(crate) enum BucketAction {
         #[command(flatten)]
         output: OutputArgs,
     },
-    /// Set how many old versions of each object a bucket keeps, how much it may hold, and whether everybody may read it
+    /// Set how many old versions a bucket keeps, how much it may hold, and whether it is public or a website
     #[command(group = ArgGroup::new("setting").required(true).multiple(true))]
     Set {
         /// Name of the bucket, with or without s3://
@@ -65,6 +66,9 @@ pub(crate) enum BucketAction {
         public: Option<Public>,
 
         #[command(flatten)]
+        website: WebsiteArgs,
+
+        #[command(flatten)]
         cluster: ClusterArgs,
 
         #[command(flatten)]
@@ -83,6 +87,29 @@ pub(crate) struct OneBucketArgs {
 
     #[command(flatten)]
     output: OutputArgs,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct WebsiteArgs {
+    /// Whether servers with --website-address serve the bucket as a website
+    ///
+    /// They serve it under the host name that is the name of the bucket. Visitors get only what is public: see --public.
+    #[arg(long, value_name = "STATE", group = "setting")]
+    pub(crate) website: Option<Switch>,
+
+    /// Object that the website shows for each folder; this turns it on [at first: index.html]
+    #[arg(long, value_name = "NAME", group = "setting")]
+    pub(crate) index_document: Option<String>,
+
+    /// Object that the website shows in place of a missing one, or none; this turns it on
+    #[arg(long, value_name = "NAME", group = "setting")]
+    pub(crate) error_document: Option<Key>,
+}
+
+impl WebsiteArgs {
+    pub(crate) const fn is_given(&self) -> bool {
+        self.website.is_some() || self.index_document.is_some() || self.error_document.is_some()
+    }
 }
 
 /// The most bytes that a bucket may hold; `None` for no limit.
@@ -132,4 +159,5 @@ Examples:
   lode bucket set objects --old-versions unlimited
   lode bucket set photos --quota 10GiB
   lode bucket set downloads --public read
+  lode bucket set www.example.org --public read --website on --error-document 404.html
 ";

@@ -8,6 +8,7 @@ use lode_core::object::Bucket;
 use lode_smol::api::s3::Region;
 use lode_smol::catalog::CatalogUrl;
 
+use super::PortAddress;
 use super::cors::CorsArgs;
 use super::encryption_key::EncryptionKeyArgs;
 use super::proxy::ProxyArgs;
@@ -43,6 +44,13 @@ pub(crate) struct DevArgs {
     /// Base port: the console uses P, API servers P+1, P+2, …, data servers P+101, …, and S3 P+201, …
     #[arg(long, value_name = "P", default_value_t = 7400, value_parser = clap::value_parser!(u16).range(0..=65335))]
     pub(crate) port_base: u16,
+
+    /// Address for buckets that are websites [default: they are not served]
+    ///
+    /// The host name of a request is the name of the bucket, and only what is public is served: see `lode bucket set`. It
+    /// speaks HTTPS if there is a certificate.
+    #[arg(long, value_name = "[HOST]:PORT", env = "LODE_WEBSITE_ADDRESS")]
+    pub(crate) website_address: Option<PortAddress>,
 
     /// RabbitMQ broker to use instead of the built-in bus: amqp://user:password@host:port/vhost
     #[arg(long, value_name = "URL")]

@@ -55,6 +55,13 @@ pub(crate) struct ApiArgs {
     #[arg(long, value_name = "[HOST]:PORT")]
     pub(crate) console_address: Option<PortAddress>,
 
+    /// Address for buckets that are websites [default: they are not served]
+    ///
+    /// The host name of a request is the name of the bucket, and only what is public is served: see `lode bucket set`. It
+    /// speaks HTTPS if there is a certificate.
+    #[arg(long, value_name = "[HOST]:PORT", env = "LODE_WEBSITE_ADDRESS")]
+    pub(crate) website_address: Option<PortAddress>,
+
     /// Address of S3 in the console's links, with http or https before it [default: the port of --s3]
     #[arg(long, value_name = "URL", env = "LODE_S3_URL")]
     pub(crate) s3_url: Option<S3Url>,
@@ -332,7 +339,7 @@ pub(crate) struct S3Args {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "S3")]
 pub(crate) struct TlsArgs {
-    /// File with the certificate for S3 and the console, in PEM, followed by those of its issuers [default: no TLS]
+    /// File with the certificate for S3, the console and websites, in PEM, followed by those of its issuers [default: no TLS]
     ///
     /// With `lode api --tls-interfaces all`, it is also for the plain interface. When the file changes, new connections
     /// use the new certificate; no restart is needed.

@@ -1,0 +1,239 @@
+//! Finds the objects of an archive for the console, one at a time. The key must be allowed to list each folder and to read each
+//! object, as if it sent these calls itself.
+
+use alloc::collections::VecDeque;
+use alloc::format;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::buckets::no_such_bucket;
+use super::copy::head_only;
+use super::objects::{get_of, size_of};
+use super::policy::{Details, replaced};
+use super::sources::gone_or;
+use super::{Action, Permit, Reply, Request, Service, Source, is_reserved};
+use crate::auth::access_key::AccessKey;
+use crate::base::time::WallTime;
+use crate::catalog::listing::{ListQuery, MAX_PAGE};
+use crate::http::refusal::Refusal;
+use crate::object::{Key, ObjectPath};
+use crate::routes::console::archive::{Names, Selection, is_folder};
+use crate::s3::call::{BucketCall, ListObjects, ListStart, S3Call};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::request::RequestHead;
+
+/// How long a check goes on. A person waits for it.
+const CHECK_TIME: Duration = Duration::from_secs(3);
+
+/// How often an object is looked up that is replaced each time before it is read.
+const ATTEMPTS: usize = 8;
+
+/// The objects of a [`Selection`] that are still to come.
+pub struct Archive<'a> {
+    service: &'a Service,
+    request: &'a Request<'a>,
+    key: &'a Arc<AccessKey>,
+    selection: &'a Selection,
+    selected: core::slice::Iter<'a, String>,
+    /// The rest of the last page of a listing.
+    listed: VecDeque<Key>,
+    next_page: Option<ListQuery>,
+    names: Names,
+    has_entries: bool,
+}
+
+/// A file or an empty folder.
+pub struct ArchiveEntry<T> {
+    /// It is safe to unpack. That of a folder ends with a slash.
+    pub path: String,
+    pub written: WallTime,
+    pub size_bytes: u64,
+    pub content: T,
+}
+
+/// What a check has found.
+#[derive(Debug, Default)]
+pub struct ArchiveCheck {
+    pub files: u64,
+    pub bytes: u64,
+    /// Whether it came to the end in its time.
+    pub is_complete: bool,
+}
+
+impl Service {
+    /// The objects that the session with this key has selected.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn archive<'a>(
+        &'a self,
+        request: &'a Request<'a>,
+        key: &'a Arc<AccessKey>,
+        selection: &'a Selection,
+    ) -> Archive<'a> {
+        Archive {
+            service: self,
+            request,
+            key,
+            selection,
+            selected: selection.names.iter(),
+            listed: VecDeque::new(),
+            next_page: None,
+            names: Names::default(),
+            has_entries: false,
+        }
+    }
+
+    /// The answer to a request for an archive that has failed before its first byte.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn refuse_archive(&self, request: &Request<'_>, error: S3Error) -> Reply {
+        // Its own path would be taken for a bucket and a key, and a POST for a call of STS.
+        self.refusal(&Request { head: RequestHead { method: "GET", target: b"/", ..request.head }, ..*request }, error)
+    }
+}
+
+impl Archive<'_> {
+    /// Whether the request only asks for a [check](Self::check).
+    #[must_use]
+    pub fn is_check(&self) -> bool {
+        matches!(self.request.head.parameter("check"), Ok(Some(_)))
+    }
+
+    /// Goes through the objects for a moment, without their content. A browser cannot say why a download has failed.
+    ///
+    /// # Errors
+    /// The same as for [`next`](Self::next).
+    pub async fn check(mut self) -> Result<ArchiveCheck, S3Error> {
+        let (end, mut found) = (self.service.host.now() + CHECK_TIME, ArchiveCheck::default());
+        while self.service.host.now() < end {
+            let Some(entry) = self.next(&|_| core::future::ready(Ok(()))).await? else {
+                return Ok(ArchiveCheck { is_complete: true, ..found });
+            };
+            found.files += u64::from(!is_folder(&entry.path));
+            found.bytes = found.bytes.saturating_add(entry.size_bytes);
+        }
+        Ok(found)
+    }
+
+    /// The next entry, or `None` at the end. `open` begins to read sources, and fails as [`Host::read`](super::Host::read) does.
+    ///
+    /// # Errors
+    /// If something that is selected is missing, or if an object may not or cannot be read. The message names it.
+    pub async fn next<T, F: Future<Output = Result<T, Refusal>>>(
+        &mut self,
+        open: &impl Fn(Vec<Source>) -> F,
+    ) -> Result<Option<ArchiveEntry<T>>, S3Error> {
+        while let Some((key, is_listed)) = self.next_key().await? {
+            // A catalog and disks that answer from memory would never let another request run.
+            self.service.host.yield_now().await;
+            let path = ObjectPath { bucket: self.selection.bucket.clone(), key };
+            let (written, size_bytes, content) = match self.open_current(&path, open).await {
+                // It was deleted after the listing, so the folder no longer has it.
+                Err(error) if is_listed && error.code() == ErrorCode::NoSuchKey => continue,
+                opened => opened.map_err(|error| self.about(path.key.as_str(), error))?,
+            };
+            let name = path.key.as_str().strip_prefix(&self.selection.folder).unwrap_or_default();
+            let path = self.names.path_of(name, size_bytes == 0);
+            // The marker of the folder itself has no name within it.
+            if !path.is_empty() {
+                self.has_entries = true;
+                return Ok(Some(ArchiveEntry { path, written, size_bytes, content }));
+            }
+        }
+        if self.has_entries { Ok(None) } else { Err(self.about(&self.selection.folder, empty_folder())) }
+    }
+
+    /// Also says whether the key comes from a listing.
+    async fn next_key(&mut self) -> Result<Option<(Key, bool)>, S3Error> {
+        loop {
+            if let Some(key) = self.listed.pop_front() {
+                return Ok(Some((key, true)));
+            }
+            if let Some(query) = self.next_page.take() {
+                self.list(&query).await.map_err(|error| self.about(&query.prefix, error))?;
+                continue;
+            }
+            let Some(name) = self.selected.next() else { return Ok(None) };
+            let (bucket, prefix) = (self.selection.bucket.clone(), format!("{}{name}", self.selection.folder));
+            if !is_folder(name) {
+                return Ok(Some((prefix.parse().map_err(|_| Selection::malformed())?, false)));
+            }
+            self.next_page = Some(ListQuery { bucket, prefix, delimiter: None, after: None, limit: MAX_PAGE });
+        }
+    }
+
+    async fn list(&mut self, query: &ListQuery) -> Result<(), S3Error> {
+        let list = ListObjects {
+            prefix: query.prefix.clone(),
+            delimiter: None,
+            start: ListStart::V2 { start_after: None, continuation: None },
+            fetch_owner: false,
+            max_keys: 1000,
+            url_encoded: false,
+        };
+        self.authorize(&S3Call::Bucket { bucket: query.bucket.clone(), call: BucketCall::List(list) }).await?;
+        let page = self.service.list(query.clone()).await?.ok_or_else(|| no_such_bucket(&query.bucket))?.page;
+        if page.objects.is_empty() && page.next.is_none() && query.after.is_none() {
+            return Err(empty_folder());
+        }
+        self.listed.extend(page.objects.into_iter().map(|object| object.key));
+        self.next_page = page.next.map(|after| ListQuery { after: Some(after), ..query.clone() });
+        Ok(())
+    }
+
+    async fn open_current<T, F: Future<Output = Result<T, Refusal>>>(
+        &self,
+        path: &ObjectPath,
+        open: &impl Fn(Vec<Source>) -> F,
+    ) -> Result<(WallTime, u64, T), S3Error> {
+        let service = self.service;
+        let attempt = || async {
+            let permit = self.authorize(&get_of(path)).await?;
+            let head = service.look_at(path.clone(), permit.version, head_only()).await?;
+            let size_bytes = size_of(&head.object.content);
+            let properties = head.metadata.properties();
+            let key = service.open(properties, None)?;
+            let sources = if key.is_some() || properties.pieces().is_some() {
+                service
+                    .sources_of(path, &head, (0, size_bytes), key.as_ref())
+                    .await
+                    .map_err(|refusal| gone_or(&refusal))?
+            } else {
+                vec![Source::version(path.clone(), head.version, size_bytes)]
+            };
+            Ok::<_, S3Error>((head.written, size_bytes, open(sources).await.map_err(|refusal| gone_or(&refusal))?))
+        };
+        for _ in 0..ATTEMPTS {
+            match attempt().await {
+                Err(error) if matches!(error.code(), ErrorCode::NoSuchVersion | ErrorCode::NoSuchUpload) => {}
+                opened => return opened,
+            }
+        }
+        Err(replaced(ErrorCode::NoSuchVersion.into()))
+    }
+
+    /// Decides with the rights that the key has now: a download may take hours.
+    async fn authorize(&self, call: &S3Call) -> Result<Permit, S3Error> {
+        if is_reserved(&self.selection.bucket) {
+            return Err(ErrorCode::AccessDenied.into());
+        }
+        let login = self.service.login_with(self.key).await?;
+        // Policies see the prefix of a listing only if its query has that parameter.
+        let request =
+            Request { head: RequestHead { method: "GET", target: b"/?prefix", ..self.request.head }, ..*self.request };
+        Ok(self.service.authorize(&request, Some(&login), Action::of(call, Details::Head)).await?)
+    }
+
+    fn about(&self, name: &str, error: S3Error) -> S3Error {
+        // XML cannot have most control characters.
+        let message = format!("{}/{}: {}", self.selection.bucket, name.replace(char::is_control, "?"), error.message());
+        error.with_message(message)
+    }
+}
+
+fn empty_folder() -> S3Error {
+    S3Error::new(ErrorCode::NoSuchKey).with_message("This folder has no objects.")
+}

@@ -1,0 +1,177 @@
+//! Serves buckets as [websites](crate::s3::website). Each object is read as by a client of S3 without a key.
+
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::answer::standing_for;
+use super::auth::Client;
+use super::copy::head_only;
+use super::objects::get_of;
+use super::policy::{Details, replaced};
+use super::settings::KnownSettings;
+use super::{Action, Context, Exchange, Head, Note, Permit, Reply, Request, Response, Service, answer, is_reserved};
+use crate::object::{Bucket, Key, ObjectPath};
+use crate::s3::call::Overrides;
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::request::RequestHead;
+use crate::s3::signature::Payload;
+use crate::s3::website::{Moved, REDIRECT, Route, Visit, Website, buckets_of, error_page};
+
+/// The headers that policies and CORS rules ask for. Signatures and the headers of S3 have no meaning at a website.
+const OF_VISITOR: [&str; 5] =
+    ["user-agent", "referer", "origin", "access-control-request-method", "access-control-request-headers"];
+
+/// These are about the object that was asked for, and so not about an error document.
+const OF_OBJECT: [&str; 6] =
+    ["range", "if-range", "if-match", "if-none-match", "if-modified-since", "if-unmodified-since"];
+
+/// One request to a website.
+struct Visitor<'a> {
+    service: &'a Service,
+    exchange: &'a mut dyn Exchange,
+    bucket: &'a Bucket,
+    request: Request<'a>,
+    /// The request without its range and its conditions.
+    unconditional: Request<'a>,
+}
+
+impl Service {
+    /// Handles a request to the address for websites. Its host names the bucket. Errors are pages of HTML.
+    pub async fn serve_website(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Response {
+        match self.visit(request, exchange).await {
+            Ok(response) => self.with_id(response),
+            Err(error) => {
+                let mut head =
+                    self.identified(Head::new(error.status())).header("content-type", "text/html; charset=utf-8");
+                head = answer::with_advice(head, &error);
+                if error.code() == ErrorCode::MethodNotAllowed {
+                    head = head.header("allow", "GET, HEAD, OPTIONS");
+                }
+                Response::Reply(Reply { head: standing_for(Some(&error), head), body: error_page(&error).into_bytes() })
+            }
+        }
+    }
+
+    async fn visit(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Response, S3Error> {
+        if !matches!(request.head.method, "GET" | "HEAD" | "OPTIONS") {
+            return Err(ErrorCode::MethodNotAllowed.into());
+        }
+        let authority = request.authority().unwrap_or_default();
+        let settings = self.settings_of_host(&authority).await?;
+        let (bucket, site) =
+            (&settings.record.bucket, settings.website().ok_or(ErrorCode::NoSuchWebsiteConfiguration)?);
+        let visit = Visit::read(&request.head, authority, request.tls.is_some())?;
+
+        let named = |names: &[&str]| -> Vec<_> {
+            let is_named = |sent: &str| names.iter().any(|name| name.eq_ignore_ascii_case(sent));
+            request.head.headers.iter().copied().filter(|(name, _)| is_named(name)).collect()
+        };
+        let (target, of_visitor) = (format!("/{bucket}"), named(&OF_VISITOR));
+        let all = [&*of_visitor, &named(&OF_OBJECT)].concat();
+        let [request, unconditional] = [&all, &of_visitor].map(|headers| Request {
+            head: RequestHead { method: request.head.method, target: target.as_bytes(), headers },
+            ..*request
+        });
+        if request.head.method == "OPTIONS" {
+            return self.preflight(&request).await.map(Response::Reply);
+        }
+        self.allow_origin(&request, exchange).await;
+        exchange.take_place().map_err(|refusal| S3Error::from(&refusal))?;
+        Visitor { service: self, exchange, bucket, request, unconditional }.answer(site, &visit).await
+    }
+
+    async fn settings_of_host(&self, authority: &str) -> Result<Arc<KnownSettings>, S3Error> {
+        for bucket in buckets_of(authority, &self.domains()) {
+            match self.settings(&bucket).await {
+                Ok(_) if is_reserved(&bucket) => {}
+                Err(error) if error.code() == ErrorCode::NoSuchBucket => {}
+                found => return found,
+            }
+        }
+        let message = "No bucket has the name of this host. Open a website under the name of its bucket.";
+        Err(S3Error::new(ErrorCode::NoSuchBucket).with_message(message))
+    }
+}
+
+impl Visitor<'_> {
+    async fn answer(&mut self, site: &Website, visit: &Visit) -> Result<Response, S3Error> {
+        let error = match self.page(site, visit).await {
+            Ok(response) => return Ok(response),
+            Err(error) => error,
+        };
+        if is_absent(&error)
+            && let Some((index, moved)) = site.as_folder(visit)
+        {
+            match self.find(&index).await {
+                Ok(_) => return Ok(redirect(&moved)),
+                Err(other) if is_absent(&other) => {}
+                Err(other) => return Err(other),
+            }
+        }
+        if let Some(moved) = site.by_rule(visit, Some(error.status())) {
+            return Ok(redirect(&moved));
+        }
+        // An error about a range or a condition is for a program.
+        let Some(key) = site.error_document().filter(|_| matches!(error.status(), 400..=404)) else {
+            return Err(error);
+        };
+        self.send(key, Some(&error)).await.map_err(|_| error)
+    }
+
+    async fn page(&mut self, site: &Website, visit: &Visit) -> Result<Response, S3Error> {
+        match site.route(visit)? {
+            Route::Moved(moved) => {
+                self.exchange.note(Note::Page { bucket: self.bucket, key: None });
+                Ok(redirect(&moved))
+            }
+            Route::Object(key) => {
+                self.exchange.note(Note::Page { bucket: self.bucket, key: Some(&key) });
+                self.send(&key, None).await
+            }
+        }
+    }
+
+    /// Checks that an object exists and is public. Also returns where it leads, if it does.
+    async fn find(&mut self, key: &Key) -> Result<(ObjectPath, Permit, Option<Moved>), S3Error> {
+        let path = ObjectPath { bucket: self.bucket.clone(), key: key.clone() };
+        let permit = self.service.authorize(&self.request, None, Action::of(&get_of(&path), Details::Head)).await?;
+        let head = self.service.look_at(path.clone(), permit.version, head_only()).await;
+        let head = if permit.version.is_some() { head.map_err(replaced) } else { head }?;
+        Ok((path, permit, head.metadata.properties().get(REDIRECT).map(|location| Moved::to(301, location))))
+    }
+
+    /// Sends an object, as the document for this error if there is one.
+    async fn send(&mut self, key: &Key, error: Option<&S3Error>) -> Result<Response, S3Error> {
+        let (path, permit, moved) = self.find(key).await?;
+        if let Some(moved) = moved.filter(|_| error.is_none()) {
+            return Ok(redirect(&moved));
+        }
+        let request = if error.is_some() { &self.unconditional } else { &self.request };
+        let (exchange, is_head) = (&mut *self.exchange, request.head.method == "HEAD");
+        let cx = &mut Context {
+            request,
+            exchange,
+            payload: Payload::Unsigned,
+            client: Client(None),
+            permit,
+            stands_for: error,
+        };
+        match Box::pin(self.service.get(cx, (path, None), is_head, None, Overrides::default())).await? {
+            Response::Head { head, length_bytes } if error.is_some() => {
+                Ok(Response::Head { head: standing_for(error, self.service.identified(head)), length_bytes })
+            }
+            other @ (Response::Head { .. } | Response::Reply(_) | Response::Located(_) | Response::Sent) => Ok(other),
+        }
+    }
+}
+
+/// Where only some objects are public, a missing one is refused like a private one.
+const fn is_absent(error: &S3Error) -> bool {
+    matches!(error.status(), 403 | 404)
+}
+
+fn redirect(moved: &Moved) -> Response {
+    Response::Reply(answer::empty(moved.status).header("location", &moved.location))
+}
