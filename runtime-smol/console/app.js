@@ -66,6 +66,31 @@ function sections(session) {
   return all.filter(([, , , isOpen]) => isOpen);
 }
 
+/** @param {Session} session */
+function drawNavigation(session) {
+  const current = `/${/^#?\/*([^/?]*)/.exec(location.hash)?.[1]}`;
+  const links = sections(session).map(([to, title, picture]) =>
+    h("a", { href: `#${to}`, "aria-current": to === current && "page" }, icon(picture), title),
+  );
+  fill(navigation, links);
+}
+
+/** @returns {Promise<Session>} */
+async function readSession() {
+  /** @type {Session} */
+  const told = await call("GET", "session");
+  return { ...told, member: told.user ? await admin("GET", "whoami") : undefined };
+}
+
+/** Asks for the rights again, and returns whether they have changed. If that fails, the page's own requests say why. */
+async function followRights() {
+  const before = session;
+  const now = before && !before.is_root && (await readSession().catch(() => null));
+  if (!now || session !== before || JSON.stringify(now) === JSON.stringify(before)) return false;
+  drawNavigation((session = now));
+  return true;
+}
+
 /** @param {boolean} hasMoved False if the same page is loaded again, which keeps the scroll position. */
 async function route(hasMoved) {
   if (!session) return;
@@ -75,9 +100,7 @@ async function route(hasMoved) {
   if (!section && !may(session, "ServerInfo")) return location.replace("#/buckets");
   leaving.abort();
   const { signal } = (leaving = new AbortController());
-  const link = (/** @type {typeof open[0]} */ [to, title, picture]) =>
-    h("a", { href: `#${to}`, "aria-current": to === `/${section}` && "page" }, icon(picture), title);
-  fill(navigation, open.map(link));
+  drawNavigation(session);
   /** @type {Page["show"]} */
   const show = (title, ...content) => {
     if (signal.aborted) return;
@@ -132,9 +155,7 @@ async function start(reason) {
     return (await import("./pages/login.js")).showLogin(frame, reason, () => start());
   }
   try {
-    /** @type {Session} */
-    const told = await call("GET", "session");
-    session = { ...told, member: told.user ? await admin("GET", "whoami") : undefined };
+    session = await readSession();
   } catch (error) {
     if (storedSession())
       fill(
@@ -203,7 +224,10 @@ document.body.append(frame, toasts);
 addEventListener("hashchange", () => {
   closeDialogs();
   route(true);
+  followRights().then((haveChanged) => void (haveChanged && route(false)));
 });
+// The page itself stays, because it may have a form that is half filled in.
+addEventListener("focus", followRights);
 // A page is built after Back has tried to scroll, so the console remembers where the user has left it.
 addEventListener("click", () => history.replaceState(scrollY, ""), { capture: true });
 // A file that is dropped beside its target would replace the console, and end its uploads.

@@ -229,9 +229,11 @@ class Buckets(Browsing):
         expect(self.page.locator("tbody a")).to_have_text([bucket])
         self.link(bucket).click()
         expect(self.page.locator("tbody .name")).to_have_text(["shared"])
-        for name in ["shared", "inner", "a"]:
+        reading = ["Download all", "Name", "Size", "Modified"]
+        # The button without a text downloads the folder `inner`.
+        for name, buttons in [("shared", [*reading, ""]), ("inner", reading), ("a", ["Share"])]:
             self.link(name).click()
-            expect(self.main.get_by_role("button")).to_have_text(["Share"] if name == "a" else [])
+            expect(self.main.get_by_role("button")).to_have_text(buttons)
         for address in [page_of(bucket, "object", key="secret/b"), page_of("not-for-readers", "settings"), "#/keys"]:
             self.go(address)
             self.sees("Your key may not")

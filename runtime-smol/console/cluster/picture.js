@@ -69,16 +69,17 @@ export class Picture {
       zone && badge(zone),
       h("span", { class: "muted" }, counted(disks.length, "disk")),
     );
+    const titles = shortened(disks.map(({ label }) => label));
     const list = h(
       "ul",
       { class: "disks" },
-      disks.map((disk) => this.#disk(cluster, disk)),
+      disks.map((disk, at) => this.#disk(cluster, disk, titles[at] ?? disk.label)),
     );
     return h("section", { class: "machine", style: `--disks: ${Math.min(disks.length, 6)}` }, header, list);
   }
 
-  /** @param {Cluster} cluster @param {Server} disk */
-  #disk({ api }, disk) {
+  /** @param {Cluster} cluster @param {Server} disk @param {string} title */
+  #disk({ api }, disk, title) {
     const { address, label, state, tone, why, free_bytes, total_bytes } = disk;
     const beats = this.#note(disk, api.uptime_ms);
     const share = total_bytes ? 1 - (free_bytes ?? 0) / total_bytes : undefined;
@@ -86,7 +87,7 @@ export class Picture {
     return h(
       "li",
       { class: `disk ${tone}`, "data-key": address, "data-state": state },
-      h("div", { class: "disk-head" }, pulse, h("strong", { title: plainName(label) }, name(shortened(label)))),
+      h("div", { class: "disk-head" }, pulse, h("strong", { title: plainName(label) }, name(title))),
       trace(beats, api.uptime_ms),
       share !== undefined && gauge(share, `Space used on ${plainName(label)}`),
       share !== undefined && h("p", { class: "muted" }, `${size(free_bytes ?? 0)} free of ${size(total_bytes ?? 0)}`),
@@ -109,9 +110,21 @@ function nameOf([disk]) {
   return disk?.machine && !/^[0-9a-f-]{8,}$/.test(disk.machine) ? disk.machine : disk?.host || "This machine";
 }
 
-/** The end of a long path tells disks apart. @param {string} label */
-function shortened(label) {
-  return label.length > 22 && label.includes("/") ? `…/${label.split("/").filter(Boolean).at(-1)}` : label;
+/** Long paths lose the folders at both ends that all of them have. @param {string[]} labels Paths or addresses. */
+function shortened(labels) {
+  if (labels.every((label) => label.length <= 12)) return labels;
+  const split = (/** @type {string} */ label) => label.split("/").filter(Boolean);
+  const paths = labels.filter((label) => label.includes("/")).map(split);
+  const spare = Math.min(...paths.map((path) => path.length)) - 1;
+  const isShared = (/** @type {number} */ at) => new Set(paths.map((path) => path.at(at))).size === 1;
+  let [front, back] = [0, 0];
+  while (front < spare && isShared(front)) front++;
+  while (front + back < spare && isShared(-1 - back)) back++;
+  return labels.map((label) => {
+    if (!label.includes("/")) return label;
+    const own = split(label).slice(front, -back || undefined);
+    return `${front ? "…/" : label.startsWith("/") ? "/" : ""}${own.join("/")}${back ? "/…" : ""}`;
+  });
 }
 
 /** A line with a spike for each heartbeat. Its right end is now. @param {number[]} beats @param {number} now */

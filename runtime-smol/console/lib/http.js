@@ -34,6 +34,7 @@
  * @property {string | null} s3_url
  * @property {boolean} s3_url_is_set
  * @property {string | null} region
+ * @property {{ scheme: string, port: number } | null} website Where this server serves websites.
  */
 
 /**

@@ -38,10 +38,15 @@ export function targetOf({ bucket, key, version }, parameters = {}) {
  * @param {string} to What `target` returns.
  * @param {Options} [options]
  */
-export async function s3(method, to, { headers, ...options } = {}) {
+export function s3(method, to, options) {
+  return sendQuietly(method, `console/s3?${to}`, options);
+}
+
+/** For each route that refuses as S3 does. @param {string} method @param {string} address @param {Options} [options] */
+export async function sendQuietly(method, address, { headers, ...options } = {}) {
   // An object may allow the browser to keep it for a year.
   const all = { "x-lode-quiet": "1", "cache-control": "no-cache", ...headers };
-  const request = await send(method, `console/s3?${to}`, { ...options, headers: all });
+  const request = await send(method, address, { ...options, headers: all });
   const status = Number(request.getResponseHeader("lode-status") ?? request.status);
   const root = rootOf(request);
   // A long copy reports its failure after the status 200.
@@ -93,7 +98,7 @@ export async function persist(attempt, signal, waiting) {
     try {
       return await attempt();
     } catch (error) {
-      if (!(error instanceof Failure && error.isPassing) || tries === 10) throw error;
+      if (!(error instanceof Failure && error.isPassing) || tries === 10 || signal.aborted) throw error;
       waiting?.(error);
       await pause(Math.min(500 * 2 ** tries, 8000), signal);
     }
@@ -115,6 +120,8 @@ export async function rights(questions, signal) {
   return /** @type {Record<Name, boolean>} */ (Object.fromEntries(Object.keys(questions).map((key, at) => [key, answers[at]])));
 }
 
+export const PDF = "application/pdf";
+
 /**
  * The address from which the browser itself gets an object. The server allows only types that cannot run.
  * @param {Place} place
@@ -124,7 +131,7 @@ export function contentAddress(place, previewType) {
   const file = encodeURIComponent(lastName(place.key)).replace(/['()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16)}`);
   return `console/s3?${targetOf(place, {
     "response-content-type": previewType ?? "application/octet-stream",
-    "response-content-disposition": `attachment; filename*=UTF-8''${file}`,
+    "response-content-disposition": `${previewType === PDF ? "inline" : "attachment"}; filename*=UTF-8''${file}`,
     "response-content-encoding": previewType ? undefined : "identity",
     "response-cache-control": "private, no-cache",
     "x-lode-session": storedSession() ?? "",

@@ -1,148 +1,190 @@
-// What S3 does by copying or by removing a marker: renaming, getting an old version back, and undoing a deletion.
+// What S3 does by copying: copying, moving, renaming, and getting an old version back.
 
-import { fill, h, name } from "../lib/dom.js";
-import { counted } from "../lib/format.js";
-import { ask, checkbox, field, input } from "../lib/forms.js";
-import {
-  etagOf,
-  folderOf,
-  lastName,
-  list,
-  pages,
-  persist,
-  rights,
-  s3,
-  setting,
-  target,
-  targetOf,
-  text,
-  unless,
-  xml,
-} from "../lib/s3.js";
+import { h, name } from "../lib/dom.js";
+import { ask, checkbox, dialog, field, input } from "../lib/forms.js";
+import { Failure } from "../lib/http.js";
+import { etagOf, folderOf, lastName, list, rights, s3, setting, target, targetOf, text, unless, xml } from "../lib/s3.js";
 import { messageOf, notice, toast } from "../lib/widgets.js";
+import { destination } from "./destination.js";
+import { objectsOf, offer, titleOf } from "./job.js";
 
 /** @typedef {import("../lib/s3.js").Place} Place */
+/** @typedef {import("./job.js").Job} Job */
+/** @typedef {import("./scan.js").Item} Item */
 
-const AT_A_TIME = 4;
+/**
+ * Each name that begins with `from` gets `to` in its place.
+ * @typedef {{ from: Place, to: Place, isMove: boolean, replaces: boolean }} Route
+ */
 
 /** A copy keeps metadata and tags by itself, but these only if it is told. */
-const CARRIED = ["x-amz-server-side-encryption", "x-amz-storage-class"];
+const CARRIED = ["x-amz-server-side-encryption", "x-amz-storage-class", "x-amz-website-redirect-location"];
 
-/** The renames whose copy may be stored while the source is still there. @type {Set<string>} */
+/** The copies that may be stored, although their copying or moving has not ended. @type {Set<string>} */
 const begun = new Set();
 
 /**
  * @param {Place} source
  * @param {XMLHttpRequest} head The answer to a HEAD of the source.
- * @param {string} key
+ * @param {Place} to
  * @param {Record<string, string>} conditions
  */
-async function copy(source, head, key, conditions) {
+async function copy(source, head, to, conditions) {
   const carried = CARRIED.map((header) => [header, head.getResponseHeader(header)]).filter(([, value]) => value);
   const from = { "x-amz-copy-source": targetOf(source), "x-amz-copy-source-if-match": etagOf(head) };
-  await xml("PUT", target(source.bucket, key), { headers: { ...Object.fromEntries(carried), ...conditions, ...from } });
+  await xml("PUT", target(to.bucket, to.key), { headers: { ...Object.fromEntries(carried), ...conditions, ...from } });
 }
 
 /**
- * Overwrites nothing, and deletes only what it has copied. After a failure it can be repeated.
- * @param {string} bucket
- * @param {string} from
- * @param {string} to
- * @param {AbortSignal} signal It ends no request that changes something.
+ * Copies or moves one object. It deletes only what it has copied. After a failure it can be repeated.
+ * @param {Route} route
+ * @param {Job} job
  */
-async function move(bucket, from, to, signal) {
-  const head = await persist(() => s3("HEAD", target(bucket, from), { signal }), signal);
-  const [etag, which] = [etagOf(head), JSON.stringify([bucket, from, to])];
-  const attempt = async () => {
-    const isRepeated = begun.has(which);
-    if (!isRepeated) signal.throwIfAborted();
+async function carry({ from, to, isMove, replaces }, job) {
+  const head = await job.send(() => unless(s3("HEAD", targetOf(from)), 404));
+  if (!head) throw new Error("It is no longer there.");
+  const [etag, which] = [etagOf(head), JSON.stringify([from, to])];
+  await job.send(async () => {
+    // Two folders that merge may both have the empty object that keeps a folder.
+    const mayExist = begun.has(which) || from.key.endsWith("/");
     begun.add(which);
-    const isCopied = (await unless(copy({ bucket, key: from }, head, to, { "if-none-match": "*" }), 412)) !== null;
-    if (!isCopied && !(isRepeated && etagOf(await s3("HEAD", target(bucket, to))) === etag)) {
-      begun.delete(which);
-      throw new Error(`The object ${to} exists already, or ${from} has just changed.`);
+    try {
+      if ((await unless(copy(from, head, to, replaces ? {} : { "if-none-match": "*" }), 412)) !== null) return;
+    } catch (error) {
+      if (!mayExist && error instanceof Failure && !error.isPassing) begun.delete(which);
+      throw error;
     }
-  };
-  await persist(attempt, signal);
-  await persist(() => unless(s3("DELETE", target(bucket, from), { headers: { "if-match": etag } }), 404), signal).catch(
-    (error) => {
-      throw signal.aborted
-        ? error
-        : new Error(`The copy ${to} is made, but ${from} stays. ${messageOf(error)}`, { cause: error });
-    },
-  );
+    const present = await unless(s3("HEAD", targetOf(to)), 403, 404);
+    if (mayExist && present && etagOf(present) === etag) return;
+    begun.delete(which);
+    throw new Error(
+      replaces
+        ? "It has just changed."
+        : `The object ${to.key} exists already${present ? "" : ", or this one has just changed"}.`,
+    );
+  });
+  try {
+    if (isMove) await job.send(() => unless(s3("DELETE", targetOf(from), { headers: { "if-match": etag } }), 404));
+  } catch (error) {
+    throw new Error(`The copy ${to.key} is made, but the original stays. ${messageOf(error)}`, { cause: error });
+  }
   begun.delete(which);
 }
 
 /**
- * @param {string} bucket
- * @param {import("../pages/folder.js").Item} item
- * @param {(key: string) => void} done It gets the new name; or the old one, if only a part of a folder has moved.
+ * Checks all names while it counts them, and changes something only then.
+ * @param {Map<string, Item>} left The selection by its keys. It loses the objects that move, so a second try takes the rest.
+ * @param {Route} route
+ * @param {Job} job
  */
-export function rename(bucket, { key, entry }, done) {
-  const [title, progress] = [input(key, { required: true }), h("p", { class: "hint", role: "status" })];
-  const merge = checkbox("Merge with the folder that exists. No object is overwritten", false);
-  merge.shown.hidden = true;
-  const action = async (/** @type {AbortSignal} */ signal) => {
-    const to = entry ? title.value + (title.value.endsWith("/") ? lastName(key) : "") : title.value.replace(/\/?$/, "/");
-    if (to === key) return;
-    if (!entry && to.startsWith(key)) throw new Error("A folder cannot move into itself.");
-    const first = entry ?? (await list(bucket, "objects", { prefix: key, "max-keys": 1 }, signal)).entries[0];
-    if (!(await rights({ delete: ["DELETE", target(bucket, first?.key ?? key)] }, signal)).delete) {
+async function carryAll(left, route, job) {
+  const items = [...left.values()];
+  const { from, to, isMove } = route;
+  const selected = new Set(from.bucket === to.bucket ? left.keys() : []);
+  /** @param {string} key @returns {boolean} */
+  const isSelected = (key) => key !== "" && (selected.has(key) || isSelected(folderOf(key)));
+  /** @param {string} key @returns {Route} */
+  const routeOf = (key) => {
+    const landing = to.key + key.slice(from.key.length);
+    // On the way from a/b/ to a/, the object a/b/b/c would land in a/b/ again, and be moved twice.
+    if (isSelected(landing))
+      throw new Error(`The object ${key} would land on ${landing}, in the selection. Choose another place.`);
+    if (!landing) throw new Error(`The object ${key} would have no name. Choose another place.`);
+    return { ...route, from: { ...from, key }, to: { ...to, key: landing } };
+  };
+  if (targetOf(from) === targetOf(to)) throw new Error("It is there already. Choose another folder or name.");
+  if (isSelected(to.key)) throw new Error(`A folder cannot ${isMove ? "move" : "be copied"} into itself.`);
+  for await (const entries of objectsOf(from.bucket, items, job.signal)) {
+    const [first] = entries.map(({ key }) => routeOf(key));
+    if (isMove && first && !job.total && !(await rights({ delete: ["DELETE", targetOf(first.from)] }, job.signal)).delete) {
       throw new Error("Your key may not delete the old name.");
     }
-    if (entry) {
-      await move(bucket, key, to, signal);
-    } else {
-      const present = await unless(list(bucket, "objects", { prefix: to, "max-keys": 1 }, signal), 403);
+    job.total += entries.length;
+  }
+  if (!job.total) job.remark = "All of it is deleted. If the bucket keeps versions, restore it first.";
+  else if (items.some(({ isDeleted }) => isDeleted)) job.remark = "What is deleted stays where it is.";
+  for await (const entries of objectsOf(from.bucket, items, job.signal)) {
+    const keys = entries.map(({ key }) => key);
+    await job.each(keys, async (key) => {
+      await carry(routeOf(key), job);
+      if (isMove && left.get(key)?.entry) left.delete(key);
+    });
+  }
+}
+
+/**
+ * @param {"Move" | "Copy"} how
+ * @param {string} bucket
+ * @param {string} prefix The folder that has all the items.
+ * @param {Item[]} items
+ * @param {(to?: Place) => void} done It gets the new place if all has worked.
+ */
+export function relocate(how, bucket, prefix, items, done) {
+  const [shown, isMove] = [dialog([`${how} `, titleOf(items)]), how === "Move"];
+  const one = items.length === 1 ? items[0] : undefined;
+  const from = { bucket, key: one?.key ?? prefix };
+  const where = destination(bucket, one ? folderOf(one.key) : prefix, shown.signal);
+  const title = input(lastName(from.key), { required: true });
+  const replace = checkbox("Replace objects that have the same name", false);
+  const left = new Map(items.map((item) => [item.key, item]));
+  let to = from;
+  const work = (/** @type {Job} */ job) => {
+    const chosen = where.read();
+    to = { bucket: chosen.bucket, key: chosen.prefix + (one ? newName(one, title) : "") };
+    return carryAll(left, { from, to, isMove, replaces: replace.control.checked }, job);
+  };
+  offer(
+    shown,
+    { submit: how, verb: isMove ? "moved" : "copied", work, done: (isComplete) => done(isComplete ? to : undefined) },
+    where.shown,
+    one && field("Name", title),
+    replace.shown,
+    !one && items.some(({ key }) => folderOf(key) !== prefix) && h("p", { class: "hint" }, "The objects keep their subfolders."),
+  );
+}
+
+/** @param {Item} item @param {HTMLInputElement} typed */
+function newName({ key, entry }, { value, defaultValue }) {
+  // A field drops the line ends of a name.
+  if (value === defaultValue.replace(/[\r\n]/g, "")) return defaultValue;
+  const whole = entry ? value + (value.endsWith("/") ? lastName(key) : "") : value.replace(/\/?$/, "/");
+  // A slash at the beginning would make a folder without a name.
+  return defaultValue.startsWith("/") ? whole : whole.replace(/^\/+/, "");
+}
+
+/** @param {string} bucket @param {Item} item @param {(to?: Place) => void} done It gets the new place if all has moved. */
+export function rename(bucket, item, done) {
+  const { key, entry } = item;
+  const title = input(key, { required: true });
+  const merge = checkbox("Merge with the folder that exists. No object is overwritten", false);
+  merge.shown.hidden = true;
+  const to = { bucket, key };
+  const work = async (/** @type {Job} */ job) => {
+    to.key = newName(item, title);
+    if (to.key === key) return "The name stays as it is.";
+    if (!entry && !to.key.startsWith(key)) {
+      const present = await unless(list(bucket, "objects", { prefix: to.key, "max-keys": 1 }, job.signal), 403);
       merge.shown.hidden = !present?.entries.length;
       if (!merge.shown.hidden && !merge.control.checked)
         throw new Error("A folder with this name exists. Merge them, or choose another name.");
-      await moveFolder(bucket, key, to, progress, signal).catch((error) => {
-        if (signal.aborted)
-          toast(["Renaming has stopped. Rename ", name(key), " again to move the rest to ", name(to), "."], "bad");
-        done(key);
-        throw error;
-      });
     }
-    toast(["It is now ", name(to), "."]);
-    done(to);
+    await carryAll(new Map([[key, item]]), { from: { bucket, key }, to, isMove: true, replaces: false }, job);
+    return job.done > 0 && ["It is now ", name(to.key), ". ", !entry && job.report("")];
   };
   const hint = "The whole name in the bucket: change the folder to move it. Old versions stay under the old name.";
-  ask(
-    { title: entry ? "Rename the object" : "Rename the folder", submit: "Rename", action },
+  offer(
+    dialog(entry ? "Rename the object" : "Rename the folder"),
+    { submit: "Rename", verb: "moved", work, done: (isComplete) => done(isComplete ? to : undefined) },
     field("New name", title, hint),
     merge.shown,
-    progress,
   );
   title.setSelectionRange(folderOf(key).length, entry ? key.length : key.length - 1);
-}
-
-/** @param {string} bucket @param {string} from @param {string} to @param {Element} progress @param {AbortSignal} signal */
-async function moveFolder(bucket, from, to, progress, signal) {
-  let moved = 0;
-  for await (const entries of pages(bucket, "objects", from, signal)) {
-    const keys = entries.map(({ key }) => key);
-    // On the way from a/b/ to a/, the object a/b/b/c would land in a/b/ again, and be moved twice.
-    const clash = keys.find((key) => (to + key.slice(from.length)).startsWith(from));
-    if (clash) throw new Error(`The object ${clash} would stay in the folder that is being renamed. Choose another name.`);
-    for (let at = 0; at < keys.length; at += AT_A_TIME) {
-      signal.throwIfAborted();
-      const outcomes = await Promise.allSettled(
-        keys.slice(at, at + AT_A_TIME).map((key) => move(bucket, key, to + key.slice(from.length), signal)),
-      );
-      moved += outcomes.filter(({ status }) => status === "fulfilled").length;
-      fill(progress, `${counted(moved, "object has", "objects have")} moved.`);
-      const failed = outcomes.find((outcome) => outcome.status === "rejected");
-      if (failed) throw failed.reason;
-    }
-  }
 }
 
 /** Makes a copy of an old version the current one. @param {Place} version @param {() => unknown} done */
 export async function restore(version, done) {
   const action = async () => {
-    await copy(version, await s3("HEAD", targetOf(version)), version.key, {});
+    await copy(version, await s3("HEAD", targetOf(version)), version, {});
     toast("The old version is the current one again.");
     done();
   };
@@ -152,13 +194,4 @@ export async function restore(version, done) {
     "Versioning is suspended. What was written under this name since then is overwritten for good.",
   );
   ask({ title: "Restore this version?", submit: "Restore", isDangerous: true, action }, warning);
-}
-
-/** Removes the delete markers that hide the object. @param {Place} place */
-export async function undelete({ bucket, key }) {
-  const versions = (await list(bucket, "versions", { prefix: key })).entries.filter((entry) => entry.key === key);
-  const markers = versions.findIndex(({ isMarker }) => !isMarker);
-  if (markers < 0) throw new Error("No version of this object is left.");
-  for (const { version } of versions.slice(0, markers)) await s3("DELETE", targetOf({ bucket, key, version }));
-  toast([name(key), " is back."]);
 }

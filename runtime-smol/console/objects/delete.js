@@ -1,13 +1,16 @@
 // Deleting objects, folders and buckets. Each first counts what would go, and then asks.
 
-import { fill, h, name, objectName } from "../lib/dom.js";
-import { counted, number, size } from "../lib/format.js";
-import { dialog, field, form, input } from "../lib/forms.js";
-import { children, group, leaf, pages, persist, s3, setting, target, targetOf, text, unless, xml } from "../lib/s3.js";
-import { bar, button, messageOf, notice, toast } from "../lib/widgets.js";
+import { h, objectName } from "../lib/dom.js";
+import { counted, size } from "../lib/format.js";
+import { dialog, field, input } from "../lib/forms.js";
+import { Failure } from "../lib/http.js";
+import { children, group, leaf, pages, s3, setting, target, targetOf, text, unless, xml } from "../lib/s3.js";
+import { notice } from "../lib/widgets.js";
+import { countIn, nothingToDo, objectsOf, offer, titleOf } from "./job.js";
 
 /** @typedef {import("../lib/s3.js").Entry} Entry */
-/** @typedef {import("../pages/folder.js").Item} Item */
+/** @typedef {import("./job.js").Job} Job */
+/** @typedef {import("./scan.js").Item} Item */
 /**
  * What was counted. Listings tell whole seconds, so `newest` has all that was written in the `latest` one.
  * @typedef {{ count: number, bytes: number, latest: string, newest: Set<string> }} Tally
@@ -16,24 +19,21 @@ import { bar, button, messageOf, notice, toast } from "../lib/widgets.js";
 /** How many of the selected items the question names. */
 const NAMED = 6;
 
+const NAMES_IN_A_REQUEST = 1000;
+
 /** XML cannot carry these characters, so such names are deleted one by one. */
 const NOT_IN_XML = /(?![\t\n\r])[\p{Cc}\ufffe\uffff]/u;
 
 /** @param {string} bucket @param {Item[]} items @param {() => void} done It is also called if only some are deleted. */
 export async function deleteObjects(bucket, items, done) {
-  const shown = dialog(["Delete ", items.length === 1 ? objectName(items[0]?.key ?? "") : counted(items.length, "item"), "?"]);
-  async function* all() {
-    yield items.flatMap(({ entry }) => (entry ? [{ ...entry, version: undefined }] : []));
-    for (const { key } of items.filter(({ entry }) => !entry)) yield* pages(bucket, "objects", key, shown.signal);
-  }
-  const [tally, versioning] = await Promise.all([count(shown, all()), unless(setting(bucket, "versioning"), 403)]);
+  const shown = dialog(["Delete ", titleOf(items), "?"]);
+  const [tally, versioning] = await Promise.all([
+    count(shown, objectsOf(bucket, items, shown.signal)),
+    unless(setting(bucket, "versioning"), 403),
+  ]);
   if (!tally) return;
-  const progress = h("div");
-  const action = async () => {
-    await removeAll(bucket, all(), tally, progress, shown.signal).finally(done);
-    toast(`${counted(tally.count, "object is", "objects are")} deleted.`);
-    shown.close();
-  };
+  if (!tally.count) return nothingToDo(shown, "There is nothing to delete: all of it is deleted already.");
+  const work = (/** @type {Job} */ job) => removeAll(bucket, objectsOf(bucket, items, job.signal), tally, job);
   const outcome =
     text(versioning, "Status") === "Enabled" ? "The bucket keeps versions, so you can undo this." : "You cannot undo this.";
   const named = items.slice(0, NAMED).map(({ key }) => h("li", {}, objectName(key)));
@@ -47,13 +47,11 @@ export async function deleteObjects(bucket, items, done) {
     h("strong", {}, counted(tally.count, "object")),
     ` with ${size(tally.bytes)}. ${outcome}`,
   );
-  shown.show(
-    form(
-      { submit: `Delete ${counted(tally.count, "object")}`, action, isDangerous: true, beside: button("Cancel", shown.close) },
-      told,
-      which,
-      progress,
-    ),
+  offer(
+    shown,
+    { submit: `Delete ${counted(tally.count, "object")}`, verb: "deleted", isDangerous: true, work, done },
+    told,
+    which,
   );
 }
 
@@ -67,15 +65,18 @@ export async function deleteBucket(bucket) {
   }
   const [tally, locks] = await Promise.all([count(shown, all()), unless(setting(bucket, "object-lock"), 403)]);
   if (!tally) return;
-  const [typed, progress] = [input("", { required: true }), h("div")];
-  const action = async () => {
+  const typed = input("", { required: true });
+  const work = async (/** @type {Job} */ job) => {
     if (tally.count && typed.value !== bucket) throw new Error("This is not the name of the bucket.");
     // If a lock keeps a version, its delete marker must go on hiding it.
-    for (const areMarkers of [false, true]) await removeAll(bucket, only(areMarkers), tally, progress, shown.signal);
+    for (const areMarkers of [false, true]) {
+      await removeAll(bucket, only(areMarkers), tally, job);
+      if (job.failed) return;
+    }
     await s3("DELETE", target(bucket));
-    toast(`The bucket ${bucket} is deleted.`);
-    location.assign("#/buckets");
+    return `The bucket ${bucket} is deleted.`;
   };
+  const done = (/** @type {boolean} */ isComplete) => isComplete && location.assign("#/buckets");
   const warning = `This removes ${counted(tally.count, "object or version", "objects and versions")} with ${size(tally.bytes)}. You cannot undo it.`;
   const content = tally.count
     ? [
@@ -83,9 +84,7 @@ export async function deleteBucket(bucket) {
         field("Type the name of the bucket", typed),
       ]
     : h("p", {}, "It is empty. Its settings go with it.");
-  shown.show(
-    form({ submit: "Delete the bucket", action, isDangerous: true, beside: button("Cancel", shown.close) }, content, progress),
-  );
+  offer(shown, { submit: "Delete the bucket", verb: "deleted", isDangerous: true, work, done }, content);
 }
 
 /**
@@ -94,25 +93,14 @@ export async function deleteBucket(bucket) {
  * @param {AsyncIterable<Entry[]>} all
  */
 async function count(shown, all) {
-  const progress = h("div", { role: "status" }, "Counting…");
-  shown.show(progress, h("footer", {}, button("Cancel", shown.close)));
   /** @type {Tally} */
   const tally = { count: 0, bytes: 0, latest: "", newest: new Set() };
-  try {
-    for await (const entries of all) {
-      for (const entry of entries) {
-        tally.count++;
-        tally.bytes += entry.bytes;
-        if (entry.modified > tally.latest) [tally.latest, tally.newest] = [entry.modified, new Set()];
-        if (entry.modified === tally.latest) tally.newest.add(identity(entry));
-      }
-      progress.textContent = `Counting: ${number(tally.count)}…`;
-    }
-    return tally;
-  } catch (error) {
-    fill(progress, notice("bad", name(messageOf(error) ?? "")));
-    return null;
-  }
+  const found = await countIn(shown, all, (entry) => {
+    tally.bytes += entry.bytes;
+    if (entry.modified > tally.latest) [tally.latest, tally.newest] = [entry.modified, new Set()];
+    if (entry.modified === tally.latest) tally.newest.add(identity(entry));
+  });
+  return found === null ? null : { ...tally, count: found };
 }
 
 /** @param {Entry} entry */
@@ -125,42 +113,63 @@ function identity({ key, etag, version }) {
  * @param {string} bucket
  * @param {AsyncIterable<Entry[]>} all
  * @param {Tally} tally
- * @param {Element} progress
- * @param {AbortSignal} signal
+ * @param {Job} job
  */
-async function removeAll(bucket, all, tally, progress, signal) {
-  let [seen, refused, first] = [0, 0, ""];
+async function removeAll(bucket, all, tally, job) {
+  let newer = 0;
+  job.total ||= tally.count;
   for await (const page of all) {
+    job.signal.throwIfAborted();
     const entries = page.filter((entry) => entry.modified < tally.latest || tally.newest.has(identity(entry)));
-    const refusals = await remove(bucket, entries, signal);
-    [seen, refused, first] = [seen + entries.length, refused + refusals.length, first || (refusals[0] ?? "")];
-    fill(
-      progress,
-      bar(seen / tally.count, "Progress"),
-      h("p", { class: "hint" }, `${number(seen - refused)} of ${number(tally.count)} deleted`),
-    );
+    const refusals = await remove(bucket, entries, job);
+    const failures = refusals.filter(({ code }) => code !== "NoSuchKey");
+    failures.forEach(({ key, why }) => job.fail(key, why));
+    job.done += entries.length - failures.length;
+    // A second try begins with the rest.
+    tally.count = Math.max(job.total - job.done, 0);
+    newer += page.length - entries.length;
+    if (newer) job.remark = `${counted(newer, "newer object stays", "newer objects stay")}.`;
   }
-  if (refused) throw new Error(`${number(refused)} could not be deleted, such as ${first}`);
 }
 
-/** Returns why some were refused. @param {string} bucket @param {Entry[]} entries At most 1,000. @param {AbortSignal} signal */
-async function remove(bucket, entries, signal) {
+/** Removes objects or versions, and returns why some were refused. @param {string} bucket @param {Entry[]} entries @param {Job} job */
+export async function remove(bucket, entries, job) {
   const { odd = [], usual = [] } = Object.groupBy(entries, ({ key }) => (NOT_IN_XML.test(key) ? "odd" : "usual"));
-  // A version never changes, but an object may have been overwritten since it was listed.
-  for (const { key, version, etag } of odd) {
-    const options = { headers: version ? undefined : { "if-match": etag }, signal };
-    await persist(() => unless(s3("DELETE", targetOf({ bucket, key, version }), options), 404), signal);
+  const refusals = [];
+  for (const entry of odd) {
+    const [{ key, version }, { headers }] = [entry, conditionOf(entry)];
+    try {
+      await job.send(() => s3("DELETE", targetOf({ bucket, key, version }), { headers }));
+    } catch (error) {
+      if (!(error instanceof Failure) || error.isPassing) throw error;
+      refusals.push(refusal(key, error.code, error.message));
+    }
   }
-  if (!usual.length) return [];
-  const objects = usual.map(({ key, version, etag }) =>
-    group("Object", leaf("Key", key), version ? leaf("VersionId", version) : leaf("ETag", etag)),
+  const objects = usual.map((entry) =>
+    group("Object", leaf("Key", entry.key), leaf("VersionId", entry.version), conditionOf(entry).element),
   );
-  const options = { body: group("Delete", leaf("Quiet", "true"), ...objects), signal };
-  const answer = await persist(() => xml("POST", target(bucket, "", { delete: "" }), options), signal);
-  const reason = (/** @type {Element} */ error) => {
-    if (text(error, "Code") === "PreconditionFailed") return "it has changed meanwhile";
-    return text(error, "Message").includes("GetObjectRetention") ? "it is locked" : text(error, "Message");
-  };
-  const errors = children(answer, "Error").filter((error) => text(error, "Code") !== "NoSuchKey");
-  return errors.map((error) => `${text(error, "Key")}: ${reason(error)}`);
+  while (objects.length) {
+    const body = group("Delete", leaf("Quiet", "true"), ...objects.splice(0, NAMES_IN_A_REQUEST));
+    const errors = children(await job.send(() => xml("POST", target(bucket, "", { delete: "" }), { body })), "Error");
+    refusals.push(...errors.map((error) => refusal(text(error, "Key"), text(error, "Code"), text(error, "Message"))));
+  }
+  return refusals;
+}
+
+/**
+ * An object may have been overwritten since it was listed. So may the marker `null`, where versioning is suspended.
+ * @param {Entry} entry
+ * @returns {{ element: string, headers?: Record<string, string> }}
+ */
+function conditionOf({ version, etag, modified, isMarker }) {
+  if (!version) return { element: leaf("ETag", etag), headers: { "if-match": etag } };
+  if (version !== "null" || !isMarker) return { element: "" };
+  const time = new Date(modified).toUTCString();
+  return { element: leaf("LastModifiedTime", time), headers: { "x-amz-if-match-last-modified-time": time } };
+}
+
+/** @param {string} key @param {string} code @param {string} message */
+function refusal(key, code, message) {
+  if (code === "PreconditionFailed") return { key, code, why: "It has changed meanwhile." };
+  return { key, code, why: message.includes("GetObjectRetention") ? "It is locked." : message };
 }

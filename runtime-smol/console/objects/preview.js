@@ -1,9 +1,9 @@
-// Previews. Pictures, sound and video are loaded with a type from this list, never with the stored one, and all else is shown as
-// text at most. So nothing that is stored can run.
+// Previews. Pictures, sound, video and PDF are loaded with a type that the console chooses, never with the stored one, and all
+// else is shown as text at most. So nothing that is stored can run in the console's origin.
 
 import { fill, h, plainName } from "../lib/dom.js";
 import { size } from "../lib/format.js";
-import { contentAddress, s3, targetOf } from "../lib/s3.js";
+import { PDF, contentAddress, s3, targetOf } from "../lib/s3.js";
 import { button, empty, messageOf, withCode } from "../lib/widgets.js";
 
 /** The types with the endings of their files. The server has the same list. */
@@ -59,6 +59,14 @@ export function preview(place, stored, signal) {
   const onerror = () => none("This browser cannot show it. Download it instead.");
   const media = { src: contentAddress(place, type), onerror };
   const picture = () => fill(shown, h("img", { ...media, alt: `Preview of ${plainName(place.key)}` }));
+  const pdf = () => {
+    if (!navigator.pdfViewerEnabled) return none("This browser shows no PDF within a page. Download it instead.");
+    // The answer has the sandbox as a header. With the attribute, browsers would not start their viewer.
+    fill(
+      shown,
+      h("iframe", { src: `${contentAddress(place, PDF)}#view=FitH&navpanes=0`, title: `Preview of ${plainName(place.key)}` }),
+    );
+  };
   if (!stored.bytes) none("The object is empty.");
   else if (kind === "image" && stored.bytes > PICTURE_BYTES)
     none(`The picture has ${size(stored.bytes)}.`, button("Load it", picture));
@@ -67,8 +75,11 @@ export function preview(place, stored, signal) {
   else if (stored.isEncoded && stored.bytes > TEXT_BYTES) none("It is compressed. Download it instead.");
   else {
     beginning(place, stored.isEncoded, signal).then(
-      (text) => {
-        if (text === null) return none("It is neither text nor a picture, sound or video. Download it instead.");
+      (bytes) => {
+        const start = String.fromCharCode(...bytes.subarray(0, 1024)).indexOf("%PDF-");
+        if (start === 0 || (start > 0 && (stored.type === PDF || /\.pdf$/i.test(place.key)))) return pdf();
+        const text = textOf(bytes, stored.type);
+        if (text === null) return none("It is neither text nor a PDF, picture, sound or video. Download it instead.");
         const cut = stored.bytes > TEXT_BYTES && h("p", { class: "hint" }, `These are the first ${size(TEXT_BYTES)}.`);
         fill(shown, h("pre", { tabindex: 0, role: "group", "aria-label": "Content" }, text), cut);
       },
@@ -79,7 +90,7 @@ export function preview(place, stored, signal) {
 }
 
 /**
- * The beginning of an object; null if that is no text.
+ * The beginning of an object.
  * @param {import("../lib/s3.js").Place} place
  * @param {boolean} isEncoded A browser cannot decompress a range.
  * @param {AbortSignal} signal
@@ -92,18 +103,24 @@ async function beginning(place, isEncoded, signal) {
     headers,
     signal,
   });
-  const bytes = new Uint8Array(/** @type {ArrayBuffer} */ (answer.response)).subarray(0, TEXT_BYTES);
+  return new Uint8Array(/** @type {ArrayBuffer} */ (answer.response)).subarray(0, TEXT_BYTES);
+}
+
+/** Null if it is no text. @param {Uint8Array} bytes @param {string} storedType */
+function textOf(bytes, storedType) {
   const mark = bytes.subarray(0, 2).join();
+  const declared = /;\s*charset="?([\w-]+)/i.exec(storedType)?.[1] ?? "utf-8";
+  const charsets = [mark === "255,254" ? "utf-16le" : mark === "254,255" ? "utf-16be" : declared, "utf-8", "windows-1252"];
   const text =
-    decode(bytes, mark === "255,254" ? "utf-16le" : mark === "254,255" ? "utf-16be" : "utf-8") ?? decode(bytes, "windows-1252");
+    charsets.map((charset) => decode(bytes, charset, bytes.length === TEXT_BYTES)).find((read) => read !== null) ?? null;
   // Logs have escapes for colours. Other control characters mean that it is no text.
   return text === null || [...text.slice(0, 4096)].some((mark) => mark < " " && !"\t\n\v\f\r\x1b".includes(mark)) ? null : text;
 }
 
-/** @param {Uint8Array} bytes They may end within a character. @param {string} encoding */
-function decode(bytes, encoding) {
+/** @param {Uint8Array} bytes @param {string} encoding @param {boolean} isCut Whether they may end within a character. */
+export function decode(bytes, encoding, isCut) {
   try {
-    return new TextDecoder(encoding, { fatal: true }).decode(bytes, { stream: true });
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes, { stream: isCut });
   } catch {
     return null;
   }

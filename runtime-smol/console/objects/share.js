@@ -2,23 +2,32 @@
 
 import { fill, h, name } from "../lib/dom.js";
 import { moment } from "../lib/format.js";
-import { dialog, field, form, select } from "../lib/forms.js";
+import { count, dialog, field, form, select } from "../lib/forms.js";
 import { call, query } from "../lib/http.js";
 import { lastName } from "../lib/s3.js";
 import { button, copyable } from "../lib/widgets.js";
 
-const LENGTHS = { 600: "10 minutes", 3600: "1 hour", 86400: "1 day", 604800: "7 days" };
+/** By their seconds. */
+const UNITS = { 1: "seconds", 60: "minutes", 3600: "hours", 86400: "days", 31557600: "years" };
+
+/** A hundred years. The server has the same limit. */
+const MOST_SECONDS = 100 * 31557600;
 
 /** @param {import("../lib/http.js").Session} session @param {import("../lib/s3.js").Place} place */
-export function share({ s3_url, s3_url_is_set }, { bucket, key, version }) {
+export function share({ s3_url, s3_url_is_set, member }, { bucket, key, version }) {
   const { show, close } = dialog(["Share ", name(lastName(key))]);
-  const [length, result] = [select(LENGTHS, "86400"), h("div", { class: "stack" })];
+  const result = h("div", { class: "stack" });
+  // A link that stayed would seem to have the new length.
+  const oninput = () => fill(result);
+  const [length, unit] = [count("1", { required: true, min: 0, step: "any", oninput }), select(UNITS, "86400", { oninput })];
   const action = async () => {
+    const seconds = Math.round(length.valueAsNumber * Number(unit.value));
+    if (seconds < 1 || seconds > MOST_SECONDS) throw new Error("Choose a time from one second to a hundred years.");
     const parameters = query([
       ["bucket", bucket],
       ["key", key],
       ["versionId", version],
-      ["seconds", length.value],
+      ["seconds", seconds],
     ]);
     /** @type {{ url: string }} */
     const { url } = await call("POST", `console/link?${parameters}`);
@@ -27,14 +36,13 @@ export function share({ s3_url, s3_url_is_set }, { bucket, key, version }) {
       h("code", {}, "--s3-url"),
       ".",
     ];
-    const ends = moment(Date.now() + Number(length.value) * 1000);
-    fill(
-      result,
-      copyable(url, "Link"),
-      h("p", { class: "hint" }, "It works until ", ends, ", or until your key is disabled.", elsewhere),
-    );
+    const ends = moment(Date.now() + seconds * 1000);
+    const isTemporary = member?.kind === "signed on" || member?.kind === "temporary key";
+    const sooner = isTemporary ? ", but no longer than the temporary key of this login." : ", or until your key is disabled.";
+    fill(result, copyable(url, "Link"), h("p", { class: "hint" }, "It works until ", ends, sooner, elsewhere));
     result.querySelector("button")?.focus();
   };
   const told = h("p", {}, "Everybody with the link can download this object, without a key.");
-  show(form({ submit: "Make a link", action, beside: button("Close", close) }, told, field("It expires after", length), result));
+  const fields = h("div", { class: "columns" }, field("It expires after", length), field("Unit", unit));
+  show(form({ submit: "Make a link", action, beside: button("Close", close) }, told, fields, result));
 }

@@ -2,6 +2,7 @@
 
 import { Failure } from "../lib/http.js";
 import { etagOf, group, leaf, persist, s3, target, text, xml } from "../lib/s3.js";
+import { checksumOf, typeOf } from "./content.js";
 
 const PART_BYTES = 16 * 1024 * 1024;
 const MOST_PARTS = 10_000;
@@ -31,6 +32,14 @@ class Lanes {
 
 const lanes = new Lanes();
 
+/** The server joins the checksums of the parts to that of the file, which people can compare with their own. */
+const WHOLE_CHECKSUM = { "x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT" };
+
+/** @returns {never} */
+function unreadable() {
+  throw new Error("The file was changed or removed after you chose it.");
+}
+
 /** After a failure, `run` continues with the parts that are missing. */
 export class Transfer {
   /** Whether it may overwrite an object. */
@@ -40,6 +49,8 @@ export class Transfer {
   #uploadId = "";
   /** The ETags of the parts that are stored. @type {string[]} */
   #etags = [];
+  /** @type {string[]} */
+  #checksums = [];
   /** The bytes of each part that are sent. @type {number[]} */
   #sent = [];
 
@@ -59,20 +70,23 @@ export class Transfer {
     const { bucket, key, file } = this;
     /** @type {Record<string, string>} */
     const condition = this.replaces ? {} : { "if-none-match": "*" };
-    const type = { "content-type": file.type || "application/octet-stream" };
+    const type = { "content-type": await typeOf(key, file).catch(unreadable) };
     if (file.size < PART_BYTES) return void (await this.#put(0, file, {}, { ...type, ...condition }, signal));
     if (!this.#uploadId) {
       // The server checks the condition only at the end. Nobody should wait for gigabytes to learn that.
       const exists = !this.replaces && (await s3("HEAD", target(bucket, key), { signal }).catch(() => null));
       if (exists) throw new Failure(412, "PreconditionFailed", "It exists already.");
+      const headers = { ...type, ...WHOLE_CHECKSUM };
       this.#uploadId = text(
-        await this.#persist(() => xml("POST", target(bucket, key, { uploads: "" }), { headers: type, signal }), signal),
+        await this.#persist(() => xml("POST", target(bucket, key, { uploads: "" }), { headers, signal }), signal),
         "UploadId",
       );
     }
     try {
       await this.#putParts(signal);
-      const parts = this.#etags.map((etag, at) => group("Part", leaf("PartNumber", at + 1), leaf("ETag", etag)));
+      const parts = this.#etags.map((etag, at) =>
+        group("Part", leaf("PartNumber", at + 1), leaf("ETag", etag), leaf("ChecksumCRC32", this.#checksums[at])),
+      );
       const options = { headers: condition, body: group("CompleteMultipartUpload", ...parts), signal };
       await this.#persist(() => xml("POST", target(bucket, key, { uploadId: this.#uploadId }), options), signal);
     } catch (error) {
@@ -115,15 +129,15 @@ export class Transfer {
   #put(at, body, parameters, headers, signal) {
     const onProgress = (/** @type {number} */ bytes) => void ([this.#sent[at], this.delay] = [bytes, ""]);
     const attempt = async () => {
+      signal.throwIfAborted();
+      const checksum = (this.#checksums[at] = await checksumOf(body).catch(unreadable));
+      const options = { body, headers: { ...headers, "x-amz-checksum-crc32": checksum }, signal, onProgress };
       try {
-        return await s3("PUT", target(this.bucket, this.key, parameters), { body, headers, signal, onProgress });
+        return await s3("PUT", target(this.bucket, this.key, parameters), options);
       } catch (error) {
         this.#sent[at] = 0;
         // A browser reports a file that has changed like a broken connection.
-        await body
-          .slice(0, 1)
-          .arrayBuffer()
-          .catch(() => Promise.reject(new Error("The file was changed or removed after you chose it.")));
+        await body.slice(0, 1).arrayBuffer().catch(unreadable);
         throw error;
       }
     };

@@ -19,7 +19,10 @@ const FILES_AT_A_TIME = 4;
 const NAMED = 3;
 
 /** Shorter than what the server tells programs. */
-const REASONS = new Map([["QuotaExceeded", "It does not fit into the quota of the bucket."]]);
+const REASONS = new Map([
+  ["QuotaExceeded", "It does not fit into the quota of the bucket."],
+  ["BadDigest", "It was damaged on its way, and is not stored."],
+]);
 
 /** Has the event `stored` when there are new objects, at most every two seconds. */
 export const uploadEvents = new EventTarget();

@@ -1,31 +1,26 @@
-// The objects of one folder. It reads one page of a listing, so the size of the bucket does not matter.
+// The objects of one folder. It reads them in bounded steps, so the size of the bucket does not matter.
 
 import { crumbs, showTab } from "../buckets/frame.js";
-import { bucketPage, folderPage, objectPage } from "../lib/address.js";
+import { bucketPage, folderPage } from "../lib/address.js";
 import { placesOf } from "../lib/admin.js";
-import { fill, h, name, objectName, plainName } from "../lib/dom.js";
-import { moment, number, size } from "../lib/format.js";
-import { ask, checkbox, field, input } from "../lib/forms.js";
-import { pause } from "../lib/http.js";
+import { fill, h, name, objectName } from "../lib/dom.js";
+import { counted, number } from "../lib/format.js";
+import { ask, checkbox, field, input, select } from "../lib/forms.js";
+import { Failure, pause } from "../lib/http.js";
 import { icon } from "../lib/icons.js";
-import { MOST_QUESTIONS, contentAddress, lastName, list, rights, s3, setting, target, text, unless } from "../lib/s3.js";
-import { badge, button, copyable, empty, messageOf, notice, table, withCode } from "../lib/widgets.js";
-import { rename, undelete } from "../objects/copy.js";
-import { deleteObjects } from "../objects/delete.js";
+import { MOST_QUESTIONS, rights, s3, setting, target, text, unless } from "../lib/s3.js";
+import { button, copyable, empty, messageOf, notice, withCode } from "../lib/widgets.js";
 import { acceptDrops, chooseFiles } from "../objects/files.js";
-import { kindOf } from "../objects/preview.js";
-import { share } from "../objects/share.js";
+import { Rows } from "../objects/rows.js";
+import { ORDERS, PAGE_ROWS, Scan, isPaged } from "../objects/scan.js";
 import { uploadEvents, uploader } from "../objects/uploads.js";
+import { downloadZip } from "../objects/zip.js";
 
 /** @typedef {import("../app.js").Page} Page */
-/** @typedef {import("../lib/s3.js").Listing} Listing */
-
-/** A row: a folder, or an object with its entry. @typedef {{ key: string, entry?: import("../lib/s3.js").Entry }} Item */
-
-const PAGE_ROWS = 200;
+/** @typedef {import("../objects/scan.js").View} View */
 
 /** The parameters of the address that say where a page begins. They are those of S3. */
-const MARKERS = ["continuation-token", "key-marker", "version-id-marker"];
+const MARKERS = ["continuation-token", "key-marker"];
 
 /** @param {Page} page */
 export async function open(page) {
@@ -34,13 +29,16 @@ export async function open(page) {
 }
 
 class Folder {
-  /** @type {Set<Item>} */
-  #selected = new Set();
-  #may = { read: false, write: false, delete: false };
-  #hasPages = false;
   #listed = h("div", { tabindex: -1 });
-  #selection = h("div", { class: "toolbar selection", hidden: true });
+  #progress = h("div", { class: "scan", role: "status" });
+  #search = input("", { type: "search", "aria-label": "Find names" });
+  #deep = checkbox("Search subfolders", false);
+  #order = select(ORDERS, "", { class: "narrow", "aria-label": "Order" });
+  /** @type {HTMLElement} */
+  #zip = button("Download all", () => downloadZip(this.bucket, this.prefix, []), { icon: "download" });
   #reading = new AbortController();
+  #isReading = false;
+  #mayList = true;
 
   /** @param {Page} page */
   constructor(page) {
@@ -50,49 +48,69 @@ class Folder {
     // What follows the last slash is no folder, but the beginning of names.
     const prefix = parameters.get("prefix") ?? "";
     this.prefix = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-    this.find = prefix.slice(this.prefix.length) + (parameters.get("find") ?? "");
-    this.showsDeleted = parameters.has("deleted");
+    /** @type {View} */
+    this.view = {
+      prefix: this.prefix,
+      find: prefix.slice(this.prefix.length) + (parameters.get("find") ?? ""),
+      isDeep: parameters.has("deep"),
+      showsDeleted: parameters.has("deleted"),
+      order: Object.keys(ORDERS).find((order) => order === parameters.get("sort")) ?? "name",
+    };
     /** @type {import("../lib/s3.js").Parameters} */
     this.start = Object.fromEntries([...parameters].filter(([key]) => MARKERS.includes(key)));
+    /** The number of the page from 0, in a view that S3 cannot page. */
+    this.sheet = Math.max(parseInt(parameters.get("page") ?? "") - 1 || 0, 0);
+    this.scan = new Scan(this.bucket, { ...this.view }, this.start);
+    this.rows = new Rows(page, this.view, { changed: () => this.#refresh(), sort: (order) => this.#sort(order) });
   }
 
   async open() {
-    const { page, bucket, prefix } = this;
+    const { page, bucket, prefix, rows } = this;
     const { signal } = page;
-    const any = target(bucket, `${prefix}${this.find}file`);
-    const [may, versioning, listing] = await Promise.all([
-      rights({ read: ["GET", any], write: ["PUT", any], delete: ["DELETE", any] }, signal),
+    const any = target(bucket, `${prefix}${this.view.find}file`);
+    const [may, versioning] = await Promise.all([
+      rights(
+        { read: ["GET", any], write: ["PUT", any], delete: ["DELETE", any], restore: ["DELETE", `${any}?versionId=1`] },
+        signal,
+      ),
       unless(setting(bucket, "versioning", signal), 403),
-      this.#read(signal),
+      this.#step(signal),
     ]);
-    this.#may = may;
-    this.#draw(listing);
+    rows.may = may;
+    this.#draw();
+    const toolbar = this.#toolbar(Boolean(text(versioning, "Status")));
     const shown = h(
       "div",
       { class: "card flush folder" },
-      this.#toolbar(Boolean(text(versioning, "Status"))),
-      this.#selection,
+      h("div", { class: "toolbars" }, toolbar, rows.toolbar),
+      this.#progress,
       this.#listed,
     );
-    await showTab(page, "", h("div", { class: "heading" }, crumbs(bucket, prefix), may.write && this.#adding()), shown);
+    const actions = h("div", { class: "actions" }, this.#zip, may.write && this.#adding());
+    await showTab(page, "", h("div", { class: "heading" }, crumbs(bucket, prefix), actions), shown);
     if (may.write) acceptDrops(shown, signal, () => uploader(page, prefix));
-    uploadEvents.addEventListener("stored", () => this.#selected.size || this.#reload(), { signal });
+    uploadEvents.addEventListener("stored", () => rows.selected.size || this.#reload(0, this.scan.steps), { signal });
   }
 
   /** @param {import("../lib/s3.js").Parameters} start */
   #address(start) {
-    return bucketPage(this.bucket, "", { prefix: this.prefix, find: this.find, deleted: this.showsDeleted ? "1" : "", ...start });
+    const { prefix, find, isDeep, showsDeleted, order } = this.view;
+    const [deep, deleted, sort] = [isDeep ? "1" : "", showsDeleted ? "1" : "", order === "name" ? "" : order];
+    return bucketPage(this.bucket, "", { prefix, find, deep, deleted, sort, ...start });
   }
 
-  /** Null if the key may not list this folder. @param {AbortSignal} signal @returns {Promise<Listing | null>} */
-  async #read(signal) {
-    const prefix = this.prefix + this.find;
-    const parameters = { prefix, delimiter: "/", "max-keys": PAGE_ROWS, ...this.start };
-    const listing = await unless(list(this.bucket, this.showsDeleted ? "versions" : "objects", parameters, signal), 403);
-    if (listing) return listing;
-    // Who is limited to some folders cannot list what is above them, but must find their way down.
-    const folders = await this.#ownFolders(prefix, signal);
-    return folders.length ? { entries: [], folders } : null;
+  /** @param {AbortSignal} signal */
+  async #step(signal) {
+    const { scan } = this;
+    try {
+      await scan.step(signal, () => this.#drawProgress());
+      this.#mayList = true;
+    } catch (error) {
+      if (!(error instanceof Failure && error.status === 403) || scan.seen) throw error;
+      // Who is limited to some folders cannot list what is above them, but must find their way down.
+      const folders = scan.view.isDeep ? [] : await this.#ownFolders(this.prefix + scan.view.find, signal);
+      [scan.items, scan.next, this.#mayList] = [folders.map((key) => ({ key })), undefined, false];
+    }
   }
 
   /** @param {string} prefix @param {AbortSignal} signal */
@@ -109,30 +127,101 @@ class Folder {
     return folders.filter((folder) => may[folder]);
   }
 
-  /** @param {number} [delayMs] */
-  async #reload(delayMs = 0) {
+  /** Reads on, and shows the rows. @param {number} delayMs @param {number} steps */
+  async #read(delayMs, steps) {
     this.#reading.abort();
-    this.#reading = new AbortController();
+    [this.#reading, this.#isReading] = [new AbortController(), true];
     const signal = AbortSignal.any([this.#reading.signal, this.page.signal]);
+    this.#drawProgress();
     await pause(delayMs, signal);
+    let problem = null;
     try {
-      this.#draw(await this.#read(signal));
+      for (let step = 0; step < steps; step++) await this.#step(signal);
     } catch (error) {
-      if (!signal.aborted) fill(this.#listed, h("div", { class: "paging" }, notice("bad", withCode(messageOf(error) ?? ""))));
+      problem = notice("bad", withCode(messageOf(error) ?? ""));
     }
+    if (signal.aborted) return;
+    this.#isReading = false;
+    // Rows of the last scan may have been selected meanwhile.
+    const keys = new Set([...this.rows.selected].map(({ key }) => key));
+    this.rows.select(this.scan.items.filter(({ key }) => keys.has(key)));
+    this.#draw();
+    if (!problem) return;
+    if (!this.scan.items.length) fill(this.#listed);
+    fill(
+      this.#progress,
+      problem,
+      button("Try again", () => this.#read(0, 1), { kind: "small" }),
+    );
+  }
+
+  /** @param {number} delayMs @param {number} steps */
+  #reload(delayMs, steps) {
+    this.scan = new Scan(this.bucket, { ...this.view }, this.start);
+    this.rows.select([]);
+    return this.#read(delayMs, steps || 1);
+  }
+
+  /** After the user has changed objects. */
+  async #refresh() {
+    await this.#reload(0, this.scan.steps);
+    if (document.activeElement === document.body) this.#listed.focus({ preventScroll: true });
+  }
+
+  /** Takes a choice of the user into the address and the controls. @param {Partial<View>} choice */
+  #choose(choice) {
+    Object.assign(this.view, choice);
+    [this.start, this.sheet] = [{}, 0];
+    history.replaceState(null, "", this.#address({}));
+    this.#drawControls();
+  }
+
+  /** @param {Partial<View>} choice @param {number} [delayMs] */
+  #change(choice, delayMs = 0) {
+    this.#choose(choice);
+    return this.#reload(delayMs, 1);
+  }
+
+  /** @param {string} order */
+  async #sort(order) {
+    const hadFocus = this.#listed.contains(document.activeElement);
+    this.#choose({ order });
+    if (isPaged(this.scan.view) || isPaged(this.view)) await this.#reload(0, 1);
+    else this.#draw();
+    if (hadFocus && document.activeElement === document.body)
+      this.#listed.querySelector("[aria-sort]")?.querySelector("button")?.focus();
+  }
+
+  #drawControls() {
+    const { isDeep, order } = this.view;
+    [this.#deep.control.checked, this.#order.value] = [isDeep, order];
+    this.#search.placeholder = isDeep ? "Name contains…" : "Name begins…";
   }
 
   /** @param {boolean} hasVersions */
   #toolbar(hasVersions) {
-    const change = (/** @type {number} */ delayMs) => {
-      [this.find, this.showsDeleted, this.start] = [search.value, deleted.control.checked, {}];
-      history.replaceState(null, "", this.#address({}));
-      this.#reload(delayMs);
-    };
-    const label = "Find names that begin with…";
-    const search = input(this.find, { type: "search", placeholder: label, "aria-label": label, oninput: () => change(150) });
-    const deleted = checkbox("Show deleted", this.showsDeleted, { onchange: () => change(0) });
-    return h("div", { class: "toolbar" }, h("div", { class: "search" }, icon("search"), search), hasVersions && deleted.shown);
+    const [search, deep, order, deleted] = [
+      this.#search,
+      this.#deep,
+      this.#order,
+      checkbox("Show deleted", this.view.showsDeleted),
+    ];
+    search.value = this.view.find;
+    search.oninput = () => this.#change({ find: search.value }, this.view.isDeep ? 400 : 150);
+    search.onkeydown = ({ key, isComposing }) =>
+      void (key === "Enter" && !isComposing && search.value && this.#change({ isDeep: true }));
+    deep.control.onchange = () => this.#change({ isDeep: deep.control.checked });
+    deleted.control.onchange = () => this.#change({ showsDeleted: deleted.control.checked });
+    order.onchange = () => this.#sort(order.value);
+    this.#drawControls();
+    return h(
+      "div",
+      { class: "toolbar finding" },
+      h("div", { class: "search" }, icon("search"), search),
+      order,
+      deep.shown,
+      hasVersions && deleted.shown,
+    );
   }
 
   #adding() {
@@ -146,134 +235,104 @@ class Folder {
       };
       ask({ title: "New folder", submit: "Create", action }, field("Name", title));
     };
-    return h(
-      "div",
-      { class: "actions" },
+    return [
       button("New folder", create, { icon: "plus" }),
       button("Upload a folder", () => choose("folder"), { icon: "folder", kind: "wide" }),
       button("Upload files", () => choose("files"), { icon: "upload", kind: "primary" }),
+    ];
+  }
+
+  /** Says how far a search or a sorting has come. */
+  #drawProgress() {
+    const { seen, reached, items, next, isFull } = this.scan;
+    const { isDeep, order } = this.view;
+    if (isPaged(this.view) || !this.#mayList || (!isDeep && (!next || !seen))) return fill(this.#progress);
+    const far = next
+      ? [`the first ${counted(seen, "name")}`, reached && [", up to ", objectName(reached)]]
+      : `all ${counted(seen, "name")}`;
+    const told = isDeep ? [`${number(items.length)} found in `, far, "."] : ["Sorted ", far, "."];
+    const isWaiting = next && !this.#isReading;
+    const further = button(isDeep ? "Search further" : "Sort further", () => this.#read(0, 1), { kind: "small" });
+    fill(
+      this.#progress,
+      h(
+        "p",
+        {},
+        this.#isReading && "Reading… ",
+        told,
+        isWaiting && order !== "name" && " The order holds only among these.",
+        isWaiting && isFull && " The console holds no more: type more of a name, or open a subfolder.",
+      ),
+      isWaiting && !isFull && further,
     );
   }
 
-  /** @param {Listing | null} listing */
-  #draw(listing) {
-    this.#selected.clear();
-    this.#drawSelection();
-    // The empty object with the name of this folder is only there to keep it.
-    const entries = listing?.entries.filter(({ key, bytes, isLatest }) => isLatest && (key !== this.prefix || bytes > 0)) ?? [];
-    /** @type {Item[]} */
-    const items = [...(listing?.folders ?? []).map((key) => ({ key })), ...entries.map((entry) => ({ key: entry.key, entry }))];
-    const isLater = Object.keys(this.start).length > 0;
-    this.#hasPages = isLater || Boolean(listing?.next);
-    const paging = [
-      isLater && h("a", { class: "button", href: this.#address({}) }, "First page"),
-      listing?.next && h("a", { class: "button", href: this.#address(listing.next) }, "Next page"),
-    ];
+  #draw() {
+    const all = this.scan.sorted(this.view.order);
+    this.sheet = Math.max(Math.min(this.sheet, Math.ceil(all.length / PAGE_ROWS) - 1), 0);
+    const items = all.slice(this.sheet * PAGE_ROWS, (this.sheet + 1) * PAGE_ROWS);
+    const paging = (isPaged(this.view) ? this.#pages() : this.#sheets(all.length)).filter(Boolean);
+    // Beside the results of a search, "all" would seem to mean these.
+    this.#zip.hidden = !this.rows.may.read || !this.#mayList || !items.length || this.view.find !== "";
+    this.#drawProgress();
     fill(
       this.#listed,
-      items.length || listing?.next ? this.#table(items) : this.#nothing(listing),
-      paging.some(Boolean) && h("div", { class: "paging" }, paging),
+      items.length ? this.rows.table(items, all, isPaged(this.view) && paging.length > 0) : this.#nothing(),
+      paging.length > 0 && h("div", { class: "paging" }, paging),
     );
   }
 
-  /** @param {Listing | null} listing */
-  #nothing(listing) {
+  #pages() {
+    return [
+      Object.keys(this.start).length > 0 && h("a", { class: "button", href: this.#address({}) }, "First page"),
+      this.scan.next && h("a", { class: "button", href: this.#address(this.scan.next) }, "Next page"),
+    ];
+  }
+
+  /** These pages are in memory, and keep the selection. @param {number} rows */
+  #sheets(rows) {
+    const [first, end] = [this.sheet * PAGE_ROWS, Math.min((this.sheet + 1) * PAGE_ROWS, rows)];
+    const turn = (/** @type {number} */ by) => {
+      this.sheet += by;
+      history.replaceState(null, "", this.#address({ page: this.sheet + 1 }));
+      this.#draw();
+      this.#listed.focus({ preventScroll: true });
+      scrollTo(0, 0);
+    };
+    return [
+      first > 0 && button("Previous page", () => turn(-1)),
+      rows > PAGE_ROWS && h("span", { class: "muted" }, `${number(first + 1)}–${number(end)} of ${number(rows)}`),
+      end < rows && button("Next page", () => turn(1)),
+    ];
+  }
+
+  #nothing() {
     const { s3_url } = this.page.session;
-    if (!listing)
+    const { find, isDeep } = this.view;
+    if (!this.#mayList)
       return empty(
         "lock",
         "Your key may not list this folder",
-        this.#may.write ? "It can upload: drop files here." : "Ask for a key with more rights.",
+        this.rows.may.write ? "It can upload: drop files here." : "Ask for a key with more rights.",
       );
-    if (this.find)
-      return empty("search", "Nothing found", ["No name in this folder begins with ", name(this.find), ". Case matters."]);
+    if (this.scan.next) return empty("search", "Nothing found so far", "There are more names to read.");
+    if (Object.keys(this.start).length) return empty("folder", "No more objects", "What was on this page is gone.");
+    if (isDeep)
+      return empty(
+        "search",
+        "Nothing found",
+        find ? ["No name below this folder contains ", name(find), "."] : "It has no objects.",
+      );
+    if (find) {
+      const deeper = button("Search all parts of names, and subfolders", () => this.#change({ isDeep: true }));
+      return empty("search", "Nothing found", ["No name in this folder begins with ", name(find), ". Case matters."], deeper);
+    }
     const title = this.prefix ? "This folder is empty" : "This bucket is empty";
-    if (!this.#may.write) return empty("folder", title, "Your key may not upload here.");
+    if (!this.rows.may.write) return empty("folder", title, "Your key may not upload here.");
     const command =
       !this.prefix &&
       s3_url &&
       copyable(`aws --endpoint-url ${s3_url} s3 cp FILE s3://${encodeURIComponent(this.bucket)}/`, "Command");
     return empty("upload", title, `Drop files or whole folders here${command ? ", or use any S3 client:" : "."}`, command);
-  }
-
-  /** @param {Item[]} items */
-  #table(items) {
-    /** @type {Map<Item, HTMLInputElement>} */
-    const boxes = new Map();
-    const select = () => {
-      this.#selected = new Set([...boxes].filter(([, box]) => box.checked).map(([item]) => item));
-      all.checked = this.#selected.size === boxes.size;
-      all.indeterminate = this.#selected.size > 0 && !all.checked;
-      this.#drawSelection();
-    };
-    const selectAll = () => {
-      boxes.forEach((box) => (box.checked = all.checked));
-      select();
-    };
-    const all = h("input", { type: "checkbox", "aria-label": "Select all", onchange: selectAll });
-    const rows = items.map((item) => {
-      const shown = item.key.slice(this.prefix.length) || lastName(item.key);
-      const box =
-        (item.entry ? !item.entry.isMarker : item.key.endsWith("/")) &&
-        h("input", { type: "checkbox", "aria-label": `Select ${plainName(shown)}`, onchange: select });
-      if (box) boxes.set(item, box);
-      return [box, ...this.#cells(item, shown)];
-    });
-    return table([[all, "check"], ["Name"], ["Size", "number"], ["Modified", "wide when"], ["", "tools"]], rows);
-  }
-
-  /** @param {Item} item @param {string} shown */
-  #cells({ key, entry }, shown) {
-    const place = { bucket: this.bucket, key };
-    if (!entry) {
-      const title = shown === "/" ? h("i", {}, "no name") : objectName(shown.endsWith("/") ? shown.slice(0, -1) : `${shown}…`);
-      const href = bucketPage(this.bucket, "", { prefix: key, deleted: this.showsDeleted ? "1" : "" });
-      return [h("div", { class: "entry" }, h("a", { class: "is-folder", href }, icon("folder"), title)), "", "", ""];
-    }
-    const about = plainName(shown);
-    const title = h(
-      "div",
-      { class: "entry" },
-      h("a", { href: objectPage(place) }, icon(kindOf(key).kind), objectName(shown)),
-      entry.isMarker && badge("Deleted", "warning"),
-    );
-    if (entry.isMarker) {
-      const restore = () => undelete(place).then(() => this.#reload());
-      return [
-        title,
-        "",
-        moment(entry.modified),
-        this.#may.delete && button("Restore", restore, { icon: "undo", kind: "bare", about }),
-      ];
-    }
-    const download = h(
-      "a",
-      { class: "button bare", href: contentAddress(place), download: "", title: "Download", "aria-label": `Download ${about}` },
-      icon("download"),
-    );
-    return [title, size(entry.bytes), moment(entry.modified), this.#may.read && download];
-  }
-
-  #drawSelection() {
-    const { bucket, page } = this;
-    const items = [...this.#selected];
-    const one = items.length === 1 ? items[0] : undefined;
-    const { read, write, delete: mayDelete } = this.#may;
-    const done = async () => {
-      await this.#reload();
-      if (document.activeElement === document.body) this.#listed.focus({ preventScroll: true });
-    };
-    this.#selection.hidden = !items.length;
-    fill(
-      this.#selection,
-      h("strong", {}, `${number(items.length)} selected${this.#hasPages ? " on this page" : ""}`),
-      h(
-        "div",
-        { class: "actions" },
-        one?.entry && read && button("Share", () => share(page.session, { bucket, key: one.key }), { icon: "link" }),
-        one && read && write && mayDelete && button("Rename", () => rename(bucket, one, done), { icon: "edit" }),
-        mayDelete && button("Delete", () => deleteObjects(bucket, items, done), { icon: "trash", kind: "danger" }),
-      ),
-    );
   }
 }

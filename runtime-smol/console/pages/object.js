@@ -22,9 +22,10 @@ import {
 } from "../lib/s3.js";
 import { button, card, empty, facts, heading, notice } from "../lib/widgets.js";
 import { copiesCard, lockCard, tagsCard, versionsCard, versionsOf } from "../objects/cards.js";
-import { rename, restore, undelete } from "../objects/copy.js";
+import { relocate, rename, restore } from "../objects/copy.js";
 import { deleteObjects } from "../objects/delete.js";
 import { preview } from "../objects/preview.js";
+import { undelete } from "../objects/restore.js";
 import { share } from "../objects/share.js";
 
 /** @typedef {import("../app.js").Page} Page */
@@ -48,7 +49,7 @@ export async function open(page) {
   if (!place.key) return location.replace(folderPage(bucket, ""));
   const current = { bucket, key: place.key };
   const [head, versions, tagging, versioning, locks, may] = await Promise.all([
-    unless(s3("HEAD", targetOf(place), { signal }), 400, 404, 405),
+    unless(s3("HEAD", targetOf(place), { headers: { "x-amz-checksum-mode": "ENABLED" }, signal }), 400, 404, 405),
     unless(versionsOf(place, {}, signal), 403),
     unless(xml("GET", targetOf(place, { tagging: "" }), { signal }), 400, 403, 404, 405),
     unless(setting(bucket, "versioning", signal), 403),
@@ -89,16 +90,14 @@ export async function open(page) {
     key: place.key,
     entry: { ...current, bytes, modified: "", etag: etagOf(head), isLatest: true, isMarker: false },
   };
+  const follow = (/** @type {Place | undefined} */ to) => to && !signal.aborted && location.replace(objectPage(to));
   const actions = [
     h("a", { class: "button primary", href: contentAddress(place), download: "" }, icon("download"), "Download"),
     button("Share", () => share(page.session, place), { icon: "link" }),
     isOld && may.write && button("Restore this version", () => restore(place, toCurrent), { icon: "undo" }),
-    !isOld &&
-      may.write &&
-      may.delete &&
-      button("Rename", () => rename(bucket, item, (key) => signal.aborted || location.replace(objectPage({ bucket, key }))), {
-        icon: "edit",
-      }),
+    !isOld && may.write && button("Copy", () => relocate("Copy", bucket, "", [item], () => {}), { icon: "copy" }),
+    !isOld && may.delete && button("Move", () => relocate("Move", bucket, "", [item], follow), { icon: "move" }),
+    !isOld && may.write && may.delete && button("Rename", () => rename(bucket, item, follow), { icon: "edit" }),
     !isOld &&
       may.delete &&
       button("Delete", () => deleteObjects(bucket, [item], () => leaveIfGone(current, signal)), {
@@ -164,12 +163,18 @@ function details(head, bytes) {
   const stored = Object.entries(HEADERS).map(([which, title]) => [title, header(which)]);
   /** @type {Fact[]} */
   const metadata = own.map((which) => [name(which.slice("x-amz-meta-".length)), header(which)]);
+  /** @type {Fact[]} */
+  const checksums = ["CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"].map((which) => {
+    const value = head.getResponseHeader(`x-amz-checksum-${which}`);
+    return [which, value && h("span", { class: "mono" }, value)];
+  });
   return [
     facts([
       ["Size", bytes < 1024 ? size(bytes) : [size(bytes), h("span", { class: "muted" }, ` (${number(bytes)} bytes)`)]],
       ["Type", header("content-type")],
       ["Modified", moment(head.getResponseHeader("last-modified") ?? "")],
       ["ETag", h("span", { class: "mono" }, etagOf(head).replaceAll('"', ""))],
+      ...checksums,
       ["Version", header("x-amz-version-id")],
       ["Expires by a rule", expiry && moment(expiry)],
       ...stored,

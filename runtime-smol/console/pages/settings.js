@@ -1,6 +1,7 @@
-// The settings of a bucket: size and quota, versioning, lock and encryption; and its deletion.
+// The settings of a bucket: size and quota, versioning, lock, encryption and website; and its deletion.
 
 import { showTab } from "../buckets/frame.js";
+import { websiteCard } from "../buckets/website.js";
 import { h } from "../lib/dom.js";
 import { counted, size } from "../lib/format.js";
 import { ask, count, field, form, select, sizeField } from "../lib/forms.js";
@@ -17,12 +18,13 @@ export async function open(page) {
   /** @param {string} which @returns {[string, string]} */
   const change = (which) => ["PUT", target(bucket, "", { [which]: "" })];
   const questions = { versioning: change("versioning"), lock: change("object-lock"), encryption: change("encryption") };
-  const [versions, locks, encrypted, may, held] = await Promise.all([
+  const [versions, locks, encrypted, may, held, website] = await Promise.all([
     setting(bucket, "versioning", signal),
     setting(bucket, "object-lock", signal),
     unless(setting(bucket, "encryption", signal), 501),
     rights({ ...questions, delete: ["DELETE", target(bucket)] }, signal),
     isOperator(session) && usage(page),
+    websiteCard(page, (body) => save(page, "website", body)),
   ]);
   const status = text(versions, "Status");
   const remove = button("Delete the bucket", () => deleteBucket(bucket), { icon: "trash", kind: "danger" });
@@ -37,6 +39,7 @@ export async function open(page) {
       lock(page, locks, may.lock, status),
       encryption(page, encrypted, may.encryption),
     ),
+    website,
     may.delete &&
       bucket !== "objects" &&
       card("Delete this bucket", { about: "With all its objects and their versions.", actions: remove }),

@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use core::fmt;
 use core::str::FromStr;
+use core::time::Duration;
 
 use crate::auth::access_key::AccessKey;
 use crate::base::name::escape::escape_except;
@@ -12,6 +13,9 @@ use crate::http::path_and_query;
 use crate::object::{Bucket, Key};
 use crate::routes::versions::parameter;
 use crate::s3::signature::{MAX_EXPIRY, Signer};
+
+/// A hundred years.
+const MOST_SECONDS: u64 = 36_525 * 24 * 60 * 60;
 
 /// The address under which clients know the S3 interface: `https://s3.example.org`, or `http://10.0.0.1:9000`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,6 +30,17 @@ pub struct S3Url {
 #[error("write it like https://s3.example.org or http://10.0.0.1:9000, without a path")]
 #[non_exhaustive]
 pub struct S3UrlError;
+
+impl S3Url {
+    /// The address in a URL that may have a path.
+    ///
+    /// # Errors
+    /// If the rest is invalid.
+    #[doc(hidden)]
+    pub fn without_path(url: &str) -> Result<Self, S3UrlError> {
+        url.split_inclusive('/').take(3).collect::<String>().parse()
+    }
+}
 
 impl FromStr for S3Url {
     type Err = S3UrlError;
@@ -66,7 +81,7 @@ pub struct LinkRequest {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum LinkError {
-    #[error("write POST /console/link?bucket=NAME&key=NAME&seconds=N; a link works for one second to one week")]
+    #[error("write POST /console/link?bucket=NAME&key=NAME&seconds=N; a link works for one second to 100 years")]
     Target,
     #[error("browsers cannot open a link to an object with the name . or ..: rename it first")]
     Dots,
@@ -78,8 +93,7 @@ impl LinkRequest {
     pub fn parse(target: &[u8]) -> Result<Self, LinkError> {
         let given = |name| parameter(path_and_query(target).1, name).ok().flatten();
         let read = || {
-            let seconds =
-                given("seconds")?.parse().ok().filter(|seconds| (1..=MAX_EXPIRY.as_secs()).contains(seconds))?;
+            let seconds = given("seconds")?.parse().ok().filter(|seconds| (1..=MOST_SECONDS).contains(seconds))?;
             let (bucket, key) = (given("bucket")?.parse().ok()?, given("key")?.parse().ok()?);
             Some(Self { bucket, key, version: given("versionId"), seconds })
         };
@@ -87,7 +101,8 @@ impl LinkRequest {
         if is_dots(request.key.as_str()) { Err(LinkError::Dots) } else { Ok(request) }
     }
 
-    /// The link. It has the rights that the key has when it is used.
+    /// The link. It has the rights that the key has when it is used. Its signature is of version 4 for up to a week, which
+    /// is the limit of that version, and else of version 2.
     #[must_use]
     pub fn sign(&self, key: &AccessKey, url: &S3Url, region: &str, now: WallTime) -> String {
         // Browsers resolve `a/../b`, but not `a%2F..%2Fb`.
@@ -98,8 +113,14 @@ impl LinkRequest {
             escape_except(text.as_bytes(), stays)
         };
         let version = self.version.as_ref().map(|id| format!("versionId={}&", escaped(id, false))).unwrap_or_default();
-        let start = format!("/{}/{}?{version}", self.bucket, escaped(self.key.as_str(), keeps_slashes));
+        let path = format!("/{}/{}", self.bucket, escaped(self.key.as_str(), keeps_slashes));
+        let start = format!("{path}?{version}");
         let signer = Signer::new(key.id.as_str(), key.secret.clone(), region, now);
+        let length = Duration::from_secs(self.seconds);
+        if length > MAX_EXPIRY {
+            let query = self.version.as_ref().map(|id| format!("?versionId={id}")).unwrap_or_default();
+            return format!("{url}{start}{}", signer.presign_version_2(&format!("{path}{query}"), now + length));
+        }
         let Ok(target) = signer.presign(&start, &url.host, self.seconds, now) else {
             unreachable!("the target is escaped")
         };
@@ -113,8 +134,6 @@ fn is_dots(segment: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use core::time::Duration;
-
     use proptest::prelude::*;
 
     use super::*;
@@ -125,7 +144,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn s3_accepts_a_link_until_it_ends(name in "(\\PC|/|\\.\\.|[%+?# ]){1,20}", seconds in 1..=604_800_u64) {
+        fn s3_accepts_a_link_until_it_ends(
+            name in "(\\PC|/|\\.\\.|[%+?# ]){1,20}",
+            seconds in prop_oneof![1..=604_800_u64, 604_800..=604_801_u64, 604_801..=MOST_SECONDS],
+        ) {
             prop_assume!(!is_dots(&name));
             let secret = SecretKey::new("the-secret".into());
             let key = AccessKey::new("me+you@lode.test".parse().unwrap(), secret, String::new(), Access::FULL).unwrap();

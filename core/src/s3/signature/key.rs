@@ -1,5 +1,6 @@
 //! The signing keys that are derived from a secret for one day.
 
+use alloc::string::String;
 use core::fmt;
 
 use base64::Engine as _;
@@ -137,6 +138,11 @@ impl fmt::Debug for SigningKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("SigningKey(…)")
     }
+}
+
+/// The signature of version 2 for this text.
+pub(super) fn sign_version_2(secret: &SecretKey, text: &str) -> String {
+    STANDARD.encode(keyed::<Hmac<Sha1>, Sha1>(secret.expose().as_bytes()).chain_update(text).finalize().into_bytes())
 }
 
 /// An HMAC with this key. If the key is longer than a block, RFC 2104 requires hashing it first.

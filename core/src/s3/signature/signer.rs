@@ -5,6 +5,7 @@ use alloc::string::{String, ToString as _};
 
 use sha2::{Digest as _, Sha256};
 
+use super::key::sign_version_2;
 use super::payload::PayloadText;
 use super::version4::{ALGORITHM, Place, Version4};
 use super::{Scope, SigningKey, canonical};
@@ -68,6 +69,15 @@ impl Signer {
         );
         let head = RequestHead { method: "GET", target: target.as_bytes(), headers: &[("host", host.as_bytes())] };
         Ok(alloc::format!("{target}&X-Amz-Signature={}", self.signature(&head, stamp, "host", Place::Query)?))
+    }
+
+    /// The parameters that sign a GET with version 2, whose links can work for longer than a week. `resource` is the escaped
+    /// path, with the signed parameters unescaped.
+    pub(crate) fn presign_version_2(&self, resource: &str, end: WallTime) -> String {
+        let second = end.as_millis() / 1000;
+        let signature = sign_version_2(&self.secret, &alloc::format!("GET\n\n\n{second}\n{resource}"));
+        let [id, signature] = [&self.access_key, &signature].map(|text| escape_except(text.as_bytes(), is_unreserved));
+        alloc::format!("AWSAccessKeyId={id}&Expires={second}&Signature={signature}")
     }
 
     fn credential(&self, stamp: &[u8; 16]) -> String {
