@@ -4,8 +4,10 @@
 
 pub(crate) mod args;
 pub(crate) mod cluster_key;
+pub(crate) mod container;
 pub(crate) mod declared_file;
 pub(crate) mod encryption_key;
+pub(crate) mod environment;
 pub(crate) mod exit;
 pub(crate) mod failure;
 pub(crate) mod log;

@@ -11,6 +11,7 @@
 mod certificate;
 mod error;
 mod loopback;
+mod pair;
 pub(crate) mod pem;
 mod reread;
 mod session;
@@ -22,9 +23,10 @@ use std::sync::Arc;
 
 use rustls::{Connection, ServerConnection};
 
-pub use self::certificate::{TlsError, TlsFiles};
+pub use self::certificate::TlsFiles;
 pub use self::error::explain;
 pub(crate) use self::error::{is_distrust, is_new};
+pub use self::pair::TlsError;
 pub use self::reread::read_again;
 pub use self::session::Session;
 pub(crate) use self::stream::TlsStream;

@@ -124,7 +124,7 @@ class Compose(unittest.TestCase):
         self.assertEqual((status, headers["Access-Control-Allow-Origin"], body), (200, "https://any.example", b"hello\n"))
         self.assertEqual(send("GET", f"{URL}/private/hello.txt")[0], 403)
         self.assertEqual(send("GET", "http://127.0.0.1:9001/cluster")[0], 401)
-        self.assertIn("MINIO_BROWSER_REDIRECT_URL", log)
+        self.assertNotIn("MINIO_BROWSER_REDIRECT_URL", log)
 
     def test_the_older_kind(self):
         self.up("older")

@@ -88,6 +88,13 @@ class Chart(WithCluster):
         self.space.helm("uninstall", "lode")
         self.assertEqual(self.key_in(self.space.install()), key)
 
+    def test_an_upgrade_that_leaves_out_the_keys_keeps_them(self) -> None:
+        self.space.install(rootUser=KEY[0], rootPassword=KEY[1], encryptionKey=secrets.token_hex(), **TEAM)
+        pod = self.start()
+        s3().put_object(Bucket="photos", Key="a", Body=CONTENT, ServerSideEncryption="AES256")
+        self.upgrade(pod, buckets=[{"name": "films"}])
+        read(s3())
+
     def test_six_volumes_with_existing_secrets_and_a_monitor(self) -> None:
         given = self.space.add_secret("mine", {"user": KEY[0], "pass.word": KEY[1], "sse": secrets.token_hex(), "job": "secret-of-a-job"})
         values = {"rootUser": given["user"], "rootPassword": given["pass.word"], "encryptionKey": given["sse"], "image": {"tag": "shell"}}

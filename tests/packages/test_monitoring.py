@@ -84,7 +84,7 @@ class Monitoring(unittest.TestCase):
         (group,) = prometheus.ask("rules")["groups"]
         for rule in group["rules"]:
             self.assertEqual(rule["health"], "ok", rule)
-            without_threshold = re.fullmatch(r"(.*) (==|<|>) [\d.]+", rule["query"]).group(1)
+            without_threshold = re.fullmatch(r"(.*) (==|<|>) [\d.]+( and on \(job\) lode_verdict\S+)?", rule["query"]).group(1)
             prometheus.await_series(without_threshold)
 
     def lode(self, *arguments):

@@ -16,7 +16,8 @@ use crate::base::time::WallTime;
 pub const MAX_KEY_NAME_CHARACTERS: usize = 100;
 
 /// The ID of an access key, which is not secret: 3 to 128 letters, digits and the characters `.-_@+`, so it can be a
-/// mail address. It has nothing that separates the parts of a signature or an ACL, or that is a wildcard in a policy.
+/// mail address. It has nothing that separates the parts of a signature or an ACL, or that is a wildcard in a policy. Only
+/// the root key of a server may have other characters, because its id is never stored.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyId(SmolStr);
 
@@ -133,6 +134,25 @@ impl FromStr for KeyId {
         let is_taken = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_' | b'@' | b'+');
         if (3..=128).contains(&text.len()) && text.bytes().all(is_taken) {
             Ok(Self(SmolStr::new(text)))
+        } else {
+            Err(AccessKeyError::Id)
+        }
+    }
+}
+
+/// An id that may be the root key's: 3 to 128 bytes, without commas, control characters, and spaces at its ends.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AnyKeyId(pub KeyId);
+
+impl FromStr for AnyKeyId {
+    type Err = AccessKeyError;
+
+    fn from_str(text: &str) -> Result<Self, AccessKeyError> {
+        // A comma would end the id in the header `Authorization`.
+        let is_signable = !text.contains(|character: char| character == ',' || character.is_control());
+        if (3..=128).contains(&text.len()) && is_signable && text.trim() == text {
+            Ok(Self(KeyId(SmolStr::new(text))))
         } else {
             Err(AccessKeyError::Id)
         }

@@ -15,7 +15,7 @@ use hmac::{Hmac, Mac as _};
 use serde_json::{Value, json};
 use sha2::Sha256;
 
-use super::access_key::{KeyId, SecretKey};
+use super::access_key::{AnyKeyId, KeyId, SecretKey};
 use super::identity::{Label, list, optional, text, time};
 use crate::base::time::WallTime;
 
@@ -60,7 +60,7 @@ impl Token {
         let content: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(content).ok()?).ok()?;
         Some(Self {
             id: text(&content["id"])?,
-            parent: text(&content["parent"])?,
+            parent: text::<AnyKeyId>(&content["parent"])?.0,
             serial: optional(content.get("serial")?, Value::as_u64).ok()?,
             expires: time(&content["exp"])?,
             policy: optional(content.get("policy")?, text).ok()?,

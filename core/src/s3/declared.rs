@@ -17,7 +17,7 @@ pub use self::node::Mistake;
 use self::node::Node;
 use super::access::{BucketPolicy, IdentityPolicy};
 use super::call::BucketSetting;
-use crate::auth::access_key::{Access, AccessKey, AccessKeyError, KeyId, SecretKey};
+use crate::auth::access_key::{Access, AccessKey, AccessKeyError, AnyKeyId, KeyId, SecretKey};
 use crate::auth::identity::{Claims, Label, MAX_ATTACHED};
 use crate::base::time::WallTime;
 use crate::catalog::{BucketLock, SettingName, SettingValue, Versioning};
@@ -263,7 +263,7 @@ fn read_account(node: Node<'_>, find: FindSecret<'_>) -> Result<DeclaredAccount,
     Ok(DeclaredAccount {
         id: account.needed("id")?.parsed()?,
         secret: secret(account.needed("secret")?, find)?,
-        user: (user.json() != "null").then(|| user.parsed()).transpose()?,
+        user: (user.json() != "null").then(|| user.parsed().map(|AnyKeyId(id)| id)).transpose()?,
         policy,
         adds_only: backup.is_some(),
         is_enabled: account.optional("enabled", Node::flag)?,

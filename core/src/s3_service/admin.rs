@@ -101,7 +101,7 @@ impl Service {
             (Some(rest), Some(bucket)) if request.is_at_s3_address() && bucket.as_str() == "minio" => {
                 // A store may have a bucket `minio`. MinIO's clients then tell their calls by their name or an empty region.
                 let is_of_minio = request.header("user-agent").is_some_and(|agent| agent.contains("madmin-go"))
-                    || request.header("authorization").is_some_and(|signature| signature.contains("//s3/aws4_request"));
+                    || request.authorization().is_some_and(|signature| signature.contains("//s3/aws4_request"));
                 let (version, name) = rest.split_once('/')?;
                 if !is_of_minio && !matches!(self.learn_settings(&bucket).await, Ok(None)) {
                     return None;

@@ -95,7 +95,7 @@ impl Service {
         if is_of_another_page && need == Need::Operator && refuses_other_pages(method, allowed != Allowed::Anybody) {
             return Err(Rejection::OtherOrigin);
         }
-        let has_proof = request.header("authorization").is_some();
+        let has_proof = request.authorization().is_some();
         // Without a key, the client must hear what is wrong with the catalog: the store may well be open.
         if let Some(doubt) = doubt.filter(|_| allowed == Allowed::Nobody || (allowed == Allowed::Key && !has_proof)) {
             return Err(Rejection::Undecided(doubt));

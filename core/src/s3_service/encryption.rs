@@ -122,6 +122,13 @@ impl StoredPart {
 }
 
 impl Service {
+    /// Whether each new object must be encrypted. The plain interface cannot do that, so it then takes none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn encrypts_all(&self) -> bool {
+        self.config.operator_keys.as_ref().is_some_and(|keys| keys.are_for_all_objects())
+    }
+
     /// The key for a new object in this bucket; `None` if it is not to be encrypted.
     ///
     /// # Errors
@@ -134,7 +141,7 @@ impl Service {
         let of_bucket = settings.get(BucketSetting::Encryption.name());
         match requested.client() {
             Some(key) => of_bucket.map_or(Ok(()), permit_client_keys).map(|()| Some(NewKey::Client(key))),
-            None => of_bucket.map(|_| self.require_operator_key()).transpose(),
+            None => (of_bucket.is_some() || self.encrypts_all()).then(|| self.require_operator_key()).transpose(),
         }
     }
 

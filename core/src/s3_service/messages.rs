@@ -58,6 +58,13 @@ impl<'a> Request<'a> {
         self.head.values(name).find(|value| value.is_ascii()).and_then(|value| str::from_utf8(value).ok())
     }
 
+    /// The first header `Authorization`. The id of the root key in it need not be ASCII.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn authorization(&self) -> Option<&'a str> {
+        str::from_utf8(self.head.values("authorization").next()?).ok()
+    }
+
     pub(super) const fn is_plain(&self) -> bool {
         matches!(self.entrance, Entrance::Plain)
     }

@@ -21,7 +21,7 @@ impl Service {
     /// Checks the header `Authorization`.
     pub(super) async fn log_in(&self, request: &Request<'_>, arrival: Arrival<'_>) -> Result<Login, Rejection> {
         let missing = || Rejection::Unauthorized { is_missing: true, is_session: false, message: MISSING.to_owned() };
-        let authorization = request.header("authorization").ok_or_else(missing)?;
+        let authorization = request.authorization().ok_or_else(missing)?;
         if let Some(login) = BasicLogin::read(authorization) {
             let outcome = self.authenticate(request, Proof::Password(&login)).await;
             return self.conclude(request, outcome, WRONG, false).await.inspect(arrival.note_login);

@@ -1,6 +1,7 @@
 # A SECRET below is a text, or names a key of an existing Secret: {secretName: NAME, key: KEY}.
 # Those that are "random if empty" are made once, and outlast upgrades and `helm uninstall`. Set them yourself if you deploy
-# with `helm template` or Argo CD, which would make new ones each time.
+# with `helm template` or Argo CD, which would make new ones each time. If an upgrade leaves out the text of the root key or of
+# the encryption key, the earlier one stays.
 
 # Either variant of the image works. Push it to a registry that your nodes reach.
 image:

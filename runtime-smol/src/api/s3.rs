@@ -9,6 +9,7 @@ mod region;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use lode_core::routes::console::ConsolePlace;
 use lode_core::s3::cors::{CorsOrigin, CorsOrigins};
 use lode_core::s3_service::Settings;
 
@@ -30,6 +31,7 @@ pub struct S3Endpoint {
     tls: Option<ServerTls>,
     cors_origins: CorsOrigins,
     hides_unused_bucket: bool,
+    pub(super) console: Option<ConsolePlace>,
 }
 
 impl S3Endpoint {
@@ -44,6 +46,7 @@ impl S3Endpoint {
             tls: None,
             cors_origins: CorsOrigins::NONE,
             hides_unused_bucket: false,
+            console: None,
         }
     }
 
@@ -105,6 +108,13 @@ impl S3Endpoint {
     #[must_use]
     pub fn hide_unused_objects_bucket(self) -> Self {
         Self { hides_unused_bucket: true, ..self }
+    }
+
+    /// Leads people who open this address in a browser to the console.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lead_browsers_to(self, console: Option<ConsolePlace>) -> Self {
+        Self { console, ..self }
     }
 
     /// Adds a domain name of this endpoint. Buckets are then also available as its subdomains: with `s3.example.org`,

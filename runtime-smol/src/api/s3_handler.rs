@@ -6,7 +6,9 @@ use std::sync::Arc;
 use http_types::StatusCode;
 use lode_core::auth::access_key::AccessKey;
 use lode_core::routes::access::SANDBOX;
-use lode_core::routes::console::{CONTENT_POLICY, SESSION_HEADER, is_safe_to_open};
+use lode_core::routes::console::{
+    CONTENT_POLICY, ConsolePlace, PDF_POLICY, SESSION_HEADER, is_pdf_preview, is_safe_to_open,
+};
 use lode_core::routes::operation::logged_parameters;
 use lode_core::routes::s3_passage::{MARK, is_signed};
 use lode_core::s3::call::S3Call;
@@ -38,6 +40,7 @@ pub(super) struct S3Handler {
     engine: Arc<Engine<Node>>,
     pub(super) service: Service,
     pub(super) region: String,
+    console: Option<ConsolePlace>,
 }
 
 impl Handler for S3Handler {
@@ -62,8 +65,8 @@ impl Handler for S3Handler {
 
 impl S3Handler {
     pub(super) fn new(engine: Arc<Engine<Node>>, endpoint: S3Endpoint) -> Self {
-        let settings = endpoint.into_settings();
-        Self { region: settings.region.clone(), service: host::service(&engine, settings), engine }
+        let (console, settings) = (endpoint.console.clone(), endpoint.into_settings());
+        Self { region: settings.region.clone(), service: host::service(&engine, settings), engine, console }
     }
 
     /// Handles a request whose target is [that of S3](Exchange::pass_to_s3). `session` is the key of a console's session.
@@ -88,6 +91,12 @@ impl S3Handler {
             return Box::pin(async { request::respond(*exchange, readyz(&self.engine).await).await }).await;
         } else if let Some(check) = HealthCheck::read(&request.head) {
             return Box::pin(self.check_health(exchange, request, check)).await;
+        } else if let Some(console) = self.console.as_ref().filter(|_| request.head.target == b"/")
+            && let Some(location) = console.location(&request.head, &self.service.domains_of(request))
+        {
+            self.note(exchange.noted(), request);
+            let reply = Reply::empty(StatusCode::TemporaryRedirect).header("location", &location);
+            return Box::pin(request::respond(*exchange, reply)).await;
         }
         let mut client = Client::new(&self.engine, exchange);
         let response = self.service.handle(request, &mut client).await;
@@ -133,12 +142,14 @@ impl S3Handler {
 /// Returns the answer for a client that may not send this request there.
 fn guard(exchange: &mut Exchange, request: &Request<'_>) -> Result<(), Box<Reply>> {
     if let Entrance::Console { .. } = request.entrance {
-        exchange.add_header_to_answer("content-security-policy", CONTENT_POLICY);
+        let call = S3Call::read(&request.head, &[]);
+        let is_pdf = call.as_ref().is_ok_and(is_pdf_preview);
+        exchange.add_header_to_answer("content-security-policy", if is_pdf { PDF_POLICY } else { CONTENT_POLICY });
         // An object may allow all caches to keep it, but they must not give it to somebody without this session.
         exchange.add_header_to_answer("vary", "cookie, x-lode-session");
-        let is_safe = || S3Call::read(&request.head, &[]).is_ok_and(|call| is_safe_to_open(&call));
-        if exchange.header(SESSION_HEADER).is_none() && !is_safe() {
-            let message = "a session in the address can only read an object as an attachment of a safe type";
+        let is_safe = is_pdf || call.as_ref().is_ok_and(is_safe_to_open);
+        if exchange.header(SESSION_HEADER).is_none() && !is_safe {
+            let message = "a session in the address can only read an object as a PDF or an attachment of a safe type";
             return Err(Reply::error(StatusCode::Forbidden, "not_allowed", message).into());
         }
         return Ok(());
@@ -146,7 +157,7 @@ fn guard(exchange: &mut Exchange, request: &Request<'_>) -> Result<(), Box<Reply
     for (name, value) in [MARK, SANDBOX] {
         exchange.add_header_to_answer(name, value);
     }
-    if !is_signed(exchange.header("authorization")) {
+    if !is_signed(request.authorization()) {
         let message = "this needs a signature of version 4 in the header Authorization, as `lode` sends it";
         let reply = Reply::error(StatusCode::Unauthorized, KEY_MISSING, message);
         return Err(reply.header("www-authenticate", "AWS4-HMAC-SHA256").into());

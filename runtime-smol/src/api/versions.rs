@@ -97,6 +97,11 @@ pub(super) async fn serve(
 ) {
     let mut body = None;
     if let ApiOperation::Version(VersionOperation::Put(new)) = &mut *operation {
+        if service.encrypts_all() {
+            let message = "this store encrypts all objects, which only S3 can: write to s3://objects/NAME";
+            let reply = Reply::error(http_types::StatusCode::Forbidden, "not_allowed", message);
+            return request::respond(exchange, reply).await;
+        }
         match request::digests(&exchange).and_then(|digests| admitted.add_to(digests)) {
             Ok(digests) => body = Some(Box::new(CopiesBody::new(new.declared_bytes, digests))),
             Err(error) => return request::respond(exchange, Reply::misunderstood(&error)).await,

@@ -61,6 +61,10 @@ async fn create(args: &CreateKeyArgs, output: Output) -> Result<(), Failure> {
         Some(file) => root_key::of_file(file, AWS_LINES)?,
         None => RootKey::random().map_err(|error| Failure::Start(format!("no key can be made: {error}")))?,
     };
+    // A file may also have a root key, whose id is free of these rules.
+    key.access_key()
+        .parse::<lode_core::auth::access_key::KeyId>()
+        .map_err(|error| Failure::Usage(error.to_string()))?;
     let (admin, access) = (Admin::new(&args.cluster), access_of(args));
     if args.backup || args.user.is_some() || args.policy.is_some() || args.expires.is_some() || admin.is_member().await
     {

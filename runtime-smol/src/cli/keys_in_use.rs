@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use crate::startup::args::{EncryptionKeyArgs, EncryptionKeysArgs};
 use crate::startup::encryption_key;
+use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
 use crate::startup::output::Output;
 
@@ -39,6 +40,7 @@ type Uses = BTreeMap<Option<usize>, Use>;
 /// Carries out the command.
 pub(super) fn run(args: &EncryptionKeysArgs, output: Output) -> Result<(), Failure> {
     let keys = encryption_key::of_server(&EncryptionKeyArgs { file: args.file.clone() })?;
+    let keys = encryption_key::with_key_of_minio(keys, &Environment::of_process().with_files(&mut Vec::new())?)?;
     let keys =
         keys.ok_or_else(|| Failure::Usage("--encryption-key is missing: give the file with the keys".to_owned()))?;
     let catalog = super::catalog::open(&args.place.catalog)?;

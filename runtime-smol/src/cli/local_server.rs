@@ -6,6 +6,7 @@ use std::time::Duration;
 use lode_core::base::address::ServerAddress;
 
 use crate::startup::args::{ApiAddress, ClusterArgs};
+use crate::startup::container::RunningServer;
 
 /// Where `lode api` and `lode dev` listen by default.
 const API: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7401);
@@ -47,6 +48,7 @@ pub(super) fn choose(args: &ClusterArgs) -> Vec<Chosen> {
         return args.servers.iter().map(given).collect();
     }
     let set = CONSOLE_VARIABLES.iter().find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()));
+    let set = RunningServer::of_container().map(|server| server.console.to_string()).or(set);
     let places = [(API.to_string(), Way::Named), (console(set.as_deref()), Way::Guessed)];
     let mut places: Vec<_> =
         places.into_iter().filter_map(|(address, way)| Some(Chosen { address: address.parse().ok()?, way })).collect();

@@ -4,12 +4,15 @@
 //! disks and makes the catalog fit them. Only then does the API server answer.
 
 mod announcement;
+mod bucket_folders;
 mod buckets;
+mod certificates;
 mod disk_file;
 mod disks;
 mod folder;
 mod guesses;
 mod kept_key;
+mod litter;
 mod minio;
 mod new_disks;
 mod pattern;
@@ -42,6 +45,7 @@ use lode_smol::recovery::owner_of_new_disks;
 use smol::future::or;
 
 use self::announcement::Announcement;
+use self::bucket_folders::BucketFolders;
 use self::disks::RunningDisks;
 use self::kept_key::Root;
 use self::new_disks::Replacer;
@@ -49,8 +53,9 @@ use self::ports::Ports;
 use self::settings::{Settings, data_config};
 use self::store::Store;
 use self::watchdog::Watchdog;
-use super::api::{audit_log, console_endpoint};
+use super::api::{audit_log, console_endpoint, website_endpoint};
 use crate::startup::args::{LogArgs, ServerArgs};
+use crate::startup::container::RunningServer;
 use crate::startup::failure::Failure;
 use crate::startup::log::LogFormat;
 use crate::startup::open_catalog::Opened;
@@ -75,6 +80,7 @@ struct Started {
     /// The setting of the whole store.
     redundancy: Option<Redundancy>,
     root: Root,
+    folders: Arc<BucketFolders>,
     audit: Option<Arc<AuditLog>>,
 }
 
@@ -84,13 +90,19 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
     let log = LogArgs { log_format: if args.json { LogFormat::Json } else { args.log.log_format }, ..args.log };
     let process = Process::prepare(log, args.threads.threads)?;
     let ports = Ports::reserve(&settings)?;
+    let _published = RunningServer {
+        s3: ports.s3.address(),
+        console: ports.console.address(),
+        reads_files: !settings.leftovers.is_any_withheld,
+    }
+    .publish();
     let disks = disks::bind(args, &settings, &process)?;
     let Some(started) = ports.while_starting(&settings, || start(args, &settings, disks, &process))? else {
         return Ok(());
     };
     let announcement = Announcement::new(args, &settings, &ports, &started);
     let server = api_server(args, &settings, ports, &started, &process);
-    let Started { mut store, disks, catalog, watchdog, audit, .. } = started;
+    let Started { mut store, disks, catalog, watchdog, audit, folders, .. } = started;
     let (replaced, dirs) = (store.set.replaced.clone(), store.dirs());
     replaced
         .iter()
@@ -112,6 +124,7 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
         Ok::<_, String>(())
     }
     .shared();
+    let catalog_of_folders = catalog.catalog.clone();
     let beside = async {
         let buckets = async {
             let Some(catalog) = &shared else { return };
@@ -123,6 +136,7 @@ pub(crate) fn run(args: &ServerArgs) -> Result<(), Failure> {
         let announce = async {
             let ready = join(buckets.clone(), applied.clone()).then(|_| until_ready(&readiness, dirs.len()));
             or(ready, Timer::after(TIMEOUT).map(drop)).await;
+            catalog_of_folders.iter().for_each(|catalog| folders.watch(catalog, &readiness));
             announcement.make();
         };
         let peers =
@@ -167,6 +181,7 @@ fn start(
 ) -> Result<Option<Started>, Failure> {
     let mut store = Store::plan(survey::all(&settings.folders)?, settings.cluster.is_some())?;
     settings.redundancy.check(&store)?;
+    settings.leftovers.check(&store.dirs(), settings.encrypts_all())?;
     new_disks::admit(&store, terms(args, settings, &store))?;
     let shared = settings.cluster.as_ref().map(|cluster| open_catalog::open_or_await(&cluster.catalog)).transpose()?;
     if let Some((id, catalog)) = store.moved_catalog.zip(shared.as_ref().and_then(|shared| shared.catalog.as_deref())) {
@@ -179,6 +194,8 @@ fn start(
     }
     let audit = args.audit_log.as_deref().map(audit_log).transpose()?;
     store.create_disks()?;
+    settings.leftovers.mark(&store.dirs(), settings.encrypts_all());
+    let folders = BucketFolders::of(&store);
     settings.log(args);
     let disks = RunningDisks::start(disks, &mut store, args, settings)?;
     smol::block_on(store.drop_forgotten(disks.client()));
@@ -191,10 +208,15 @@ fn start(
             own?
         }
     };
+    if let Some(catalog) =
+        catalog.catalog.as_deref().filter(|_| settings.cluster.is_none() && store.set.takes_writes(&store.working()))
+    {
+        smol::block_on(folders.create(catalog));
+    }
     let root = kept_key::settle(&mut store, settings.root.clone())?;
     let redundancy =
         catalog.catalog.as_deref().and_then(|catalog| smol::block_on(settings.redundancy.compare(&store, catalog)));
-    Ok(Some(Started { store, disks, catalog, watchdog, redundancy, root, audit }))
+    Ok(Some(Started { store, disks, catalog, watchdog, redundancy, root, folders, audit }))
 }
 
 /// Opens the catalog on the store's own disks, gives it the wanted buckets, and has it watched.
@@ -205,8 +227,7 @@ async fn own_catalog(
     disks: &RunningDisks,
     process: &Process,
 ) -> Result<(Opened, Option<Arc<Watchdog>>), Failure> {
-    let wanted: Vec<_> = settings.buckets.iter().cloned().chain(store.buckets.drain(..).map(Into::into)).collect();
-    let catalog = recovery::recover(store, disks.client(), terms(args, settings, store), &wanted).await?;
+    let catalog = recovery::recover(store, disks.client(), terms(args, settings, store), &settings.buckets).await?;
     let watchdog = store.home().map(|home| {
         let (place, scrub_every) =
             ((home.dir.clone(), disks.watch(home.id)), data_config(args)(home.dir.space()).scrub_every);
@@ -250,6 +271,9 @@ fn api_server(
     for (disk, place) in store.set.disks.iter().filter(|(disk, _)| !store.set.replaced.contains(disk)) {
         server = server.expect_disk(*disk, place.folder.as_ref());
     }
+    if let Some(port) = ports.website {
+        server = server.website(website_endpoint(port.address(), settings.tls.clone())).reserved_port(port);
+    }
     if settings.has_console {
         server = server.console(console_endpoint(console_address, settings.s3_url.clone()));
     }
@@ -280,6 +304,7 @@ fn api_server(
 fn s3_endpoint(settings: &Settings, ports: &Ports, root: &RootKey) -> S3Endpoint {
     let mut endpoint = S3Endpoint::new(ports.s3.address(), root.clone())
         .cors_origins(settings.cors.clone())
+        .lead_browsers_to(ports.console_place(settings))
         .hide_unused_objects_bucket();
     if let Some(tls) = &settings.tls {
         endpoint = endpoint.speaking(tls.clone());

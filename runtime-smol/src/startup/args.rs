@@ -13,6 +13,7 @@ mod encryption_key;
 mod health;
 mod key;
 mod list;
+pub(crate) mod minio;
 mod operate;
 mod proxy;
 mod rebuild;
@@ -24,14 +25,14 @@ mod values;
 
 use std::ffi::{OsStr, OsString};
 
-use clap::error::ContextValue;
+use clap::error::{ContextValue, ErrorKind};
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 
 pub(crate) use self::all_in_one::{DiskArgs, PortAddress, ServerArgs};
 pub(crate) use self::api_address::ApiAddress;
 pub(crate) use self::bench::{BenchArgs, Choose, Workload};
-pub(crate) use self::bucket::{BucketAction, BucketArgs, OneBucketArgs, Public, Quota};
+pub(crate) use self::bucket::{BucketAction, BucketArgs, OneBucketArgs, Public, Quota, WebsiteArgs};
 pub(crate) use self::catalog::{
     AcceptArgs, CatalogAction, CatalogArgs, EncryptionKeysArgs, ImportArgs, MoveArgs, ReconcileArgs, RecoverArgs,
     RecoveryArgs, SaveArgs, StartAfreshArgs,
@@ -163,9 +164,16 @@ Examples:
 ///
 /// An empty environment variable counts as not set: scripts and compose files often leave some behind.
 pub(crate) fn parse() -> Cli {
-    let matches =
-        without_empty_variables(Cli::command()).try_get_matches_from(without_program_name(std::env::args_os()));
-    matches.and_then(|matches| Cli::from_arg_matches(&matches)).unwrap_or_else(|error| without_passwords(error).exit())
+    let translated = minio::translate(without_program_name(std::env::args_os()).collect());
+    let (arguments, ignored) =
+        translated.unwrap_or_else(|message| clap::Error::raw(ErrorKind::InvalidValue, message + "\n").exit());
+    let matches = without_empty_variables(Cli::command()).try_get_matches_from(arguments);
+    let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
+    let mut cli = parsed.unwrap_or_else(|error| without_passwords(error).exit());
+    if let Command::Server(args) = &mut cli.command {
+        args.ignored = ignored;
+    }
+    cli
 }
 
 /// An error repeats the argument that it is about, which may be a URL in the wrong place.

@@ -1,18 +1,25 @@
 //! The keys for encrypted objects: from a file or from the environment.
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use lode_core::s3::encryption::OperatorKeys;
 use lode_smol::http::cluster_key::{Credentials, random_secret};
 
 use super::args::EncryptionKeyArgs;
 use super::cluster_key::is_readable_by_others;
+use super::environment::{Environment, SECRETS, is_preset, secret_path};
 use super::failure::Failure;
 use super::output::print;
 use super::secret_file::{self, keys_in};
 
 const VARIABLE: &str = "LODE_ENCRYPTION_KEY";
+
+/// Also with `_FILE`.
+pub(crate) const OF_MINIO: &str = "MINIO_KMS_SECRET_KEY";
 
 /// `lode encryption-key`: prints a new key.
 pub(crate) fn print_new() -> Result<(), Failure> {
@@ -35,9 +42,46 @@ pub(crate) fn of_server(args: &EncryptionKeyArgs) -> Result<Option<Arc<OperatorK
             None => return Ok(None),
         },
     };
-    let keys = keys_in(&text, VARIABLE, |key| key.parse::<OperatorKeys>().map(drop));
+    // An earlier key of MinIO has its place here, too.
+    let as_ours = |key: &str| {
+        secret_of_minio(key).map_or_else(|| key.to_owned(), |secret| OperatorKeys::text_of(&secret).to_string())
+    };
+    let keys = keys_in(&text, VARIABLE, |key| as_ours(key).parse::<OperatorKeys>().map(drop));
+    let keys = keys.map(|keys| keys.lines().map(as_ours).collect::<Vec<_>>().join("\n"));
     let keys = keys.and_then(|keys| keys.parse::<OperatorKeys>().map(Arc::new).map_err(|error| error.to_string()));
     keys.map(Some).map_err(|error| Failure::Usage(format!("the encryption key in {place} is invalid: {error}")))
+}
+
+/// These keys, followed by the one in MinIO's variable and the one in its file.
+///
+/// # Errors
+/// If one of these cannot be read or is invalid.
+pub(crate) fn with_key_of_minio(
+    mut keys: Option<Arc<OperatorKeys>>,
+    environment: &Environment,
+) -> Result<Option<Arc<OperatorKeys>>, Failure> {
+    let mut texts = Vec::from_iter(environment.get(OF_MINIO).map(|text| (text.to_owned(), OF_MINIO.to_owned())));
+    if let Some(name) = environment.get(&format!("{OF_MINIO}_FILE")) {
+        let file = secret_path(SECRETS.as_ref(), name);
+        let place = format!("{} ({OF_MINIO}_FILE)", file.display());
+        match secret_file::read(&file) {
+            Ok(text) => texts.push((text, place)),
+            Err(error) if error.kind() == ErrorKind::NotFound && (is_preset(name) || !texts.is_empty()) => {}
+            Err(error) => return Err(Failure::Usage(format!("cannot read the encryption key in {place}: {error}"))),
+        }
+    }
+    for (text, place) in texts {
+        let secret = secret_of_minio(&text).ok_or_else(|| {
+            Failure::Usage(format!("the encryption key in {place} is invalid: write NAME:KEY, with 32 bytes in Base64"))
+        })?;
+        keys = Some(Arc::new(OperatorKeys::extended(keys.map(Arc::unwrap_or_clone), secret)));
+    }
+    Ok(keys)
+}
+
+/// The key in `NAME:BASE64`.
+fn secret_of_minio(text: &str) -> Option<[u8; 32]> {
+    STANDARD.decode(text.trim().split_once(':')?.1).ok()?.try_into().ok()
 }
 
 /// Checks that data servers do not know any of these keys.

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use lode_core::auth::openid::{Provider, Redirect};
 
 use super::declared_file::secret_in;
+use super::environment::Environment;
 use super::failure::Failure;
 
 /// Reads them, and calls none.
 ///
 /// # Errors
 /// If a variable is invalid, or lacks another one.
-pub(crate) fn of_environment() -> Result<Vec<Provider>, Failure> {
-    let text = |text: std::ffi::OsString| text.to_string_lossy().trim().to_owned();
-    let all = std::env::vars_os().map(|(name, value)| (text(name), text(value)));
+pub(crate) fn of(environment: &Environment) -> Result<Vec<Provider>, Failure> {
+    let all = environment.iter().map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned()));
     let mut variables = BTreeMap::new();
     for (name, value) in all.filter(|(_, value)| !value.is_empty()) {
         match name.strip_suffix("_FILE").filter(|name| name.contains("_OPENID_CLIENT_SECRET") && Provider::reads(name))

@@ -10,7 +10,7 @@ use std::sync::Once;
 
 use lode_smol::catalog::root_key::{RootKey, RootKeyError};
 
-pub(crate) use self::server_environment::of_server_environment;
+pub(crate) use self::server_environment::{of_server, of_server_environment};
 use super::failure::Failure;
 use super::output::remark;
 use super::secret_file;
@@ -131,7 +131,10 @@ fn of_text(text: &str, place: &str, usual: [&str; 2]) -> Result<(RootKey, Vec<St
     if names != usual && present.len() > 1 {
         warnings.push(format!("{place} has several keys, and {id_name} in line {id_line} counts"));
     }
-    let key = RootKey::new(id.text, secret.text).map_err(|error| {
+    // Outside of quotes, other characters are more likely a slip than a part of the id.
+    let is_quoted = ['\'', '"'].iter().any(|quote| text.contains(&format!("{quote}{}{quote}", id.text)));
+    let key = if is_quoted { RootKey::with_any_id(&id.text, secret.text) } else { RootKey::new(id.text, secret.text) };
+    let key = key.map_err(|error| {
         let line = if error == RootKeyError::AccessKey { id_line } else { line };
         format!("the key in {place} is invalid: line {line}: {error}")
     })?;
@@ -162,7 +165,8 @@ fn value_in(text: &str, place: &str, name: &str) -> Result<(usize, Value), Strin
 }
 
 fn parse(key: String, secret: String, place: &str) -> Result<RootKey, Failure> {
-    RootKey::new(key, secret).map_err(|error| Failure::Usage(format!("the key in {place} is invalid: {error}")))
+    RootKey::with_any_id(&key, secret)
+        .map_err(|error| Failure::Usage(format!("the key in {place} is invalid: {error}")))
 }
 
 fn local(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Failure {

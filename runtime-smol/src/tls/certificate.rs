@@ -1,18 +1,18 @@
 //! The certificate and the key with which a server speaks TLS.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
+use rustls::ServerConfig;
 use rustls::crypto::ring;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{Error as RustlsError, ServerConfig};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
 
 use super::error::date;
+use super::pair::{self, Pair, TlsError};
 use super::reread::Reread;
-use super::{pem, validity};
+use super::validity;
 
 /// How often the log reminds of a certificate that expires soon.
 const REMIND_EVERY: Duration = Duration::from_secs(24 * 3600);
@@ -26,27 +26,11 @@ pub struct TlsFiles {
     config: Reread<ServerConfig>,
     /// The name or IP address that clients call, if it is known.
     host: OnceLock<String>,
-    /// The server's own certificate, as it is used now.
-    own: Mutex<CertificateDer<'static>>,
+    /// What is served now.
+    current: Mutex<Pair>,
+    /// The certificates for the host names that this one is not for.
+    others: Vec<Arc<Self>>,
     reminded: Mutex<Option<Instant>>,
-}
-
-/// Why a certificate and a key cannot be used.
-#[derive(Debug, thiserror::Error)]
-pub enum TlsError {
-    #[error("cannot read {}: {error}", file.display())]
-    Unreadable { file: PathBuf, error: io::Error },
-    #[error("{} has no certificate: it must have lines with BEGIN CERTIFICATE (PEM)", file.display())]
-    NoCertificate { file: PathBuf },
-    #[error("{} has no key that can be read: it must have lines with BEGIN PRIVATE KEY (PEM){hint}", file.display())]
-    NoKey { file: PathBuf, hint: &'static str },
-    #[error(
-        "the key in {} does not belong to the first certificate in {}: that must be the server's own, and those of its issuers follow",
-        key.display(), certificate.display()
-    )]
-    OtherKey { certificate: PathBuf, key: PathBuf },
-    #[error("the certificate in {} cannot be used: {reason}", file.display())]
-    Unusable { file: PathBuf, reason: String },
 }
 
 impl TlsFiles {
@@ -55,20 +39,26 @@ impl TlsFiles {
     /// # Errors
     /// If they cannot be read or used.
     pub fn read(certificate: &Path, key: &Path) -> Result<Arc<Self>, TlsError> {
-        let files = vec![certificate.to_owned(), key.to_owned()];
-        let mut own = CertificateDer::from(Vec::<u8>::new());
-        let config = Reread::new(files, || {
-            config(certificate, key).map(|(config, first)| {
-                own = first;
-                config
-            })
-        })?;
+        Self::read_with_others(certificate, key, Vec::new())
+    }
+
+    /// Like [`read`](Self::read). A client that calls another host name gets the first valid one of `others` that is for it.
+    ///
+    /// # Errors
+    /// The same.
+    #[doc(hidden)]
+    pub fn read_with_others(certificate: &Path, key: &Path, others: Vec<Arc<Self>>) -> Result<Arc<Self>, TlsError> {
+        let (files, mut current) = (vec![certificate.to_owned(), key.to_owned()], None);
+        let config =
+            Reread::new(files, || pair::read(certificate, key).map(|pair| config(current.insert(pair), &others)))?;
+        let Some(current) = current else { unreachable!("the files were read") };
         Ok(Arc::new(Self {
             certificate: certificate.to_owned(),
             key: key.to_owned(),
             config,
             host: OnceLock::new(),
-            own: Mutex::new(own),
+            current: Mutex::new(current),
+            others,
             reminded: Mutex::new(None),
         }))
     }
@@ -77,25 +67,37 @@ impl TlsFiles {
         self.host.get_or_init(|| host.to_owned());
     }
 
+    /// The first flaw of any of the certificates, with its file.
     pub(super) fn flaw(&self) -> Option<String> {
-        self.flaw_of(&self.own.lock().unwrap_or_else(PoisonError::into_inner))
+        let own = self.flaw_of(&self.current()).map(|flaw| format!("{flaw} ({})", self.certificate.display()));
+        own.or_else(|| self.others.iter().find_map(|other| other.flaw()))
     }
 
-    fn flaw_of(&self, certificate: &CertificateDer<'_>) -> Option<String> {
-        validity::flaw(certificate, self.host.get().map(String::as_str))
+    fn flaw_of(&self, pair: &Pair) -> Option<String> {
+        let host = self
+            .host
+            .get()
+            .filter(|host| !self.others.iter().any(|other| validity::is_for(other.current().own(), host)));
+        let damage = "the certificate of an issuer is damaged: get the chain again";
+        validity::flaw(pair.own(), host.map(String::as_str)).or_else(|| (!pair.is_whole).then(|| damage.to_owned()))
+    }
+
+    fn current(&self) -> Pair {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Reads the changed files. A certificate that clients would refuse is better than another one that they refuse, because
     /// some clients may not check it. It is not better than a good one.
     fn renewed(&self) -> Result<Arc<ServerConfig>, TlsError> {
-        let (config, renewed) = config(&self.certificate, &self.key)?;
+        let renewed = pair::read(&self.certificate, &self.key)?;
         if let Some(reason) = self.flaw_of(&renewed) {
-            if self.flaw().is_none() {
+            if self.flaw_of(&self.current()).is_none() {
                 return Err(TlsError::Unusable { file: self.certificate.clone(), reason });
             }
             tracing::warn!(file = %self.certificate.display(), reason, "clients refuse the changed certificate");
         }
-        *self.own.lock().unwrap_or_else(PoisonError::into_inner) = renewed;
+        let config = config(&renewed, &self.others);
+        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = renewed;
         Ok(config)
     }
 
@@ -107,7 +109,7 @@ impl TlsFiles {
         }
         *reminded = Some(Instant::now());
         drop(reminded);
-        if let Some(expiry) = validity::near_expiry(&self.own.lock().unwrap_or_else(PoisonError::into_inner)) {
+        if let Some(expiry) = validity::near_expiry(self.current().own()) {
             tracing::warn!(file = %self.certificate.display(), expiry = date(expiry), "renew the certificate: it expires soon");
         }
     }
@@ -124,30 +126,32 @@ impl TlsFiles {
     }
 }
 
-/// Reads both files. Also returns the server's own certificate, which is the first one.
-fn config(certificate: &Path, key: &Path) -> Result<(Arc<ServerConfig>, CertificateDer<'static>), TlsError> {
-    let read = |file: &Path| pem::read(file).map_err(|error| TlsError::Unreadable { file: file.to_owned(), error });
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read(certificate)?).collect();
-    let chain = chain.unwrap_or_default();
-    let own = chain.first().cloned().ok_or_else(|| TlsError::NoCertificate { file: certificate.to_owned() })?;
-    let key_text = read(key)?;
-    let private = PrivateKeyDer::from_pem_slice(&key_text).map_err(|_| {
-        let is_encrypted = key_text.windows(9).any(|window| window == b"ENCRYPTED");
-        let hint = if is_encrypted { ". It is encrypted: `openssl pkey -in FILE` decrypts it" } else { "" };
-        TlsError::NoKey { file: key.to_owned(), hint }
-    })?;
-    let unusable = |error: RustlsError| {
-        let certificate = certificate.to_owned();
-        if matches!(error, RustlsError::InconsistentKeys(_)) {
-            TlsError::OtherKey { certificate, key: key.to_owned() }
-        } else {
-            TlsError::Unusable { file: certificate, reason: error.to_string() }
-        }
-    };
-    let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .and_then(|config| config.with_no_client_auth().with_single_cert(chain, private))
-        .map_err(unusable)?;
+/// Chooses a certificate by the host name that the client calls.
+#[derive(Debug)]
+struct ByName {
+    default: Pair,
+    others: Vec<Arc<TlsFiles>>,
+}
+
+impl ResolvesServerCert for ByName {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let name =
+            hello.server_name().filter(|name| !self.others.is_empty() && !validity::is_for(self.default.own(), name));
+        let other = name.and_then(|name| {
+            // Asking for its settings has it look at its files again.
+            let current = self.others.iter().inspect(|other| _ = other.config()).map(|other| other.current());
+            let fitting = current.filter(|other| validity::is_for(other.own(), name));
+            fitting.min_by_key(|other| validity::flaw(other.own(), None).is_some())
+        });
+        Some(Arc::clone(&other.as_ref().unwrap_or(&self.default).served))
+    }
+}
+
+fn config(default: &Pair, others: &[Arc<TlsFiles>]) -> Arc<ServerConfig> {
+    let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let Ok(builder) = builder.with_safe_default_protocol_versions() else { unreachable!("ring has ciphers for them") };
+    let by_name = ByName { default: default.clone(), others: others.to_vec() };
+    let mut config = builder.with_no_client_auth().with_cert_resolver(Arc::new(by_name));
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok((Arc::new(config), own))
+    Arc::new(config)
 }

@@ -13,6 +13,9 @@ use crate::base::flood_log;
 /// How many causes are remembered. While there are more, further ones are not logged.
 const CAUSES_MAX: usize = 64;
 
+pub(super) const OLD_VERSION: &str = "is of version 1, and so has no subjectAltName, which most clients need: issue it again \
+                                      with one (`openssl req -x509 -addext subjectAltName=DNS:NAME …`)";
+
 /// Explains why a client has no connection to a server, and what to do: a sentence about the server, without its end.
 #[must_use]
 pub fn explain(error: &io::Error) -> String {
@@ -56,6 +59,9 @@ fn explain_tls(error: &Error) -> String {
     }
     if error.to_string().contains("CaUsedAsEndEntity") {
         return "its certificate is that of a CA: sign another one for the server with it".to_owned();
+    }
+    if error.to_string().contains("UnsupportedCertVersion") {
+        return format!("its certificate {OLD_VERSION}");
     }
     format!("its certificate cannot be used: {error}")
 }

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, Error, RootCertStore};
+use rustls::{CertificateError, Error};
+use x509_parser::prelude::{ASN1Time, X509Certificate, X509Version};
 
-use super::error::{date, names};
+use super::error::{OLD_VERSION, date, names};
 
 /// Why clients refuse this certificate now, if they do. `host` is the name or IP address that they call, if it is known.
 /// Whether they trust its CA is for them to say.
@@ -17,6 +18,9 @@ pub(super) fn flaw(certificate: &CertificateDer<'_>, host: Option<&str>) -> Opti
     }
     if let Some(begin) = begin(certificate).filter(|begin| *begin > UnixTime::now()) {
         return Some(format!("it is not valid before {}", date(begin)));
+    }
+    if parse(certificate)?.version() != X509Version::V3 {
+        return Some(format!("it {OLD_VERSION}"));
     }
     let host = host?;
     let name = ServerName::try_from(host).ok()?;
@@ -37,23 +41,25 @@ pub(super) fn near_expiry(certificate: &CertificateDer<'_>) -> Option<UnixTime> 
     (end.as_secs().saturating_sub(now) < whole / 10).then_some(end)
 }
 
+/// Whether the certificate names this host.
+pub(super) fn is_for(certificate: &CertificateDer<'_>, host: &str) -> bool {
+    let both = ParsedCertificate::try_from(certificate).ok().zip(ServerName::try_from(host).ok());
+    both.is_some_and(|(parsed, name)| verify_server_name(&parsed, &name).is_ok())
+}
+
+/// `None` if the certificate is damaged.
+pub(super) fn parse(certificate: &[u8]) -> Option<X509Certificate<'_>> {
+    x509_parser::parse_x509_certificate(certificate).ok().map(|(_, parsed)| parsed)
+}
+
 fn expiry(certificate: &CertificateDer<'_>) -> Option<UnixTime> {
-    let CertificateError::ExpiredContext { not_after, .. } = error_at(certificate, u64::MAX)? else { return None };
-    Some(not_after)
+    time(parse(certificate)?.validity().not_after)
 }
 
 fn begin(certificate: &CertificateDer<'_>) -> Option<UnixTime> {
-    let CertificateError::NotValidYetContext { not_before, .. } = error_at(certificate, 0)? else { return None };
-    Some(not_before)
+    time(parse(certificate)?.validity().not_before)
 }
 
-/// What is wrong with the certificate at this time, in seconds since 1970. rustls does not tell the dates of a certificate,
-/// but it checks them before anything else, and its error contains the one that is not met.
-fn error_at(certificate: &CertificateDer<'_>, seconds: u64) -> Option<CertificateError> {
-    let parsed = ParsedCertificate::try_from(certificate).ok()?;
-    let time = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-    match verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], time, &[]) {
-        Err(Error::InvalidCertificate(error)) => Some(error),
-        Ok(()) | Err(_) => None,
-    }
+fn time(time: ASN1Time) -> Option<UnixTime> {
+    Some(UnixTime::since_unix_epoch(Duration::from_secs(time.timestamp().try_into().ok()?)))
 }

@@ -17,7 +17,8 @@ use core::time::Duration;
 use hmac::{Hmac, Mac as _};
 use sha2::{Digest as _, Sha256};
 
-use crate::auth::access_key::{AccessKey, KeyId};
+use crate::auth::access_key::{AccessKey, AnyKeyId, KeyId};
+use crate::base::name::escape::{escape_except, unescape};
 use crate::base::time::WallTime;
 use crate::base::{decimal, hex};
 use crate::http::path_and_query;
@@ -134,7 +135,8 @@ fn proofs(cookies: &[u8]) -> impl Iterator<Item = [u8; 32]> {
 
 impl fmt::Display for Session {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}~{}~", self.key, self.ends.as_millis())?;
+        let stays = |byte: u8| byte.is_ascii_alphanumeric() || b".-_@+".contains(&byte);
+        write!(f, "{}~{}~", escape_except(self.key.as_str().as_bytes(), stays), self.ends.as_millis())?;
         hex::write(f, &self.nonce)
     }
 }
@@ -147,7 +149,7 @@ impl FromStr for Session {
             let (key, rest) = text.split_once('~')?;
             let (ends, nonce) = rest.split_once('~')?;
             Some(Self {
-                key: key.parse().ok()?,
+                key: str::from_utf8(&unescape(key.as_bytes()).ok()?).ok()?.parse::<AnyKeyId>().ok()?.0,
                 ends: WallTime::from_millis(decimal::read(ends)?),
                 nonce: hex::read(nonce)?,
             })

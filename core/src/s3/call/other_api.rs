@@ -48,7 +48,7 @@ impl OtherApi {
         {
             return Self::at(&path);
         }
-        let service = text("authorization").split('/').nth(3)?;
+        let service = text("authorization").rsplit('/').nth(1)?;
         SERVICES.into_iter().find(|other| *other == service).map(Self::Service)
     }
 

@@ -28,6 +28,7 @@ const MAX_KEYS: usize = 100;
 pub struct OperatorKeys {
     first: Secret,
     others: Vec<Secret>,
+    are_for_all_objects: bool,
 }
 
 impl OperatorKeys {
@@ -35,6 +36,31 @@ impl OperatorKeys {
     #[must_use]
     pub fn text_of(secret: &[u8; 32]) -> impl fmt::Display + use<> {
         Text(*secret)
+    }
+
+    /// These keys, followed by one more. Without others, it is the one for new objects.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn extended(keys: Option<Self>, secret: [u8; 32]) -> Self {
+        let Some(mut keys) = keys else {
+            return Self { first: Secret(secret), others: Vec::new(), are_for_all_objects: false };
+        };
+        keys.others.push(Secret(secret));
+        keys
+    }
+
+    /// Also encrypts the new objects for which neither client nor bucket asks for it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_all_objects(self) -> Self {
+        Self { are_for_all_objects: true, ..self }
+    }
+
+    /// Whether no new object may be stored without encryption.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn are_for_all_objects(&self) -> bool {
+        self.are_for_all_objects
     }
 
     /// The numbers of the keys, in the order of the text.
@@ -79,7 +105,11 @@ impl FromStr for OperatorKeys {
         let mut keys = words.map(|word| hex::read(word).map(Secret).ok_or(OperatorKeysError::Malformed));
         let first = keys.next().ok_or(OperatorKeysError::Missing)??;
         let others = keys.take(MAX_KEYS).collect::<Result<Vec<_>, _>>()?;
-        if others.len() < MAX_KEYS { Ok(Self { first, others }) } else { Err(OperatorKeysError::TooMany) }
+        if others.len() < MAX_KEYS {
+            Ok(Self { first, others, are_for_all_objects: false })
+        } else {
+            Err(OperatorKeysError::TooMany)
+        }
     }
 }
 

@@ -99,7 +99,7 @@ impl Version2 {
         domains: &[&str],
         now: WallTime,
     ) -> Result<Claim<'a>, S3Error> {
-        let Some((access_key, signature)) = credential.split_once(':') else {
+        let Some((access_key, signature)) = credential.rsplit_once(':') else {
             let message = "The header Authorization must be AWS KEY:SIGNATURE.";
             return Err(S3Error::new(ErrorCode::InvalidArgument).with_message(message));
         };

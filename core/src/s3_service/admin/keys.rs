@@ -13,7 +13,7 @@ use serde_json::{Map, Value, json};
 use super::policies::{accept, shown};
 use super::users::secret_in;
 use super::{Admin, Failure, MINIO_PATH, member, members, parsed, read_status, time};
-use crate::auth::access_key::KeyId;
+use crate::auth::access_key::{AnyKeyId, KeyId};
 use crate::auth::identity::{Identity, Name, Owner, ServiceAccount};
 use crate::base::time::WallTime;
 use crate::http::conditions::date;
@@ -64,7 +64,7 @@ impl Admin<'_> {
     /// Adds a key. With `backup`, which has lists of `buckets` and `prefixes`, it cannot destroy anything.
     pub(super) async fn add_key(&self) -> Result<Value, Failure> {
         let body = self.json()?;
-        let target = member::<KeyId>(&body, "targetUser")?;
+        let target = member::<AnyKeyId>(&body, "targetUser")?.map(|id| id.0);
         let is_own = self.own_name().is_some_and(|own| target.as_ref().is_none_or(|target| target == own));
         self.require_unless_own(is_own)?;
         if !is_own {
@@ -173,7 +173,7 @@ impl Admin<'_> {
     }
 
     pub(super) async fn list_keys(&self) -> Result<Value, Failure> {
-        let user = self.optional::<KeyId>("user")?;
+        let user = self.optional::<AnyKeyId>("user")?.map(|id| id.0);
         self.require_unless_own(user.as_ref().is_none_or(|user| user == self.principal()))?;
         let (owner, all) = (self.owner_named(user.as_ref()).await?, self.accounts().await?);
         let rows =
@@ -184,7 +184,10 @@ impl Admin<'_> {
     /// The keys of the named users, of all, or else the client's own. Temporary keys are not stored, so none is listed.
     pub(super) async fn list_keys_of_users(&self) -> Result<Value, Failure> {
         let named = self.request.head.parameters("users")?;
-        let mut users = named.iter().map(|name| parsed("user", name)).collect::<Result<BTreeSet<KeyId>, _>>()?;
+        let mut users = named
+            .iter()
+            .map(|name| parsed("user", name).map(|AnyKeyId(id)| id))
+            .collect::<Result<BTreeSet<KeyId>, _>>()?;
         let asks_for_all = self.optional("all")? == Some(true);
         self.require_unless_own(!asks_for_all && users.iter().all(|user| user == self.principal()))?;
         if users.is_empty() && !asks_for_all {

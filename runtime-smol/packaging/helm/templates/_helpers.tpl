@@ -20,8 +20,10 @@ labels:
 
 {{/* All secrets by their variables: a text, a key of another Secret, or nothing for a random one. */}}
 {{- define "lode.secrets" -}}
-{{- $all := dict "LODE_ROOT_KEY" (.Values.rootUser | default "admin") "LODE_ROOT_SECRET" .Values.rootPassword }}
-{{- with .Values.encryptionKey }}{{ $_ := set $all "LODE_ENCRYPTION_KEY" . }}{{ end }}
+{{- $before := (lookup "v1" "Secret" .Release.Namespace (include "lode.name" .)).data | default dict }}
+{{- $user := coalesce .Values.rootUser (get $before "LODE_ROOT_KEY" | b64dec) "admin" }}
+{{- $all := dict "LODE_ROOT_KEY" $user "LODE_ROOT_SECRET" .Values.rootPassword }}
+{{- with .Values.encryptionKey | default (get $before "LODE_ENCRYPTION_KEY" | b64dec) }}{{ $_ := set $all "LODE_ENCRYPTION_KEY" . }}{{ end }}
 {{- with .Values.cluster }}
   {{- if and .rabbitmq .postgres }}
     {{- $_ := set $all "RABBITMQ_SERVER" .rabbitmq }}

@@ -15,6 +15,15 @@ pub struct Region(String);
 pub struct RegionError;
 
 impl Region {
+    /// A region as MinIO takes it: also with capitals and underscores.
+    ///
+    /// # Errors
+    /// If it has other characters.
+    #[doc(hidden)]
+    pub fn of_minio(text: &str) -> Result<Self, RegionError> {
+        text.to_ascii_lowercase().replace('_', "-").parse::<Self>().map(|_| Self(text.to_owned()))
+    }
+
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

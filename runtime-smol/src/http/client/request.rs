@@ -7,7 +7,7 @@ use http_types::Method;
 use lode_core::base::address::ServerAddress;
 
 use super::error::RequestError;
-use crate::http::characters::{is_token, is_value};
+use crate::http::characters::{is_text_value, is_token, is_value};
 
 /// Headers that determine where a message ends or which host it is for. The client sets them itself where needed. If
 /// callers could set them too, a server could read one request as two.
@@ -98,7 +98,8 @@ impl<'a> Request<'a> {
             if !is_token(name.as_bytes()) || OWN_HEADERS.iter().any(|own| own.eq_ignore_ascii_case(name)) {
                 return Err(RequestError::HeaderName { name: name.to_owned() });
             }
-            if !is_value(value.as_bytes()) {
+            // The id of a root key need not be ASCII.
+            if !(is_value(value.as_bytes()) || (name.eq_ignore_ascii_case("authorization") && is_text_value(value))) {
                 return Err(RequestError::HeaderValue { name: name.to_owned() });
             }
             for part in [name, ": ", value, "\r\n"] {

@@ -28,6 +28,7 @@ pub(super) struct Announcement {
 struct Facts<'a> {
     api: Listener,
     console: Listener,
+    website: Option<Listener>,
     disks: usize,
     capacity: Capacity,
     /// How many disks may be lost. `None` with several machines, where this one does not know the others yet.
@@ -65,6 +66,10 @@ impl Announcement {
         let facts = Facts {
             api: Listener { address: ports.s3.address(), has_tls: settings.tls.is_some() },
             console: Listener { address: ports.console.address(), has_tls: settings.console_tls.is_some() },
+            website: ports
+                .website
+                .as_ref()
+                .map(|port| Listener { address: port.address(), has_tls: settings.tls.is_some() }),
             disks: store.disks.len(),
             capacity,
             spare_disks: is_alone.then(|| store.devices().survive(form).min(left)),
@@ -88,6 +93,7 @@ impl Announcement {
 impl Facts<'_> {
     fn to_text(&self, is_quiet: bool) -> String {
         let mut lines = vec![("API:", self.api.to_text()), ("Console:", self.console.to_text())];
+        lines.extend(self.website.as_ref().map(|website| ("Websites:", website.to_text())));
         if !is_quiet {
             lines.extend([("Capacity:", self.capacity()), ("Survives:", self.survival())]);
         }
@@ -115,6 +121,7 @@ impl Facts<'_> {
             "message": format!("API: {}", self.api.url()),
             "api": self.api.url(),
             "console": self.console.url(),
+            "website": self.website.as_ref().map(Listener::url),
             "disks": self.disks,
             "copies": self.capacity.copies,
             "code": self.capacity.code.map(|code| code.to_string()),

@@ -10,6 +10,9 @@
 //! DIR/lode.sys/catalog-set-aside-TIME/   an older or damaged catalog; nothing reads it
 //! DIR/lode.sys/unfilled                  exists on a new disk of a store until all copies were made
 //! DIR/lode.sys/root.key                  the root key, if the server has made it
+//! DIR/lode.sys/bucket-folders            the folders in DIR that have made their buckets, one in each line
+//! DIR/lode.sys/all-variables             exists once no variable of MinIO is withheld; see `minio.rs`
+//! DIR/lode.sys/encrypts-all              exists if the last run has encrypted all new objects
 //! DIR/lode.sys/peers.json                with several machines: the last known address of each disk
 //! ```
 //!
@@ -29,6 +32,9 @@ use lode_smol::data::disk_of;
 pub(super) const SYSTEM: &str = "lode.sys";
 pub(super) const DISK_FILE: &str = "disk.json";
 pub(super) const ROOT_KEY: &str = "root.key";
+pub(super) const BUCKET_FOLDERS: &str = "bucket-folders";
+pub(super) const ALL_VARIABLES: &str = "all-variables";
+pub(super) const ENCRYPTS_ALL: &str = "encrypts-all";
 pub(super) const PEERS: &str = "peers.json";
 pub(super) const UNFILLED: &str = "unfilled";
 pub(super) const UNCHECKED: &str = "catalog-unchecked";

@@ -56,7 +56,7 @@ pub(super) fn settle(store: &mut Store, given: Option<(RootKey, String)>) -> Res
         None => RootKey::random().map_err(no_random_bytes)?,
     };
     let ([id, secret], quoted) = (root_key::LINES, in_quotes(key.secret().expose()));
-    let text = format!("{id}={}\n{secret}={quoted}\n", key.access_key());
+    let text = format!("{id}={}\n{secret}={quoted}\n", in_quotes(key.access_key()));
     let (mut written, mut trouble) = (None, String::new());
     for disk in &store.disks {
         match disk.dir.write(ROOT_KEY, &text) {

@@ -44,10 +44,25 @@ fn add(done: &str, rest: &str, folders: &mut Vec<PathBuf>) -> Result<(), &'stati
     let Some((first, last)) = inside.split_once("...").or_else(|| inside.split_once("..")) else {
         return add(&format!("{done}{before}{{{inside}}}"), behind, folders);
     };
-    let range = first.parse::<u32>().ok().zip(last.parse::<u32>().ok()).filter(|(first, last)| first <= last);
-    let (from, to) = range.ok_or("write a range with two rising numbers, such as {1...6}")?;
+    let range = range(first, last).filter(|range| !range.is_empty());
+    let range = range.ok_or("write a range with two rising numbers or letters, such as {1...6} or {a...d}")?;
+    range.iter().try_for_each(|item| add(&format!("{done}{before}{item}"), behind, folders))
+}
+
+/// Numbers, letters, or hexadecimal numbers as in MinIO. Ends after one too many.
+fn range(first: &str, last: &str) -> Option<Vec<String>> {
     let width = if first.len() > 1 && first.starts_with('0') { first.len().max(last.len()) } else { 0 };
-    (from..=to).try_for_each(|number| add(&format!("{done}{before}{number:0width$}"), behind, folders))
+    let numbers = |radix| {
+        let (from, to) = (u32::from_str_radix(first, radix).ok()?, u32::from_str_radix(last, radix).ok()?);
+        Some((from..=to).take(MOST_FOLDERS + 1))
+    };
+    if let ([from @ b'a'..=b'z'], [to @ b'a'..=b'z']) = (first.as_bytes(), last.as_bytes()) {
+        Some((*from..=*to).map(|letter| char::from(letter).to_string()).collect())
+    } else if let Some(decimal) = numbers(10) {
+        Some(decimal.map(|number| format!("{number:0width$}")).collect())
+    } else {
+        Some(numbers(16)?.map(|number| format!("{number:0width$x}")).collect())
+    }
 }
 
 #[cfg(test)]
@@ -67,13 +82,15 @@ mod tests {
             ("/data", "/data"),
             ("/mnt/d{1...3}/lode", "/mnt/d1/lode /mnt/d2/lode /mnt/d3/lode"),
             ("d{09...11}", "d09 d10 d11"),
+            ("sd{e...g}", "sde sdf sdg"),
+            ("d{09...0b}", "d09 d0a d0b"),
             ("d{9..10}", "d9 d10"),
             ("{1...2}-{0...1}", "1-0 1-1 2-0 2-1"),
             ("{a}{1...2}{", "{a}1{ {a}2{"),
         ] {
             assert_eq!(expanded(text).as_deref(), Some(folders));
         }
-        for text in ["d{3...1}", "d{1...}", "d{a...c}", "d{0...4000000000}", "http://minio{1...4}/data"] {
+        for text in ["d{3...1}", "d{1...}", "d{c...a}", "d{0...4000000000}", "http://minio{1...4}/data"] {
             assert_eq!(expanded(text), None, "{text}");
         }
     }

@@ -19,6 +19,8 @@ use crate::startup::failure::Failure;
 /// A server starts also while its shared catalog does not answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
+const CLASS: &str = "MINIO_STORAGE_CLASS_STANDARD";
+
 /// What the options and variables ask for.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Wish {
@@ -44,7 +46,7 @@ impl FromStr for Parity {
 impl Wish {
     /// # Errors
     /// If MinIO's variable is invalid, or one of several machines is to choose for all.
-    pub(super) fn of(args: &ServerArgs, minio: &mut Variables) -> Result<Self, Failure> {
+    pub(super) fn of(args: &ServerArgs, minio: &mut Variables, folders: usize) -> Result<Self, Failure> {
         match (args.disks.redundancy, args.disks.copies, args.machines.catalog.is_some()) {
             (Some(setting), _, true) => Err(Failure::Usage(format!(
                 "--redundancy is for one machine: leave it out, and run `lode redundancy set {setting}` once all machines \
@@ -53,7 +55,9 @@ impl Wish {
             (Some(setting), _, false) => Ok(Self::Setting(setting)),
             (None, Some(copies), _) => Ok(Self::Copies(copies)),
             (None, None, true) => Ok(Self::ByDisks(None)),
-            (None, None, false) => minio.or(None, &["MINIO_STORAGE_CLASS_STANDARD"]).map(Self::ByDisks),
+            // MinIO starts with any value here, and one disk has no parity to lose.
+            (None, None, false) if folders == 1 => Ok(Self::ByDisks(minio.if_valid(&[CLASS], str::parse))),
+            (None, None, false) => minio.or(None, &[CLASS]).map(Self::ByDisks),
         }
     }
 
@@ -95,10 +99,7 @@ impl Wish {
             Self::Setting(asked) => ("--redundancy", Some(asked)),
             Self::ByDisks(parity) => {
                 let differs = parity.filter(|parity| Some(parity.0) != setting.map(Redundancy::survives));
-                (
-                    "MINIO_STORAGE_CLASS_STANDARD",
-                    differs.and_then(|parity| store.devices().first_setting(Some(parity.0))),
-                )
+                (CLASS, differs.and_then(|parity| store.devices().first_setting(Some(parity.0))))
             }
         };
         if let Some(asked) = asked.filter(|asked| Some(*asked) != setting) {

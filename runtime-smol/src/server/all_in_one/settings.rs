@@ -8,7 +8,7 @@ use lode_core::cluster::cluster_key::{ClusterGuard, ClusterKey, ClusterKeys, Key
 use lode_core::cluster::config::{ApiConfig, DataConfig};
 use lode_core::redundancy::copies::Copies;
 use lode_core::redundancy::space::Space;
-use lode_core::routes::console::S3Url;
+use lode_core::routes::console::{ConsolePlace, S3Url};
 use lode_core::s3::cors::CorsOrigin;
 use lode_core::s3::encryption::OperatorKeys;
 use lode_smol::api::s3::Region;
@@ -19,11 +19,12 @@ use lode_smol::http::cluster_key::{Credentials, random_secret};
 use lode_smol::tls::ServerTls;
 
 use super::buckets::Wanted;
-use super::minio::Variables;
-use super::pattern;
+use super::certificates;
+use super::minio::{Leftovers, Variables};
 use super::redundancy::Wish;
 use super::store::Store;
 use crate::server::api;
+use crate::startup::args::minio::is_on;
 use crate::startup::args::{DiskArgs, Interfaces, PortAddress, ServerArgs};
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
@@ -43,6 +44,11 @@ pub(super) struct Settings {
     pub(super) address: PortAddress,
     pub(super) console_address: Option<PortAddress>,
     pub(super) has_console: bool,
+    /// Whether a browser at the address of S3 is led to the console.
+    pub(super) leads_browsers: bool,
+    /// Where browsers find the console, if the operator has said so.
+    pub(super) console_url: Option<ConsolePlace>,
+    pub(super) website_address: Option<PortAddress>,
     pub(super) s3_url: Option<S3Url>,
     /// The root key if one is given, and where it comes from.
     pub(super) root: Option<(RootKey, String)>,
@@ -63,7 +69,8 @@ pub(super) struct Settings {
     /// `None` on one machine.
     pub(super) cluster: Option<Cluster>,
     is_cors_of_minio: bool,
-    ignored: Vec<String>,
+    tls_key: Option<PathBuf>,
+    pub(super) leftovers: Leftovers,
 }
 
 /// What several machines need besides the bus and the key.
@@ -77,40 +84,50 @@ impl Settings {
     /// # Errors
     /// If a setting is invalid, or lacks another one.
     pub(super) fn of(args: &ServerArgs) -> Result<Self, Failure> {
-        let mut minio = Variables::of_environment();
+        let mut minio = Variables::of(args)?;
+        let folders = minio.folders()?;
         let root = given_root_key(args, &mut minio)?;
-        let address = minio.or(args.address.clone(), &["MINIO_ADDRESS"])?.unwrap_or(PortAddress::Everywhere(S3_PORT));
-        let console_address = minio.or(args.console_address.clone(), &["MINIO_CONSOLE_ADDRESS"])?;
-        let browser: Option<String> = minio.or(None, &["MINIO_BROWSER"])?;
-        let is_off =
-            browser.is_some_and(|value| matches!(&*value.to_ascii_lowercase(), "off" | "false" | "0" | "disabled"));
-        let s3_url = minio.or(args.s3.url.clone(), &["MINIO_SERVER_URL"])?;
-        let region = minio.or(args.s3.region.clone(), &["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"])?;
+        let address = minio.address(args.address.clone(), ["MINIO_ADDRESS", "MINIO_API_PORT_NUMBER"])?;
+        let address = address.unwrap_or(PortAddress::Everywhere(S3_PORT));
+        let console_address =
+            minio.address(args.console_address.clone(), ["MINIO_CONSOLE_ADDRESS", "MINIO_CONSOLE_PORT_NUMBER"])?;
+        let browser = minio.if_valid(&["MINIO_BROWSER"], |text| is_on(text).ok_or("write on or off"));
+        let has_console = !args.no_console && browser != Some(false);
+        let leads_browsers =
+            has_console && minio.aside("MINIO_BROWSER_REDIRECT").is_none_or(|text| is_on(&text) == Some(true));
+        let console_url = console_url(&mut minio);
+        let s3_url = args.s3.url.clone().or_else(|| minio.if_valid(&["MINIO_SERVER_URL"], S3Url::without_path));
+        let regions = ["MINIO_SITE_REGION", "MINIO_REGION", "MINIO_REGION_NAME"];
+        let region = args.s3.region.clone().or_else(|| minio.if_valid(&regions, Region::of_minio));
         let domains = minio.or_list(args.s3.domains.clone(), "MINIO_DOMAIN")?;
         let buckets =
             minio.or_list(args.buckets.iter().cloned().map(Wanted::from).collect(), "MINIO_DEFAULT_BUCKETS")?;
-        let redundancy = Wish::of(args, &mut minio)?;
-        let mut cors = minio.or_list(args.cors.origins.clone(), "MINIO_API_CORS_ALLOW_ORIGIN")?;
-        let is_cors_of_minio = cors.is_empty() && minio.is_any_read();
+        let redundancy = Wish::of(args, &mut minio, folders.len())?;
+        let cors = Some(args.cors.origins.clone()).filter(|own| !own.is_empty()).or_else(|| minio.origins());
+        let is_cors_of_minio = cors.is_none() && minio.is_any_read();
+        let mut cors = cors.unwrap_or_default();
         if is_cors_of_minio {
             cors.extend("*".parse::<CorsOrigin>());
         }
-        let providers = providers::of_environment()?;
-        let files = args.tls.read()?;
-        let tls = || files.clone().map(|files| args.tls.mode.server(files));
+        let providers = providers::of(&minio.environment)?;
+        let certificates = certificates::find(args, &mut minio)?;
+        let tls = || certificates.as_ref().map(|found| args.tls.mode.server(Arc::clone(&found.files)));
         let given_key = cluster_key::of_server(&args.cluster_key)?;
         let cluster = cluster(args, given_key.is_some(), root.is_some(), tls())?;
         let (bus, credentials): (Arc<dyn Bus>, _) = match given_key.filter(|_| cluster.is_some()) {
             Some(credentials) => (rabbit(args.machines.bus.as_deref())?.0, credentials),
             None => (Arc::new(EmbeddedBus::new()), private_credentials()?),
         };
-        let encryption_keys = encryption_key::of_server(&args.encryption_key)?;
+        let encryption_keys = minio.encryption_keys(encryption_key::of_server(&args.encryption_key)?)?;
         encryption_key::assert_separate(encryption_keys.as_deref(), Some(&credentials))?;
         Ok(Self {
-            folders: pattern::expand(&args.folders)?,
+            folders,
             address,
             console_address,
-            has_console: !args.no_console && !is_off,
+            website_address: args.website_address.clone(),
+            has_console,
+            leads_browsers,
+            console_url,
             s3_url,
             root,
             region,
@@ -127,7 +144,8 @@ impl Settings {
             credentials,
             cluster,
             is_cors_of_minio,
-            ignored: minio.ignored(!providers.is_empty()),
+            tls_key: certificates.map(|found| found.key),
+            leftovers: minio.finish(!providers.is_empty()),
             providers,
         })
     }
@@ -137,10 +155,15 @@ impl Settings {
         if self.config.copies == Copies::default() { store.set.copies() } else { self.config.copies }
     }
 
+    pub(super) fn encrypts_all(&self) -> bool {
+        self.encryption_keys.as_ref().is_some_and(|keys| keys.are_for_all_objects())
+    }
+
     /// Logs what the operator should know about these settings.
     pub(super) fn log(&self, args: &ServerArgs) {
-        if !self.ignored.is_empty() {
-            tracing::warn!("these variables of MinIO are ignored: {}", self.ignored.join(", "));
+        self.leftovers.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        if self.encrypts_all() {
+            tracing::info!("all new objects are encrypted; older objects and unfinished uploads stay as they are");
         }
         if self.is_cors_of_minio {
             tracing::info!(
@@ -159,7 +182,7 @@ impl Settings {
         }
         providers::log(&self.providers);
         encryption_key::log(&args.encryption_key);
-        tls::log(self.tls.as_ref(), args.tls.key().as_deref());
+        tls::log(self.tls.as_ref(), self.tls_key.as_deref());
     }
 }
 
@@ -201,8 +224,19 @@ fn given_root_key(args: &ServerArgs, minio: &mut Variables) -> Result<Option<(Ro
     {
         return Ok(Some((root_key::of_file(file, root_key::LINES)?, file.display().to_string())));
     }
-    let given = root_key::of_server_environment()?;
+    let given = root_key::of_server(&minio.environment)?;
     Ok(given.inspect(|(_, name)| minio.note_root_key(name)).map(|(key, name)| (key, name.to_owned())))
+}
+
+fn console_url(minio: &mut Variables) -> Option<ConsolePlace> {
+    let (ours, of_minio) = ("LODE_CONSOLE_URL", "MINIO_BROWSER_REDIRECT_URL");
+    let given = minio.environment.get(ours).map(|url| (ours, url.trim().to_owned()));
+    let (name, url) = given.or_else(|| Some((of_minio, minio.aside(of_minio)?)))?;
+    let place = ConsolePlace::at(&url);
+    if place.is_none() {
+        minio.warn(format!("{name} is ignored: write it like https://console.example.org"));
+    }
+    place
 }
 
 fn cluster(

@@ -11,7 +11,6 @@ use lode_core::catalog::stale::CatalogId;
 use lode_core::data_server::disk_set::{
     Attendance, CatalogHome, Devices, DiskSet, Folder, Objection, Plan, Role, follow_move,
 };
-use lode_core::object::Bucket;
 use lode_core::redundancy::placement::hardware::HardwareName;
 use lode_smol::catalog::settings::SettingsKey;
 use lode_smol::catalog::sqlite::SqliteCatalog;
@@ -21,7 +20,7 @@ use lode_smol::recovery::{known_peers, tell_former};
 
 use super::disk_file::DiskFile;
 use super::folder::{DISK_FILE, Dir, ROOT_KEY, UNFILLED};
-use super::survey::{Surveyed, cannot_write};
+use super::survey::{Surveyed, assert_no_slip, cannot_write};
 use crate::startup::cluster_key::no_random_bytes;
 use crate::startup::failure::Failure;
 
@@ -32,8 +31,6 @@ pub(super) struct Store {
     pub(super) disks: Vec<Disk>,
     /// See [`Plan::unread`].
     unread: BTreeSet<DiskId>,
-    /// The buckets that a new store gets from the empty folders in its disks.
-    pub(super) buckets: Vec<Bucket>,
     /// At the first start after its catalog was moved: the id that the shared database must have.
     pub(super) moved_catalog: Option<CatalogId>,
     /// Whether this start has taken out forgotten disks. Their copies may not have been made again yet.
@@ -59,6 +56,10 @@ impl Store {
     /// # Errors
     /// If they do not make one store.
     pub(super) fn plan(found: Vec<Surveyed>, is_shared: bool) -> Result<Self, Failure> {
+        // This comes first: the advice for a folder that cannot be created would be to create it.
+        if found.iter().all(|found| found.lock.is_none() && !found.is_forbidden) {
+            found.iter().try_for_each(|found| assert_no_slip(&found.dir))?;
+        }
         let mut folders: Vec<Folder> = found.iter().map(|found| found.folder.clone()).collect();
         let id_if_moved = |at: usize| SqliteCatalog::id_if_moved(&found.get(at)?.dir.catalog());
         let moved_catalog = is_shared.then(|| follow_move(&mut folders, id_if_moved)).flatten();
@@ -68,26 +69,20 @@ impl Store {
         let leading = leader.and_then(|at| found.get(at)?.file.clone());
         let settings_key = leading.as_ref().map_or(SettingsKey(secret), |file| file.settings_key.clone());
         let is_new = leading.is_none() || set.catalog == CatalogHome::NotMade;
-        let mut store = Self {
-            set,
-            settings_key,
-            disks: Vec::new(),
-            unread,
-            buckets: Vec::new(),
-            is_new,
-            moved_catalog,
-            has_dropped_disks: false,
-        };
-        for (Surveyed { dir, file, lock, buckets, trouble, is_forbidden, .. }, role) in found.into_iter().zip(roles) {
+        let mut store =
+            Self { set, settings_key, disks: Vec::new(), unread, is_new, moved_catalog, has_dropped_disks: false };
+        for (Surveyed { dir, file, lock, trouble, is_forbidden, .. }, role) in found.into_iter().zip(roles) {
             let trouble = trouble.unwrap_or_else(|| format!("{dir} does not exist"));
             match role {
                 Role::Known(id) | Role::New(id) => {
+                    if file.is_none() && !dir.path().exists() {
+                        assert_no_slip(&dir)?;
+                    }
                     let is_current =
                         file.as_ref().zip(leading.as_ref()).is_some_and(|(own, leading)| own.set == leading.set);
                     let is_unfilled =
                         store.set.catalog.own().is_some() && (file.is_none() || dir.file(UNFILLED).exists());
                     store.disks.push(Disk { id, dir, is_current, is_new: file.is_none(), is_unfilled, lock });
-                    store.buckets.extend(buckets.into_iter().filter(|_| is_new));
                 }
                 Role::NotMounted(disk) => {
                     let point = store.set.disks.get(&disk).map_or("", |place| &place.mount_point);

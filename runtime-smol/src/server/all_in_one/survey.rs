@@ -8,22 +8,18 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use lode_core::data_server::disk_set::{Content, Folder, Place};
-use lode_core::object::Bucket;
 use lode_smol::disk::missing_mount;
 use rustix::fs::Access;
 
 use super::disk_file::{DiskFile, Unfit};
-use super::folder::{DISK_FILE, Dir, SYSTEM};
+use super::folder::{ALL_VARIABLES, DISK_FILE, Dir, ROOT_KEY, SYSTEM};
+use super::litter::{is_empty_tree, is_litter};
 use crate::startup::failure::Failure;
 
 /// A disk that sleeps answers within this time.
 const TIMEOUT: Duration = Duration::from_secs(40);
 
-/// What file systems and tools put into a folder that people call empty.
-const HARMLESS: [&str; 8] =
-    ["lost+found", ".snapshot", ".snapshots", ".zfs", ".DS_Store", ".gitignore", ".gitkeep", ".keep"];
-
-const WAY_IN: &str = "start Lode on an empty folder, and copy the objects there with `mc mirror --preserve` (see \"Moving \
+const WAY_IN: &str = "start Lode on an empty folder, and copy the objects there with `mc mirror --preserve` (see \"Move \
                       from MinIO\" in the manual)";
 
 /// A folder, and what is in it.
@@ -32,8 +28,6 @@ pub(super) struct Surveyed {
     pub(super) folder: Folder,
     pub(super) file: Option<DiskFile>,
     pub(super) lock: Option<File>,
-    /// The empty folders in it that have the names of buckets.
-    pub(super) buckets: Vec<Bucket>,
     /// Why it cannot be used as it is, and what to do.
     pub(super) trouble: Option<String>,
     /// Whether this user may not look into it. That is a mistake of the operator, and no dead disk.
@@ -58,6 +52,56 @@ pub(super) fn all(folders: &[PathBuf]) -> Result<Vec<Surveyed>, Failure> {
     let dirs = found.iter().map(|found| found.as_ref().map_or_else(|refusal| &refusal.0, |surveyed| &surveyed.dir));
     assert_apart(&dirs.collect::<Vec<_>>())?;
     found.into_iter().map(|found| found.map_err(|Refusal(_, failure)| failure)).collect()
+}
+
+/// What is in some folders, as far as the settings depend on it. Among several folders, the greatest counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Glance {
+    NoStore,
+    /// A folder is not mounted, cannot be read or does not answer.
+    Unknown,
+    /// A store without the file [`ALL_VARIABLES`].
+    Unmarked {
+        has_root_key: bool,
+    },
+    Marked,
+}
+
+/// Looks at all folders at once, and locks none.
+pub(super) fn glance(folders: &[PathBuf]) -> Glance {
+    let one = |dir: Dir| match dir.system().try_exists() {
+        Ok(true) if dir.file(ALL_VARIABLES).exists() => Glance::Marked,
+        Ok(true) if dir.data().exists() => Glance::Unmarked { has_root_key: dir.file(ROOT_KEY).exists() },
+        Ok(false) if missing_mount(dir.path()).is_none() => Glance::NoStore,
+        Ok(_) | Err(_) => Glance::Unknown,
+    };
+    let ((tell, told), deadline) = (mpsc::channel(), Instant::now() + TIMEOUT);
+    for given in folders {
+        let (given, tell) = (given.clone(), tell.clone());
+        thread::spawn(move || tell.send(one(Dir::resolve(&given))).is_ok());
+    }
+    let next = || told.recv_timeout(deadline.saturating_duration_since(Instant::now())).unwrap_or(Glance::Unknown);
+    folders.iter().fold(Glance::NoStore, |found, _| if found == Glance::Marked { found } else { found.max(next()) })
+}
+
+/// Refuses a new disk whose name has swallowed a comment. systemd reads `A="/mnt/d1" # first` as `/mnt/d1# first`, and that
+/// folder would lie beside the disk that was meant. Also refuses an option whose dashes a web page has joined.
+///
+/// # Errors
+/// If a `#` ends its name, or stands in the name of a missing folder and before no number.
+pub(super) fn assert_no_slip(dir: &Dir) -> Result<(), Failure> {
+    let name = dir.path().file_name().unwrap_or_default().to_string_lossy();
+    if name.starts_with(['\u{2013}', '\u{2014}']) {
+        return Err(Failure::Usage(format!("{name} begins with a long dash: write an option with --")));
+    }
+    let is_comment = |behind: &str| behind.is_empty() || (behind.parse::<u32>().is_err() && !dir.path().exists());
+    if name.rsplit_once('#').is_some_and(|(_, behind)| is_comment(behind)) {
+        return Err(Failure::Usage(format!(
+            "{dir} has a # in its name: in a file such as /etc/default/lode, a comment behind a value becomes part of it. Give \
+             the comment a line of its own, or choose another name"
+        )));
+    }
+    Ok(())
 }
 
 /// Says what to do about a folder that cannot be written.
@@ -131,11 +175,9 @@ fn look_into(mut found: Surveyed) -> Result<Surveyed, Failure> {
             Err(error) => return Ok(found.failing(cannot_write(dir.path(), &error))),
         }
     }
-    for name in names.iter().filter(|name| *name != SYSTEM && !HARMLESS.iter().any(|harmless| name == harmless)) {
-        if !names_in(&dir.path().join(name)).is_ok_and(|inside| inside.is_empty()) {
-            return Err(Failure::Usage(foreign(&dir, name.as_ref())));
-        }
-        found.buckets.extend(name.to_str().and_then(|name| name.parse::<Bucket>().ok()).filter(|it| !it.is_hidden()));
+    let mut others = names.iter().filter(|name| *name != SYSTEM && !is_litter(name));
+    if let Some(name) = others.find(|name| !is_empty_tree(&dir.path().join(name))) {
+        return Err(Failure::Usage(foreign(&dir, name.as_ref())));
     }
     Ok(found.empty(true))
 }
@@ -166,7 +208,7 @@ fn read_disk(found: &mut Surveyed) -> io::Result<Option<Result<DiskFile, Unfit>>
     }
 }
 
-fn names_in(folder: &Path) -> io::Result<Vec<std::ffi::OsString>> {
+pub(super) fn names_in(folder: &Path) -> io::Result<Vec<std::ffi::OsString>> {
     // One name too many is enough to refuse a folder, and it may have millions.
     fs::read_dir(folder)?.take(10_000).map(|entry| Ok(entry?.file_name())).collect()
 }
@@ -174,7 +216,7 @@ fn names_in(folder: &Path) -> io::Result<Vec<std::ffi::OsString>> {
 impl Surveyed {
     fn new(dir: Dir, mount_point: String) -> Self {
         let folder = Folder { place: Place { folder: dir.to_string(), mount_point }, content: Content::Failing };
-        Self { dir, folder, file: None, lock: None, buckets: Vec::new(), trouble: None, is_forbidden: false }
+        Self { dir, folder, file: None, lock: None, trouble: None, is_forbidden: false }
     }
 
     fn failing(self, error: String) -> Self {

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 use std::str::FromStr;
-use std::sync::Arc;
 
 use bytesize::ByteSize;
 use clap::Args;
@@ -15,7 +14,7 @@ use lode_core::redundancy::placement::spread::Zone;
 use lode_core::routes::console::S3Url;
 use lode_smol::api::s3::Region;
 use lode_smol::catalog::CatalogUrl;
-use lode_smol::tls::{TlsFiles, Trust};
+use lode_smol::tls::Trust;
 
 use super::cluster_key::ClusterKeyArgs;
 use super::cors::CorsArgs;
@@ -25,7 +24,6 @@ use super::server::{BoundsArgs, LogArgs, ThreadArgs, UpkeepArgs};
 use super::tls::{self, Interfaces, TlsModeArgs};
 use super::values::{CatalogParser, ListenAddress, bytes, listed};
 use crate::startup::exit::EXIT_STATUS_HELP;
-use crate::startup::failure::Failure;
 
 /// Run a store for S3 clients on this machine's disks, alone or together with other machines
 ///
@@ -42,21 +40,32 @@ use crate::startup::failure::Failure;
 pub(crate) struct ServerArgs {
     /// Folders for the objects; /mnt/d{1...6} stands for six of them
     ///
-    /// A new folder must be empty, or is created. Empty folders in it become the buckets of a new store.
-    #[arg(value_name = "DIR", required = true)]
+    /// A new folder must be empty, or is created. `mkdir DIR/NAME` makes a bucket.
+    #[arg(value_name = "DIR")]
     pub(crate) folders: Vec<PathBuf>,
+
+    /// A line for the log about each option of MinIO that has no effect.
+    #[arg(skip)]
+    pub(crate) ignored: Vec<String>,
 
     /// Address for S3 clients; without a host, every interface [default: :9000]
     #[arg(long, value_name = "[HOST]:PORT", env = "LODE_ADDRESS")]
     pub(crate) address: Option<PortAddress>,
 
-    /// Address for the console in the browser, the `lode` commands and metrics [default: :9001]
+    /// Address for the console in the browser, the `lode` commands and metrics [default: :9001, or a free port]
     #[arg(long, value_name = "[HOST]:PORT", env = "LODE_CONSOLE_ADDRESS")]
     pub(crate) console_address: Option<PortAddress>,
 
     /// Serve no console: only the commands and metrics use --console-address
     #[arg(long)]
     pub(crate) no_console: bool,
+
+    /// Address for buckets that are websites [default: they are not served]
+    ///
+    /// The host name of a request is the name of the bucket, and only what is public is served: see `lode bucket set`. It
+    /// speaks HTTPS if there is a certificate.
+    #[arg(long, value_name = "[HOST]:PORT", env = "LODE_WEBSITE_ADDRESS")]
+    pub(crate) website_address: Option<PortAddress>,
 
     /// Buckets to create if they do not exist, separated by commas
     #[arg(long, value_name = "NAME,…", env = "LODE_BUCKETS", value_delimiter = ',', value_parser = listed::<Bucket>)]
@@ -156,15 +165,17 @@ pub(crate) struct StoreTlsArgs {
     ///
     /// When the file changes, new connections use the new certificate; no restart is needed.
     #[arg(long = "tls-cert", value_name = "FILE", requires = "key")]
-    certificate: Option<PathBuf>,
+    pub(crate) certificate: Option<PathBuf>,
 
     /// File with the key of the certificate, in PEM; it may be the same file
     #[arg(long = "tls-key", value_name = "FILE", requires = "certificate")]
-    key: Option<PathBuf>,
+    pub(crate) key: Option<PathBuf>,
 
     /// Folder with the certificate in public.crt and its key in private.key, as for MinIO
+    ///
+    /// Subfolders with such files serve further host names. Without both files, the server speaks plain HTTP.
     #[arg(long, short = 'S', value_name = "DIR", conflicts_with = "certificate")]
-    certs_dir: Option<PathBuf>,
+    pub(crate) certs_dir: Option<PathBuf>,
 
     /// Addresses that speak TLS: only --address (s3), or --console-address too (all)
     #[arg(long = "tls-interfaces", value_name = "WHICH", default_value = "all", hide_possible_values = true)]
@@ -178,22 +189,6 @@ pub(crate) struct StoreTlsArgs {
     /// `system` stands for the CAs that this machine trusts. The certificate must also be for the host of --cluster-address.
     #[arg(long = "tls-ca", value_name = "FILE", value_parser = tls::trust_parser(), requires = "bus")]
     pub(crate) ca: Option<Trust>,
-}
-
-impl StoreTlsArgs {
-    /// Reads the certificate and its key, if they are given.
-    pub(crate) fn read(&self) -> Result<Option<Arc<TlsFiles>>, Failure> {
-        tls::read(self.file(self.certificate.as_ref(), "public.crt").as_deref(), self.key().as_deref())
-    }
-
-    /// The file with the key of the certificate.
-    pub(crate) fn key(&self) -> Option<PathBuf> {
-        self.file(self.key.as_ref(), "private.key")
-    }
-
-    fn file(&self, given: Option<&PathBuf>, name: &str) -> Option<PathBuf> {
-        given.cloned().or_else(|| Some(self.certs_dir.as_ref()?.join(name)))
-    }
 }
 
 #[derive(Debug, Args)]
@@ -303,7 +298,13 @@ Variables of MinIO that count if the setting is not made in another way:
   MINIO_SERVER_URL                       --s3-url
   MINIO_STORAGE_CLASS_STANDARD=EC:N      --redundancy with N parity shards, over all disks
   MINIO_BROWSER=off                      --no-console
-With any of them, --cors-origin is every origin by default.
+With any of them, --cors-origin is every origin by default. These count, too:
+  MINIO_VOLUMES                          the folders, unless those in the arguments hold a store
+  MINIO_CONFIG_ENV_FILE                  a file with MinIO's variables; it wins over the environment
+  MINIO_KMS_SECRET_KEY=NAME:BASE64       one more encryption key; also with _FILE
+  MINIO_KMS_AUTO_ENCRYPTION=on           encrypt all new objects
+  MINIO_BROWSER_REDIRECT=off             do not lead browsers from --address to the console
+The log names the other variables and options of MinIO as ignored.
 
 Single sign-on by OpenID Connect; MINIO_IDENTITY_OPENID_… counts like LODE_OPENID_…:
   LODE_OPENID_CONFIG_URL                 https://…/.well-known/openid-configuration

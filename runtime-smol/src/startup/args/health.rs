@@ -8,6 +8,7 @@ use lode_core::base::address::ServerAddress;
 
 use super::all_in_one::PortAddress;
 use super::values::server_address;
+use crate::startup::container::RunningServer;
 use crate::startup::failure::Failure;
 
 const OF_MINIO: &str = "MINIO_ADDRESS";
@@ -19,7 +20,7 @@ const OF_MINIO: &str = "MINIO_ADDRESS";
 /// HTTPS, the command speaks it and accepts any certificate, because it sends no secret.
 #[derive(Debug, Args)]
 pub(crate) struct HealthArgs {
-    /// Address at which the server listens for S3 clients [default: MINIO_ADDRESS, or :9000]
+    /// Address at which the server listens for S3 clients [default: that of the server in this container, MINIO_ADDRESS, or :9000]
     #[arg(long, value_name = "[HOST]:PORT", env = "LODE_ADDRESS", value_parser = to_call)]
     address: Option<ServerAddress>,
 
@@ -39,7 +40,8 @@ impl HealthArgs {
             return Ok(address.clone());
         }
         let of_minio = std::env::var(OF_MINIO).ok().filter(|text| !text.is_empty());
-        to_call(of_minio.as_deref().unwrap_or(":9000"))
+        let running = RunningServer::of_container().map(|server| server.s3.to_string());
+        to_call(running.or(of_minio).as_deref().unwrap_or(":9000"))
             .map_err(|why| Failure::Usage(format!("{OF_MINIO} is invalid: {why}")))
     }
 }

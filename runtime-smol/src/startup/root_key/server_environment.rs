@@ -5,11 +5,10 @@ use std::path::Path;
 
 use lode_smol::catalog::root_key::{RootKey, RootKeyError};
 
+use super::super::container::RunningServer;
+use super::super::environment::{Environment, SECRETS, is_preset, secret_path};
 use super::super::failure::Failure;
 use super::super::secret_file;
-
-/// Where Docker puts secrets.
-const SECRETS: &str = "/run/secrets";
 
 /// The variables of the id and of the secret. The first pair that is set counts.
 const PAIRS: [[Variable; 2]; 3] = [
@@ -28,16 +27,25 @@ const PAIRS: [[Variable; 2]; 3] = [
 ///
 /// # Errors
 /// If the key is invalid, if only half of it is there, or if a file with a half cannot be read.
-pub(crate) fn of_server_environment() -> Result<Option<(RootKey, &'static str)>, Failure> {
-    find(&|name| std::env::var(name).ok().filter(|value| !value.is_empty()), Path::new(SECRETS))
+pub(crate) fn of_server(environment: &Environment) -> Result<Option<(RootKey, &'static str)>, Failure> {
+    find(&|name| environment.get(name).map(str::to_owned), Path::new(SECRETS))
 }
 
-type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+/// The same for a command that runs beside a server, and shares its variables and files.
+pub(crate) fn of_server_environment() -> Result<Option<(RootKey, &'static str)>, Failure> {
+    let environment = Environment::of_process();
+    match of_server(&environment) {
+        Ok(Some(key)) if !RunningServer::of_container().is_some_and(|server| server.reads_files) => Ok(Some(key)),
+        Ok(_) | Err(_) => of_server(&environment.with_files(&mut Vec::new())?),
+    }
+}
 
-fn find(environment: Environment<'_>, secrets: &Path) -> Result<Option<(RootKey, &'static str)>, Failure> {
+type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+fn find(environment: Lookup<'_>, secrets: &Path) -> Result<Option<(RootKey, &'static str)>, Failure> {
     let half = |set: &str, missing: Variable| {
         Failure::Usage(format!(
-            "{set} is set, but neither {} nor {} is: set both halves of the key",
+            "{set} is set, but neither {} nor {} is: set both halves of the key, and see that no file of them is empty",
             missing.plain, missing.file
         ))
     };
@@ -47,9 +55,13 @@ fn find(environment: Environment<'_>, secrets: &Path) -> Result<Option<(RootKey,
             (Some((_, set)), None) => return Err(half(set, secret)),
             (None, Some((_, set))) => return Err(half(set, id)),
             (Some((id, id_name)), Some((secret, secret_name))) => {
-                return RootKey::new(id, secret).map(|key| Some((key, id_name))).map_err(|error| {
-                    let name = if error == RootKeyError::AccessKey { id_name } else { secret_name };
-                    Failure::Usage(format!("{name} is invalid: {error}"))
+                return RootKey::with_any_id(&id, secret).map(|key| Some((key, id_name))).map_err(|error| {
+                    Failure::Usage(match error {
+                        RootKeyError::AccessKey => {
+                            format!("{id_name} is invalid: it must have 3 to 128 bytes, and no comma")
+                        }
+                        RootKeyError::Secret => format!("{secret_name} is invalid: {error}"),
+                    })
                 });
             }
         }
@@ -70,12 +82,14 @@ impl Variable {
     }
 
     /// Returns the value and the name of the variable that gave it. As in MinIO, the file wins if it exists.
-    fn read(self, environment: Environment<'_>, secrets: &Path) -> Result<Option<(String, &'static str)>, Failure> {
+    fn read(self, environment: Lookup<'_>, secrets: &Path) -> Result<Option<(String, &'static str)>, Failure> {
         let plain = environment(self.plain).map(|value| (value, self.plain));
-        let Some(file) = environment(self.file).map(|file| secrets.join(file)) else { return Ok(plain) };
+        let Some(name) = environment(self.file) else { return Ok(plain) };
+        let (file, is_optional) = (secret_path(secrets, &name), plain.is_some() || is_preset(&name));
         match secret_file::read(&file) {
-            Ok(text) => Ok(Some((text.trim_end().to_owned(), self.file))),
-            Err(error) if error.kind() == io::ErrorKind::NotFound && plain.is_some() => Ok(plain),
+            Ok(text) if text.trim().is_empty() && is_optional => Ok(plain),
+            Ok(text) => Ok(Some((text.trim().to_owned(), self.file))),
+            Err(error) if error.kind() == io::ErrorKind::NotFound && is_optional => Ok(plain),
             Err(error) => {
                 Err(Failure::Usage(format!("cannot read {}, which {} names: {error}", file.display(), self.file)))
             }

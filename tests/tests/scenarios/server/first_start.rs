@@ -134,7 +134,7 @@ fn minios_variables_and_folders_are_understood() {
     let tried = [("PUT", "/photos/a"), ("GET", "/private"), ("PUT", "/drop/a"), ("GET", "/drop/a")];
     assert_eq!(tried.map(|(method, target)| anonymous(method, target).status), [403, 403, 200, 403]);
 
-    // The policy is only for a new bucket, and the empty folder only for a new store.
+    // The policy is only for a new bucket, and a folder makes its bucket once.
     let _ = store.send("DELETE", "/photos?policy=", "").expect(204);
     let _ = store.send("DELETE", "/made-by-mkdir", "").expect(204);
     store.stop();
