@@ -166,7 +166,7 @@ class Websites(unittest.TestCase):
         self.store.site("blog", None)
         for words, expected in [
             ("--website on", {"blog/": (200, "index.html")}),
-            ("--index-document 404.html --error-document index.html", {"blog/": (200, "404.html"), "blog/a": (404, "index.html")}),
+            ("--index-document 404.html --error-document /index.html", {"blog/": (200, "404.html"), "blog/a": (404, "index.html")}),
             ("--error-document none", {"blog/": (200, "404.html"), "blog/a": (404, "NoSuchKey")}),
             ("--website off", {"blog/": (404, "NoSuchWebsiteConfiguration")}),
         ]:

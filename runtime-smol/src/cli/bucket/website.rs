@@ -29,7 +29,9 @@ pub(super) async fn set(servers: &ApiServers, bucket: &Bucket, args: &WebsiteArg
         site = site.with_index_document(name).map_err(|error| Failure::Usage(error.message().to_owned()))?;
     }
     if let Some(key) = &args.error_document {
-        site = site.with_error_document(Some(key.clone()).filter(|key| key.as_str() != "none"));
+        // Other web servers take a path here, such as `/404.html`.
+        let name = key.as_str().trim_start_matches('/').parse().unwrap_or_else(|_| key.clone());
+        site = site.with_error_document(Some(name).filter(|_| key.as_str() != "none"));
     }
     small_body(servers.send(&Request::new(Method::Put, &target).body(site.to_xml().as_bytes())).await?).await?;
     Ok(Some(site))
