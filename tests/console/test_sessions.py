@@ -45,6 +45,7 @@ ROUTES = {
     "GET /openapi.json": {"/openapi.json": KEYS},
     "GET /access": {"/access": KEYS},
     "POST /console/rights": {"/console/rights": KEYS},
+    "POST /console/zip": {"/console/zip": KEYS},
     "POST /console/link": {"/console/link?bucket=routes&key=a&seconds=60": KEYS},
     "GET /console/s3": {
         "/console/s3?/": KEYS,

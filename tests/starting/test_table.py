@@ -16,7 +16,7 @@ PRESETS = """export MINIO_ROOT_USER_FILE=access_key MINIO_ROOT_PASSWORD_FILE=sec
     export MINIO_SECRET_KEY_FILE=secret_key MINIO_KMS_SECRET_KEY_FILE=kms_master_key MINIO_CONFIG_ENV_FILE=config.env"""
 TUNING = """--listeners=2 --shutdown-timeout=5s --idle-timeout=1m --read-header-timeout=1m --conn-user-timeout=1m --dns-cache-ttl=1m
     --max-idle-conns-per-host=9 --memlimit=2GiB --send-buf-size=65536 --recv-buf-size=65536 --crossdomain-xml=/dev/null
-    --log-dir=logs --log-size=99999 --log-prefix=s3 --log-compress --compat --no-compat""".split()
+    --log-dir=logs --log-size=99999 --log-prefix=s3 --log-compress --compat --no-compat"""
 
 
 @dataclass
@@ -45,7 +45,9 @@ TABLE = {
     "config_dir": Row("minio server data --config-dir=config", warned=("--config-dir",)),
     "config_dir_with_certificates": Row("issue a.test ca; deploy a.test etc/certs\nminio server -C etc data", warned=("--certs-dir",)),
     "one_dash_and_twice": Row("minio server -address :9200 -json=true --json --address=:9100 --console-address '' data", url=OTHER),
-    "tuning": Row(f"minio server --quiet data {' '.join(TUNING)}", warned=[f" {one.split('=')[0]} is ignored" for one in TUNING]),
+    "tuning": Row(
+        f"minio server --quiet data {' '.join(TUNING.split())}", warned=[f" {one.split('=')[0]} is ignored" for one in TUNING.split()]
+    ),
     "unit": Row("export MINIO_VOLUMES=data MINIO_OPTS='--address :9100'\nminio server $MINIO_OPTS $MINIO_VOLUMES", url=OTHER),
     "volumes_without_arguments": Row("MINIO_VOLUMES='d1 d2' minio server", disks="d1 d2"),
     "volumes_before_arguments": Row("MINIO_VOLUMES=other minio server data", disks="other", warned=("MINIO_VOLUMES",)),
