@@ -11,6 +11,8 @@ from botocore.exceptions import ClientError
 from harness import CONTENT, PACKAGING, ROOT_KEY, Process, attempt, fill, folder, key_in, package, run, s3, small_disk, store_and_read
 
 MONITORING = PACKAGING / "monitoring"
+# This series exists only while the broker is away.
+OF_BROKER = 'lode_verdict{cause="bus"}'
 
 
 class Prometheus:
@@ -71,6 +73,9 @@ class Monitoring(unittest.TestCase):
         # The server would end with the disk of its catalog.
         dead, full, *rest = sorted(disks, key=lambda disk: any(disk.glob("lode/lode.sys/catalog/catalog.db")))
         shutil.rmtree(dead / "lode")
+        # This object lacks a shard, for which there is no rule but the general one.
+        store_and_read(client, "photos")
+        prometheus.process.until("it needs attention", lambda: prometheus.alerts("LodeNeedsAttention"))
         fill(full)
         self.assertEqual(prometheus.await_firing("LodeDiskDead"), [f"{dead}/lode"])
         self.assertEqual(prometheus.await_firing("LodeDiskFull"), [f"{full}/lode"])
@@ -82,10 +87,20 @@ class Monitoring(unittest.TestCase):
             ClientError, "InsufficientStorage|ServiceUnavailable", client.put_object, Bucket="photos", Key="b", Body=CONTENT
         )
         (group,) = prometheus.ask("rules")["groups"]
-        for rule in group["rules"]:
+        for rule in sorted(group["rules"], key=lambda rule: OF_BROKER in rule["query"]):
+            if OF_BROKER in rule["query"]:
+                server.kill()
+                prometheus.process.kill()
+                prometheus = self.watch_a_server_without_its_broker()
             self.assertEqual(rule["health"], "ok", rule)
             without_threshold = re.fullmatch(r"(.*) (==|<|>) [\d.]+( and on \(job\) lode_verdict\S+)?", rule["query"]).group(1)
-            prometheus.await_series(without_threshold)
+            if rule["name"] != "LodeNeedsAttention":
+                prometheus.await_series(without_threshold)
+
+    def watch_a_server_without_its_broker(self) -> Prometheus:
+        shared = ["--bus=amqp://127.0.0.1:1", "--catalog=postgres://lode@127.0.0.1:2/lode", "--cluster-address=127.0.0.1:9002"]
+        Process(self, package("lode"), "server", folder(), *shared, env=ROOT_KEY | {"LODE_CLUSTER_KEY": self.lode("cluster-key").strip()})
+        return Prometheus(self, tuple(ROOT_KEY.values()))
 
     def lode(self, *arguments):
         key = {"LODE_ACCESS_KEY": ROOT_KEY["LODE_ROOT_KEY"], "LODE_SECRET_KEY": ROOT_KEY["LODE_ROOT_SECRET"]}
