@@ -186,6 +186,11 @@ impl Upkeep {
         self.tasks.displaced.add(garbage);
     }
 
+    /// The same for a removal that the change log is about to tell of.
+    pub(super) fn displace_once_logged(&mut self, now: Instant, garbage: Garbage) {
+        self.tasks.displaced.add_once_logged(now, garbage);
+    }
+
     /// How many of these versions still have their copies.
     pub(super) const fn displaced(&self) -> usize {
         self.tasks.displaced.len()

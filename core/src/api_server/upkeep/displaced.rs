@@ -1,12 +1,18 @@
 //! Removes the copies of versions that clients have just replaced or removed, once the catalog is compared with the latest
 //! commits. One that was set back may have forgotten that a blob was [shared](crate::catalog::share), and that copies need it.
 //!
+//! The copies of a removed version first wait until the change log tells of the removal. Until then only their labels show that
+//! its number was used, and after the loss of the catalog another version would get it.
+//!
 //! | state      | event                           | next                                                    |
 //! |------------|---------------------------------|---------------------------------------------------------|
 //! | resting    | garbage waits, and it is time   | confirming                                              |
+//! | any        | removals wait, and it is time   | the catalog is asked what is not logged yet             |
+//! | any        | a removal is logged, or overdue | its copies wait as garbage                              |
 //! | confirming | the catalog is current          | the copies are removed; resting                         |
 //! | confirming | the catalog is stale, or fails  | the copies are left to the garbage collection; resting  |
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -18,12 +24,22 @@ use super::task::{CatalogOutcome, Task};
 use crate::api_server::messages::ApiEffect;
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
-use crate::base::time::Instant;
-use crate::catalog::{CatalogAnswer, Garbage};
+use crate::base::time::{Instant, earliest};
+use crate::catalog::changes::{ChangeRequest, Subject};
+use crate::catalog::{CatalogAnswer, CatalogRequest, Garbage};
 use crate::redundancy::erasure::Holder;
 
 /// The least time between two comparisons, so that a busy server makes one for many writes.
 const PAUSE: Duration = Duration::from_millis(20);
+
+/// How often the catalog is asked whether removals are logged.
+const LOG_PAUSE: Duration = Duration::from_millis(100);
+
+/// The longest wait for the log. On full disks it may need the very space that the removal frees.
+const LOG_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// With so many changes that are not logged, any removal may be among the rest.
+const MOST_MARKS: usize = 256;
 
 /// Garbage whose copies are not removed yet.
 #[derive(Debug, Clone, Default)]
@@ -32,24 +48,39 @@ pub(super) struct Displaced {
     /// What the running comparison is for. Empty while resting.
     confirming: Vec<Garbage>,
     rests_until: Instant,
+    unlogged: Unlogged,
+}
+
+/// The garbage of removals that may not be in the log yet.
+#[derive(Debug, Clone, Default)]
+struct Unlogged {
+    /// Each with the time of its removal, the oldest first.
+    removed: Vec<(Instant, Garbage)>,
+    /// The running question, and how many of the removals came before it.
+    asking: Option<(OperationId, usize)>,
+    asked: Instant,
 }
 
 impl Task for Displaced {
     const ID: TaskId = TaskId("replaced versions");
 
     fn next_deadline(&self, _: &UpkeepState) -> Option<Instant> {
-        (self.confirming.is_empty() && !self.waiting.is_empty()).then_some(self.rests_until)
+        earliest(self.next_comparison(), self.unlogged.next_question())
     }
 
     /// Begins a comparison if that is due.
     fn wake(&mut self, context: &mut UpkeepContext<'_>) {
-        if self.next_deadline(context.state).is_some_and(|at| at <= context.now) {
+        self.unlogged.wake(context);
+        if self.next_comparison().is_some_and(|at| at <= context.now) {
             (self.confirming, self.rests_until) = (core::mem::take(&mut self.waiting), context.now + PAUSE);
             context.ask_catalog(Self::ID, context.state.last_commits.to_compare());
         }
     }
 
-    fn catalog_answered(&mut self, _: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+    fn catalog_answered(&mut self, ask: OperationId, outcome: CatalogOutcome, context: &mut UpkeepContext<'_>) {
+        if let Some((_, count)) = self.unlogged.asking.take_if(|(asked, _)| *asked == ask) {
+            return self.waiting.extend(self.unlogged.release(count, &outcome, context.now));
+        }
         let garbage = core::mem::take(&mut self.confirming);
         if !matches!(outcome, Ok(CatalogAnswer::Compared(status)) if !status.is_stale) {
             return;
@@ -73,7 +104,43 @@ impl Displaced {
         self.waiting.push(garbage);
     }
 
+    pub(super) fn add_once_logged(&mut self, now: Instant, garbage: Garbage) {
+        self.unlogged.removed.push((now, garbage));
+    }
+
     pub(super) const fn len(&self) -> usize {
-        self.waiting.len() + self.confirming.len()
+        self.waiting.len() + self.confirming.len() + self.unlogged.removed.len()
+    }
+
+    fn next_comparison(&self) -> Option<Instant> {
+        (self.confirming.is_empty() && !self.waiting.is_empty()).then_some(self.rests_until)
+    }
+}
+
+impl Unlogged {
+    fn next_question(&self) -> Option<Instant> {
+        let (oldest, _) = self.removed.first().filter(|_| self.asking.is_none())?;
+        Some(self.asked.max(*oldest) + LOG_PAUSE)
+    }
+
+    fn wake(&mut self, context: &mut UpkeepContext<'_>) {
+        if self.next_question().is_some_and(|at| at <= context.now) {
+            let marks = ChangeRequest::List { only_marked: true, after: None, limit: MOST_MARKS };
+            let ask = context.ask_catalog(Displaced::ID, CatalogRequest::Changes(marks));
+            (self.asking, self.asked) = (Some((ask, self.removed.len())), context.now);
+        }
+    }
+
+    /// Takes those of the first `count` out that are logged or overdue.
+    fn release(&mut self, count: usize, outcome: &CatalogOutcome, now: Instant) -> Vec<Garbage> {
+        let marks = if let Ok(CatalogAnswer::Changes(page)) = outcome { Some(&page.changes) } else { None };
+        let blob_of = |subject: &Subject| if let Subject::Removal { blob, .. } = subject { Some(*blob) } else { None };
+        let marked: Option<BTreeSet<_>> = marks
+            .filter(|marks| marks.len() < MOST_MARKS)
+            .map(|marks| marks.iter().filter_map(|mark| blob_of(&mark.subject)).collect());
+        let released = self.removed.extract_if(..count, |(since, garbage)| {
+            *since + LOG_TIMEOUT <= now || marked.as_ref().is_some_and(|marked| !marked.contains(&garbage.blob))
+        });
+        released.map(|(_, garbage)| garbage).collect()
     }
 }

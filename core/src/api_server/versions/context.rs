@@ -87,6 +87,14 @@ impl Context<'_> {
         }
     }
 
+    /// The same once the change log tells of the removal.
+    pub(super) fn remove_garbage_once_logged(&mut self, garbage: Garbage) {
+        match self.upkeep.as_mut().filter(|upkeep| upkeep.catalog_status().is_some()) {
+            Some(upkeep) => upkeep.displace_once_logged(self.now, garbage),
+            None => self.remove_garbage(garbage),
+        }
+    }
+
     /// An upload of a version has failed. Its server may have the copy all the same, and gets no label.
     pub(super) fn copy_has_failed(&mut self, blob: BlobId, failure: &TransferFailure) {
         if !matches!(

@@ -68,7 +68,12 @@ impl RemoveVersion {
                 context.refuse(self.request, Refusal::NoSuchVersion);
             }
             (Progress::Asking | Progress::AskingAgain, Ok(CatalogAnswer::Removed(Some(garbage)))) => {
-                context.remove_garbage(garbage);
+                // No client knows the numbers in a hidden bucket.
+                if self.path.bucket.is_hidden() {
+                    context.remove_garbage(garbage);
+                } else {
+                    context.remove_garbage_once_logged(garbage);
+                }
                 context.respond(self.request, VersionResponse::Removed);
             }
             (Progress::Asking | Progress::AskingAgain, Ok(CatalogAnswer::Locked)) => {

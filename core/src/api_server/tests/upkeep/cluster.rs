@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use crate::api_server::ApiServer;
 use crate::api_server::messages::upkeep::{RecodeOutcome, UpkeepEffect, UpkeepInput};
-use crate::api_server::messages::versions::{VersionEffect, VersionInput};
+use crate::api_server::messages::versions::{VersionEffect, VersionInput, VersionOperation};
 use crate::api_server::messages::{ApiEffect, ApiInput, ApiOperation};
 use crate::api_server::tests::bench::{address, of_ours};
 use crate::base::address::ServerAddress;
@@ -221,6 +221,13 @@ impl Cluster {
         let CatalogAnswer::Written(written) = self.catalog.answer(self.wall(), &commit) else { panic!("{commit:?}") };
         self.labels.insert(blob, (path, VersionLabel { version: written.version, written: self.wall() }));
         blob
+    }
+
+    /// A client sends this to the first API server. Nobody waits for the answer.
+    pub(super) fn request(&mut self, operation: VersionOperation) {
+        let request = RequestId(1 << 32);
+        self.requests.insert(request, self.ids.fresh());
+        self.feed(0, ApiInput::Request { request, operation: ApiOperation::Version(operation).into() });
     }
 
     /// Stores a blob on these servers that the catalog does not know.

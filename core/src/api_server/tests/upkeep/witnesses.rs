@@ -3,7 +3,10 @@
 use core::time::Duration;
 
 use super::cluster::{Cluster, upkeep};
+use crate::api_server::messages::versions::VersionOperation;
+use crate::catalog::changes::ChangeRequest;
 use crate::catalog::model::Catalog;
+use crate::catalog::{CatalogAnswer, CatalogRequest};
 use crate::cluster::config::UpkeepConfig;
 use crate::http::refusal::Refusal;
 
@@ -34,6 +37,28 @@ fn garbage_that_names_a_living_blob_is_not_collected() {
     cluster.pass(10 * MINUTE);
     assert_eq!(cluster.holders(blob).len(), 3);
     assert_damaged(&cluster, "as garbage");
+}
+
+#[test]
+fn a_removed_version_keeps_its_labels_until_the_log_tells_of_it_or_is_overdue() {
+    for is_logged in [true, false] {
+        let mut cluster = Cluster::of(1, 3, 3, &UpkeepConfig { garbage_every: 10 * MINUTE, ..upkeep() });
+        let blob = cluster.put("a", &[1, 2, 3]);
+        cluster.pass(MINUTE);
+        let kept = cluster.kept().remove(0);
+        cluster.request(VersionOperation::Remove { path: kept.path, version: kept.record.version });
+        cluster.pass(Duration::from_secs(1));
+        assert_eq!((cluster.kept().len(), cluster.holders(blob).len()), (0, 3));
+        if is_logged {
+            let now = cluster.wall();
+            let mut ask = |request| cluster.catalog.answer(now, &CatalogRequest::Changes(request));
+            let marks = ask(ChangeRequest::List { only_marked: true, after: None, limit: 99 });
+            let CatalogAnswer::Changes(page) = marks else { panic!("{marks:?}") };
+            ask(ChangeRequest::Logged(page.changes));
+        }
+        cluster.pass(Duration::from_millis(if is_logged { 200 } else { 1200 }));
+        assert_eq!(cluster.holders(blob).len(), 0);
+    }
 }
 
 #[test]

@@ -200,7 +200,11 @@ fn no_data_is_removed_on_the_word_of_a_catalog_that_was_set_back_unnoticed() {
             }
             match way {
                 "overwritten" => _ = cluster.put("a", &[]),
-                "removed" => remove(&mut cluster, 1),
+                "removed" => {
+                    remove(&mut cluster, 1);
+                    // Nobody writes the change log here, so the copies wait until that is overdue.
+                    cluster.pass(core::time::Duration::from_millis(2100));
+                }
                 _ => delete(&mut cluster, &[]),
             }
             let copies = cluster.stored.keys().filter(|(_, name)| *name == blob).count();
