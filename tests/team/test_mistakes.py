@@ -212,6 +212,8 @@ class Mistakes(unittest.TestCase):
         self.assertNotIn(key[1].encode(), urlsafe_b64decode(text + "=="))
 
     def test_a_key_ends_at_its_time(self):
+        # The first sign-on can take seconds, and must not use up the time of the keys.
+        web_identity(self.url, self.provider.token())
         end = int(time.time()) + 3
         temporary = key_in(web_identity(self.url, self.provider.token(exp=end)))
         keys = [temporary, account(self.store, self.ada, expiration=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(end)))]
