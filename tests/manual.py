@@ -124,6 +124,15 @@ class Guide(unittest.TestCase):
         self.shell(*blocks("disks.md"))
         self.assertIn("3+2", self.shell("lode redundancy"))
 
+    def test_undo(self):
+        self.start(blocks("server.md")[0].splitlines()[0])
+        window, undo, view, purge = blocks("undo.md")
+        self.shell("lode bucket create photos\n", window, "lode put s3://photos/2026/a.jpg photo.jpg")
+        then = self.shell("date -u +%FT%T.%3NZ; lode rm s3://photos/2026/a.jpg").split()[0]
+        self.shell(view.replace("20270105t090000z", re.sub("[-:.]", "", then).lower()), "cmp then/2026/a.jpg photo.jpg")
+        self.shell(undo.replace("'10m ago'", f"{then} --yes"), "lode get s3://photos/2026/a.jpg - | cmp - photo.jpg")
+        self.assertIn("undo 1d", self.shell(purge.replace(" # ", " --yes # "), "lode bucket list"))
+
     def test_the_way_back(self):
         starts, first_object = blocks("server.md")
         self.start(starts.splitlines()[0])

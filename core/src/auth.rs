@@ -12,4 +12,6 @@ pub mod identity;
 #[doc(hidden)]
 pub mod openid;
 #[doc(hidden)]
+pub mod target;
+#[doc(hidden)]
 pub mod token;

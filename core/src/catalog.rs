@@ -24,7 +24,7 @@
 //! 5. **A blob belongs to one version.** Its id is never reused. If it is [shared](share), it moves to another one.
 //!    When its version is removed, the blob becomes
 //!    *garbage*, and no commit accepts it any more. So it can be deleted for good, even if requests for it are still
-//!    under way.
+//!    under way. In a bucket with an undo window, the version is kept for that long first: see `history`.
 //! 6. **Only an empty bucket can be deleted.** If a DELETE of the bucket races with a PUT into it, one of them wins. An
 //!    object that was written for a deleted bucket is never committed to a new bucket of the same name.
 //! 7. **Holders are hints.** They say where copies were put. Only the data servers know what they really hold.
@@ -56,10 +56,14 @@ mod answer;
 pub mod changes;
 pub mod clearing;
 pub mod extents;
+#[doc(hidden)]
+pub mod history;
 mod lifecycle;
 pub mod listing;
 pub mod lock;
 pub mod model;
+#[doc(hidden)]
+pub mod outbox;
 #[doc(hidden)]
 pub mod profile;
 pub mod query;

@@ -7,6 +7,8 @@ mod bucket;
 mod description;
 pub(crate) mod encrypted;
 pub mod etag;
+#[doc(hidden)]
+pub mod event;
 mod key;
 mod metadata;
 mod properties;

@@ -21,6 +21,7 @@
 mod buckets;
 mod displaced;
 mod finding;
+mod history;
 mod holders;
 mod identities;
 mod key;
@@ -141,7 +142,7 @@ pub enum SettingsSource {
     Log,
     /// From one of the [later copies](Recovery::later_settings), and from the log of its series.
     Copy { series: Series, keys: Vec<AccessKey>, buckets: Vec<BucketSettings> },
-    /// They are given up. Buckets come back with their versioning and their locks only.
+    /// They are given up. Buckets come back with their versioning, their locks and their undo windows only.
     None,
 }
 
@@ -259,12 +260,15 @@ impl<'a> Recovery<'a> {
         let mut after = None;
         while let page @ [.., last] = &*self.outside.fetch(query::blobs(None, after, PAGE)).await? {
             after = Some(last.record.blob);
+            let kept = self.outside.kept_among(page.iter().map(|held| held.record.blob).collect()).await?;
             for held in page {
                 self.options.runs.insert(held.record.blob.uploader());
                 if held.path.bucket.is_hidden() && held.path == settings_copy::path() {
                     self.settings.1 = Some(held.record.clone());
                 }
-                self.outside.file(held.record.blob, "held", &Clue::Held(held.clone()))?;
+                if !kept.contains(&held.record.blob) {
+                    self.outside.file(held.record.blob, "held", &Clue::Held(held.clone()))?;
+                }
             }
             self.outside.0.report(Event::Progress { pass: Pass::ReadingCatalog, blobs: page.len() });
         }

@@ -122,6 +122,8 @@ pub mod lifecycle;
 pub mod lock;
 pub mod manifest;
 pub mod members;
+#[doc(hidden)]
+pub mod notification;
 mod pattern;
 pub mod request;
 #[cfg(test)]
@@ -131,8 +133,11 @@ pub mod signature;
 pub mod sts;
 pub mod tags;
 pub(crate) mod time;
+#[doc(hidden)]
+pub mod timestamp;
 pub mod upload;
 pub mod upload_listing;
+pub mod view;
 #[doc(hidden)]
 pub mod website;
 mod xml;

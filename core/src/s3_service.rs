@@ -18,6 +18,7 @@ mod archive;
 mod auth;
 mod borrowing;
 mod buckets;
+mod cause;
 mod change_log;
 mod complete;
 mod copy;
@@ -25,10 +26,14 @@ mod cors;
 mod delete;
 mod encryption;
 mod expiration;
+mod history_expiry;
 mod holders;
 mod host;
 mod identities;
 mod list;
+mod listed_metadata;
+mod listeners;
+mod listening;
 mod locks;
 mod markers;
 mod members;
@@ -51,8 +56,11 @@ mod source_queue;
 mod sources;
 mod sts;
 mod tagging;
+mod targets;
+mod undo;
 mod uploads;
 mod versions;
+mod views;
 mod website;
 
 use alloc::borrow::ToOwned as _;
@@ -68,16 +76,20 @@ use self::copy::CopyTerms;
 use self::holders::Wanted;
 use self::objects_bucket::ObjectsBucket;
 use self::parts::PartCopyTerms;
-use self::policy::{Details, check_anonymous};
+use self::policy::check_anonymous;
 use self::settings::{KnownSettings, RememberedSettings};
 use self::sources::Manifests;
 use crate::auth::access_key::AccessKey;
 use crate::auth::openid::Provider;
+use crate::auth::target::Target;
 use crate::object::ObjectPath;
+use crate::object::event::Cause;
 use crate::s3::access::Need;
 use crate::s3::acl::CannedAcl;
 use crate::s3::body::MAX_XML_BYTES;
-use crate::s3::call::{BucketCall, BucketSetting, ObjectCall, Owner, S3Call, SettingAction, refuse_other_apis};
+use crate::s3::call::{
+    BucketCall, BucketSetting, ObjectCall, Owner, S3Call, SettingAction, is_listening, refuse_other_apis,
+};
 use crate::s3::cors::CorsOrigins;
 use crate::s3::encryption::OperatorKeys;
 use crate::s3::encryption::frames::MAX_SINGLE_BYTES;
@@ -87,6 +99,8 @@ use crate::s3::manifest::MAX_OTHER_UPLOADS;
 use crate::s3::request::RequestHead;
 use crate::s3::signature::{Claim, Payload};
 
+#[doc(hidden)]
+pub use self::admin::history::windows_to_json;
 #[doc(hidden)]
 pub use self::admission::{Admission, Arrival, Rejection};
 #[doc(hidden)]
@@ -105,6 +119,8 @@ pub use self::received_body::ReceivedBody;
 pub use self::sign_on::SignOnReturn;
 pub use self::source_queue::{NextSource, SourceQueue};
 pub use self::sources::{EncryptedSource, Source};
+#[doc(hidden)]
+pub use self::undo::UNDO_HEADER;
 pub use self::uploads::is_reserved;
 
 /// The settings of a [`Service`].
@@ -148,9 +164,14 @@ pub struct Settings {
     pub spare_batches: u64,
     /// How long the batches stay that a checkpoint replaces: it is acknowledged before it has its last copy. The default is 30 s.
     pub replaced_batches_stay: Duration,
+    /// The undo window of new buckets, at most 366 days. The default is zero: they have none.
+    pub default_undo: Duration,
     /// The providers of single sign-on.
     #[doc(hidden)]
     pub providers: Vec<Provider>,
+    /// The targets of events from the variables. Further ones are in the catalog.
+    #[doc(hidden)]
+    pub targets: Vec<Target>,
 }
 
 impl Default for Settings {
@@ -173,7 +194,9 @@ impl Default for Settings {
             settings_max_age: Duration::from_secs(3),
             spare_batches: 256,
             replaced_batches_stay: Duration::from_secs(30),
+            default_undo: Duration::ZERO,
             providers: Vec::new(),
+            targets: Vec::new(),
         }
     }
 }
@@ -185,9 +208,14 @@ pub struct State {
     members: members::Remembered,
     providers: sign_on::Providers,
     settings: RememberedSettings,
+    views: views::RememberedViews,
     objects: ObjectsBucket,
     manifests: Manifests,
+    listeners: listeners::Listeners,
     writers: change_log::Writers,
+    running: history_expiry::Running,
+    has_kept: undo::HasKept,
+    targets: targets::Targets,
 }
 
 /// Serves the clients of one interface of an API server.
@@ -199,6 +227,8 @@ pub struct Service {
     nobody: Arc<AccessKey>,
     /// In the service [for one write](Self::for_write): the settings of its bucket.
     written: Option<Arc<KnownSettings>>,
+    /// In the same: who makes it.
+    cause: Option<Arc<Cause>>,
     /// Whether this is the service for [the steps of one change](Self::in_steps), which go into the log together.
     logs_later: bool,
 }
@@ -263,6 +293,7 @@ impl Service {
             owner: Arc::new(owner),
             nobody: Arc::new(auth::nobody()),
             written: None,
+            cause: None,
             logs_later: false,
         }
     }
@@ -280,6 +311,9 @@ impl Service {
         };
         match outcome {
             Ok(response) => self.with_id(response),
+            Err(error) if error.code() == ErrorCode::InsufficientStorage => {
+                Response::Reply(self.refusal(request, Box::pin(self.naming_kept_versions(error)).await))
+            }
             Err(error) => Response::Reply(self.refusal(request, error)),
         }
     }
@@ -288,6 +322,13 @@ impl Service {
     #[must_use]
     pub fn domains_of(&self, request: &Request<'_>) -> Vec<&str> {
         if request.is_at_s3_address() { self.domains() } else { Vec::new() }
+    }
+
+    /// Whether the response to this request is a stream of events, which never ends by itself.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_listening(&self, request: &Request<'_>) -> bool {
+        request.is_at_s3_address() && is_listening(&request.head, &self.domains())
     }
 
     fn most_listed(&self) -> usize {
@@ -309,6 +350,9 @@ impl Service {
             && crate::s3::sts::is_meant(&request.head, &self.domains())
         {
             return Ok(Response::Reply(Box::pin(self.serve_sts(request, exchange)).await));
+        }
+        if self.is_listening(request) {
+            return Box::pin(self.listen(request, exchange)).await;
         }
         let admitted = match self.admit(request, exchange).await {
             Ok(admitted) => admitted,
@@ -395,7 +439,7 @@ impl Service {
         };
         login.iter().for_each(|login| exchange.note(login.note()));
         self.check_owner(head)?;
-        let call = read_call(head, &domains)?;
+        let mut call = read_call(head, &domains)?;
         exchange.note(Note::Operation(call.operation()));
         let payload = match &login {
             None if matches!(call, S3Call::Bucket { call: BucketCall::PostObject, .. }) => {
@@ -405,12 +449,17 @@ impl Service {
             Some(login) if is_signed => login.payload.clone(),
             Some(_) => Payload::anonymous(head)?,
         };
+        let client = Client(login.as_ref());
+        if let Some(bucket) = call.bucket().filter(|_| call.writes()) {
+            self.refuse_view(client, bucket).await?;
+        }
+        let cause = || cause::cause_of(request, client.0, cause::source_of(&call));
         let writer = match call.writes().then(|| Need::of(&call)).flatten() {
-            Some(need) => Some(Box::pin(self.for_write(need.bucket())).await?),
+            Some(need) => Some(Box::pin(self.for_write(need.bucket())).await?.caused_by(cause())),
             None => None,
         };
         let service = writer.as_ref().unwrap_or(self);
-        let permit = service.authorize(request, login.as_ref(), Action::of(&call, Details::Head)).await?;
+        let permit = service.authorize_named(request, client, &mut call).await?;
         Ok(Admitted { call, login, allowed: Some((payload, permit)), writer })
     }
 
@@ -469,7 +518,7 @@ impl Service {
             BucketCall::Head => self.head_bucket(&bucket).await,
             BucketCall::Delete => self.delete_bucket(bucket).await,
             BucketCall::Location => self.location(&bucket).await,
-            BucketCall::List(list) => self.list_objects(&bucket, &list).await,
+            BucketCall::List(list) => self.list_objects(cx, &bucket, &list).await,
             BucketCall::DeleteObjects => self.delete_objects(cx, &bucket).await,
             BucketCall::Setting { setting: BucketSetting::Acl, action } => self.bucket_acl(cx, &bucket, action).await,
             BucketCall::Setting { setting: BucketSetting::Policy, action } => {
@@ -479,8 +528,8 @@ impl Service {
                 self.policy_status(&bucket).await
             }
             BucketCall::Setting { setting, action } => self.bucket_setting(cx, &bucket, (setting, action)).await,
-            BucketCall::ListVersions(list) => self.list_versions(&bucket, &list).await,
-            BucketCall::ListUploads(list) => self.list_uploads(&bucket, &list).await,
+            BucketCall::ListVersions(list) => self.list_versions(cx, &bucket, &list).await,
+            BucketCall::ListUploads(list) => self.list_uploads(cx.request, &bucket, &list).await,
             // These come without a signature in their head, and are handled apart.
             BucketCall::PostObject => Err(ErrorCode::AccessDenied.into()),
         }

@@ -26,6 +26,7 @@ const PAGES = new Map(
     "/buckets": () => import("./pages/buckets.js"),
     "/buckets/*": () => import("./pages/folder.js"),
     "/buckets/*/object": () => import("./pages/object.js"),
+    "/buckets/*/history": () => import("./pages/history.js"),
     "/buckets/*/settings": () => import("./pages/settings.js"),
     "/buckets/*/access": () => import("./pages/access.js"),
     "/buckets/*/lifecycle": () => import("./pages/lifecycle.js"),
@@ -36,6 +37,7 @@ const PAGES = new Map(
     "/groups": () => import("./pages/groups.js"),
     "/policies": () => import("./pages/policies.js"),
     "/check": () => import("./pages/check.js"),
+    "/events": () => import("./pages/events.js"),
     "/servers": () => import("./pages/servers.js"),
   }),
 );
@@ -61,6 +63,7 @@ function sections(session) {
     ["/groups", "Groups", "group", has_catalog && may(session, "ListGroups")],
     ["/policies", "Policies", "policy", has_catalog && may(session, "ListUserPolicies")],
     ["/check", "Check access", "good", hasKeys],
+    ["/events", "Events", "bell", has_catalog && may(session, "ServerInfo")],
     ["/servers", "Servers", "server", isOperator(session)],
   ];
   return all.filter(([, , , isOpen]) => isOpen);
@@ -120,7 +123,7 @@ async function route(hasMoved) {
   try {
     // The buttons of a page stay until its successor is shown, and may ask for another one meanwhile.
     const { hash } = location;
-    const refresh = () => void (location.hash === hash && route(false));
+    const refresh = () => void ((location.hash === hash || !signal.aborted) && route(false));
     await (await load()).open({ session, bucket, parameters: new URLSearchParams(search), signal, show, refresh });
   } catch (error) {
     show(

@@ -37,6 +37,7 @@ mod s3_handler;
 mod serve;
 mod settings_copy;
 mod slots;
+mod targets;
 mod uncatalogued;
 mod upkeep;
 mod upload;
@@ -54,6 +55,7 @@ use futures::future::BoxFuture;
 use lode_core::api_server::ApiServer as Machine;
 use lode_core::api_server::messages::ApiInput;
 use lode_core::auth::openid::Provider;
+use lode_core::auth::target::Target;
 use lode_core::base::address::{DiskId, ServerAddress};
 use lode_core::cluster::config::ApiConfig;
 use lode_core::cluster::wire::FolderName;
@@ -176,6 +178,8 @@ pub struct ApiServerBuilder {
     catalog_scrub: Option<CatalogScrub>,
     replace_disk: Option<Arc<node::ReplaceDisk>>,
     providers: Vec<Provider>,
+    targets: Vec<Target>,
+    default_undo: Duration,
 }
 
 impl ApiServerBuilder {
@@ -390,6 +394,22 @@ impl ApiServerBuilder {
         self
     }
 
+    /// Gives the buckets that are created through this server an undo window of this length, at most 366 days. The default is
+    /// zero: they have none.
+    #[must_use]
+    pub const fn default_undo(mut self, length: Duration) -> Self {
+        self.default_undo = length;
+        self
+    }
+
+    /// Lets buckets send events to these targets, besides those in the catalog.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn targets(mut self, targets: Vec<Target>) -> Self {
+        self.targets = targets;
+        self
+    }
+
     /// Lets people sign on through these providers of OpenID Connect.
     #[doc(hidden)]
     #[must_use]
@@ -471,6 +491,9 @@ impl ApiServerBuilder {
             settings_have_changed: AtomicBool::new(false),
             sealer: secret.clone().map(KeySealer::new),
             providers: self.providers,
+            targets: self.targets,
+            links: targets::Links::default(),
+            default_undo: self.default_undo,
             admin_turn: Arc::default(),
         };
         let (engine, bus_work) = Engine::new(machine, node, Arc::clone(&self.executor), &*self.bus);
@@ -532,6 +555,8 @@ impl ApiServer {
             catalog_scrub: None,
             replace_disk: None,
             providers: Vec::new(),
+            targets: Vec::new(),
+            default_undo: Duration::ZERO,
         }
     }
 

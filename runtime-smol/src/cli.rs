@@ -10,6 +10,7 @@ mod bucket_sizes;
 mod catalog;
 mod client_key;
 mod cluster;
+mod confirm;
 mod data_server;
 mod download;
 mod drain;
@@ -76,7 +77,10 @@ fn carry_out(command: Command, output: Output) -> Result<(), Failure> {
         Command::Versions(args) => smol::block_on(list::versions(&args, output)),
         Command::Locate(args) => smol::block_on(locate::run(&args, output)),
         Command::Bucket(args) => smol::block_on(bucket::run(&args, output)),
+        Command::History(args) => smol::block_on(admin::history::run(&args, output)),
+        Command::Undo(args) => smol::block_on(admin::undo::run(&args, output)),
         Command::Key(args) => smol::block_on(key::run(&args, output)),
+        Command::Target(action) => smol::block_on(admin::targets::run(&action, output)),
         Command::User(action) => smol::block_on(admin::users::run(&action, output)),
         Command::Group(action) => smol::block_on(admin::groups::run(&action, output)),
         Command::Policy(action) => smol::block_on(admin::policies::run(&action, output)),
@@ -109,7 +113,10 @@ fn output_args(command: &Command) -> OutputArgs {
         Command::Versions(args) => args.output,
         Command::Locate(args) => args.output,
         Command::Bucket(args) => args.output(),
+        Command::History(args) => args.common.output,
+        Command::Undo(args) => args.common.output,
         Command::Key(args) => args.output(),
+        Command::Target(action) => action.common().output,
         Command::User(action) => action.common().output,
         Command::Group(action) => action.common().output,
         Command::Policy(action) => action.common().output,

@@ -31,9 +31,10 @@ LEFT_OUT = {
     "event holds are refused": ["*EventHold*"],
     "these settings are refused": [
         "GetBucketReplication.*", "*.ReplicationStatus",
-        "GetBucketLogging.*", "GetBucketNotification*", "GetBucketLifecycle*.Rules.*Transition*",
+        "GetBucketLogging.*", "GetBucketLifecycle*.Rules.*Transition*",
         "GetBucketVersioning.MFADelete",
     ],
+    "this store has no target for events": ["GetBucketNotification*"],
     "no object is archived": ["*.Restore", "*.RestoreStatus.*", "*.ArchiveStatus"],
     "only for directory buckets and access points": [
         "*.BucketArn", "HeadBucket.BucketLocation*", "HeadBucket.AccessPointAlias", "PutObject.Size",

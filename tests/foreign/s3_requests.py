@@ -289,7 +289,7 @@ class Refusals(Case):
             self.assertIn("lode user", error["Message"])
         self.assertIn("SessionToken", sts.assume_role(**role)["Credentials"])
         self.refused(400, sts.assume_role_with_web_identity, **role, WebIdentityToken="token")
-        self.assertEqual(status_of(f"{ENDPOINT}/photos?events=s3%3AObjectCreated%3A%2A"), 501)
+        self.assertEqual(status_of(f"{ENDPOINT}/photos?events=s3%3AObjectCreated%3A%2A"), 403)
         admin = {"Bucket": "minio", "Key": "admin/v3/top/locks"}
         self.refused(501, S3.get_object, **admin)
         S3.create_bucket(Bucket="minio")

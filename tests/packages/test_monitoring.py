@@ -56,6 +56,7 @@ class Monitoring(unittest.TestCase):
         server.await_output("API:")
         client = s3()
         store_and_read(client)
+        self.lode("target", "add", "unused", "http://127.0.0.1:9000/unused")
         self.lode("bucket", "set", "photos", "--quota", "1GiB")
         prometheus = Prometheus(self, key_in(self.lode("key", "create", "prometheus", "--read-only", "--bucket", "none-of-ours")))
         self.assertRaises(ClientError, client.get_object, Bucket="photos", Key="missing")
@@ -69,6 +70,9 @@ class Monitoring(unittest.TestCase):
             for target in panel["targets"]:
                 prometheus.await_series(target["expr"].replace("$job", "lode").replace("$__rate_interval", "5m"))
         self.assertEqual(prometheus.ask("alerts")["alerts"], [], "a healthy store raises no alert")
+        self.lode("bucket", "create", "guarded", "--undo", "1d")
+        self.lode("bucket", "set", "guarded", "--undo", "off")
+        prometheus.process.until("the end of the window is noticed", lambda: prometheus.alerts("LodeUndoShortening"))
 
         # The server would end with the disk of its catalog.
         dead, full, *rest = sorted(disks, key=lambda disk: any(disk.glob("lode/lode.sys/catalog/catalog.db")))

@@ -38,11 +38,11 @@ class Mc:
 class Minio:
     """Has the root key of a `Store`."""
 
-    def __init__(self):
+    def __init__(self, more=None):
         folder, address = scratch(), f"127.0.0.1:{free_port()}"
         self.url, self.log = f"http://{address}", folder / "log"
         variables = {"MINIO_ROOT_USER": ROOT[0], "MINIO_ROOT_PASSWORD": ROOT[1], "MINIO_UPDATE": "off", "MINIO_BROWSER": "off"}
-        variables |= {"HOME": str(folder), "PATH": os.environ["PATH"]}
+        variables |= {"HOME": str(folder), "PATH": os.environ["PATH"]} | (more or {})
         words = ["setpriv", "--pdeathsig", "KILL", CONDA / "minio", "server", folder / "disk", "--address", address]
         with self.log.open("w") as log:
             self.child = subprocess.Popen(words, env=variables, stdout=log, stderr=log)

@@ -27,6 +27,7 @@ from callers import (
     uploads,
 )
 from harness import ROOT, Store, code_of, policy
+from webhook import Webhook
 
 ANYBODY, LOGIN, SESSION, EVERYTHING = "anybody", "login", "session", "everything"
 READ_ALL = policy(("Allow", "s3:GetObject", "*"))
@@ -66,6 +67,18 @@ CALLS = {
     "GET whoami": (LOGIN, "", None),
     "GET calls": (LOGIN, "", None),
     "GET check-access": ("admin:GetUser", "who=other&action=s3:ListBucket&bucket=data", None),
+    "GET undo-windows": ("admin:GetUndoWindow", "", None),
+    "PUT set-undo-window": ("admin:SetUndoWindow", "bucket=past&seconds=3600", None),
+    "GET history": ("admin:ReadHistory", "bucket=past", None),
+    "GET timeline": ("admin:ReadHistory", "bucket=past", None),
+    "GET view-name": ("admin:ReadHistory", "bucket=past&at=SINCE", None),
+    "GET undo": ("admin:Undo", "bucket=past&to=SINCE", None),
+    "POST undo": ("admin:Undo", "bucket=past&to=SINCE&plan=0", None),
+    "GET targets": ("admin:ServerInfo", "", None),
+    "PUT add-target": (EVERYTHING, "name=hook", {"url": Webhook().url}),
+    "POST test-target": (EVERYTHING, "name=hook", None),
+    "POST clear-target-gap": (EVERYTHING, "name=hook", None),
+    "DELETE remove-target": (EVERYTHING, "name=hook", None),
     "POST apply": (EVERYTHING, "", {"text": json.dumps({"users": [{"name": "other", "enabled": False}]})}),
 }
 # A key for somebody else could have more rights than its maker.
@@ -144,6 +157,8 @@ class TheTable(unittest.TestCase):
         cls.store = store = Store("disk", *BEHIND_PROXY)
         cls.addClassCleanup(store.stop)
         store.s3.put_object(Bucket="objects", Key="kept", Body=b"content")
+        store.s3.create_bucket(Bucket="past")
+        cls.since = store.admin("PUT", "set-undo-window", bucket="past", seconds=3600)["windows"][0]["since"]
         documents = {}
         for action in ACTIONS:
             name = action.replace(":", "-")
@@ -197,6 +212,7 @@ class TheTable(unittest.TestCase):
         for call, (right, query, body) in CALLS.items():
             (method, name), plain = call.split(), b"" if body is None else json.dumps(body).encode()
             target, of_minio = f"{name}?{query.replace(':', '%3A')}".rstrip("?"), sealed(plain, SECRET) if name in SEALED else plain
+            target = target.replace("SINCE", self.since.replace(":", "%3A"))
             ways = {
                 "own": functools.partial(send, method, f"{store.url}/-/admin/{target}", body=plain),
                 "minio": functools.partial(send, method, f"{store.url}/minio/admin/v3/{target}", body=of_minio),
@@ -216,6 +232,8 @@ class TheTable(unittest.TestCase):
                 for key in allowed if way in ("own", "minio") else allowed[-1:]:
                     with self.subTest(call=call, way=way, allowed=key):
                         self.assertTrue(is_allowed(ask(key)))
+                    if name == "remove-target":
+                        store.admin("PUT", "add-target", CALLS["PUT add-target"][2], name="hook")
                     if before:
                         apply(store, **self.OTHERS)
 

@@ -6,7 +6,9 @@
 
 mod catalog;
 mod disks;
+mod history;
 mod objects;
+mod targets;
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -17,6 +19,8 @@ use core::fmt;
 use super::{ApiServer, Unhealthy};
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
+use crate::catalog::outbox::TargetReport;
+use crate::catalog::history::History;
 use crate::http::refusal::Refusal;
 use crate::s3::health::HealthCheck;
 
@@ -35,6 +39,11 @@ pub struct Observed {
     pub may_lack_objects: bool,
     /// Why there is no connection to the bus, or what the broker refuses.
     pub bus_error: Option<String>,
+    /// The undo windows, and what they keep.
+    #[doc(hidden)]
+    pub histories: Vec<History>,
+    #[doc(hidden)]
+    pub targets: Vec<TargetReport>,
 }
 
 /// How bad a finding is.
@@ -94,11 +103,15 @@ causes! {
     LittleSpace "little_space" "Less than a tenth of the space is left."
     WeakWrites "weak_writes" "New objects were acknowledged without all their copies or shards."
     ForeignData "foreign_data" "The disks hold data of another catalog."
+    TargetDown "target_down" "Events wait for a target that does not take them."
+    EventsMissed "events_missed" "A target may have missed events."
     Starting "starting" "The server has yet to hear its disks and check its catalog."
     DiskSlow "disk_slow" "A disk is late with its work or its heartbeat."
     Draining "draining" "A disk is being drained, or has been."
     Repairing "repairing" "Missing copies or shards are being made."
     Converting "converting" "Objects are getting the form that a new setting wants."
+    UndoShortening "undo_shortening" "An undo window is going to be shorter, or to end."
+    BucketDeleted "bucket_deleted" "A deleted bucket can be brought back."
 }
 
 /// One thing that is wrong. Its texts are whole sentences, with commands in backticks.
@@ -133,6 +146,8 @@ impl ApiServer {
         judge.disks();
         judge.bus();
         judge.objects();
+        judge.targets();
+        judge.history();
         judge.findings.sort_by_key(|finding| (Reverse(finding.severity), finding.cause));
         judge.findings
     }

@@ -25,6 +25,7 @@ use super::context::Context;
 use super::messages::versions::VersionOperation;
 use super::requests::ActiveRequest;
 use crate::base::id::RequestId;
+use crate::catalog::{CatalogRequest, LockRequest, history};
 use crate::http::refusal::Refusal;
 
 /// Starts an operation for a client.
@@ -56,16 +57,29 @@ pub(super) fn begin(request: RequestId, operation: VersionOperation, context: &m
             write(request, Write::Tombstone { path, conditions, marks: true }, context)
         }
         VersionOperation::Remove { path, version } => {
-            ActiveRequest::RemoveVersion(RemoveVersion::begin(request, path, version, false, context))
+            let removal = CatalogRequest::RemoveVersion { path: path.clone(), version };
+            ActiveRequest::RemoveVersion(RemoveVersion::begin(request, path, version, removal, context))
         }
         VersionOperation::RemoveGoverned { path, version } => {
-            ActiveRequest::RemoveVersion(RemoveVersion::begin(request, path, version, true, context))
+            let removal = CatalogRequest::Lock(LockRequest::Remove { path: path.clone(), version });
+            ActiveRequest::RemoveVersion(RemoveVersion::begin(request, path, version, removal, context))
         }
         VersionOperation::SetBucket { bucket, retention } => {
             ActiveRequest::AskCatalog(AskCatalog::set_bucket(request, bucket, retention, context))
         }
-        VersionOperation::AskCatalog(what) => ActiveRequest::AskCatalog(AskCatalog::begin(request, what, context)),
+        VersionOperation::AskCatalog(what) => ask_catalog(request, what, context),
     }
+}
+
+/// A removal with a cause has no operation of its own, but takes the same steps as one without.
+fn ask_catalog(request: RequestId, what: CatalogRequest, context: &mut Context<'_>) -> ActiveRequest {
+    if let (inner, Some(_)) = history::unwrapped(&what)
+        && let CatalogRequest::RemoveVersion { path, version }
+        | CatalogRequest::Lock(LockRequest::Remove { path, version }) = inner
+    {
+        return ActiveRequest::RemoveVersion(RemoveVersion::begin(request, path.clone(), *version, what, context));
+    }
+    ActiveRequest::AskCatalog(AskCatalog::begin(request, what, context))
 }
 
 /// Whether the operation creates or removes an upload or a bucket, or changes a version or how a bucket keeps versions.

@@ -1,4 +1,4 @@
-//! Users, groups, named policies and service accounts, as the catalog and the change log store them.
+//! Users, groups, named policies, service accounts and [targets](super::target), as the catalog and the change log store them.
 //!
 //! Each is one record, and each change replaces one record. So a record names what it depends on, and never the other way round:
 //! a user names their groups and policies, and a service account its owner.
@@ -10,11 +10,14 @@
 //! | `group NAME` | `enabled`, `policies`, `updated` |
 //! | `policy NAME` | `text`, `created`, `updated` |
 //! | `tokens` | `secret` |
+//! | `target ID` | `settings` |
+//! | `progress ID` | `catalog`, `until`, `gap`, `resend` |
 //!
 //! Times are milliseconds since 1970.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
@@ -23,6 +26,7 @@ use serde_json::{Value, json};
 use smol_str::SmolStr;
 
 use super::access_key::{KeyId, SecretKey};
+use super::target::{Progress, Target, TargetId};
 use crate::base::time::WallTime;
 
 /// The most policies of one user or group, and the most groups of one user.
@@ -45,6 +49,8 @@ pub enum Name {
     Group(Label),
     Policy(Label),
     Tokens,
+    Target(TargetId),
+    Progress(TargetId),
 }
 
 /// A record. `Debug` prints no secrets.
@@ -56,6 +62,8 @@ pub enum Identity {
     Policy(NamedPolicy),
     /// The random secret from which all [temporary keys](super::token) are made. No client ever sees it.
     Tokens(SecretKey),
+    Target(Arc<Target>),
+    Progress(Progress),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -129,7 +137,7 @@ impl Identity {
     /// Whether the change log must encrypt it.
     #[must_use]
     pub const fn has_secret(&self) -> bool {
-        matches!(self, Self::User(_) | Self::ServiceAccount(_) | Self::Tokens(_))
+        matches!(self, Self::User(_) | Self::ServiceAccount(_) | Self::Tokens(_) | Self::Target(_))
     }
 
     #[must_use]
@@ -152,6 +160,11 @@ impl Identity {
         if let Self::Policy(policy) = self { Some(policy) } else { None }
     }
 
+    #[must_use]
+    pub const fn as_progress(&self) -> Option<Progress> {
+        if let Self::Progress(progress) = self { Some(*progress) } else { None }
+    }
+
     /// The same, with this time of its last change if it keeps one.
     #[must_use]
     pub fn updated_at(mut self, now: WallTime) -> Self {
@@ -161,7 +174,7 @@ impl Identity {
             | Self::Policy(NamedPolicy { updated, .. }) => {
                 *updated = now;
             }
-            Self::ServiceAccount(_) | Self::Tokens(_) => {}
+            Self::ServiceAccount(_) | Self::Tokens(_) | Self::Target(_) | Self::Progress(_) => {}
         }
         self
     }
@@ -196,6 +209,8 @@ impl Identity {
                 json!({ "kind": "policy", "text": text, "created": created.as_millis(), "updated": updated.as_millis() })
             }
             Self::Tokens(secret) => json!({ "kind": "tokens", "secret": secret.expose() }),
+            Self::Target(target) => json!({ "kind": "target", "settings": target.settings }),
+            Self::Progress(progress) => progress.to_json(),
         }
     }
 
@@ -238,7 +253,14 @@ impl Identity {
                 Self::Policy(NamedPolicy { text: text(&value["text"])?, created: created()?, updated: updated()? })
             }
             (Name::Tokens, "tokens") => Self::Tokens(secret()?),
-            (Name::Key(_) | Name::Group(_) | Name::Policy(_) | Name::Tokens, _) => return None,
+            (Name::Target(id), "target") => {
+                Self::Target(Arc::new(Target::new(id.name_and_kind().0, &value["settings"]).ok()?))
+            }
+            (Name::Progress(_), "progress") => Self::Progress(Progress::of_json(value)?),
+            (
+                Name::Key(_) | Name::Group(_) | Name::Policy(_) | Name::Tokens | Name::Target(_) | Name::Progress(_),
+                _,
+            ) => return None,
         })
     }
 }
@@ -355,6 +377,12 @@ impl Name {
         if let Self::Group(name) | Self::Policy(name) = self { Some(name) } else { None }
     }
 
+    /// The target that it is about.
+    #[must_use]
+    pub const fn as_target(&self) -> Option<&TargetId> {
+        if let Self::Target(id) | Self::Progress(id) = self { Some(id) } else { None }
+    }
+
     /// Reads what `Display` writes.
     #[must_use]
     pub fn read(text: &str) -> Option<Self> {
@@ -362,6 +390,8 @@ impl Name {
             Some(("key", id)) => id.parse().ok().map(Self::Key),
             Some(("group", name)) => name.parse().ok().map(Self::Group),
             Some(("policy", name)) => name.parse().ok().map(Self::Policy),
+            Some(("target", id)) => TargetId::read(id).map(Self::Target),
+            Some(("progress", id)) => TargetId::read(id).map(Self::Progress),
             Some(_) | None => (text == "tokens").then_some(Self::Tokens),
         }
     }
@@ -374,6 +404,8 @@ impl fmt::Display for Name {
             Self::Group(name) => write!(f, "group {name}"),
             Self::Policy(name) => write!(f, "policy {name}"),
             Self::Tokens => f.write_str("tokens"),
+            Self::Target(id) => write!(f, "target {id}"),
+            Self::Progress(id) => write!(f, "progress {id}"),
         }
     }
 }

@@ -41,8 +41,9 @@ pub use self::entry::LoggedIdentity;
 pub use self::entry::{Batch, Entry, Fact, LoggedKey};
 pub(crate) use self::entry::{Source, entries_of, fetch};
 pub use self::field::{BucketField, VersionField};
-pub(crate) use self::text::{record_of, record_to_json};
+pub(crate) use self::text::{bucket_of, bucket_to_json, record_of, record_to_json};
 use super::extents::Extents;
+use super::history::BucketId;
 use super::runs::BlobRange;
 use super::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
 use super::{
@@ -54,7 +55,7 @@ use crate::auth::identity::Name;
 use crate::base::decimal;
 use crate::base::time::WallTime;
 use crate::catalog::uploads::id::UploadId;
-use crate::object::{BlobId, Bucket, LOG_KEY, NOTES, ObjectPath, Retention, Version};
+use crate::object::{BlobId, Bucket, Key, LOG_KEY, NOTES, ObjectPath, Retention, Version};
 
 /// How long the log says that something is gone, except for access keys and users. A backup of the catalog that is older does not learn of it.
 pub const KEPT_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -122,6 +123,17 @@ pub enum Subject {
     Void(BlobRange),
     #[doc(hidden)]
     Identity(Name),
+    /// A version that the history keeps, or that an undo has brought back.
+    #[doc(hidden)]
+    Kept {
+        id: BucketId,
+        key: Key,
+        version: Version,
+        written: WallTime,
+    },
+    /// A deleted bucket whose undo window has not passed.
+    #[doc(hidden)]
+    DeletedBucket(BucketId),
 }
 
 impl Subject {
@@ -394,6 +406,15 @@ impl fmt::Display for Subject {
             Self::BucketField { bucket, field } => write!(f, "bucket {bucket} {field}"),
             Self::Deletion { bucket, created: None } => write!(f, "deletion {bucket}"),
             Self::Deletion { bucket, created: Some(created) } => write!(f, "deletion {bucket} {}", created.as_millis()),
+            Self::DeletedBucket(id) => write!(f, "former {} {}", id.bucket, id.created.as_millis()),
+            Self::Kept { id, key, version, written } => write!(
+                f,
+                "kept {} {} {} {version} {}",
+                id.created.as_millis(),
+                written.as_millis(),
+                id.bucket,
+                key.as_str()
+            ),
             Self::Key(id) => write!(f, "key {id}"),
             Self::Identity(name) => write!(f, "identity {name}"),
             Self::Void(ids) => write!(f, "void {} {}", ids.first(), ids.last()),
@@ -445,6 +466,20 @@ fn read_subject(text: &str) -> Option<Subject> {
             }
             None => Subject::Deletion { bucket: rest.parse().ok()?, created: None },
         },
+        "former" => {
+            let (bucket, created) = rest.split_once(' ')?;
+            Subject::DeletedBucket(BucketId {
+                bucket: bucket.parse().ok()?,
+                created: WallTime::from_millis(decimal::read(created)?),
+            })
+        }
+        "kept" => {
+            let mut words = rest.splitn(3, ' ');
+            let mut time = || decimal::read(words.next()?).map(WallTime::from_millis);
+            let (created, written) = (time()?, time()?);
+            let (ObjectPath { bucket, key }, version) = version_in(words.next()?)?;
+            Subject::Kept { id: BucketId { bucket, created }, key, version, written }
+        }
         "key" => Subject::Key(rest.parse().ok()?),
         "identity" => Subject::Identity(Name::read(rest)?),
         "upload" => Subject::Upload(UploadId::new(rest)?),

@@ -9,9 +9,11 @@ use alloc::vec::Vec;
 use core::ops::Bound;
 
 use super::version_listing::ListedContent;
+use super::{Stored, VersionRecord};
 use crate::base::checksum::Checksum;
 use crate::base::time::WallTime;
 use crate::object::etag::s3::S3ETag;
+use crate::object::s3_properties::storage_class;
 use crate::object::{Bucket, Key, Version, after_all_with};
 
 /// Maximum number of objects and prefixes on one page.
@@ -70,6 +72,20 @@ pub struct Listed {
     pub size_bytes: u64,
     pub checksum: Checksum,
     pub written: WallTime,
+}
+
+impl TaggedRow {
+    /// How a listing shows this version. `None` for a tombstone.
+    pub(super) fn of(key: &Key, record: &VersionRecord) -> Option<Self> {
+        let Stored { size_bytes, checksum, ref metadata, .. } = *record.stored()?;
+        let listed =
+            Listed { key: key.clone(), version: record.version, size_bytes, checksum, written: record.written };
+        Some(Self {
+            listed,
+            s3_tag: metadata.properties().s3_tag(),
+            storage_class: storage_class(metadata.properties()),
+        })
+    }
 }
 
 impl TaggedPage {

@@ -4,8 +4,10 @@ mod blobs;
 mod buckets;
 mod changes;
 mod clearing;
+mod history;
 mod lifecycle;
 mod locks;
+mod outbox;
 mod records;
 mod restore;
 mod share;
@@ -27,21 +29,21 @@ use self::clearing::Clearing;
 use self::locks::is_locked;
 use super::changes::Subject;
 use super::extents::ID_BYTES;
-use super::listing::{ListQuery, Listed, Listing, Scan, TaggedPage, TaggedRow};
+use super::listing::{ListQuery, Listing, Scan, TaggedPage, TaggedRow};
 use super::records::{access_keys, former_ids, note_former_id, note_reading, reading, report_sick};
 use super::stale::{CatalogId, CatalogStatus};
 use super::uploads::table::Progress;
 use super::uploads::{NeededUpload, query_of_uploads};
 use super::write::{self, Before};
 use super::{
-    CatalogAnswer, CatalogRequest, Commit, Found, Garbage, HeldBlob, State, Upload, VersionRecord, Written, lock,
+    CatalogAnswer, CatalogRequest, Commit, Found, Garbage, State, Upload, VersionRecord, Written, lock,
 };
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::catalog::removal::Remover;
 use crate::catalog::uploads::id::UploadId;
-use crate::object::s3_properties::storage_class;
+
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Retention, Version};
 
 /// A catalog in memory.
@@ -59,6 +61,14 @@ pub struct Catalog {
     /// The values by kind and key.
     records: BTreeMap<&'static str, BTreeMap<String, String>>,
     changes: Changes,
+    outbox: outbox::Outbox,
+    history: history::History,
+}
+
+/// A catalog at one moment.
+struct At<'a> {
+    catalog: &'a mut Catalog,
+    now: WallTime,
 }
 
 /// The versions of one key.
@@ -84,6 +94,8 @@ impl Catalog {
             status: CatalogStatus { id: CatalogId::new(0), is_stale: false },
             records: BTreeMap::new(),
             changes: Changes::default(),
+            outbox: outbox::Outbox::default(),
+            history: history::History::default(),
         }
     }
 
@@ -102,8 +114,8 @@ impl Catalog {
     /// Carries out a request, and marks nothing for the change log.
     fn carry_out(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
         match request {
-            CatalogRequest::Commit(commit) => self.commit(now, commit, false),
-            CatalogRequest::CommitMarker(commit) => self.commit(now, commit, true),
+            CatalogRequest::Commit(commit) => self.commit((now, now), commit, false),
+            CatalogRequest::CommitMarker(commit) => self.commit((now, now), commit, true),
             CatalogRequest::ShareBlob { manifest, version } => self.share_blob(manifest, *version),
             CatalogRequest::RemoveVersion { path, version } => self.remove_for(now, path, *version, Remover::Client),
             CatalogRequest::Read { path, version } => CatalogAnswer::Found(self.read(path, *version)),
@@ -201,7 +213,7 @@ impl Catalog {
     }
 
     /// With `marks`, a tombstone is written even if there is no object, provided that the bucket keeps versions.
-    fn commit(&mut self, now: WallTime, commit: &Commit, marks: bool) -> CatalogAnswer {
+    fn commit(&mut self, (now, earliest): (WallTime, WallTime), commit: &Commit, marks: bool) -> CatalogAnswer {
         let bucket = self.buckets.get(&commit.path.bucket).filter(|bucket| write::is_meant_for(commit, bucket.created));
         let (retention, floor) = (bucket.map(|bucket| bucket.retention), bucket.and_then(|bucket| bucket.floor));
         let rules = bucket.map(Kept::rules).unwrap_or_default();
@@ -232,7 +244,7 @@ impl Catalog {
         if state == State::Tombstone && rules.replaces_null() {
             self.null_markers.insert(commit.blob);
         }
-        let written = write::not_before(now, &state, None, (None, rules)).max(Some(now)).unwrap_or(now);
+        let written = write::not_before(now, &state, None, (None, rules)).map_or(earliest, |time| time.max(earliest));
         let record = VersionRecord { version, blob: commit.blob, state, written };
         self.clearing.added(&record);
         let replaced = if rules.replaces_null() { self.take_null(now, &commit.path, rules) } else { Vec::new() };
@@ -289,16 +301,15 @@ impl Catalog {
         let lies_before = |key: &Key| scan.until.as_ref().is_none_or(|until| key.as_str() < until.as_str());
         let in_bucket = self.keys.iter().filter(|(path, _)| path.bucket == *bucket && counts(&path.key));
         let in_range = in_bucket.filter(|(path, _)| lies_behind(&path.key) && lies_before(&path.key));
-        in_range.filter_map(|(path, versions)| listed(&path.key, versions.current()?)).take(scan.most).collect()
+        in_range.filter_map(|(path, versions)| TaggedRow::of(&path.key, versions.current()?)).take(scan.most).collect()
     }
 
     fn kept_blobs(&self, on: Option<&ServerAddress>, after: Option<BlobId>, limit: usize) -> CatalogAnswer {
         let wanted = self.blobs.after(after).filter(|(_, blob)| on.is_none_or(|on| blob.is_on(on)));
-        let held = wanted.filter_map(|(_, blob)| match &blob.state {
+        let held = wanted.filter_map(|(id, blob)| match &blob.state {
             BlobState::Kept { path, version } => {
-                let record = self.keys.get(path)?.kept.get(version)?.clone();
-                let (holders, retired) = (blob.holders(), blob.retired.iter().cloned().collect());
-                Some(HeldBlob { path: path.clone(), record, holders, retired })
+                let kept = self.history.kept.get(&id).map(|kept| &kept.row.held.record);
+                Some(self.held(path, kept.or_else(|| self.keys.get(path)?.kept.get(version))?))
             }
             BlobState::Garbage { .. } => None,
         });
@@ -345,22 +356,6 @@ impl Versions {
         let surplus = latest_first.filter(|(later, record)| !retention.keeps(*later) && !is_locked(now, path, record));
         surplus.map(|(_, record)| record.version).collect()
     }
-}
-
-fn listed(key: &Key, current: &VersionRecord) -> Option<TaggedRow> {
-    let State::Object(stored) = &current.state else { return None };
-    let listed = Listed {
-        key: key.clone(),
-        version: current.version,
-        size_bytes: stored.size_bytes,
-        checksum: stored.checksum,
-        written: current.written,
-    };
-    Some(TaggedRow {
-        listed,
-        s3_tag: Some(stored.s3_tag()),
-        storage_class: storage_class(stored.metadata.properties()),
-    })
 }
 
 #[cfg(test)]

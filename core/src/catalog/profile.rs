@@ -16,6 +16,8 @@
 //! current state and decide again.
 
 use super::changes::ChangeRequest;
+use super::history::HistoryRequest;
+use super::records::CourierRequest;
 use super::runs::RunRequest;
 use super::upkeep::{LeaseRequest, UpkeepRequest};
 use super::version_listing::WhichVersion;
@@ -48,6 +50,24 @@ impl CatalogRequest {
         use Effect::{Compares, Reads, Repeatable, WritesOnce};
         let (effect, rows) = match self {
             Self::Changes(ChangeRequest::Unmarked(request)) => return request.profile(),
+            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::History(request))) => match &**request {
+                HistoryRequest::By { request, .. } => return request.profile(),
+                HistoryRequest::Locate { .. } | HistoryRequest::DeletedBucket(_) | HistoryRequest::KeptAs { .. } => {
+                    (Reads, 1)
+                }
+                HistoryRequest::FindKept(blobs) => (Reads, blobs.len()),
+                HistoryRequest::Describe | HistoryRequest::Events { .. } | HistoryRequest::Timeline { .. } => {
+                    (Reads, MANY)
+                }
+                HistoryRequest::Undo(undo) => (if undo.apply.is_some() { WritesOnce } else { Reads }, MANY),
+                HistoryRequest::Expire { .. } => (Repeatable, 1),
+                HistoryRequest::Recover(_) => (Repeatable, MANY),
+                HistoryRequest::Purge { .. } => (WritesOnce, MANY),
+                HistoryRequest::SetWindow { .. } | HistoryRequest::Revive { .. } | HistoryRequest::Tick { .. } => {
+                    (WritesOnce, 1)
+                }
+            },
+            Self::List(query) | Self::ListTagged(query) if query.bucket.as_view().is_some() => (Reads, MANY),
             Self::AccessKeys(request) => (if request.writes() { WritesOnce } else { Reads }, 1),
             Self::Upload(UploadRequest::Read { .. }) => (Reads, 1),
             Self::Upload(UploadRequest::End { .. }) => (WritesOnce, 1),
@@ -105,6 +125,12 @@ impl CatalogRequest {
             Self::DeleteBucket { .. } => (WritesOnce, KEYS_CLEARED_AT_A_TIME),
             Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Identity(request))) if request.changed().is_none() => {
                 (Reads, if request.reads_all() { MANY } else { 1 })
+            }
+            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Outbox(request))) => request.profile(),
+            Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Courier(request)))
+                if **request == CourierRequest::ERRORS =>
+            {
+                (Reads, 1)
             }
             Self::Upkeep(UpkeepRequest::Repairs { steps, .. }) => (WritesOnce, steps.len()),
             Self::Upkeep(UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::Void(all)))) => (WritesOnce, all.len()),

@@ -78,6 +78,11 @@ macro_rules! query {
     };
 }
 
+#[doc(hidden)]
+pub mod history;
+#[doc(hidden)]
+pub mod outbox;
+
 /// One version; the current one if `None`.
 pub fn version(path: ObjectPath, version: Option<Version>) -> Query<Option<Found>> {
     query!(CatalogRequest::Read { path, version }, CatalogAnswer::Found(found) => found)

@@ -24,6 +24,23 @@ pub struct VersionRecord {
 }
 
 impl VersionRecord {
+    /// Its object. `None` for a tombstone.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn stored(&self) -> Option<&Stored> {
+        match &self.state {
+            State::Object(stored) => Some(stored),
+            State::Tombstone => None,
+        }
+    }
+
+    /// A property of its object.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn property(&self, name: &str) -> Option<&str> {
+        self.stored()?.metadata.properties().get(name)
+    }
+
     /// When the bucket that this version was written to was created, if the version records that. See
     /// [`BucketRecord`](super::BucketRecord::created).
     #[must_use]

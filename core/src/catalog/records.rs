@@ -7,6 +7,8 @@
 //! |---------------|--------------------------|---------------------------------------------------------|
 //! | `access key`  | its id                   | `secret`, `name`, `access`, `is_enabled`, `created`     |
 //! | `identity`    | its kind and name        | those of a user, group, policy or service account       |
+//! | `target`      | its kind and id          | those of a target of events, or of its progress         |
+//! | `courier`     | the target               | `holder`, `until`, the last `error`                     |
 //! | `sick report` | the run of an API server | `servers`, `until`                                      |
 //! | `lease`       | the task                 | `holder`, `until`                                       |
 //! | `upkeep`      | the task                 | `lease`, the last `result`, `is_paused`                 |
@@ -16,6 +18,7 @@
 //!
 //! Times are milliseconds since 1970 by the catalog's clock.
 
+mod couriers;
 mod identities;
 mod leases;
 mod runs;
@@ -32,6 +35,8 @@ use core::time::Duration;
 
 use serde_json::{Value, json};
 
+#[doc(hidden)]
+pub use self::couriers::{COURIER_LEASE, CourierRequest, CourierStep};
 #[doc(hidden)]
 pub use self::identities::IdentityRequest;
 pub use self::leases::leases;

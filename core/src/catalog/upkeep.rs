@@ -1,6 +1,8 @@
 //! What API servers ask the catalog in order to repair many blobs at a time, and to divide the upkeep among them.
 
-use super::records::IdentityRequest;
+use super::history::{HistoryAnswer, HistoryRequest};
+use super::outbox::{OutboxAnswer, OutboxRequest};
+use super::records::{CourierRequest, IdentityRequest};
 use crate::auth::identity::{Identity, Name};
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -77,6 +79,12 @@ pub enum LeaseRequest {
     AddOwners(Owners),
     #[doc(hidden)]
     Identity(Box<IdentityRequest>),
+    #[doc(hidden)]
+    History(Box<HistoryRequest>),
+    #[doc(hidden)]
+    Outbox(Box<OutboxRequest>),
+    #[doc(hidden)]
+    Courier(Box<CourierRequest>),
 }
 
 /// Whose disks a store uses.
@@ -151,6 +159,10 @@ pub enum UpkeepAnswer {
     /// Whether the record is the new one now.
     #[doc(hidden)]
     Swapped(bool),
+    #[doc(hidden)]
+    History(HistoryAnswer),
+    #[doc(hidden)]
+    Outbox(OutboxAnswer),
 }
 
 /// Who does a task.

@@ -97,6 +97,13 @@ impl Conditions {
         Self { if_match: Some(TagList::only(tag)), times: Some(Box::new(times)), ..Self::default() }
     }
 
+    /// Conditions that hold only while the latest version, which may be a deletion, is this one from this millisecond.
+    pub(crate) fn exactly(written: WallTime, current: Current) -> Self {
+        let judged = Some(Judged { current, last_modified: Some(written) });
+        let times = Times { unmodified_since: Some(written), judged, ..Times::default() };
+        Self { times: Some(Box::new(times)), ..Self::default() }
+    }
+
     /// Whether any condition on the object could prevent a write.
     #[must_use]
     pub const fn restrict_writes(&self) -> bool {

@@ -4,6 +4,8 @@ use alloc::sync::Arc;
 use core::fmt;
 use core::str::FromStr;
 
+use crate::base::time::WallTime;
+
 /// Maximum length of a bucket name in bytes.
 pub const MAX_BUCKET_BYTES: usize = 63;
 
@@ -23,6 +25,21 @@ impl Bucket {
     /// `name` must be a valid name.
     pub(crate) fn of_name(name: &'static str) -> Self {
         Self(Arc::from(name))
+    }
+
+    /// This bucket as it was at that time. No text parses to such a value, so only code that has checked the right to it makes one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn at(&self, time: WallTime) -> Self {
+        Self(alloc::format!("{self}@{}", time.as_millis()).into())
+    }
+
+    /// The reverse of [`at`](Self::at).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn as_view(&self) -> Option<(Self, WallTime)> {
+        let (name, millis) = self.0.split_once('@')?;
+        Some((Self(name.into()), WallTime::from_millis(millis.parse().ok()?)))
     }
 
     /// The name as text.

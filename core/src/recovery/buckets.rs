@@ -12,9 +12,10 @@ use super::{Choices, Event, SettingsSource, Survey};
 use crate::auth::access_key::{AccessKey, KeyId};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{BucketField, Change, Entry, Fact, MIGRATED, Subject};
+use crate::catalog::history::{self, BucketId, Window};
 use crate::catalog::lock::{self, BucketLock};
 use crate::catalog::uploads::of_bucket::BucketOfUpload;
-use crate::catalog::{BucketRecord, BucketSettings, BucketVersioning, SettingName, Versioning};
+use crate::catalog::{BucketRecord, BucketSettings, BucketVersioning, SettingName, VersionRules, Versioning};
 use crate::object::{Bucket, NOTES, ObjectPath, Properties, Retention};
 use crate::s3::access::{is_public, settings_for_public};
 use crate::s3::call::BucketSetting;
@@ -135,6 +136,10 @@ pub(super) struct BucketPlan {
     pub(super) certainty: Certainty,
     /// Since when new versions get the default retention of the bucket, at the latest.
     pub(super) locks_since: Option<WallTime>,
+    /// The undo windows of the buckets that have or had this name, by their creation times.
+    pub(super) windows: BTreeMap<WallTime, (VersionRules, Window)>,
+    /// Whether the log tells of the deletion of the present one. An undo may have brought an older one back.
+    was_deleted: bool,
 }
 
 /// How well the settings of a bucket are known.
@@ -152,7 +157,10 @@ impl BucketPlan {
     pub(super) fn is_deleted(&self) -> bool {
         let created = |settings: &BucketSettings| settings.record.created;
         self.present.as_ref().is_some_and(|present| {
-            !present.record.bucket.is_hidden() && self.wanted.as_ref().is_none_or(|new| created(new) > created(present))
+            !present.record.bucket.is_hidden()
+                && self.wanted.as_ref().is_none_or(|new| {
+                    created(new) > created(present) || (self.was_deleted && created(new) != created(present))
+                })
         })
     }
 }
@@ -167,10 +175,27 @@ impl Survey<'_> {
             SettingsSource::Log | SettingsSource::None => BTreeMap::new(),
         };
         let names = present.keys().chain(copied.keys()).chain(self.log.buckets.keys()).chain(self.evidence.keys());
+        let names = names.chain(self.log.deleted_buckets.keys().map(|id| &id.bucket));
         let mut plans: BTreeMap<_, _> = names.map(|name| (name.clone(), BucketPlan::default())).collect();
         for (name, plan) in &mut plans {
             plan.present = present.remove(name);
             self.plan_bucket(name, plan, copied.get(name));
+            let mut deletions = self.log.deletions.get(name).into_iter().flatten();
+            plan.was_deleted = plan
+                .present
+                .as_ref()
+                .is_some_and(|present| deletions.any(|(created, _)| *created == present.record.created));
+            let deleted = self.log.deleted_buckets.iter().filter(|(id, _)| id.bucket == *name);
+            let deleted =
+                deleted.filter_map(
+                    |(_, (entry, _))| if let Fact::Bucket(settings) = &entry.fact { Some(settings) } else { None },
+                );
+            for settings in deleted.chain(&plan.wanted) {
+                plan.windows.extend(
+                    Window::of(settings)
+                        .map(|window| (BucketId::of(&settings.record).created, (settings.record.rules(), window))),
+                );
+            }
             let Some(BucketSettings { record, .. }) = plan.wanted.as_mut().filter(|_| !name.is_hidden()) else {
                 continue;
             };
@@ -200,9 +225,10 @@ impl Survey<'_> {
             let (mut wanted, revision) = self.log.with_fields(logged, change);
             wanted.record.created = wanted.record.created.max(evidence.created());
             if matches!(self.source, SettingsSource::None) {
-                wanted.values.retain(|name, _| BucketLock::is_setting(name));
+                let protects = |name: &SettingName| BucketLock::is_setting(name) || name.as_str() == history::SETTING;
+                wanted.values.retain(|name, _| protects(name));
                 let others = plan.present.iter().flat_map(|present| present.values.clone());
-                wanted.values.extend(others.filter(|(name, _)| !BucketLock::is_setting(name)));
+                wanted.values.extend(others.filter(|(name, _)| !protects(name)));
             }
             (plan.wanted, plan.certainty) = (Some(wanted), Certainty::Logged);
             plan.locks_since = Some(WallTime::from_millis(revision));

@@ -1,4 +1,4 @@
-//! Gives the catalog the users, groups, policies and service accounts of the log.
+//! Gives the catalog the users, groups, policies, service accounts and targets of the log.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -23,6 +23,7 @@ impl Survey<'_> {
     pub(super) async fn plan_identities(&self) -> Result<Plan, RecoveryError> {
         let (driver, mut plan) = (self.outside.0, Plan::default());
         let mut present: BTreeMap<_, _> = self.outside.fetch(query::identities(None)).await?.into_iter().collect();
+        present.extend(self.outside.fetch(query::outbox::targets()).await?);
         for (name, (entry, origin)) in &self.log.identities {
             let old = present.remove(name);
             let is_given_up = matches!(self.source, SettingsSource::None);
@@ -39,7 +40,7 @@ impl Survey<'_> {
                 | Fact::Bucket(_)
                 | Fact::Key(_)
                 | Fact::Version(_)
-                | Fact::NullMarker(_)
+                | Fact::NullMarker(_) | Fact::Kept(_)
                 | Fact::Upload(_)
                 | Fact::Completion(_) => None,
             };
@@ -47,7 +48,12 @@ impl Survey<'_> {
             match name {
                 Name::Key(id) if is_missing && !is_given_up => driver.report(Event::KeyUnreadable(id)),
                 Name::Key(id) if old != new => driver.report(Event::Key(id)),
-                Name::Key(_) | Name::Group(_) | Name::Policy(_) | Name::Tokens => {}
+                Name::Key(_)
+                | Name::Group(_)
+                | Name::Policy(_)
+                | Name::Tokens
+                | Name::Target(_)
+                | Name::Progress(_) => {}
             }
             plan.logged.extend((!is_missing).then(|| entry.change.clone()));
             plan.requests.extend((old != new).then(|| IdentityRequest::swap(name.clone(), old, new)));

@@ -23,13 +23,14 @@ use core::time::Duration;
 use super::buckets::{BucketPlan, Certainty};
 use super::displaced::Writes;
 use super::finding::{Finding, SEPARATOR};
+use super::history::{HistoryPlan, Move, Moves, Outcome};
 use super::{Choices, Survey};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, Entry, Fact, Subject};
 use crate::catalog::rebuild::{Guesses, LATE, Rebuild};
 use crate::catalog::settings_copy::Series;
-use crate::catalog::{HeldBlob, Lock, State, VersionRecord, lock, settings_copy, tombstones, uploads};
-use crate::object::{BlobId, Described, ObjectPath, Retention, Version};
+use crate::catalog::{HeldBlob, Lock, State, VersionRecord, Versioning, lock, settings_copy, tombstones, uploads};
+use crate::object::{BlobId, Described, ObjectPath, Properties, Retention, Version, VersionLabel};
 use crate::redundancy::erasure::Holder;
 
 /// Longer than any store is old.
@@ -40,6 +41,7 @@ pub(super) struct Findings {
     path: ObjectPath,
     pub(super) blobs: Vec<Finding>,
     writes: Writes,
+    moves: Moves,
     removals: Vec<Entry>,
     /// The gaps below removed versions, in the order of these.
     gaps: Vec<Gap>,
@@ -79,17 +81,20 @@ pub(super) struct KeyPlan {
     pub(super) of_uploads: Vec<HeldBlob>,
     /// How many versions the key has in the end.
     pub(super) versions: usize,
+    pub(super) history: HistoryPlan,
 }
 
 impl Findings {
     /// `None` if these are not the lines of a key.
     pub(super) fn of_lines(path: ObjectPath, lines: &[String]) -> Option<Self> {
-        let (blobs, removals, gaps, writes) = Default::default();
-        let mut findings = Self { path, blobs, writes, removals, gaps, removed_times: BTreeMap::new() };
-        let mut seen = BTreeSet::new();
+        let (blobs, removals, gaps, writes, moves) = Default::default();
+        let mut findings = Self { path, blobs, writes, moves, removals, gaps, removed_times: BTreeMap::new() };
+        let (mut seen, mut moved) = (BTreeSet::new(), Vec::new());
         for line in lines {
             if line.starts_with('{') {
                 findings.removals.push(line.parse().ok()?);
+            } else if let Some(entry) = line.strip_prefix("kept ") {
+                moved.push(Move::of(entry.parse().ok()?)?);
             } else if let Some(version) = line.strip_prefix("seen ") {
                 seen.insert(version.parse().ok()?);
             } else {
@@ -105,6 +110,7 @@ impl Findings {
             }
         }
         findings.writes = Writes::of(&findings.blobs, &findings.removals, seen);
+        findings.moves = Moves::of(moved, &findings.blobs);
         findings.gaps.sort_by_key(|gap| gap.removed);
         for at in (1..findings.gaps.len()).rev() {
             findings.gaps[at - 1].reach = findings.gaps[at - 1].reach.min(findings.gaps[at].reach);
@@ -131,6 +137,66 @@ impl Findings {
 
 impl Survey<'_> {
     pub(super) fn plan_key(&self, findings: &Findings, bucket: &BucketPlan, choices: Choices) -> KeyPlan {
+        let mut live = Vec::new();
+        let mut plan = self.plan_versions(findings, bucket, choices, &mut live);
+        if !bucket.windows.is_empty() || !findings.moves.is_empty() {
+            plan.history = HistoryPlan::of(self.outcome(findings, live), &findings.moves, bucket);
+            plan.logged.append(&mut plan.history.logged);
+            plan.logged.sort_by(|one, other| one.subject.cmp(&other.subject));
+            plan.logged.dedup_by(|one, other| one.subject == other.subject);
+            let kept: BTreeSet<_> = plan.history.kept().map(|held| held.record.blob).collect();
+            plan.left_out.retain(|blob| !kept.contains(blob));
+            plan.of_uploads
+                .extend(plan.history.kept().filter(|held| held.record.property(Properties::PIECES).is_some()).cloned());
+        }
+        plan
+    }
+
+    /// Finds the versions that a history may keep, beside the live ones.
+    fn outcome<'f>(&self, findings: &'f Findings, live: Vec<(&'f Finding, VersionRecord)>) -> Outcome<'f> {
+        let living: BTreeSet<_> = live.iter().map(|(_, record)| record.blob).collect();
+        let (mut last, mut others) = (live.last().map(|(_, record)| record.version), Vec::new());
+        for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
+            // With versioning, no write is acknowledged without its label.
+            let has_id = || finding.properties().and_then(|all| all.versioning()) == Some(Versioning::Enabled);
+            let was_committed = finding.label().is_some() || (self.is_believed(finding) && !has_id());
+            let is_there = finding.is_readable() || findings.moves.has_entry(blob);
+            if living.contains(&blob) || finding.is_gone || finding.is_unused_manifest() || !was_committed || !is_there
+            {
+                continue;
+            }
+            let known = finding
+                .label()
+                .zip(finding.state())
+                .map(|(VersionLabel { version, written }, state)| VersionRecord { version, blob, state, written });
+            let described =
+                || self.versions_of(findings, &[(blob, finding)].into(), (Retention::Unlimited, None), false).pop();
+            let Some(mut record) = known.or_else(|| described().map(|held| held.record)) else { continue };
+            if finding.label().is_none() {
+                record.version = record.version.max(Version::after(last));
+                last = Some(record.version);
+            }
+            others.push((finding, record));
+        }
+        let mut changes: BTreeSet<_> = live.iter().chain(&others).map(|(_, record)| record.written).collect();
+        let mut removed = Vec::new();
+        for Entry { change, .. } in &findings.removals {
+            if let Subject::Removal { blob, .. } = change.subject {
+                changes.insert(WallTime::from_millis(change.revision));
+                removed.push(blob);
+            }
+        }
+        Outcome { path: &findings.path, live, others, changes, removed }
+    }
+
+    /// Adds the versions that the key has in the end to `live`.
+    fn plan_versions<'f>(
+        &self,
+        findings: &'f Findings,
+        bucket: &BucketPlan,
+        choices: Choices,
+        live: &mut Vec<(&'f Finding, VersionRecord)>,
+    ) -> KeyPlan {
         let path = &findings.path;
         let mut plan = KeyPlan {
             path: path.clone(),
@@ -145,16 +211,20 @@ impl Survey<'_> {
             null_markers: Vec::new(),
             of_uploads: Vec::new(),
             versions: 0,
+            history: HistoryPlan::default(),
         };
         plan.logged.sort_by(|one, other| one.subject.cmp(&other.subject));
         plan.logged.dedup_by(|one, other| one.subject == other.subject);
         let mut living = BTreeMap::new();
         let rules = bucket.wanted.as_ref().map(|wanted| wanted.record.rules()).unwrap_or_default();
         for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
+            let is_live = findings.moves.is_live(blob);
             let is_gone = finding.is_gone
-                || findings.was_displaced(finding)
+                || is_live.map_or_else(|| findings.was_displaced(finding), |is_live| !is_live)
                 || self.log.is_of_deleted_bucket(&path.bucket, finding);
-            let is_replaced = bucket.certainty == Certainty::Logged && findings.writes.is_replaced(finding, rules);
+            let is_replaced = is_live.is_none()
+                && bucket.certainty == Certainty::Logged
+                && findings.writes.is_replaced(finding, rules);
             match (&finding.held, is_gone || is_replaced || !self.may_be_version(path, finding, bucket, choices)) {
                 (Some(held), true) => plan.removed.push((held.record.version, is_gone)),
                 (None, true) => plan.left_out.push(blob),
@@ -204,6 +274,7 @@ impl Survey<'_> {
                 plan.logged.push(Change { subject: Subject::of_version(path.clone(), number, field), revision });
             }
             (plan.versions, highest) = (plan.versions + 1, highest.max(Some(number)));
+            live.push((finding, held.record.clone()));
             plan.null_markers.extend(finding.is_null_marker.then_some(number));
             let refers = matches!(&held.record.state, State::Object(of) if of.metadata.properties().pieces().is_some());
             if refers || path.bucket.is_hidden() {
@@ -249,12 +320,16 @@ impl Survey<'_> {
         let created = self.evidence.get(&path.bucket).and_then(|evidence| evidence.created());
         let latest = if finding.label().is_some() { time } else { time + LATE };
         let is_of_newest = created.is_none_or(|created| meant.map_or(latest >= created, |meant| meant == created));
+        (is_of_newest || is_kept_anyway) && self.is_believed(finding) && !self.is_of_other_series(path, finding)
+    }
+
+    /// Whether this blob was committed, or may have been.
+    fn is_believed(&self, finding: &Finding) -> bool {
         // A server that was killed has left its last blobs without numbers, however long ago that was.
         let run = finding.blob().map(BlobId::uploader).filter(|_| self.options.is_of_one_server);
-        let end = run.and_then(|run| self.ends.get(&run).copied()).unwrap_or(newest);
+        let end = run.and_then(|run| self.ends.get(&run).copied()).unwrap_or_else(|| self.end());
         let is_void = !self.options.believes_void_blobs && finding.blob().is_some_and(|blob| self.log.is_void(blob));
-        let is_believed = finding.label().is_some() || (time + self.options.believed_for >= end && !is_void);
-        (is_of_newest || is_kept_anyway) && is_believed && !self.is_of_other_series(path, finding)
+        finding.label().is_some() || (finding.time() + self.options.believed_for >= end && !is_void)
     }
 
     fn is_of_other_series(&self, path: &ObjectPath, finding: &Finding) -> bool {

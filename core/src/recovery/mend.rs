@@ -18,6 +18,7 @@ use crate::auth::access_key::{AccessKey, KeyId};
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::catalog::changes::{self, BucketField, Change, ChangeRequest, Entry, Fact, Subject};
+use crate::catalog::history::{BucketId, Recovered};
 use crate::catalog::rebuild::above_all;
 use crate::catalog::runs::RunRequest;
 use crate::catalog::stale::{CatalogId, UNFINISHED};
@@ -82,6 +83,16 @@ impl Survey<'_> {
         for (name, plan) in &buckets {
             outside.set_bucket(name, plan).await?;
         }
+        for (id, (entry, _)) in &self.log.deleted_buckets {
+            let wanted = buckets.get(&id.bucket).and_then(|plan| plan.wanted.as_ref());
+            let is_back = wanted.is_some_and(|wanted| BucketId::of(&wanted.record) == *id);
+            let settings = if let (Fact::Bucket(settings), false) = (&entry.fact, is_back) {
+                Some(settings.clone())
+            } else {
+                None
+            };
+            outside.recover_history(alloc::vec![Recovered::Deleted(id.clone(), settings)]).await?;
+        }
         for request in self.changes_of_keys().await? {
             outside.write(CatalogRequest::AccessKeys(request)).await?;
         }
@@ -97,6 +108,8 @@ impl Survey<'_> {
         while let plans @ [_, ..] = &*self.next_plans(&mut keys, &planned, choices, Pass::Writing)? {
             let restored: Vec<_> = plans.iter().flat_map(|plan| &plan.restored).map(|(held, _)| held.clone()).collect();
             runs.extend(restored.iter().map(|held| held.record.blob.uploader()));
+            runs.extend(plans.iter().flat_map(|plan| plan.history.kept()).map(|held| held.record.blob.uploader()));
+            outside.recover_history(plans.iter().flat_map(|plan| plan.history.second.clone()).collect()).await?;
             for some in restored.chunks(PAGE) {
                 outside.restore(some).await?;
             }
@@ -394,6 +407,7 @@ impl Outside<'_> {
 
     async fn remove(self, plan: &KeyPlan) -> Result<(), RecoveryError> {
         let path = || plan.path.clone();
+        self.recover_history(plan.history.first.clone()).await?;
         for &(version, is_logged) in &plan.removed {
             let removed = self.write(CatalogRequest::RemoveVersion { path: path(), version }).await?;
             if removed == CatalogAnswer::Locked && is_logged {

@@ -23,6 +23,7 @@ use super::{Outside, RecoveryError, Survey, garbled};
 use crate::base::address::ServerAddress;
 use crate::catalog::changes::{Entry, Fact, Subject};
 use crate::catalog::extents::Extents;
+use crate::catalog::history::Recovered;
 use crate::catalog::{CatalogAnswer, CatalogRequest, Commit, HeldBlob, State, Stored, VersionRecord, query, share};
 use crate::http::conditions::Conditions;
 use crate::object::{BlobId, Bucket, ObjectPath, VersionLabel};
@@ -97,7 +98,8 @@ impl Outside<'_> {
     /// The version of this key that has this blob in the catalog.
     async fn held_at(self, path: &ObjectPath, blob: BlobId) -> Result<Option<HeldBlob>, RecoveryError> {
         let next = self.fetch(query::blobs(None, blob.before(), 1)).await?.pop();
-        Ok(next.filter(|held| held.record.blob == blob && held.path == *path))
+        let is_live = self.kept_among(alloc::vec![blob]).await?.is_empty();
+        Ok(next.filter(|held| is_live && held.record.blob == blob && held.path == *path))
     }
 
     /// Notes that this manifest stands for the version that was shared.
@@ -135,6 +137,10 @@ impl Outside<'_> {
         let blob = part.record.blob;
         self.file(blob, "part", &Clue::Part(part.clone()))?;
         self.hand_over_entries(blob, manifest, &pieces)?;
+        // The catalog may keep a version that has returned since, and was shared then.
+        if !self.kept_among(alloc::vec![blob]).await?.is_empty() {
+            self.keep(&format!("returned {blob}"), "")?;
+        }
 
         let Some(held) = self.held_at(&path, blob).await? else { return Ok(()) };
         let refused = || RecoveryError::Refused { path: path.clone(), version: held.record.version };
@@ -191,6 +197,10 @@ impl Outside<'_> {
 
     /// Shares the blobs that the catalog still has as versions, and exchanges manifests.
     pub(super) async fn share_again(self) -> Result<(), RecoveryError> {
+        let mut returned = self.groups("returned");
+        while let Some((blob, _)) = returned.next()? {
+            self.recover_history(alloc::vec![Recovered::Returned(blob.parse().map_err(|_| garbled())?)]).await?;
+        }
         for (word, conditions) in [("unshared", Conditions::default()), ("exchanged", share::exchanging())] {
             let mut sources = self.groups(word);
             while let Some((_, lines)) = sources.next()? {

@@ -16,6 +16,7 @@ use crate::auth::identity::Name;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Batch, BucketField, Change, Entry, Fact, MIGRATED, Subject, VersionField, entries_of};
+use crate::catalog::history::{BucketId, Window};
 use crate::catalog::query;
 use crate::catalog::runs::BlobRange;
 use crate::catalog::settings_copy::Series;
@@ -41,6 +42,8 @@ pub(super) struct Log {
     pub(super) identities: BTreeMap<Name, (Entry, Origin)>,
     /// When the deleted buckets of each name were created, and when they were deleted.
     pub(super) deletions: BTreeMap<Bucket, BTreeSet<(Option<WallTime>, WallTime)>>,
+    /// Those that had an undo window.
+    pub(super) deleted_buckets: BTreeMap<BucketId, (Entry, Origin)>,
     /// The blobs that are no versions, with the revisions of their entries.
     pub(super) void: BTreeMap<BlobRange, u64>,
     /// The same blobs in ranges that do not overlap, in order.
@@ -71,7 +74,8 @@ impl Log {
     /// The latest revision of each subject about a bucket or a field of one.
     pub(super) fn revisions_of_buckets(&self) -> BTreeMap<Subject, u64> {
         let mut revisions = BTreeMap::new();
-        for (Entry { change, .. }, _) in self.buckets.values().chain(self.fields.values().flat_map(Fields::values)) {
+        let fields = self.fields.values().flat_map(Fields::values);
+        for (Entry { change, .. }, _) in self.buckets.values().chain(fields).chain(self.deleted_buckets.values()) {
             let latest = revisions.entry(change.subject.clone()).or_default();
             *latest = change.revision.max(*latest);
         }
@@ -109,9 +113,17 @@ impl Log {
                 self.buckets.entry(name.clone()).or_insert_with(|| latest.clone());
             }
         }
+        // A window may last longer than the log tells of a deletion.
+        for (id, (entry, _)) in &self.deleted_buckets {
+            if let Fact::Bucket(settings) = &entry.fact
+                && let Some(deleted) = Window::of(settings).and_then(|window| window.deleted)
+            {
+                self.deletions.entry(id.bucket.clone()).or_default().insert((settings.record.created, deleted.time));
+            }
+        }
         for (name, (entry, _)) in &self.buckets {
             let Fact::Bucket(latest) = &entry.fact else { continue };
-            // An operator has accepted a catalog from before this deletion.
+            // An operator has undone this deletion, or accepted a catalog from before it.
             if let Some(deletions) = self.deletions.get_mut(name) {
                 deletions.retain(|(created, deleted)| {
                     *created != latest.record.created || entry.change.revision <= deleted.as_millis()
@@ -144,6 +156,22 @@ impl Log {
             Subject::Identity(name) => keep_later(&mut self.identities, name, entry, origin),
             Subject::Deletion { bucket, created } => {
                 self.deletions.entry(bucket).or_default().insert((created, WallTime::from_millis(revision)));
+            }
+            Subject::DeletedBucket(id) => keep_later(&mut self.deleted_buckets, id, entry, origin),
+            Subject::Kept { id, key, version, written } => {
+                let (Fact::Kept(kept), path) = (&entry.fact, id.path(key)) else { return Ok(()) };
+                // Of two entries with one revision, either may be the later one.
+                let (line, written) = (entry.to_string(), written.as_millis());
+                outside.keep(
+                    &format!("key {path}\0kept {version} {written} {revision} {}", line.len()),
+                    &format!("kept {line}"),
+                )?;
+                let fact = if kept.is_null_marker { Fact::NullMarker } else { Fact::Version }(kept.record.clone());
+                outside.file_version(
+                    Entry { change: Change { subject: Subject::Version { path, version }, revision }, fact },
+                    None,
+                    origin,
+                )?;
             }
             Subject::Upload(_) => outside.keep_state("upload", &entry, origin)?,
             Subject::Sharing { .. } => outside.keep_state("sharing", &entry, origin)?,

@@ -2,6 +2,7 @@
 
 mod displaced;
 mod guesses;
+mod history;
 mod parts;
 mod shards;
 mod sharing;

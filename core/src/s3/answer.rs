@@ -9,6 +9,7 @@ mod upload;
 
 use alloc::string::String;
 
+pub(crate) use self::listing::ListedMetadata;
 pub use self::listing::{ListedBucket, ListedObject, ListedUpload, ListedVersion, NextVersions, Page};
 pub use self::upload::{
     Attributes, ListedPart, ObjectPartsPage, parts, parts_with_checksum, upload_completed, upload_created,

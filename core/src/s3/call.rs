@@ -16,6 +16,7 @@
 mod accept;
 mod address;
 mod bucket;
+mod listen;
 mod object;
 mod operation;
 mod other_api;
@@ -31,6 +32,7 @@ use self::address::Address;
 pub(super) use self::address::{bucket_of_host, key_of};
 pub(super) use self::bucket::continuation_token;
 pub use self::bucket::{BucketCall, ListBuckets, ListObjects, ListStart, ListUploads, ListVersions};
+pub(crate) use self::listen::{Listen, is_listening};
 pub use self::object::{ObjectCall, Overrides, PartNumber, UploadId};
 pub(super) use self::other_api::OtherApi;
 pub use self::other_api::refuse_other_apis;

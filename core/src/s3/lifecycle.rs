@@ -173,6 +173,11 @@ impl Lifecycle {
         self.enabled().filter(about_versions).map(|rule| rule.filter.prefix()).reduce(common_prefix)
     }
 
+    /// The ids of the rules that remove versions.
+    pub(crate) fn ids_that_expire(&self) -> impl Iterator<Item = &str> {
+        self.enabled().filter(|rule| rule.expiration.is_some() || rule.noncurrent.is_some()).map(|rule| &*rule.id)
+    }
+
     fn enabled(&self) -> impl Iterator<Item = &Rule> {
         self.0.iter().filter(|rule| rule.is_enabled)
     }

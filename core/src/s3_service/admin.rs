@@ -10,10 +10,13 @@
 mod apply;
 mod check;
 mod groups;
+pub(super) mod history;
 mod keys;
 mod policies;
 mod store;
 mod table;
+mod targets;
+mod undo;
 mod users;
 
 use alloc::borrow::{Cow, ToOwned as _};
@@ -183,6 +186,11 @@ impl Admin<'_> {
         let (call, host, secret) = (self.call, &self.service.host, &self.login.key.secret);
         match call.right {
             Right::Action(action) => self.require(action)?,
+            Right::OnBucket(action) => {
+                // Without the right, a client does not hear what else is wrong.
+                let bucket = self.bucket().or_else(|failure| self.require(action).and(Err(failure)))?;
+                self.service.check_right_on(self.request, self.client(), &bucket, action)?;
+            }
             Right::OwnOr(action) if self.own_name().is_none() && !call.is_read() => self.require(action)?,
             Right::Everything => self.require_everything("this")?,
             Right::OwnOr(_) | Right::Login => {}

@@ -5,9 +5,11 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::sync::Arc;
 
+use super::cause::cause_of;
 use super::{Action, Denial, Login, Request, Service};
 use crate::auth::access_key::AccessKey;
 use crate::http::refusal::Refusal;
+use crate::object::event::Source;
 use crate::routes::access::rule::{Allowed, Purpose};
 use crate::routes::access::{KeyRule, Need, refuses_other_pages};
 use crate::routes::console::SESSION_HEADER;
@@ -123,6 +125,7 @@ impl Service {
             return Err(Rejection::Undecided(doubt));
         }
         let is_sandboxed = needs_key && matches!(need, Need::Objects { .. });
+        let writer = writer.map(|writer| writer.caused_by(cause_of(request, login.as_ref(), Source::Request)));
         Ok(Admission { payload: login.map(|login| login.payload), is_sandboxed, writer })
     }
 

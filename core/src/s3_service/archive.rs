@@ -9,19 +9,21 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::auth::Client;
 use super::buckets::no_such_bucket;
 use super::copy::head_only;
+use super::list::{listing_of, with_prefix};
 use super::objects::{get_of, size_of};
-use super::policy::{Details, replaced};
+use super::policy::replaced;
 use super::sources::gone_or;
-use super::{Action, Permit, Reply, Request, Service, Source, is_reserved};
+use super::{Permit, Reply, Request, Service, Source, answer, is_reserved};
 use crate::auth::access_key::AccessKey;
 use crate::base::time::WallTime;
 use crate::catalog::listing::{ListQuery, MAX_PAGE};
 use crate::http::refusal::Refusal;
-use crate::object::{Key, ObjectPath};
+use crate::object::{Bucket, Key, ObjectPath};
 use crate::routes::console::archive::{Names, Selection, is_folder};
-use crate::s3::call::{BucketCall, ListObjects, ListStart, S3Call};
+use crate::s3::call::S3Call;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::request::RequestHead;
 
@@ -166,16 +168,9 @@ impl Archive<'_> {
     }
 
     async fn list(&mut self, query: &ListQuery) -> Result<(), S3Error> {
-        let list = ListObjects {
-            prefix: query.prefix.clone(),
-            delimiter: None,
-            start: ListStart::V2 { start_after: None, continuation: None },
-            fetch_owner: false,
-            max_keys: 1000,
-            url_encoded: false,
-        };
-        self.authorize(&S3Call::Bucket { bucket: query.bucket.clone(), call: BucketCall::List(list) }).await?;
-        let page = self.service.list(query.clone()).await?.ok_or_else(|| no_such_bucket(&query.bucket))?.page;
+        let (bucket, _) = self.authorize(listing_of(&query.bucket, &query.prefix)).await?;
+        let listed = self.service.list(ListQuery { bucket, ..query.clone() }).await?;
+        let page = listed.ok_or_else(|| no_such_bucket(&query.bucket))?.page;
         if page.objects.is_empty() && page.next.is_none() && query.after.is_none() {
             return Err(empty_folder());
         }
@@ -191,7 +186,8 @@ impl Archive<'_> {
     ) -> Result<(WallTime, u64, T), S3Error> {
         let service = self.service;
         let attempt = || async {
-            let permit = self.authorize(&get_of(path)).await?;
+            let (bucket, permit) = self.authorize(get_of(path)).await?;
+            let path = &ObjectPath { bucket, key: path.key.clone() };
             let head = service.look_at(path.clone(), permit.version, head_only()).await?;
             let size_bytes = size_of(&head.object.content);
             let properties = head.metadata.properties();
@@ -215,16 +211,14 @@ impl Archive<'_> {
         Err(replaced(ErrorCode::NoSuchVersion.into()))
     }
 
-    /// Decides with the rights that the key has now: a download may take hours.
-    async fn authorize(&self, call: &S3Call) -> Result<Permit, S3Error> {
+    /// Decides with the rights that the key has now: a download may take hours. Also returns the bucket or view to read.
+    async fn authorize(&self, mut call: S3Call) -> Result<(Bucket, Permit), S3Error> {
         if is_reserved(&self.selection.bucket) {
             return Err(ErrorCode::AccessDenied.into());
         }
         let login = self.service.login_with(self.key).await?;
-        // Policies see the prefix of a listing only if its query has that parameter.
-        let request =
-            Request { head: RequestHead { method: "GET", target: b"/?prefix", ..self.request.head }, ..*self.request };
-        Ok(self.service.authorize(&request, Some(&login), Action::of(call, Details::Head)).await?)
+        let permit = self.service.authorize_named(&with_prefix(self.request), Client(Some(&login)), &mut call).await?;
+        Ok((call.bucket().ok_or_else(answer::unexpected)?.clone(), permit))
     }
 
     fn about(&self, name: &str, error: S3Error) -> S3Error {

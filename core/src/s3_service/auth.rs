@@ -105,6 +105,11 @@ impl Login {
         self.place == SignaturePlace::Header && !self.is_version_2
     }
 
+    /// Whether it is a link of version 2, to which its holder can add MinIO's parameters without breaking the signature.
+    pub(super) fn is_old_link(&self) -> bool {
+        self.place == SignaturePlace::Query && self.is_version_2
+    }
+
     pub(super) const fn note(&self) -> Note<'_> {
         Note::Login { key: &self.key, is_root: self.is_root }
     }

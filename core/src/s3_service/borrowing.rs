@@ -16,9 +16,19 @@ use crate::s3::error::S3Error;
 impl Service {
     /// Prepares a copy in the bucket `to` to refer to the data of this source. Returns whether it may.
     pub(super) async fn borrow_data(&self, source: &VersionHead, from: &Bucket, to: &Bucket) -> Result<bool, S3Error> {
-        if source.metadata.properties().get(Properties::PIECES).is_none() && !self.is_shared_by_a_copy(source) {
+        let (view, has_extents) = (from.as_view(), source.metadata.properties().get(Properties::PIECES).is_some());
+        // To share a blob changes its version, which a view cannot do.
+        if !has_extents && (view.is_some() || !self.is_shared_by_a_copy(source)) {
             return Ok(false);
         }
+        if let Some((base, time)) = &view {
+            let live = self.learn_settings(base).await.map_err(|refusal| S3Error::from(&refusal))?;
+            // A deleted bucket can be no lender.
+            if live.is_none_or(|live| live.record.created > Some(*time)) {
+                return Ok(false);
+            }
+        }
+        let from = view.as_ref().map_or(from, |(base, _)| base);
         if from == to {
             return Ok(true);
         }

@@ -10,8 +10,9 @@ use super::{Context, Exchange, Reply, Request, Service, answer, is_reserved};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
 use crate::catalog::changes::Watched;
+use crate::catalog::outbox::Rule;
 use crate::catalog::query::{self, Deleted, Query};
-use crate::catalog::{BucketLock, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest};
+use crate::catalog::{BucketLock, BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, history};
 use crate::object::{Bucket, ObjectPath};
 use crate::s3::access::BucketGuard;
 use crate::s3::access::{Need, denied};
@@ -21,6 +22,7 @@ use crate::s3::body::{CreateBucket, Versioning};
 use crate::s3::call::{BucketCall, BucketSetting, ListBuckets, S3Call, SettingAction};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::lifecycle;
+use crate::s3::notification;
 use crate::s3::request::RequestHead;
 use crate::s3_service::unused_bucket;
 
@@ -29,8 +31,8 @@ const REGION_HEADER: &str = "x-amz-bucket-region";
 impl Service {
     /// Sends a request to the catalog. It fails with an unknown outcome if what it changes is not in the change log.
     pub(super) async fn ask_catalog(&self, what: CatalogRequest) -> Result<CatalogAnswer, S3Error> {
-        let is_logged = Watched::of(&what).is_some();
-        let answer = self.ask_machine(what).await?;
+        let is_logged = Watched::of(history::unwrapped(&what).0).is_some() || history::is_change(&what);
+        let answer = self.ask_machine(self.attributed(what)).await?;
         if is_logged {
             self.log_for_client().await?;
         }
@@ -161,9 +163,14 @@ impl Service {
                            write the whole bucket.";
             return Err(S3Error::new(ErrorCode::AccessDenied).with_message(message));
         }
-        let steps = self.in_steps();
+        let (steps, window) = (self.in_steps(), self.first_window(cx, &bucket)?);
         let is_new = steps.query(query::create_bucket(bucket.clone())).await?;
-        self.after_steps(steps.set_up(&bucket, is_new, wanted, has_locks).await).await?;
+        let rest = async {
+            let is_first = is_new || (!window.is_zero() && steps.is_hidden(&bucket).await?);
+            steps.set_up(&bucket, is_new, wanted, has_locks).await?;
+            steps.open_first_window(&bucket, is_first, window).await
+        };
+        self.after_steps(rest.await).await?;
         Ok(answer::empty(200).header("location", &format!("/{bucket}")))
     }
 
@@ -257,6 +264,12 @@ impl Service {
                 self.configure_locks(bucket, lock).await?;
                 return Ok(answer::empty(200));
             }
+            (BucketSetting::Notification, SettingAction::Get) => {
+                return Ok(answer::xml(notification::to_xml(&Rule::all_of(&settings))));
+            }
+            (BucketSetting::Notification, SettingAction::Put) => {
+                return self.set_event_rules(&settings, &cx.document().await?).await;
+            }
             (_, SettingAction::Get) => {
                 if let Some(kept) = settings.get(setting.name()) {
                     return Ok(with_headers_of(setting, answer::xml(kept.to_owned())));
@@ -323,7 +336,13 @@ impl Unfinished {
 }
 
 pub(super) fn no_such_bucket(bucket: &Bucket) -> S3Error {
-    S3Error::new(ErrorCode::NoSuchBucket).with("BucketName", bucket.to_string())
+    let error = S3Error::new(ErrorCode::NoSuchBucket);
+    match bucket.as_view() {
+        Some((base, _)) => {
+            error.with_message(format!("The undo window of {base} no longer has the time of this view."))
+        }
+        None => error.with("BucketName", bucket.to_string()),
+    }
 }
 
 #[cfg(test)]

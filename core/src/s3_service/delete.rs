@@ -121,10 +121,11 @@ impl Service {
     async fn mark_deleted(&self, path: &ObjectPath, conditions: Conditions) -> Result<Deleted, S3Error> {
         let mode = self.settings(&path.bucket).await?.record.rules().mode();
         let path = path.clone();
-        let operation = match mode {
+        let mut operation = match mode {
             None => VersionOperation::Delete { path: path.clone(), conditions },
             Some(_) => VersionOperation::MarkDeleted { path: path.clone(), conditions },
         };
+        self.attribute(&mut operation);
         let version = match answer::granted(self.host.ask(operation).await) {
             Ok(VersionResponse::Deleted { version }) => version,
             Ok(_) => return Err(answer::unexpected()),
@@ -170,11 +171,12 @@ impl Service {
         }
         let found = self.find_version(path, WhichVersion::Number(version)).await?;
         let is_marker = found.is_some_and(|found| found.content.is_none());
-        let operation = if bypasses {
+        let mut operation = if bypasses {
             VersionOperation::RemoveGoverned { path: path.clone(), version }
         } else {
             VersionOperation::Remove { path: path.clone(), version }
         };
+        self.attribute(&mut operation);
         let removed = answer::granted(self.host.ask(operation).await);
         // A version that is gone may have been removed by an earlier attempt of this client.
         if removed.as_ref().err().is_none_or(|error| error.code() == ErrorCode::NoSuchVersion) {

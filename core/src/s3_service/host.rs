@@ -20,6 +20,7 @@ use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, VersionHead, VersionOperation};
 use crate::auth::access_key::{AccessKey, SecretKey};
 use crate::auth::openid::{IdToken, PublicKey, WebUrl};
+use crate::auth::target::Target;
 use crate::base::checksum::Checksum;
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
@@ -30,7 +31,7 @@ use crate::s3::body::ObjectToDelete;
 use crate::s3::body_check::BodySums;
 use crate::s3::checksum::{ChecksumAlgorithm, S3Checksum};
 use crate::s3::encryption::Salt;
-use crate::s3::error::S3Error;
+use crate::s3::error::{ErrorCode, S3Error};
 
 /// One API server: its [state machine](crate::api_server::ApiServer), its clocks, and the bytes of stored objects.
 pub trait Host: Send + Sync {
@@ -92,6 +93,12 @@ pub trait Host: Send + Sync {
     /// Calls a provider of single sign-on, and returns the status and at most 1 MiB of body. It follows no redirect.
     #[doc(hidden)]
     fn fetch(&self, _request: Fetch) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
+        Box::pin(ready(Err("this server calls no other".into())))
+    }
+
+    /// Sends one message, and waits until the target has acknowledged it. It follows no redirect. The error has no secret.
+    #[doc(hidden)]
+    fn send_event<'a>(&'a self, _target: &'a Target, _body: String) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(ready(Err("this server calls no other".into())))
     }
 
@@ -179,6 +186,16 @@ pub trait Exchange: RequestBody {
     /// # Errors
     /// [`Refusal::Busy`] if there is none.
     fn take_place(&mut self) -> Result<(), Refusal>;
+
+    /// Like [`take_place`](Self::take_place), for a client that listens for events. A driver that has such slots also
+    /// [relays events](super::Service::relay_events).
+    ///
+    /// # Errors
+    /// If there is none.
+    #[doc(hidden)]
+    fn take_listener_place(&mut self) -> Result<(), S3Error> {
+        Err(S3Error::new(ErrorCode::NotImplemented).with_message("This server streams no events. List the bucket."))
+    }
 
     /// Stores what [`ReceivedBody::take`] yields as a new version. The driver [describes](super::describe_body) the body
     /// to the state machine before a copy is complete.

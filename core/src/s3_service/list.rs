@@ -1,24 +1,57 @@
 //! Lists objects.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use super::auth::Client;
 use super::buckets::no_such_bucket;
-use super::{Reply, Service, answer};
+use super::policy::Details;
+use super::{Context, Reply, Request, Service, answer, listed_metadata};
 use crate::catalog::listing::{ListQuery, TaggedPage};
 use crate::catalog::query;
 use crate::object::Bucket;
 use crate::s3::answer::{ListedObject, Page};
-use crate::s3::call::ListObjects;
+use crate::s3::call::{BucketCall, ListObjects, ListStart, S3Call};
 use crate::s3::error::S3Error;
+use crate::s3::request::RequestHead;
+
+/// The call that lists all keys with this prefix.
+pub(super) fn listing_of(bucket: &Bucket, prefix: &str) -> S3Call {
+    let list = ListObjects {
+        prefix: prefix.into(),
+        delimiter: None,
+        start: ListStart::V2 { start_after: None, continuation: None },
+        fetch_owner: false,
+        max_keys: 1000,
+        url_encoded: false,
+    };
+    S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::List(list) }
+}
+
+/// Policies see the prefix of a listing only if its query has that parameter.
+pub(super) const fn with_prefix<'a>(request: &Request<'a>) -> Request<'a> {
+    Request { head: RequestHead { method: "GET", target: b"/?prefix", ..request.head }, ..*request }
+}
 
 impl Service {
-    pub(super) async fn list_objects(&self, bucket: &Bucket, list: &ListObjects) -> Result<Reply, S3Error> {
+    pub(super) async fn list_objects(
+        &self,
+        cx: &mut Context<'_>,
+        bucket: &Bucket,
+        list: &ListObjects,
+    ) -> Result<Reply, S3Error> {
+        let name = self.name_for_client(cx.request, bucket);
         let Some(query) = list.query(bucket) else {
             self.require_bucket(bucket).await?;
             let page = Page { entries: &[], prefixes: &[], next: None };
-            return Ok(answer::xml(list.answer(bucket, &self.owner, &page)));
+            return Ok(answer::xml(list.answer(&name, &self.owner, &page)));
         };
         let tagged = self.list(query).await?.ok_or_else(|| no_such_bucket(bucket))?;
+        let mut metadata = Vec::new();
+        if listed_metadata::is_wanted(cx.request) {
+            let listed = tagged.page.objects.iter().map(|object| (&object.key, object.version, None)).collect();
+            metadata = Box::pin(self.listed_metadata((cx.request, cx.client), bucket, listed)).await?;
+        }
         let now = self.host.time_of_day();
         let entries: Vec<_> = tagged
             .contents()
@@ -32,7 +65,18 @@ impl Service {
             })
             .collect();
         let page = Page { entries: &entries, prefixes: &tagged.page.prefixes, next: tagged.page.next.as_deref() };
-        Ok(answer::xml(list.answer(bucket, &self.owner, &page)))
+        Ok(answer::xml(list.answer_with(&name, &self.owner, &page, &metadata)))
+    }
+
+    /// Checks that the client could list all keys with this prefix.
+    pub(super) async fn may_list(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        bucket: &Bucket,
+        prefix: &str,
+    ) -> Result<(), S3Error> {
+        self.check_call(&with_prefix(request), client, &listing_of(bucket, prefix), Details::Head, None).await.map(drop)
     }
 
     /// A page of a listing. `None` if the bucket does not exist.

@@ -105,7 +105,14 @@ impl Service {
         let member = match &reader.record(Name::Key(id.clone())).await?.identity {
             Some(Identity::User(user)) => Some(reader.user(&id, user).await?),
             Some(Identity::ServiceAccount(account)) => reader.service_account(&id, account).await?,
-            Some(Identity::Group(_) | Identity::Policy(_) | Identity::Tokens(_)) | None => None,
+            Some(
+                Identity::Group(_)
+                | Identity::Policy(_)
+                | Identity::Tokens(_)
+                | Identity::Target(_)
+                | Identity::Progress(_),
+            )
+            | None => None,
         };
         Ok(member.map(|member| reader.finish(member, None)))
     }

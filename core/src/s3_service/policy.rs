@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 
 use super::auth::Client;
 use super::copy::head_only;
+use super::views::View;
 use super::{Context, Head, Login, Reply, Request, Service, answer, read_call};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
@@ -155,7 +156,7 @@ impl Service {
     ) -> Result<Permit, Denial> {
         match action.0 {
             Kind::Call(call, details) => {
-                self.check_call(request, Client(login), call, details).await.map_err(Denial::S3)
+                self.check_call(request, Client(login), call, details, None).await.map_err(Denial::S3)
             }
             Kind::Route(need) => {
                 Box::pin(self.check_route(request, Client(login), need)).await.map(|()| Permit::default())
@@ -167,10 +168,16 @@ impl Service {
     /// out, the answer is yes: the request itself then gets the reason.
     pub async fn would_allow(&self, request: &Request<'_>, key: &Arc<AccessKey>, method: &str, target: &str) -> bool {
         let head = RequestHead { method, target: target.as_bytes(), headers: &[] };
-        let Ok(call) = read_call(&head, &[]) else { return false };
+        let Ok(mut call) = read_call(&head, &[]) else { return false };
         let (request, Ok(login)) = (Request { head, ..*request }, self.login_with(key).await) else { return true };
-        let decided = self.authorize(&request, Some(&login), Action::of(&call, Details::Head)).await;
-        decided.err().is_none_or(|denial| S3Error::from(denial).code() != ErrorCode::AccessDenied)
+        let client = Client(Some(&login));
+        let decide = async {
+            if let Some(bucket) = call.bucket().filter(|_| call.writes()) {
+                self.refuse_view(client, bucket).await?;
+            }
+            self.authorize_named(&request, client, &mut call).await
+        };
+        decide.await.err().is_none_or(|error| error.code() != ErrorCode::AccessDenied)
     }
 
     /// What a policy knows about a request with this head, before anything about its object is added.
@@ -311,7 +318,7 @@ impl Service {
     ) -> Result<Result<String, String>, S3Error> {
         let need = Need::of(call).ok_or_else(answer::unexpected)?;
         let service = self.for_write(need.bucket()).await?;
-        let (settings, seen) = (service.settings(need.bucket()).await?, self.look_at_object(&need).await?.ok());
+        let (settings, seen) = (service.settings(need.bucket()).await?, self.look_at_object(&need, None).await?.ok());
         let context = RequestContext {
             existing_tags: seen.as_ref().map(|seen| &seen.tags),
             existing_acl: seen.as_ref().map(|seen| &seen.acl),
@@ -323,7 +330,7 @@ impl Service {
             settings.get(BucketSetting::Policy.name()),
             &context,
         );
-        match service.check_call(request, client, call, Details::Head).await {
+        match service.check_call(request, client, call, Details::Head, None).await {
             Ok(Permit { only_adds: true, .. }) if seen.is_some() => Ok(Err(would_destroy().message().into())),
             Ok(_) => Ok(Ok(why)),
             Err(error) if error == would_destroy() => Ok(Err(error.message().into())),
@@ -353,16 +360,18 @@ impl Service {
         }
     }
 
-    /// A call that deletes several objects needs another decision about each.
+    /// A call that deletes several objects needs another decision about each. `view` is what the call reads in place of
+    /// the bucket that it names: for a copy, in place of that of its source.
     ///
     /// # Errors
     /// `AccessDenied`; `NoSuchBucket`; if an object to read is missing; or if the catalog fails.
-    async fn check_call(
+    pub(super) async fn check_call(
         &self,
         request: &Request<'_>,
         client: Client<'_>,
         call: &S3Call,
         details: Details<'_>,
+        view: Option<&View>,
     ) -> Result<Permit, S3Error> {
         let grants = client.grants();
         let Some(need) = Need::of(call) else {
@@ -386,7 +395,11 @@ impl Service {
             call.writes() && matches!(call, S3Call::Bucket { call: BucketCall::Setting { .. }, .. });
         for (need, is_source) in [(Some(&need), false), (source_need.as_ref(), true)] {
             let Some(need) = need else { continue };
-            let settings = self.settings(need.bucket()).await?;
+            let viewed = view.filter(|_| is_source == source_need.is_some());
+            let settings = match viewed.and_then(|view| view.former.clone()) {
+                Some(former) => former,
+                None => self.settings(need.bucket()).await?,
+            };
             let guard = settings.guard();
             // Most requests need nothing more.
             let is_within = client.access().is_some_and(|access| guard.is_within(need, access));
@@ -400,12 +413,12 @@ impl Service {
                 || guard.hides_by_tags(need)
                 || (!is_within && guard.asks_for_acl(need));
             if asks && !is_source {
-                object = Some(Box::pin(self.look_at_object(need)).await?);
+                object = Some(Box::pin(self.look_at_object(need, viewed)).await?);
             }
             if let Some(need) = source_need.as_ref().filter(|_| copies_tags || (asks && is_source))
                 && source.is_none()
             {
-                source = Some(Box::pin(self.look_at_object(need)).await?);
+                source = Some(Box::pin(self.look_at_object(need, view)).await?);
             }
             let found = |seen: &Option<Seen>| seen.as_ref().and_then(|seen| seen.as_ref().ok()).cloned();
             let existing = found(if is_source { &source } else { &object });
@@ -444,7 +457,7 @@ impl Service {
 
                 Details::Head | Details::Tags(_) | Details::Lock(_) => check(&request.head),
             };
-            if tells_missing && Box::pin(self.look_at_object(need)).await?.is_err() {
+            if tells_missing && Box::pin(self.look_at_object(need, viewed)).await?.is_err() {
                 return Err(ErrorCode::NoSuchKey.into());
             }
             checked?;
@@ -470,8 +483,9 @@ impl Service {
     }
 
     /// Reads the tags and the access control list of the object or unfinished upload that a call is about.
-    async fn look_at_object(&self, need: &Need<'_>) -> Result<Seen, S3Error> {
-        let Some((path, version)) = need.object() else { return Ok(Err(ErrorCode::NoSuchKey.into())) };
+    async fn look_at_object(&self, need: &Need<'_>, view: Option<&View>) -> Result<Seen, S3Error> {
+        let Some((mut path, version)) = need.object() else { return Ok(Err(ErrorCode::NoSuchKey.into())) };
+        path.bucket = view.map_or(path.bucket, |view| view.at.clone());
         let looked = match need.upload() {
             Some(upload) => self.find_upload(upload, &path).await.map(|upload| (Version::FIRST, upload.metadata)),
             None => self.look_at_version(&path, version).await.map(|(head, _)| (head.version, head.metadata)),

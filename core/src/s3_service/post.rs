@@ -6,10 +6,12 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
 use super::auth::Client;
+use super::cause::cause_of;
 use super::policy::Details;
 use super::{Action, Context, Exchange, Note, Permit, Proof, ReceivedBody, Reply, Request, Service};
 use crate::api_server::messages::versions::NewVersion;
 use crate::http::conditions::Conditions;
+use crate::object::event::Source;
 use crate::object::{Bucket, ObjectPath};
 use crate::s3::acl::{Acl, CannedAcl};
 use crate::s3::call::{ObjectCall, S3Call};
@@ -68,7 +70,8 @@ impl Service {
             None => None,
         };
         login.iter().for_each(|login| exchange.note(login.note()));
-        let writer = self.for_write(&path.bucket).await?;
+        self.refuse_view(Client(login.as_ref()), &path.bucket).await?;
+        let writer = self.for_write(&path.bucket).await?.caused_by(cause_of(request, login.as_ref(), Source::Form));
         writer.authorize(request, login.as_ref(), Action::of(&call, Details::Form(form))).await?;
         let lengths = match &login {
             Some(login) => Policy::read(&login.form_policy)?.check(form, &path.bucket, self.host.time_of_day())?,

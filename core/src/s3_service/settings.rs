@@ -11,7 +11,7 @@ use alloc::sync::Arc;
 use core::ops::Deref;
 
 use super::buckets::no_such_bucket;
-use super::{Service, answer, is_reserved};
+use super::{Service, answer, is_reserved, views};
 use crate::api_server::messages::ApiResponse;
 use crate::api_server::messages::versions::{NewVersion, VersionOperation, VersionResponse};
 use crate::base::time::Instant;
@@ -59,7 +59,7 @@ struct Parsed {
 
 impl KnownSettings {
     /// Parses the settings, unless they are the same as `before`.
-    fn new(settings: BucketSettings, before: Option<&Self>) -> Self {
+    pub(super) fn new(settings: BucketSettings, before: Option<&Self>) -> Self {
         let parse = || {
             let text = |setting: BucketSetting| settings.get(setting.name()).map(str::as_bytes);
             Arc::new(Parsed {
@@ -136,7 +136,10 @@ impl RememberedSettings {
 impl Service {
     /// Forgets the settings of a bucket, because it was changed or deleted.
     pub(super) fn forget_settings(&self, bucket: &Bucket) {
-        self.host.state(|state| state.settings.forget(bucket));
+        self.host.state(|state| {
+            state.settings.forget(bucket);
+            views::forget(&mut state.views, bucket);
+        });
     }
 
     /// The service for one request that writes to this bucket. It has the [`settings`](Self::settings) that the bucket has
@@ -226,11 +229,12 @@ impl Service {
         Ok(Some(settings))
     }
 
-    /// Adds to a new object what it gets from its bucket, so that the state machine need not look that up.
+    /// Adds to a new object its cause, and what it gets from its bucket, so that the state machine need not look that up.
     pub(super) async fn marked(&self, mut new: NewVersion) -> Result<NewVersion, S3Error> {
         if !is_reserved(&new.path.bucket) {
             let settings = self.settings(&new.path.bucket).await?;
             new.prepare_for(&settings.record);
+            self.attribute_commit(&mut new.conditions);
         }
         Ok(new)
     }

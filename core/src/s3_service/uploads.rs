@@ -17,7 +17,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::buckets::no_such_bucket;
 use super::encryption::with_encryption_headers;
-use super::{Reply, Service, answer};
+use super::{Reply, Request, Service, answer};
 use crate::api_server::messages::versions::{VersionOperation, VersionResponse};
 use crate::base::time::WallTime;
 use crate::catalog::extents::is_upload_id;
@@ -163,10 +163,18 @@ impl Service {
     }
 
     /// Lists the unfinished uploads to a bucket.
-    pub(super) async fn list_uploads(&self, bucket: &Bucket, list: &ListUploads) -> Result<Reply, S3Error> {
+    pub(super) async fn list_uploads(
+        &self,
+        request: &Request<'_>,
+        bucket: &Bucket,
+        list: &ListUploads,
+    ) -> Result<Reply, S3Error> {
         self.require_bucket(bucket).await?;
-        self.adopt_all(bucket).await?;
         let mut listing = UploadListing::new(list);
+        if bucket.as_view().is_some() {
+            return Ok(answer::xml(listing.answer(&self.name_for_client(request, bucket))));
+        }
+        self.adopt_all(bucket).await?;
         let mut next = Some(listing.first_query(bucket));
         while let Some(query) = next {
             let page = self.query(query::uploads(query.clone())).await?;

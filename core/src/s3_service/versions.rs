@@ -1,12 +1,13 @@
 //! Versions as S3 clients see them: their ids, delete markers, and listings.
 
 use alloc::borrow::ToOwned as _;
+use alloc::boxed::Box;
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
 
 use super::buckets::no_such_bucket;
 use super::locks::as_state;
-use super::{Reply, Service, answer};
+use super::{Context, Reply, Service, answer, listed_metadata};
 use crate::api_server::messages::versions::VersionHead;
 use crate::catalog::listing::ListQuery;
 use crate::catalog::version_listing::{ListedVersion, VersionMarker, VersionPage, VersionQuery, WhichVersion};
@@ -88,7 +89,12 @@ impl Service {
         error.with("DeleteMarker", "true").with("VersionId", id.as_str().to_owned())
     }
 
-    pub(super) async fn list_versions(&self, bucket: &Bucket, list: &ListVersions) -> Result<Reply, S3Error> {
+    pub(super) async fn list_versions(
+        &self,
+        cx: &mut Context<'_>,
+        bucket: &Bucket,
+        list: &ListVersions,
+    ) -> Result<Reply, S3Error> {
         let rules = self.current_settings(bucket).await?.record.rules();
         let page = if list.max_keys == 0 {
             VersionPage::default()
@@ -100,6 +106,11 @@ impl Service {
         };
         let now = self.host.time_of_day();
         let ids: Vec<_> = page.versions.iter().map(|listed| VersionId::of(listed.version, listed.is_null)).collect();
+        let mut metadata = Vec::new();
+        if listed_metadata::is_wanted(cx.request) {
+            let listed = page.versions.iter().zip(&ids).map(|(one, id)| (&one.key, one.version, Some(id))).collect();
+            metadata = Box::pin(self.listed_metadata((cx.request, cx.client), bucket, listed)).await?;
+        }
         let entries: Vec<_> = page
             .versions
             .iter()
@@ -115,7 +126,8 @@ impl Service {
         // The number, even for the version `null`: that one may have been replaced when the next page is requested.
         let next_id = page.next.as_ref().and_then(|next| next.version).map(|version| VersionId::of(version, false));
         let next = page.next.as_ref().map(|next| NextVersions { key: &next.key, version: next_id.as_ref() });
-        Ok(answer::xml(list.answer(bucket, &self.owner, &Page { entries: &entries, prefixes: &page.prefixes, next })))
+        let page = Page { entries: &entries, prefixes: &page.prefixes, next };
+        Ok(answer::xml(list.answer_with(&self.name_for_client(cx.request, bucket), &self.owner, &page, &metadata)))
     }
 
     async fn version_query(&self, bucket: &Bucket, list: &ListVersions) -> Result<VersionQuery, S3Error> {

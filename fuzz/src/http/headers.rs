@@ -33,6 +33,7 @@ pub fn headers(data: &[u8]) {
             check_selection(&Selection { conditions: conditions.clone(), range, head_only: false });
         }
         check_tokens(value);
+        let _time_or_error = value.parse::<lode_core::s3::timestamp::Timestamp>();
         let _login_or_none = BasicLogin::read(value);
     }
 }

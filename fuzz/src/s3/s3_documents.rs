@@ -1,5 +1,6 @@
 //! The XML documents that S3 clients send, and the form with which the console asks for a zip.
 
+use lode_core::catalog::outbox::Rule;
 use lode_core::catalog::{BucketLock, Lock, LockChange};
 use lode_core::object::Properties;
 use lode_core::routes::console::archive::{Names, Selection};
@@ -7,6 +8,7 @@ use lode_core::s3::acl::{Acl, User};
 use lode_core::s3::body::{CompleteUpload, CreateBucket, DeleteObjects, MAX_DELETED_KEYS, Versioning};
 use lode_core::s3::call::{BucketSetting, Owner};
 use lode_core::s3::cors::{CorsRules, CrossOrigin, MAX_CORS_RULES};
+use lode_core::s3::notification;
 use lode_core::s3::request::RequestHead;
 use lode_core::s3::tags::Tags;
 use lode_core::s3::website::{Route, Visit, Website};
@@ -27,6 +29,10 @@ pub fn s3_documents(data: &[u8]) {
     }
     if let Ok(rules) = CorsRules::read(data) {
         check_rules(rules);
+    }
+    if let Ok(rules) = notification::read(data) {
+        assert_eq!(notification::read(notification::to_xml(&rules).as_bytes()).as_ref(), Ok(&rules));
+        assert_eq!(Rule::all_in(&Rule::text_of(&rules)), Some(rules));
     }
     if let Ok(site) = Website::read(data) {
         check_site(site);

@@ -1,6 +1,7 @@
 // What all pages of a bucket have at their top.
 
 import { bucketPage, folderPage } from "../lib/address.js";
+import { may as mayAdminister } from "../lib/admin.js";
 import { h, name, objectName } from "../lib/dom.js";
 import { isOperator } from "../lib/http.js";
 import { rights, target } from "../lib/s3.js";
@@ -10,6 +11,7 @@ import { heading } from "../lib/widgets.js";
 
 const TABS = {
   "": "Objects",
+  history: "History",
   settings: "Settings",
   access: "Access",
   lifecycle: "Lifecycle",
@@ -42,7 +44,7 @@ export async function showTab(page, tab, ...content) {
 /** Which tabs are of use. Those that it leaves out are. @param {import("../app.js").Page} page @returns {Promise<Record<string, boolean>>} */
 async function openTabs({ bucket, session, signal }) {
   if (isOperator(session)) return {};
-  if (!session.member) return { uploads: session.key.rights !== "read-only" };
+  if (!session.member) return { history: false, uploads: session.key.rights !== "read-only" };
   /** @param {string} which @returns {[string, string]} */
   const read = (which) => ["GET", target(bucket, "", { [which]: "" })];
   const tabs = { access: read("policy"), lifecycle: read("lifecycle"), cors: read("cors"), uploads: read("uploads") };
@@ -50,15 +52,16 @@ async function openTabs({ bucket, session, signal }) {
     { ...tabs, versioning: read("versioning"), lock: read("object-lock"), encryption: read("encryption") },
     signal,
   );
-  return { ...may, settings: versioning && lock && encryption };
+  const history = mayAdminister(session, "GetUndoWindow") && mayAdminister(session, "GetHistory");
+  return { ...may, history, settings: versioning && lock && encryption };
 }
 
 /** Links to the bucket and to each folder down to this one. @param {string} bucket @param {string} prefix */
-export function crumbs(bucket, prefix) {
+export function crumbs(bucket, prefix, addressOf = (/** @type {string} */ folder) => folderPage(bucket, folder)) {
   const folders = prefix.match(/[^/]*\//g) ?? [];
   const links = folders.map((folder, at) => {
     const shown = folder === "/" ? h("i", {}, "no name") : objectName(folder.replace(/\/$/, ""));
-    return h("a", { href: folderPage(bucket, folders.slice(0, at + 1).join("")) }, shown);
+    return h("a", { href: addressOf(folders.slice(0, at + 1).join("")) }, shown);
   });
-  return h("nav", { class: "crumbs", "aria-label": "Folders" }, h("a", { href: bucketPage(bucket) }, bucket), links);
+  return h("nav", { class: "crumbs", "aria-label": "Folders" }, h("a", { href: addressOf("") }, bucket), links);
 }

@@ -48,6 +48,7 @@ import { Failure, call, repeat } from "../lib/http.js";
  * @property {{ warning: string } | null} shortfall
  * @property {{ servers: Told[] } | null} strangers
  * @property {Upkeep | null} upkeep
+ * @property {import("../history/windows.js").UndoWindow[] | null} [undo]
  * @property {Told[]} data_servers
  * @property {Told[]} gone
  * @property {string[]} absent

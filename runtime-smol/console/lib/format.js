@@ -47,3 +47,15 @@ export function moment(when) {
 export function sentence(text) {
   return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? "" : ".");
 }
+
+const SECOND = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
+
+/** A time or a span, to the second and in the browser's zone. @param {number} from @param {number} [until] */
+export function exactly(from, until = from) {
+  return SECOND.formatRange(from, until);
+}
+
+/** A time as the server reads it. @param {number} ms */
+export function iso(ms) {
+  return new Date(ms).toISOString();
+}

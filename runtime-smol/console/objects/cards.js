@@ -106,7 +106,7 @@ export function versionsCard({ refresh, signal }, place, first, may) {
       const action = () => s3("DELETE", targetOf(one)).then(toCurrent);
       const told = isMarker
         ? "This is a delete marker. Without it, the version before it counts again."
-        : "Its content is gone for good.";
+        : "Its content is gone for good, unless the bucket has an undo window.";
       ask({ title: `Remove ${about}?`, submit: "Remove", isDangerous: true, action }, h("p", {}, told));
     };
     const link = h("a", { href: objectPage(isLatest ? { ...place, version: undefined } : one) }, moment(modified));

@@ -191,7 +191,7 @@ export async function restore(version, done) {
   if (text(await setting(version.bucket, "versioning"), "Status") === "Enabled") return action();
   const warning = notice(
     "warning",
-    "Versioning is suspended. What was written under this name since then is overwritten for good.",
+    "Versioning is suspended. What was written under this name since then is overwritten for good, unless the bucket has an undo window.",
   );
   ask({ title: "Restore this version?", submit: "Restore", isDangerous: true, action }, warning);
 }

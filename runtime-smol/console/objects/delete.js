@@ -1,5 +1,6 @@
 // Deleting objects, folders and buckets. Each first counts what would go, and then asks.
 
+import { undoPromise } from "../history/windows.js";
 import { h, objectName } from "../lib/dom.js";
 import { counted, size } from "../lib/format.js";
 import { dialog, field, input } from "../lib/forms.js";
@@ -27,15 +28,18 @@ const NOT_IN_XML = /(?![\t\n\r])[\p{Cc}\ufffe\uffff]/u;
 /** @param {string} bucket @param {Item[]} items @param {() => void} done It is also called if only some are deleted. */
 export async function deleteObjects(bucket, items, done) {
   const shown = dialog(["Delete ", titleOf(items), "?"]);
-  const [tally, versioning] = await Promise.all([
+  const [tally, versioning, promise] = await Promise.all([
     count(shown, objectsOf(bucket, items, shown.signal)),
     unless(setting(bucket, "versioning"), 403),
+    undoPromise(bucket),
   ]);
   if (!tally) return;
   if (!tally.count) return nothingToDo(shown, "There is nothing to delete: all of it is deleted already.");
   const work = (/** @type {Job} */ job) => removeAll(bucket, objectsOf(bucket, items, job.signal), tally, job);
   const outcome =
-    text(versioning, "Status") === "Enabled" ? "The bucket keeps versions, so you can undo this." : "You cannot undo this.";
+    text(versioning, "Status") === "Enabled"
+      ? "The bucket keeps versions, so you can undo this."
+      : (promise ?? "You cannot undo this.");
   const named = items.slice(0, NAMED).map(({ key }) => h("li", {}, objectName(key)));
   const which =
     items.length > 1 &&
@@ -63,7 +67,11 @@ export async function deleteBucket(bucket) {
   async function* only(areMarkers) {
     for await (const entries of all()) yield entries.filter(({ isMarker }) => isMarker === areMarkers);
   }
-  const [tally, locks] = await Promise.all([count(shown, all()), unless(setting(bucket, "object-lock"), 403)]);
+  const [tally, locks, promise] = await Promise.all([
+    count(shown, all()),
+    unless(setting(bucket, "object-lock"), 403),
+    undoPromise(bucket),
+  ]);
   if (!tally) return;
   const typed = input("", { required: true });
   const work = async (/** @type {Job} */ job) => {
@@ -77,13 +85,13 @@ export async function deleteBucket(bucket) {
     return `The bucket ${bucket} is deleted.`;
   };
   const done = (/** @type {boolean} */ isComplete) => isComplete && location.assign("#/buckets");
-  const warning = `This removes ${counted(tally.count, "object or version", "objects and versions")} with ${size(tally.bytes)}. You cannot undo it.`;
+  const warning = `This removes ${counted(tally.count, "object or version", "objects and versions")} with ${size(tally.bytes)}. ${promise ?? "You cannot undo it."}`;
   const content = tally.count
     ? [
         notice("bad", warning, locks && " If a version is locked, it stays with the bucket, and all others still go."),
         field("Type the name of the bucket", typed),
       ]
-    : h("p", {}, "It is empty. Its settings go with it.");
+    : h("p", {}, "It is empty. Its settings go with it. ", promise);
   offer(shown, { submit: "Delete the bucket", verb: "deleted", isDangerous: true, work, done }, content);
 }
 

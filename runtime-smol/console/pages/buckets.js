@@ -1,7 +1,8 @@
 // The list of buckets.
 
+import { deletedBuckets, lengthOf, readWindows, shortening, windowOffer } from "../history/windows.js";
 import { bucketPage } from "../lib/address.js";
-import { placesOf } from "../lib/admin.js";
+import { may as mayAdminister, placesOf } from "../lib/admin.js";
 import { fill, h } from "../lib/dom.js";
 import { moment, number, size } from "../lib/format.js";
 import { ask, checkbox, field, input } from "../lib/forms.js";
@@ -18,17 +19,22 @@ import { badge, button, empty, gauge, heading, table } from "../lib/widgets.js";
 const MOST_ROWS = 500;
 
 /** @param {Page} page */
-export async function open({ session, signal, show }) {
+export async function open(page) {
+  const { session, signal, show } = page;
   const { key, member } = session;
   /** @template Row @param {string} address @returns {Promise<Row[]>} */
   const forOperators = async (address) =>
     isOperator(session) ? /** @type {{ buckets: Row[] }} */ (await call("GET", address, { signal })).buckets : [];
-  /** @type {[Element | null, Size[], Settings[]]} */
-  const [listing, sizes, settings] = await Promise.all([
+  /** @type {[Element | null, Size[], Settings[], import("../history/windows.js").Windows | null]} */
+  const [listing, sizes, settings, undo] = await Promise.all([
     unless(xml("GET", "/", { signal }), 403),
     forOperators("buckets?sizes"),
     forOperators("buckets"),
+    mayAdminister(session, "GetUndoWindow") ? readWindows(page) : null,
   ]);
+  const windows = undo?.windows ?? [];
+  const windowOf = new Map(windows.filter(({ deleted }) => !deleted).map((window) => [window.bucket, window]));
+  const offer = () => (undo && mayAdminister(session, "SetUndoWindow") ? windowOffer(undo.default_seconds) : null);
   const [sizeOf, settingsOf] = [new Map(sizes.map((row) => [row.name, row])), new Map(settings.map((row) => [row.name, row]))];
   const buckets = [...(listing?.getElementsByTagName("Bucket") ?? [])].map((bucket) => ({
     name: text(bucket, "Name"),
@@ -37,17 +43,22 @@ export async function open({ session, signal, show }) {
   const mayCreate = member
     ? member.may_everything || (await mayCreateSome(session, buckets, signal))
     : key.rights !== "read-only" && (key.buckets.length ? key.buckets.length > buckets.length : !key.prefixes.length);
-  const create = () => mayCreate && button("Create a bucket", createBucket, { icon: "plus", kind: "primary" });
+  const create = () => mayCreate && button("Create a bucket", () => createBucket(offer()), { icon: "plus", kind: "primary" });
 
   /** @type {Parameters<typeof table>[0]} */
   const columns = isOperator(session) ? [["Name"], ["Objects", "number wide"], ["Size", "number"]] : [["Name"]];
   const row = (/** @type {typeof buckets[0]} */ { name, created }) => {
-    const [held, set] = [sizeOf.get(name), settingsOf.get(name)];
-    const marks = [set?.public && badge("Public", "warning"), Boolean(set?.old_versions) && badge("Versions")];
+    const [held, set, window] = [sizeOf.get(name), settingsOf.get(name), windowOf.get(name)];
+    const kept = window && window.kept.bytes > 0 && h("p", { class: "hint" }, `+ ${size(window.kept.bytes)} kept`);
+    const marks = [
+      set?.public && badge("Public", "warning"),
+      Boolean(set?.old_versions) && badge("Versions"),
+      window && badge(`Undo: ${lengthOf(window.seconds)}`, window.shorter ? "warning" : "good"),
+    ];
     const title = h("div", { class: "entry" }, h("a", { href: bucketPage(name) }, icon("bucket"), name), marks);
     return [
       title,
-      ...(isOperator(session) ? [held ? number(held.objects) : "–", held ? usage(held) : "–"] : []),
+      ...(isOperator(session) ? [held ? number(held.objects) : "–", [held ? usage(held) : "–", kept]] : []),
       moment(created),
     ];
   };
@@ -75,7 +86,13 @@ export async function open({ session, signal, show }) {
   const tools = buckets.length > 10 && h("div", { class: "toolbar" }, h("div", { class: "search" }, icon("search"), filter));
   // A policy can give a key rights in a bucket that it cannot see.
   const other = (member ? !member.may_everything : key.buckets.length > 0) && button("Open another bucket", openByName);
-  show("Buckets", heading("Buckets", other, buckets.length > 0 && create()), h("div", { class: "card flush" }, tools, listed));
+  show(
+    "Buckets",
+    heading("Buckets", other, buckets.length > 0 && create()),
+    windows.map((window) => shortening(page, window)),
+    h("div", { class: "card flush" }, tools, listed),
+    deletedBuckets(page, windows),
+  );
 }
 
 /**
@@ -108,9 +125,10 @@ function openByName() {
   ask({ title: "Open a bucket", submit: "Open", action: async () => location.assign(bucketPage(control.value)) }, shown);
 }
 
-function createBucket() {
+/** @param {ReturnType<typeof windowOffer> | null} undo */
+function createBucket(undo) {
   const { control, shown } = nameField();
-  const versions = checkbox("Keep old versions, so that overwriting and deleting can be undone", false);
+  const versions = checkbox("Keep old versions, which S3 clients can list, read and remove", false);
   const locks = checkbox("Allow Object Lock. This keeps old versions, too, and cannot be turned off", false);
   const action = async () => {
     const bucket = control.value;
@@ -122,7 +140,8 @@ function createBucket() {
         body: "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
       });
     }
+    await undo?.save(bucket);
     location.assign(bucketPage(bucket));
   };
-  ask({ title: "Create a bucket", submit: "Create", action }, shown, versions.shown, locks.shown);
+  ask({ title: "Create a bucket", submit: "Create", action }, shown, versions.shown, locks.shown, undo?.shown);
 }

@@ -50,6 +50,7 @@ function figures(cluster) {
   const note = (/** @type {import("../lib/dom.js").Content} */ text) => h("span", { class: "muted" }, text);
   const [survived, limit] = survival(cluster);
   const full = usable_bytes && 1 - free_bytes / usable_bytes;
+  const kept = cluster.undo?.reduce((sum, { kept }) => sum + kept.bytes, 0) ?? 0;
   const begin = h("a", { href: "#/buckets" }, "Upload the first one");
   return h(
     "ul",
@@ -57,6 +58,7 @@ function figures(cluster) {
     figure(
       "Used",
       used_bytes === null ? "–" : size(used_bytes),
+      kept > 0 && note(`${size(kept)} kept for undo`),
       note(code ? `new objects get the code ${code}` : `new objects get ${counted(copies, "copy", "copies")}`),
     ),
     figure(

@@ -2,6 +2,7 @@
 
 import { showTab } from "../buckets/frame.js";
 import { websiteCard } from "../buckets/website.js";
+import { readWindows, shortening, windowCard } from "../history/windows.js";
 import { h } from "../lib/dom.js";
 import { counted, size } from "../lib/format.js";
 import { ask, count, field, form, select, sizeField } from "../lib/forms.js";
@@ -18,19 +19,22 @@ export async function open(page) {
   /** @param {string} which @returns {[string, string]} */
   const change = (which) => ["PUT", target(bucket, "", { [which]: "" })];
   const questions = { versioning: change("versioning"), lock: change("object-lock"), encryption: change("encryption") };
-  const [versions, locks, encrypted, may, held, website] = await Promise.all([
+  const [versions, locks, encrypted, may, held, website, undo] = await Promise.all([
     setting(bucket, "versioning", signal),
     setting(bucket, "object-lock", signal),
     unless(setting(bucket, "encryption", signal), 501),
     rights({ ...questions, delete: ["DELETE", target(bucket)] }, signal),
     isOperator(session) && usage(page),
     websiteCard(page, (body) => save(page, "website", body)),
+    readWindows(page),
   ]);
+  const window = undo?.windows.find(({ deleted }) => !deleted);
   const status = text(versions, "Status");
   const remove = button("Delete the bucket", () => deleteBucket(bucket), { icon: "trash", kind: "danger" });
   await showTab(
     page,
     "settings",
+    window && shortening(page, window),
     h(
       "div",
       { class: "columns cards" },
@@ -39,6 +43,7 @@ export async function open(page) {
       lock(page, locks, may.lock, status),
       encryption(page, encrypted, may.encryption),
     ),
+    undo && windowCard(page, window),
     website,
     may.delete &&
       bucket !== "objects" &&
@@ -83,7 +88,7 @@ function versioning(page, status, mayChange, hasLocks) {
   const toggle = () => save(page, "versioning", group("VersioningConfiguration", leaf("Status", isOn ? "Suspended" : "Enabled")));
   const told = isOn
     ? "Overwriting and deleting keep the old version, so both can be undone. A lifecycle rule can remove old versions."
-    : `Overwriting and deleting are final.${status ? " The old versions that exist stay." : ""}`;
+    : `Without an undo window, overwriting and deleting are final.${status ? " The old versions that exist stay." : ""}`;
   return card(
     "Versioning",
     { actions: isOn ? badge("On", "good") : badge(status || "Off") },

@@ -100,11 +100,35 @@ groups:
           summary: A server cannot use the message broker
           description: Requests go on over HTTP, but no server can join. `lode status` tells why.
 
+      - alert: LodeUndoShortening
+        expr: max by (job) (lode_verdict{cause="undo_shortening"}) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: An undo window is going to be shorter, or to end
+          description: If none of you has asked for that, a key is stolen. `lode status` tells how to cancel it.
+
+      - alert: LodeTargetDown
+        expr: max by (job, target) (lode_target_failing) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The target {{ $labels.target }} does not take its events"
+          description: They wait until its queue is full. `lode target list` shows the last error.
+
+      - alert: LodeEventsMissed
+        expr: max by (job, target) (lode_target_gap) == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The target {{ $labels.target }} may have missed events"
+          description: "`lode status` tells since when, and what to do."
+
       # The other causes have rules above.
       - alert: LodeNeedsAttention
         expr: >-
           max by (job, cause) (lode_verdict{level!="notice",
-          cause!~"bus|writes_refused|catalog_(down|stale)|disk_(failed|hangs|missing|unreachable|full)|little_space|objects_unreadable"}) == 1
+          cause!~"bus|target_down|events_missed|writes_refused|catalog_(down|stale)|disk_(failed|hangs|missing|unreachable|full)|undo_shortening|little_space|objects_unreadable"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:

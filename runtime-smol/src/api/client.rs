@@ -99,6 +99,13 @@ impl s3_service::Exchange for Client<'_> {
         Ok(())
     }
 
+    fn take_listener_place(&mut self) -> Result<(), S3Error> {
+        let taken = self.waiting.as_deref().map(|exchange| self.engine.own.slots.take(Class::Listener, exchange));
+        let message = "Too many clients listen for events on this server. End some, or use a webhook.";
+        self.place = taken.transpose().map_err(|_| S3Error::new(ErrorCode::SlowDown).with_message(message))?;
+        Ok(())
+    }
+
     fn receive(&mut self, new: NewVersion, body: ReceivedBody, sealing: Option<Sealing>) -> BoxFuture<'_, Stored> {
         let (put, mut body) = (Box::new(VersionOperation::Put(new).into()), CopiesBody::of_s3(body).encrypted(sealing));
         Box::pin(async move {

@@ -10,7 +10,7 @@ use lode_core::base::time::Instant;
 use lode_core::cluster::health::Symptom;
 use lode_core::cluster::membership::{BusState, Member, Trust, TurnedAway};
 use lode_core::redundancy::copies::Copies as ConfiguredCopies;
-use lode_core::s3_service::{DiskFacts, StoreFacts};
+use lode_core::s3_service::{DiskFacts, StoreFacts, windows_to_json};
 use serde::Serialize;
 
 pub(super) use self::totals::usage;
@@ -28,6 +28,8 @@ pub(super) struct Cluster {
     bus: Bus,
     api: Api,
     space: Totals,
+    /// The undo windows, and what they keep.
+    undo: serde_json::Value,
     /// `None` without a catalog, and until that has answered.
     redundancy: Option<Redundancy>,
     /// How many copies the stored blobs have. `None` without a catalog.
@@ -48,6 +50,8 @@ pub(super) struct Cluster {
     strangers: Option<Strangers>,
     /// The background tasks of this API server.
     tasks: Vec<Task>,
+    /// The targets of events.
+    targets: Vec<serde_json::Value>,
 }
 
 #[derive(Debug, Serialize)]
@@ -233,6 +237,7 @@ impl Cluster {
         };
         Self {
             verdict: verdict.collect(),
+            targets: observed.targets.iter().map(|target| target.to_json()).collect(),
             tasks: tasks.collect(),
             bus: Bus { state, since_ms: since_ms(now, since) },
             api: Api {
@@ -247,6 +252,7 @@ impl Cluster {
                 obstacle: machine.unready_reason(now).map(|reason| reason.to_string()),
             },
             space: machine.capacity(now).into(),
+            undo: windows_to_json(&observed.histories),
             redundancy: Redundancy::of(machine, now),
             upkeep: machine
                 .upkeep()

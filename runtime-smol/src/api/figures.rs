@@ -37,6 +37,7 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
     let figures = Figures::default()
         .of_verdict(&engine.driver.look(|machine, now| machine.verdict(now, &observed)))
         .of_troubles(errors)
+        .of_targets(observed.targets)
         .of_disks(engine.driver.look(disks))
         .of_requests(engine.served.requests())
         .of_readiness(is_ready)
@@ -102,6 +103,21 @@ pub(super) fn of(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Figure
             .counter("lode_catalog_reads", "Requests to the catalog that look up versions.", reads)
             .gauge("lode_catalog_up", "Whether the catalog answers.", catalog.trouble.is_none().into())
             .gauge("lode_catalog_stale", "Whether the catalog is older than the data.", is_stale.into());
+    }
+    if let Some(all) = catalog.and_then(|catalog| catalog.histories.as_ref()) {
+        let deleted = all.iter().filter_map(|one| one.window.as_ref()?.deleted).count() as u64;
+        figures = figures
+            .gauge(
+                "lode_kept_versions",
+                "Versions that are kept for undo.",
+                all.iter().map(|one| one.kept.versions).sum(),
+            )
+            .gauge(
+                "lode_kept_bytes",
+                "Bytes of the versions that are kept for undo.",
+                all.iter().map(|one| one.kept.bytes).sum(),
+            )
+            .gauge("lode_kept_buckets", "Deleted buckets that an undo can bring back.", deleted);
     }
     if let Some(redundancy) = engine.driver.look(Redundancy::of) {
         figures = redundancy.add_to(figures);

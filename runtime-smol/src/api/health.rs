@@ -29,8 +29,10 @@ const ROUNDS: usize = 10;
 pub(super) fn observe(engine: &Engine<Node>, catalog: Option<&CatalogView>) -> Observed {
     let mut observed = Observed::default();
     observed.bus_error = engine.link().error();
+    observed.targets = engine.own.state.lock().map(|state| state.targets().to_vec()).unwrap_or_default();
     if let Some(catalog) = catalog {
         observed.catalog_error.clone_from(&catalog.trouble);
+        observed.histories = catalog.histories.clone().unwrap_or_default();
         (observed.is_catalog_full, observed.may_lack_objects) = (catalog.is_full, catalog.may_lack_objects);
     }
     observed

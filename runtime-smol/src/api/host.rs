@@ -9,6 +9,7 @@ use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::auth::access_key::{AccessKey, SecretKey};
 use lode_core::auth::openid::{IdToken, PublicKey};
+use lode_core::auth::target::Target;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
@@ -34,10 +35,12 @@ pub(super) struct Server(pub(super) Arc<Engine<Node>>);
 pub(super) fn service(engine: &Arc<Engine<Node>>, mut settings: Settings) -> Service {
     let day = engine.driver.look(|machine, _| machine.config().upkeep.as_ref().map(|upkeep| upkeep.lifecycle_day));
     settings.calendar = day.map(Calendar::new).unwrap_or_default();
+    settings.default_undo = engine.own.default_undo;
     settings.has_catalog = engine.own.catalog.is_some();
     settings.operator_keys.clone_from(&engine.own.encryption);
     if settings.has_catalog {
         settings.providers.clone_from(&engine.own.providers);
+        settings.targets.clone_from(&engine.own.targets);
     }
     Service::new(Arc::new(Server(Arc::clone(engine))), settings)
 }
@@ -105,6 +108,10 @@ impl Host for Server {
 
     fn fetch(&self, request: Fetch) -> BoxFuture<'_, Result<(u16, Vec<u8>), String>> {
         Box::pin(providers::fetch(request))
+    }
+
+    fn send_event<'a>(&'a self, target: &'a Target, body: String) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(self.0.own.links.send(target, body))
     }
 
     fn has_signed(&self, key: &PublicKey, token: &IdToken<'_>) -> bool {

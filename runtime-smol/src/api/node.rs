@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lode_core::base::address::DiskId;
+use lode_core::catalog::history::History;
 use lode_core::catalog::query::Query;
+use lode_core::catalog::query::history::describe;
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use lode_core::s3::encryption::OperatorKeys;
 use lode_core::s3::proxy::TrustedProxies;
@@ -22,6 +24,7 @@ use crate::data::LocalDisks;
 use crate::http::client::HttpClient;
 use crate::node::audit::AuditLog;
 use lode_core::auth::openid::Provider;
+use lode_core::auth::target::Target;
 
 /// Time limit for the check whether the catalog answers.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(1);
@@ -57,6 +60,10 @@ pub(crate) struct Node {
     /// Encrypts access keys and users for the change log.
     pub(super) sealer: Option<crate::catalog::settings::KeySealer>,
     pub(super) providers: Vec<Provider>,
+    /// The targets of events from the variables, and the connections to all targets.
+    pub(super) targets: Vec<Target>,
+    pub(super) links: super::targets::Links,
+    pub(super) default_undo: Duration,
     /// Held while a body of administration is encrypted or decrypted.
     pub(super) admin_turn: Arc<smol::lock::Mutex<()>>,
 }
@@ -71,6 +78,8 @@ pub(super) struct CatalogView {
     pub(super) is_full: bool,
     /// False if that was not asked, or not answered.
     pub(super) may_lack_objects: bool,
+    /// `None` if that was not asked, or not answered.
+    pub(super) histories: Option<Vec<History>>,
 }
 
 impl Node {
@@ -108,6 +117,7 @@ impl Node {
             advice: catalog.advice(),
             is_full: catalog.is_full(),
             may_lack_objects: false,
+            histories: None,
         })
     }
 
@@ -116,7 +126,12 @@ impl Node {
         let (catalog, view) = (self.catalog.as_ref()?, self.look_at_catalog().await?);
         let may_lack_objects =
             view.trouble.is_none() && within(SIGN_OF_LIFE, catalog.may_lack_objects()).await == Some(Ok(true));
-        Some(CatalogView { may_lack_objects, ..view })
+        let described = match view.trouble {
+            None => within(SIGN_OF_LIFE, self.query(describe())).await,
+            Some(_) => None,
+        };
+        let histories = described.and_then(|answer| answer.ok()?.ok()).map(|(_, all)| all);
+        Some(CatalogView { may_lack_objects, histories, ..view })
     }
 
     /// Why the catalog cannot even be read. Returns `None` if it can, and without a catalog.

@@ -51,7 +51,8 @@ impl ApiServer {
             bus_work,
         } = self;
         let endpoint = s3.as_ref().map(|(_, endpoint)| endpoint.clone()).or(unlisted);
-        let s3_service = endpoint.map(|endpoint| Arc::new(S3Handler::new(Arc::clone(&engine), endpoint)));
+        let s3_service =
+            endpoint.map(|endpoint| Arc::new(S3Handler::new(Arc::clone(&engine), endpoint, shutdown.clone())));
         let service_with = |console: Option<&ConsoleEndpoint>| Service {
             engine: Arc::clone(&engine),
             address: address.to_string(),
@@ -76,6 +77,13 @@ impl ApiServer {
         let website = website.zip(service.s3.as_ref().map(|s3| s3.service.clone()));
         // The task is cancelled when this is dropped at the end of the function.
         let _sweeper = executor.spawn(sweep(engine.own.client.clone()));
+        let _couriers = engine.own.catalog.is_some().then(|| {
+            // Only the service of S3 knows the region.
+            let (rules, engine) =
+                (service.s3.as_ref().map_or(&auth.service, |s3| &s3.service).clone(), Arc::clone(&engine));
+            let thread = workers.as_ref().and_then(|workers| workers.next()).unwrap_or(&executor);
+            thread.spawn(async move { smol::future::or(rules.deliver_events(), engine.own.links.close_unused()).await })
+        });
         let serving = async {
             let served_s3 = async {
                 let Some(((listener, endpoint), service)) = s3.zip(s3_service) else { return };
@@ -121,6 +129,7 @@ impl ApiServer {
             let beside = smol::future::or(beside, lifecycle::watch(&engine));
             let beside = smol::future::or(beside, auth.watch(address));
             let beside = smol::future::or(beside, slots::watch_keys(&engine.own, &auth.service));
+            let beside = smol::future::or(beside, auth.service.relay_events());
             let recording =
                 async { if has_console { engine.own.traffic.record().await } else { std::future::pending().await } };
             let beside = smol::future::or(beside, recording);

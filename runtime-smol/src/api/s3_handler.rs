@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use futures::FutureExt as _;
 use http_types::StatusCode;
 use lode_core::auth::access_key::AccessKey;
 use lode_core::routes::access::SANDBOX;
@@ -13,13 +14,14 @@ use lode_core::routes::operation::logged_parameters;
 use lode_core::routes::s3_passage::{MARK, is_signed};
 use lode_core::s3::call::S3Call;
 use lode_core::s3::health::HealthCheck;
-use lode_core::s3_service::{Entrance, Request, Service};
+use lode_core::s3_service::{Entrance, Request, Response, Service};
 
 use super::client::Client;
 use super::health::{answer_health_check, readyz};
 use super::host;
 use super::node::Node;
 use crate::api::s3::S3Endpoint;
+use crate::base::shutdown::Shutdown;
 use crate::http::server::{Answered, Exchange, Handler, HeadCopy, Noted, Operation};
 use crate::node::audit::Interface;
 use crate::node::engine::Engine;
@@ -41,6 +43,7 @@ pub(super) struct S3Handler {
     pub(super) service: Service,
     pub(super) region: String,
     console: Option<ConsolePlace>,
+    shutdown: Shutdown,
 }
 
 impl Handler for S3Handler {
@@ -64,9 +67,9 @@ impl Handler for S3Handler {
 }
 
 impl S3Handler {
-    pub(super) fn new(engine: Arc<Engine<Node>>, endpoint: S3Endpoint) -> Self {
+    pub(super) fn new(engine: Arc<Engine<Node>>, endpoint: S3Endpoint, shutdown: Shutdown) -> Self {
         let (console, settings) = (endpoint.console.clone(), endpoint.into_settings());
-        Self { region: settings.region.clone(), service: host::service(&engine, settings), engine, console }
+        Self { region: settings.region.clone(), service: host::service(&engine, settings), engine, console, shutdown }
     }
 
     /// Handles a request whose target is [that of S3](Exchange::pass_to_s3). `session` is the key of a console's session.
@@ -97,6 +100,8 @@ impl S3Handler {
             self.note(exchange.noted(), request);
             let reply = Reply::empty(StatusCode::TemporaryRedirect).header("location", &location);
             return Box::pin(request::respond(*exchange, reply)).await;
+        } else if self.service.is_listening(request) {
+            return Box::pin(self.listen(exchange, request)).await;
         }
         let mut client = Client::new(&self.engine, exchange);
         let response = self.service.handle(request, &mut client).await;
@@ -105,6 +110,17 @@ impl S3Handler {
             self.note(exchange.noted(), request);
         }
         client.finish(response).await;
+    }
+
+    /// A stream of events is never finished, but broken off: clients silently reconnect after a regular end, and would not know
+    /// that they have missed events.
+    async fn listen(&self, exchange: Box<Exchange>, request: &Request<'_>) {
+        let mut client = Client::new(&self.engine, exchange);
+        let stopped = self.shutdown.requested().map(|()| Response::Sent);
+        let response = smol::future::or(self.service.handle(request, &mut client), stopped).await;
+        if client.waiting.is_some() {
+            client.finish(response).await;
+        }
     }
 
     async fn check_health(&self, exchange: Box<Exchange>, request: &Request<'_>, check: HealthCheck) {
@@ -119,17 +135,19 @@ impl S3Handler {
     /// Notes what the request asks for, for the audit log and for metrics.
     fn note(&self, noted: &Noted, request: &Request<'_>) {
         let (head, domains) = (&request.head, self.service.domains_of(request));
+        let is_listening = self.service.is_listening(request);
         noted.note_operation(match S3Call::read(head, &domains) {
-            Ok(call) => Operation {
+            Ok(call) if !is_listening => Operation {
                 name: call.operation(),
                 bucket: call.bucket().map(ToString::to_string),
                 key: if let S3Call::Object { path, .. } = &call { Some(path.key.to_string()) } else { None },
                 parameters: logged_parameters(head.target),
                 source: call.source().map(|source| source.path.to_string()),
             },
-            Err(_) => {
+            Ok(_) | Err(_) => {
+                let name = if is_listening { "ListenBucketNotification" } else { "unknown" };
                 let bucket = S3Call::bucket_named_in(head, &domains).ok().flatten().map(|bucket| bucket.to_string());
-                Operation { name: "unknown".into(), bucket, ..Operation::default() }
+                Operation { name: name.into(), bucket, ..Operation::default() }
             }
         });
     }

@@ -190,7 +190,8 @@ impl<'a> Copier<'a> {
     }
 
     async fn has_users(&self) -> Result<bool, SettingsError> {
-        Ok(!self.catalog.query(query::identities(None)).await?.is_empty())
+        Ok(!self.catalog.query(query::identities(None)).await?.is_empty()
+            || !self.catalog.query(query::outbox::targets()).await?.is_empty())
     }
 
     /// The key of this series, or of a new one.

@@ -2,7 +2,8 @@
 //!
 //! | request | its slot |
 //! |---|---|
-//! | about objects, and everything of S3 | one of those for clients, after its key and rights were checked |
+//! | about objects, and other calls of S3 | one of those for clients, after its key and rights were checked |
+//! | one that listens for events | one of those for listeners |
 //! | any other of the plain interface: keys, buckets, status, metrics | one of those for operators |
 //! | a health check, a file or login of the console, or one that is refused | none, so it never lacks one and never takes one from anybody |
 //!
@@ -30,6 +31,9 @@ use lode_core::s3_service::Service;
 /// How many requests of operators are served at a time, beside those of clients.
 const FOR_OPERATORS: usize = 256;
 
+/// How many clients listen for events at a time, if there are enough connections.
+const FOR_LISTENERS: usize = 1024;
+
 /// How many requests to the state machine a slow request of a client has at a time: it may read one object, or two of its
 /// chunks, and write another.
 const STEPS_AT_A_TIME: usize = 4;
@@ -45,6 +49,7 @@ const KEYS_AT_A_TIME: usize = 8;
 pub(crate) enum Class {
     Client,
     Operator,
+    Listener,
 }
 
 /// The slots of one API server. Both interfaces share those for requests.
@@ -52,6 +57,7 @@ pub(crate) enum Class {
 pub(crate) struct Slots {
     clients: Pool,
     operators: Pool,
+    listeners: Pool,
     pub(super) plain_connections: Arc<Crowd>,
     pub(super) console_connections: Arc<Crowd>,
     pub(super) s3_connections: Arc<Crowd>,
@@ -102,9 +108,11 @@ impl Slots {
     pub(super) fn new(max_requests: usize, max_connections: usize) -> Self {
         // Requests never occupy all connections, so that there is always one to close for a newcomer.
         let for_clients = max_requests.min(max_connections - max_connections.div_ceil(16)).max(1);
+        let for_listeners = (max_connections.saturating_sub(for_clients) / 2).clamp(1, FOR_LISTENERS);
         Self {
             clients: Mutex::new(RequestShares::new(for_clients)),
             operators: Mutex::new(RequestShares::new(FOR_OPERATORS)),
+            listeners: Mutex::new(RequestShares::new(for_listeners)),
             plain_connections: Arc::default(),
             console_connections: Arc::default(),
             s3_connections: Arc::default(),
@@ -123,6 +131,7 @@ impl Slots {
         let pool = match class {
             Class::Client => &self.clients,
             Class::Operator => &self.operators,
+            Class::Listener => &self.listeners,
         };
         let interrupt = exchange.interrupt();
         if !interrupt.begin() {

@@ -112,6 +112,9 @@ pub(super) async fn serve(
     }
     let mut waiting = Some(Box::new(exchange));
     let is_removal = matches!(*operation, ApiOperation::Version(VersionOperation::Remove { .. }));
+    if let (Some(writer), ApiOperation::Version(operation)) = (&admitted.writer, &mut *operation) {
+        writer.attribute(operation);
+    }
     let response = carry_out(engine, &mut waiting, operation, body.as_deref_mut(), replies::version_head).await;
     // A version that is gone may have been removed by an earlier attempt of this client.
     if is_removal

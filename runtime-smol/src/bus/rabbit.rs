@@ -24,6 +24,7 @@
 
 mod amqp;
 mod dial;
+mod events;
 mod private;
 mod publish;
 mod session;
@@ -38,6 +39,7 @@ use lode_core::cluster::bus::BusEvent;
 use smol::future::or;
 
 use self::amqp::SessionError;
+pub(crate) use self::events::EventChannel;
 use self::session::{End, Session};
 use super::backoff::Backoff;
 use super::link::{LinkEnd, link_to};

@@ -10,13 +10,15 @@
 
 use std::path::Path;
 
+use lode_core::base::time::WallTime;
+use lode_core::catalog::history::{EventQuery, History, Keys};
 use lode_core::catalog::listing::{ListQuery, MAX_PAGE};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, KeyRequest, UploadQuery, UploadRequest};
 use lode_core::object::Bucket;
 
 use super::postgres::Import;
 use super::sqlite::{Export, OpenError};
-use super::{Catalog as _, PostgresCatalog};
+use super::{Catalog, PostgresCatalog};
 use lode_core::catalog::query;
 
 /// How far a move is.
@@ -113,6 +115,8 @@ impl Both<'_> {
     async fn compare_the_rest(&self) -> Result<(), MoveError> {
         self.agree("access keys", CatalogRequest::AccessKeys(KeyRequest::Read { only: None })).await?;
         self.agree("users and policies", query::identities(None).split().0).await?;
+        self.agree("targets", query::outbox::targets().split().0).await?;
+        self.compare_histories().await?;
         self.agree("registered API servers", CatalogRequest::Uploaders).await?;
         self.agree("former ids", CatalogRequest::FormerIds).await?;
         if let CatalogAnswer::Buckets(buckets) = self.agree("buckets", CatalogRequest::Buckets).await? {
@@ -126,6 +130,28 @@ impl Both<'_> {
             && let Some(last) = page.last()
         {
             after = Some(last.blob);
+        }
+        Ok(())
+    }
+
+    async fn compare_histories(&self) -> Result<(), MoveError> {
+        // These answers also have the time of each catalog.
+        let (request, answer) = query::history::describe().split();
+        let all = answer.of(self.from.ask(&request)?)?.map(|(_, all)| all);
+        if <dyn Catalog>::query(self.to, query::history::describe()).await?.map(|(_, all)| all) != all {
+            return Err(MoveError::Differs { to: self.to.place(), what: "undo windows" });
+        }
+        for History { id, .. } in all.unwrap_or_default() {
+            let mut before = None;
+            loop {
+                let query =
+                    EventQuery { keys: Keys::Prefix(String::new()), after: WallTime::EPOCH, before, limit: MAX_PAGE };
+                let (request, answer) = query::history::events(id.clone(), query).split();
+                let Some(last) = answer.of(self.agree("histories", request).await?)?.unwrap_or_default().pop() else {
+                    break;
+                };
+                before = Some((last.time, last.sequence));
+            }
         }
         Ok(())
     }

@@ -27,6 +27,7 @@
 
 mod admission;
 mod ask;
+mod at;
 mod bind;
 mod bucket;
 mod change_log;
@@ -35,12 +36,14 @@ mod commit;
 mod copies;
 mod error;
 mod garbage;
+mod history;
 mod identity;
 mod import;
 mod lifecycle;
 mod limits;
 mod locks;
 mod outage;
+mod outbox;
 mod pool;
 mod primary;
 

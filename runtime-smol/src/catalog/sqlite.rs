@@ -15,6 +15,7 @@
 //! part of the catalog: a copy of the main file alone may lack the latest writes. [`SqliteCatalog::backup`] makes a
 //! complete copy.
 
+mod at;
 mod backup;
 mod bucket;
 mod change_log;
@@ -29,11 +30,13 @@ mod export;
 mod failure;
 mod garbage;
 mod held;
+mod history;
 mod identity;
 mod journal;
 mod lifecycle;
 mod locks;
 mod open;
+mod outbox;
 mod place;
 
 mod read;

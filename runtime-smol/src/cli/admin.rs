@@ -3,9 +3,13 @@
 pub(super) mod apply;
 pub(super) mod check;
 pub(super) mod groups;
+pub(super) mod history;
 pub(super) mod keys;
 pub(super) mod policies;
+pub(super) mod targets;
+pub(super) mod undo;
 pub(super) mod users;
+pub(super) mod windows;
 
 use http_types::Method;
 use lode_core::routes::s3_passage::PREFIX;

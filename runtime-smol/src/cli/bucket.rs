@@ -2,14 +2,18 @@
 
 mod website;
 
+use std::time::Duration;
+
 use bytesize::ByteSize;
 use http_types::Method;
 use lode_core::object::{Bucket, NOTES, Retention};
 use lode_core::routes::s3_passage::PREFIX;
+use lode_core::s3_service::UNDO_HEADER;
 use lode_smol::http::client::Request;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::admin::windows::Windows;
 use super::api_servers::ApiServers;
 use super::bucket_sizes::Sizes;
 use super::cluster::small_body;
@@ -39,23 +43,36 @@ struct Row {
 /// Carries out the command.
 pub(super) async fn run(args: &BucketArgs, output: Output) -> Result<(), Failure> {
     match &args.action {
-        BucketAction::Create(args) => create(args, output).await,
+        BucketAction::Create { bucket, undo } => create(bucket, *undo, output).await,
         BucketAction::Delete(args) => delete(args, output).await,
         BucketAction::List { cluster, .. } => list(cluster, output).await,
-        BucketAction::Set { name, old_versions, quota, public, website, cluster, .. } => {
-            set(name, (*old_versions, *quota, *public), website, cluster, output).await
+        BucketAction::Set { name, old_versions, undo, quota, public, website, cluster, .. } => {
+            set(name, (*old_versions, *quota, *public), *undo, website, cluster, output).await
         }
     }
 }
 
-async fn create(OneBucketArgs { name, cluster, .. }: &OneBucketArgs, output: Output) -> Result<(), Failure> {
+async fn create(
+    OneBucketArgs { name, cluster, .. }: &OneBucketArgs,
+    undo: Option<Duration>,
+    output: Output,
+) -> Result<(), Failure> {
     let (servers, target) = (ApiServers::new(cluster), format!("{PREFIX}{name}"));
     // The answer to the PUT is the same whether the bucket is new or not.
     let existed = servers.send(&Request::new(Method::Head, &target)).await?.status() == 200;
-    change(&servers, &target).await?;
-    let said =
+    let (mut request, seconds) = (Request::new(Method::Put, &target), undo.map(|length| length.as_secs().to_string()));
+    if let Some(seconds) = &seconds {
+        request = request.header(UNDO_HEADER, seconds);
+    }
+    small_body(servers.send(&request).await?).await.map_err(without_catalog)?;
+    let mut said =
         if existed { format!("the bucket {name} exists already\n") } else { format!("created the bucket {name}\n") };
-    output.done(&said, &json!({ "name": name.as_str(), "created": !existed }))
+    let mut json = json!({ "name": name.as_str(), "created": !existed });
+    if let Some(length) = undo {
+        let (told, window) = Windows::set(cluster, name, length).await?;
+        (said, json["undo"]) = (said + &told, window);
+    }
+    output.done(&said, &json)
 }
 
 async fn delete(OneBucketArgs { name, cluster, .. }: &OneBucketArgs, output: Output) -> Result<(), Failure> {
@@ -72,12 +89,19 @@ async fn list(cluster: &ClusterArgs, output: Output) -> Result<(), Failure> {
     let sizes = Sizes::read(&ApiServers::new(cluster)).await?;
     let mut json = serde_json::from_slice(&body).map_err(invalid_response)?;
     sizes.add_to(&mut json);
-    output.answer(&table(&buckets, &sizes), &json)
+    let windows = Windows::read(cluster).await;
+    for row in json["buckets"].as_array_mut().into_iter().flatten() {
+        if let Some(window) = row["name"].as_str().and_then(|name| windows.of(name)) {
+            row["undo"] = window.clone();
+        }
+    }
+    output.answer(&table(&buckets, &sizes, &windows), &json)
 }
 
 async fn set(
     bucket: &Bucket,
     (retention, quota, public): (Option<Retention>, Option<Quota>, Option<Public>),
+    undo: Option<Duration>,
     site: &WebsiteArgs,
     cluster: &ClusterArgs,
     output: Output,
@@ -89,6 +113,10 @@ async fn set(
         let site = website::set(&servers, bucket, site).await?;
         said += &format!("{bucket} {}\n", website::told(site.as_ref()));
         json["website"] = json!(site.is_some());
+    }
+    if let Some(length) = undo {
+        let (told, window) = Windows::set(cluster, bucket, length).await?;
+        (said, json["undo"]) = (said + &told, window);
     }
     if let Some(retention) = retention {
         change(&servers, &format!("/buckets/{bucket}?old_versions={retention}")).await?;
@@ -141,7 +169,7 @@ fn told(retention: Retention) -> String {
     }
 }
 
-fn table(buckets: &Buckets, sizes: &Sizes) -> String {
+fn table(buckets: &Buckets, sizes: &Sizes, windows: &Windows) -> String {
     let mut table = Table::new(&["BUCKET", "OBJECTS", "SIZE", "QUOTA", "OLD VERSIONS KEPT", ""]);
     for Row { name, old_versions, public, website } in &buckets.buckets {
         let kept = old_versions.as_str().map_or_else(|| old_versions.to_string(), str::to_owned);
@@ -152,6 +180,8 @@ fn table(buckets: &Buckets, sizes: &Sizes) -> String {
             (false, true) => "website, not public",
             (false, false) => internal_use(name).unwrap_or_default(),
         };
+        let remarks = (!remark.is_empty()).then(|| remark.to_owned()).into_iter().chain(windows.remark(name));
+        let remark = remarks.collect::<Vec<_>>().join(", ");
         table.row(vec![Cell::left(name), objects, bytes, quota, Cell::right(kept), Cell::left(remark)]);
     }
     table.render(false)
@@ -178,13 +208,13 @@ mod tests {
         let expected = "BUCKET   OBJECTS  SIZE  QUOTA  OLD VERSIONS KEPT\n\
                         objects        -     -      -                  7\n\
                         photos         -     -      -          unlimited  public\n";
-        assert_eq!(table(&serde_json::from_str(body).unwrap(), &Sizes::default()), expected);
+        assert_eq!(table(&serde_json::from_str(body).unwrap(), &Sizes::default(), &Windows::default()), expected);
     }
 
     #[test]
     fn buckets_of_lode_itself_are_explained() {
         let body = r#"{"buckets":[{"name":"lode.buckets","old_versions":0},{"name":"lode.uploads","old_versions":0}]}"#;
-        let told = table(&serde_json::from_str(body).unwrap(), &Sizes::default());
+        let told = table(&serde_json::from_str(body).unwrap(), &Sizes::default(), &Windows::default());
         let ends = ["", "internal: the change log", "internal: parts of S3 uploads"];
         assert!(told.lines().zip(ends).all(|(line, end)| line.ends_with(end)), "{told}");
     }

@@ -3,6 +3,7 @@
 mod accept;
 pub(super) mod job;
 mod moving;
+mod purge;
 mod recover;
 pub(super) mod servers;
 mod start_afresh;
@@ -32,6 +33,8 @@ pub(super) fn run(args: &CatalogArgs, output: Output) -> Result<(), Failure> {
         CatalogAction::ExportSettings(args) => settings_file::export(args, output),
         CatalogAction::ImportSettings(args) => settings_file::import(args, output),
         CatalogAction::EncryptionKeys(args) => keys_in_use::run(args, output),
+        CatalogAction::Purge(args) => purge::purge(&*open(&args.common.place.catalog)?, args, output),
+        CatalogAction::SetUndo(args) => purge::set_undo(&*open(&args.common.place.catalog)?, args, output),
     }
 }
 

@@ -20,6 +20,7 @@ pub(super) use self::redundancy::Redundancy;
 use self::survival::Survival;
 use self::totals::Totals;
 use self::upkeep::Upkeep;
+use super::admin::windows::Windows;
 use super::api_servers::ApiServers;
 use super::cluster::refusal;
 use super::table::{Cell, Table, Tone};
@@ -49,6 +50,8 @@ pub(super) async fn run(args: &StatusArgs, output: Output) -> Result<(), Failure
     let view: View = serde_json::from_slice(&body).map_err(invalid_response)?;
     let colours = colours(&io::stdout());
     let rest = if args.tasks { view.render_tasks(colours) } else { view.render(colours) };
+    let has_targets = !args.tasks && !view.targets.is_empty();
+    let rest = if has_targets { rest + "\n" + &super::admin::targets::table(&view.targets) } else { rest };
     print(&(view.verdict.as_ref().map(|verdict| verdict.render(colours)).unwrap_or_default() + &rest))
 }
 
@@ -61,6 +64,8 @@ struct View {
     api: Api,
     /// `None` from older servers.
     space: Option<Totals>,
+    #[serde(default)]
+    undo: Windows,
     redundancy: Option<Redundancy>,
     /// `None` without a catalog, and from older servers that do not count copies.
     upkeep: Option<Upkeep>,
@@ -79,6 +84,8 @@ struct View {
     strangers: Option<Strangers>,
     /// `None` from older servers.
     tasks: Option<Vec<tasks::Task>>,
+    #[serde(default)]
+    targets: Vec<serde_json::Value>,
 }
 
 /// New versions get fewer copies than usual.
@@ -215,6 +222,7 @@ impl View {
             text += &format!("WARNING      {}\n", Tone::Bad.paint(&warning, colours));
         }
         text += &space.as_ref().map(|space| space.render(colours)).unwrap_or_default();
+        text += &self.undo.render();
         let dead_bytes = data_servers.iter().map(|server| server.dead_bytes).fold(0, u64::saturating_add);
         if dead_bytes > 0 {
             text += &format!("dead bytes   {} of deleted copies, not yet compacted\n", size(dead_bytes));

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use lode_core::api_server::verdict::{Cause, Finding, Severity};
 use lode_core::base::address::ServerAddress;
+use lode_core::catalog::outbox::TargetReport;
 use lode_core::cluster::wire::FolderName;
 use lode_core::object::{Bucket, BucketSize};
 use lode_core::redundancy::space::Space;
@@ -78,6 +79,7 @@ pub(crate) struct Figures {
     buckets: Option<Arc<BucketMetrics>>,
     verdict: BTreeSet<(Cause, Severity)>,
     troubles: Vec<Trouble>,
+    targets: Vec<TargetReport>,
     disks: Vec<DiskState>,
 }
 
@@ -151,6 +153,11 @@ impl Figures {
     /// Adds a series for each cause.
     pub(crate) fn of_verdict(self, findings: &[Finding]) -> Self {
         Self { verdict: findings.iter().map(|finding| (finding.cause, finding.severity)).collect(), ..self }
+    }
+
+    /// Adds the series of each target of events.
+    pub(crate) fn of_targets(self, targets: Vec<TargetReport>) -> Self {
+        Self { targets, ..self }
     }
 
     /// Adds the series of each disk.
@@ -256,6 +263,16 @@ fn as_plain_text(open_metrics: &str) -> String {
     text
 }
 
+type TargetFigure = (&'static str, &'static str, fn(&TargetReport) -> u64);
+
+const TARGET_FIGURES: [TargetFigure; 3] = [
+    ("lode_target_backlog", "Events that wait for the target.", TargetReport::waiting),
+    ("lode_target_failing", "Whether the target does not take the events that wait.", |report| {
+        (report.error.is_some() || (report.target.is_none() && report.backlog.is_some())).into()
+    }),
+    ("lode_target_gap", "Whether the target may have missed events.", |report| report.gap().is_some().into()),
+];
+
 impl Collector for Figures {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
         for Figure { name, help, value } in &self.figures {
@@ -288,6 +305,12 @@ impl Collector for Figures {
             for Trouble { server, health, cause } in &self.troubles {
                 let labels = [("server", server.as_str()), ("health", health), ("cause", cause)];
                 ConstGauge::new(1_u64).encode(family.encode_family(&labels)?)?;
+            }
+        }
+        for (name, help, value) in TARGET_FIGURES.iter().filter(|_| !self.targets.is_empty()) {
+            let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+            for target in &self.targets {
+                ConstGauge::new(value(target)).encode(family.encode_family(&[("target", target.id.to_string())])?)?;
             }
         }
         for (name, help, value) in DISK_FIGURES.iter().filter(|_| !self.disks.is_empty()) {

@@ -195,7 +195,7 @@ fn start(
     let audit = args.audit_log.as_deref().map(audit_log).transpose()?;
     store.create_disks()?;
     settings.leftovers.mark(&store.dirs(), settings.encrypts_all());
-    let folders = BucketFolders::of(&store);
+    let folders = BucketFolders::of(&store, settings.default_undo);
     settings.log(args);
     let disks = RunningDisks::start(disks, &mut store, args, settings)?;
     smol::block_on(store.drop_forgotten(disks.client()));
@@ -263,6 +263,8 @@ fn api_server(
         .local_disks(disks.local().clone())
         .disk_set(store.set.clone())
         .providers(settings.providers.clone())
+        .targets(crate::startup::targets::logged(&settings.targets))
+        .default_undo(settings.default_undo)
         .require_key()
         .let_clients_wait(CLIENTS_WAIT)
         .s3(s3_endpoint(settings, &ports, &root.key))

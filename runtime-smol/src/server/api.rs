@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lode_core::auth::target::Target;
 use lode_core::catalog::query;
 use lode_core::cluster::config::{ApiConfig, Timing, UpkeepConfig};
 use lode_core::routes::console::S3Url;
@@ -18,9 +19,9 @@ use crate::startup::args::{ApiArgs, Interfaces, S3Args, UpkeepArgs};
 use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
-use crate::startup::providers;
 use crate::startup::serve::{Process, listen, rabbit, resolve, start_failed, warn_if_open};
 use crate::startup::{cluster_key, encryption_key, open_catalog, root_key, secret_file, tls};
+use crate::startup::{providers, targets};
 
 /// There is no default catalog, because a cluster cannot change its kind of catalog later.
 const NO_CATALOG: &str = "--catalog is missing. Set it, or LODE_CATALOG, to sqlite:PATH (versions and several copies, \
@@ -53,7 +54,10 @@ pub(crate) fn run(args: &ApiArgs) -> Result<(), Failure> {
     let Process { workers, shutdown } = Process::prepare(args.log, args.threads.threads)?;
     providers::log(&providers);
     let mut server = ApiServer::builder(address, bus).config(config).limits(args.bounds.limits()).workers(workers);
-    server = server.providers(providers);
+    server = server
+        .providers(providers)
+        .targets(targets::logged(&Target::all_of(Environment::of_process().iter())))
+        .default_undo(args.s3.undo.default_undo);
     if args.require_key {
         server = server.require_key();
     }

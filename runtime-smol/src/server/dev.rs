@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use async_io::Timer;
 use futures::future::{join, join_all};
+use lode_core::auth::target::Target;
 use lode_core::cluster::config::{ApiConfig, UpkeepConfig};
 use lode_core::s3::proxy::TrustedProxies;
 use lode_smol::api::{ApiServer, Readiness};
@@ -28,9 +29,9 @@ use crate::startup::environment::Environment;
 use crate::startup::failure::Failure;
 use crate::startup::open_catalog::copies;
 use crate::startup::output::print;
-use crate::startup::providers;
 use crate::startup::serve::{Process, rabbit, resolve, start_failed};
 use crate::startup::{encryption_key, open_catalog};
+use crate::startup::{providers, targets};
 
 /// Longest time that data servers wait for all API servers to be on the bus, and that `ready` waits for all API servers
 /// to know all data servers. On the bus inside the process both take a few milliseconds.
@@ -109,12 +110,13 @@ impl Cluster {
         let workers = || Arc::clone(&process.workers);
         let providers = providers::of(&Environment::of_process())?;
         providers::log(&providers);
+        let targets = targets::logged(&Target::all_of(Environment::of_process().iter()));
         let mut s3_addresses = layout.s3();
         let mut console = catalog.and_then(|(_, s3)| s3.console());
         let mut website = catalog.and_then(|(_, s3)| s3.website());
         let api = |address| {
             let mut api = ApiServer::builder(address, Arc::clone(bus)).config(config.clone()).workers(workers());
-            api = api.trusted_proxies(proxies.clone()).providers(providers.clone());
+            api = api.trusted_proxies(proxies.clone()).providers(providers.clone()).targets(targets.clone());
             if let Some((endpoint, key)) = console.take() {
                 api = api.console(endpoint).root_key(key);
             }

@@ -19,8 +19,10 @@ mod proxy;
 mod rebuild;
 mod redundancy;
 mod server;
+mod target;
 mod team;
 mod tls;
+mod undo;
 mod values;
 
 use std::ffi::{OsStr, OsString};
@@ -34,8 +36,8 @@ pub(crate) use self::api_address::ApiAddress;
 pub(crate) use self::bench::{BenchArgs, Choose, Workload};
 pub(crate) use self::bucket::{BucketAction, BucketArgs, OneBucketArgs, Public, Quota, WebsiteArgs};
 pub(crate) use self::catalog::{
-    AcceptArgs, CatalogAction, CatalogArgs, EncryptionKeysArgs, ImportArgs, MoveArgs, ReconcileArgs, RecoverArgs,
-    RecoveryArgs, SaveArgs, StartAfreshArgs,
+    AcceptArgs, CatalogAction, CatalogArgs, EncryptionKeysArgs, ImportArgs, MoveArgs, PurgeArgs, ReconcileArgs,
+    RecoverArgs, RecoveryArgs, SaveArgs, SetUndoArgs, StartAfreshArgs,
 };
 pub(crate) use self::client::{
     ClusterArgs, GetArgs, LocateArgs, NameArgs, OutputArgs, PutArgs, RemoveArgs, StatusArgs, VersionArg,
@@ -52,10 +54,12 @@ pub(crate) use self::operate::{
 pub(crate) use self::rebuild::{EarlierBuckets, RebuildArgs, SettingsArgs, WhichSettings};
 pub(crate) use self::redundancy::{RedundancyAction, RedundancyArgs};
 pub(crate) use self::server::{ApiArgs, DataArgs, LogArgs, S3Args, UpkeepArgs};
+pub(crate) use self::target::{NewTarget, TargetAction};
 pub(crate) use self::team::{
     AccessAction, ApplyArgs, Attachment, GroupAction, Named, OneUser, PolicyAction, UserAction, WithSecret,
 };
 pub(crate) use self::tls::{CommandTlsArgs, Interfaces};
+pub(crate) use self::undo::{HistoryArgs, UndoArgs, WhichChanges};
 pub(crate) use self::values::{ListenAddress, ObjectsUrl};
 
 use super::exit::EXIT_STATUS_HELP;
@@ -113,7 +117,11 @@ pub(crate) enum Command {
     Versions(VersionsArgs),
     Locate(LocateArgs),
     Bucket(BucketArgs),
+    History(HistoryArgs),
+    Undo(UndoArgs),
     Key(KeyArgs),
+    #[command(subcommand)]
+    Target(TargetAction),
     #[command(subcommand)]
     User(UserAction),
     #[command(subcommand)]

@@ -5,6 +5,7 @@
 mod buckets;
 mod crashes;
 mod garbage;
+mod history;
 mod postgres;
 mod races;
 mod requests;

@@ -51,6 +51,7 @@ use crate::catalog::{
 };
 use crate::http::conditions::Conditions;
 use crate::http::refusal::Refusal;
+use crate::object::event::{Cause, Source};
 use crate::object::{Bucket, ObjectPath};
 use crate::s3::call::{BucketSetting, UploadId};
 use crate::s3::kept;
@@ -394,7 +395,8 @@ impl Pass {
                 context.ask_catalog(Lifecycles::ID, CatalogRequest::Read { path, version })
             }
             Job::Remove(Candidate { path, written, content: Some(content), status: Status::Current, .. }) => {
-                let conditions = Conditions::only_for(*written, &content.s3_tag);
+                let conditions =
+                    Conditions::only_for(*written, &content.s3_tag).caused_by(Cause::of(Source::Lifecycle));
                 context.request(Lifecycles::ID, VersionOperation::MarkDeleted { path: path.clone(), conditions })
             }
             Job::Remove(Candidate { path, version, .. }) => {

@@ -8,7 +8,7 @@ use super::super::messages::versions::VersionEffect;
 use crate::base::address::ServerAddress;
 use crate::base::id::{OperationId, RequestId};
 use crate::catalog::changes::Watched;
-use crate::catalog::{BucketLock, CatalogFailure, CatalogRequest, Garbage, UploadRequest};
+use crate::catalog::{BucketLock, CatalogFailure, CatalogRequest, Garbage, UploadRequest, history};
 use crate::cluster::config::ApiConfig;
 use crate::http::refusal::Refusal;
 use crate::http::transfer::TransferFailure;
@@ -124,6 +124,7 @@ pub(in crate::api_server) fn stops(refusal: &Refusal, what: &CatalogRequest) -> 
 /// Like [`is_write`](super::is_write), for a request to the catalog. Keys and most settings are left out: it must always be possible to revoke
 /// access.
 pub(super) fn changes_objects(what: &CatalogRequest) -> bool {
+    let (what, _) = history::unwrapped(what);
     matches!(
         what,
         CatalogRequest::Commit(_)
@@ -137,4 +138,5 @@ pub(super) fn changes_objects(what: &CatalogRequest) -> bool {
             | CatalogRequest::ChangeProperty { .. }
             | CatalogRequest::SetVersioning { .. }
     ) || matches!(what, CatalogRequest::SetBucketSetting { name, .. } if BucketLock::is_setting(name))
+        || history::is_change(what)
 }

@@ -19,7 +19,7 @@ use super::super::context::Context;
 use super::super::messages::versions::VersionResponse;
 use super::context::{refusal_of, refusal_of_read};
 use crate::base::id::RequestId;
-use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, LockRequest};
+use crate::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use crate::http::refusal::Refusal;
 use crate::object::{ObjectPath, Version};
 
@@ -28,9 +28,8 @@ use crate::object::{ObjectPath, Version};
 pub(in super::super) struct RemoveVersion {
     request: RequestId,
     path: ObjectPath,
-    version: Version,
-    /// Whether a retention in governance mode does not count.
-    bypasses: bool,
+    /// What the catalog is asked once the version is found.
+    removal: CatalogRequest,
     state: Progress,
 }
 
@@ -48,11 +47,11 @@ impl RemoveVersion {
         request: RequestId,
         path: ObjectPath,
         version: Version,
-        bypasses: bool,
+        removal: CatalogRequest,
         context: &mut Context<'_>,
     ) -> Self {
         context.ask_catalog(request, CatalogRequest::Read { path: path.clone(), version: Some(version) });
-        Self { request, path, version, bypasses, state: Progress::Reading }
+        Self { request, path, removal, state: Progress::Reading }
     }
 
     /// The catalog has answered.
@@ -98,12 +97,6 @@ impl RemoveVersion {
 
     fn ask(&mut self, state: Progress, context: &mut Context<'_>) {
         self.state = state;
-        let (path, version) = (self.path.clone(), self.version);
-        let remove = if self.bypasses {
-            CatalogRequest::Lock(LockRequest::Remove { path, version })
-        } else {
-            CatalogRequest::RemoveVersion { path, version }
-        };
-        context.ask_catalog(self.request, remove);
+        context.ask_catalog(self.request, self.removal.clone());
     }
 }

@@ -1,6 +1,8 @@
 //! The entries of the change log, and how they are read from a catalog.
 
 use crate::auth::identity::Identity;
+use crate::catalog::history::{Neighbours, Whereabouts};
+use crate::object::VersionLabel;
 use alloc::boxed::Box;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
@@ -63,6 +65,8 @@ pub enum Fact {
     Completion(Box<Completion>),
     #[doc(hidden)]
     Identity(LoggedIdentity),
+    #[doc(hidden)]
+    Kept(Box<Whereabouts>),
 }
 
 /// A user, group, policy or service account in the log.
@@ -90,13 +94,15 @@ impl Entry {
         match (&self.fact, &self.change.subject) {
             // Whatever has displaced the version tells that it is gone.
             (Fact::Gone, Subject::Version { .. } | Subject::VersionField { .. } | Subject::Sharing { .. }) => true,
+            // The window of its bucket tells that.
+            (Fact::Gone, Subject::Kept { .. }) => true,
             // The entry about the whole bucket tells that.
             (Fact::Gone, Subject::BucketField { .. }) => true,
             // No backup may bring back a key that was revoked.
             (Fact::Gone, Subject::Key(_) | Subject::Identity(_)) => false,
             (Fact::Gone | Fact::GoneAfter(_), _) => WallTime::from_millis(self.change.revision) + KEPT_FOR <= now,
             (Fact::Bucket(_) | Fact::Key(_) | Fact::Version(_) | Fact::Upload(_) | Fact::Completion(_), _) => false,
-            (Fact::NullMarker(_) | Fact::Identity(_), _) => false,
+            (Fact::NullMarker(_) | Fact::Identity(_) | Fact::Kept(_), _) => false,
         }
     }
 }
@@ -131,6 +137,17 @@ async fn fact_of(subject: &Subject, is_partial: bool, source: &impl Source) -> R
     let version = |found: Option<Found>| found.map(|found| Fact::Version(found.record));
     let fact = match subject.clone() {
         Subject::All | Subject::Deletion { .. } | Subject::Void(_) => None,
+        Subject::Kept { id, key, version, written } => {
+            let found = fetch(source, query::history::locate(id, key, VersionLabel { version, written }))
+                .await?
+                .unwrap_or_default();
+            let without_gaps =
+                |found| if is_partial { Whereabouts { neighbours: Neighbours::default(), ..found } } else { found };
+            found.map(|found| Fact::Kept(without_gaps(found).into()))
+        }
+        Subject::DeletedBucket(id) => {
+            fetch(source, query::history::deleted_bucket(id)).await?.unwrap_or_default().map(Fact::Bucket)
+        }
         Subject::Removal { .. } if is_partial => None,
         Subject::Removal { path, version, .. } => {
             let earlier = fetch(source, query::versions(path, Some(version), 1)).await?;

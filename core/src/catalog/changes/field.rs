@@ -63,7 +63,7 @@ impl VersionField {
     /// The most important one comes first.
     const ALL: [Self; 4] = [Self::Retention, Self::LegalHold, Self::Acl, Self::Tags];
 
-    pub(super) fn of_property(name: &str) -> Option<Self> {
+    pub(crate) fn of_property(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|field| field.property() == name)
     }
 

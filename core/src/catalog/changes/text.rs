@@ -9,10 +9,11 @@ use serde_json::{Map, Value, json};
 use super::{Batch, Change, Entry, Fact, LoggedIdentity, LoggedKey, ParseChangeError, Subject};
 use crate::auth::identity::Identity;
 use crate::base::time::WallTime;
+use crate::catalog::history::{BucketId, Neighbours, Whereabouts};
 use crate::catalog::{
     BucketRecord, BucketSettings, CompletedUpload, Completion, State, Stored, UploadRecord, VersionRecord,
 };
-use crate::object::{Metadata, Version};
+use crate::object::{Bucket, Metadata, Version};
 
 const FIRST_LINE: &str = "lode-changes 1";
 
@@ -55,6 +56,7 @@ impl fmt::Display for Entry {
                 marker["null"] = true.into();
                 Some(("version", marker))
             }
+            Fact::Kept(kept) => Some(("kept", whereabouts_to_json(kept))),
             Fact::Upload(record) => Some(("upload", json!(record.to_string()))),
             Fact::Completion(completion) => Some(("completion", completion_to_json(completion))),
         };
@@ -88,19 +90,19 @@ fn entry_of(entry: &Value) -> Option<Entry> {
         | Subject::Upload(_)
         | Subject::Void(_)
         | Subject::Sharing { .. }
+        | Subject::Kept { .. }
+        | Subject::DeletedBucket(_)
             if entry.as_object()?.len() == 2 =>
         {
             Fact::Gone
         }
         Subject::All | Subject::Deletion { .. } | Subject::Void(_) => return None,
         Subject::Removal { .. } => Fact::GoneAfter(Version::new(entry.get("after")?.as_u64()?)),
-        Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } => {
-            let value = entry.get("bucket")?;
-            let created = optional(value, "created", time)?;
-            let record = BucketRecord::new(bucket.clone(), parsed(value.get("old_versions")?)?, created);
-            let values = value.get("settings")?.as_object()?.iter();
-            let values = values.map(|(name, value)| name.parse().ok().zip(parsed(value))).collect::<Option<_>>()?;
-            Fact::Bucket(BucketSettings::new(record.with_versioning(optional(value, "versioning", parsed)?), values))
+        Subject::Bucket(bucket)
+        | Subject::BucketField { bucket, .. }
+        | Subject::DeletedBucket(BucketId { bucket, .. }) => Fact::Bucket(bucket_of(bucket, entry.get("bucket")?)?),
+        Subject::Kept { version, .. } => {
+            Fact::Kept(whereabouts_of(entry.get("kept")?).filter(|kept| kept.record.version == *version)?.into())
         }
         Subject::Key(_) => {
             let value = entry.get("key")?;
@@ -128,7 +130,40 @@ fn entry_of(entry: &Value) -> Option<Entry> {
     Some(Entry { change: Change { subject, revision }, fact })
 }
 
-fn bucket_to_json(BucketSettings { record, values, .. }: &BucketSettings) -> Value {
+fn whereabouts_to_json(Whereabouts { record, is_null_marker, gone, absences, neighbours }: &Whereabouts) -> Value {
+    let mut value = record_to_json(record);
+    value["null"] = (*is_null_marker).into();
+    value["gone"] = gone.map(WallTime::as_millis).into();
+    value["absences"] = absences.iter().map(|(gone, back)| [gone.as_millis(), back.as_millis()]).collect();
+    value["neighbours"] =
+        [neighbours.below, neighbours.above, neighbours.last].map(|of| of.map_or(0, Version::number)).into();
+    value
+}
+
+fn whereabouts_of(value: &Value) -> Option<Whereabouts> {
+    let neighbour = |at: usize| value["neighbours"][at].as_u64().map(Version::new);
+    Some(Whereabouts {
+        record: record_of(value)?,
+        is_null_marker: value["null"].as_bool()?,
+        gone: optional(value, "gone", time)?,
+        absences: value["absences"]
+            .as_array()?
+            .iter()
+            .map(|one| time(&one[0]).zip(time(&one[1])))
+            .collect::<Option<_>>()?,
+        neighbours: Neighbours { below: neighbour(0)?, above: neighbour(1)?, last: neighbour(2)? },
+    })
+}
+
+pub(crate) fn bucket_of(bucket: &Bucket, value: &Value) -> Option<BucketSettings> {
+    let created = optional(value, "created", time)?;
+    let record = BucketRecord::new(bucket.clone(), parsed(value.get("old_versions")?)?, created);
+    let values = value.get("settings")?.as_object()?.iter();
+    let values = values.map(|(name, value)| name.parse().ok().zip(parsed(value))).collect::<Option<_>>()?;
+    Some(BucketSettings::new(record.with_versioning(optional(value, "versioning", parsed)?), values))
+}
+
+pub(crate) fn bucket_to_json(BucketSettings { record, values, .. }: &BucketSettings) -> Value {
     let values = values.iter().map(|(name, value)| (String::from(name.as_str()), json!(value.as_str())));
     json!({
         "created": record.created.map(WallTime::as_millis),

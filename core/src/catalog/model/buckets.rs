@@ -150,11 +150,13 @@ impl Buckets {
         limited.filter(|bucket| self.lock_of(bucket).is_some()).cloned().collect()
     }
 
-    /// The buckets that have lifecycle rules.
-    pub(super) fn with_lifecycle(&self) -> Vec<Bucket> {
-        let has_rules =
-            |settings: &BTreeMap<SettingName, SettingValue>| settings.contains_key(crate::catalog::lifecycle::SETTING);
-        self.settings.iter().filter(|(_, settings)| has_rules(settings)).map(|(bucket, _)| bucket.clone()).collect()
+    /// The buckets that have this setting.
+    pub(super) fn with_setting(&self, name: &str) -> Vec<Bucket> {
+        self.settings
+            .iter()
+            .filter(|(_, settings)| settings.contains_key(name))
+            .map(|(bucket, _)| bucket.clone())
+            .collect()
     }
 
     pub(super) fn redundancy(&self) -> Settings {

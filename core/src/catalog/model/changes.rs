@@ -4,11 +4,13 @@ use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString as _};
 use core::ops::Bound;
 
-use super::Catalog;
+use super::{At, Catalog};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, ChangePage, ChangeRequest, OPEN, Subject, Watched};
+use crate::catalog::history::{self, Readers, Watch, at_once};
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::{CatalogAnswer, CatalogRequest};
+use crate::object::Bucket;
 
 /// The subjects by their texts, and whether each is marked.
 #[derive(Debug, Clone, Default)]
@@ -33,6 +35,32 @@ impl Changes {
 impl Catalog {
     /// Carries out a request. `now` is the time of the catalog's clock.
     pub fn answer(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
+        let (request, cause) = history::unwrapped(request);
+        if history::is_meant(request) {
+            let Ok(answer) = at_once(history::answer(&mut At { catalog: self, now }, now, request));
+            return answer;
+        }
+        let Some(readers) = history::watched_bucket(request).and_then(|bucket| self.readers(now, bucket)) else {
+            return self.carry_out_and_mark(now, request);
+        };
+        let Ok(watch) = at_once(Watch::begin(&mut At { catalog: self, now }, now, &readers, request, cause));
+        let answer = if let CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) = request {
+            self.commit((now, watch.time()), commit, matches!(request, CatalogRequest::CommitMarker(_)))
+        } else if watch.marks_itself() {
+            self.carry_out(now, request)
+        } else {
+            self.carry_out_and_mark(now, request)
+        };
+        let Ok(answer) = at_once(watch.end(&mut At { catalog: self, now }, answer));
+        answer
+    }
+
+    pub(super) fn readers(&mut self, now: WallTime, bucket: &Bucket) -> Option<Readers> {
+        let Ok(readers) = at_once(Readers::of(&mut At { catalog: self, now }, bucket));
+        readers
+    }
+
+    fn carry_out_and_mark(&mut self, now: WallTime, request: &CatalogRequest) -> CatalogAnswer {
         let Some(watched) = Watched::of(request) else { return self.carry_out(now, request) };
         let before = watched.bucket_to_read().and_then(|bucket| self.buckets.settings(bucket));
         let removed = watched.version_to_read().and_then(|(path, version)| self.read(path, Some(version)));

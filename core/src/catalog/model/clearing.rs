@@ -5,9 +5,10 @@ use alloc::vec::Vec;
 use core::convert::Infallible;
 use core::time::Duration;
 
-use super::{Catalog, Versions};
+use super::{At, Catalog, Versions};
 use crate::base::time::WallTime;
 use crate::catalog::clearing::{Budget, Queue, Status, Step, Tables, clear_at_once};
+use crate::catalog::history;
 use crate::catalog::uploads::id::UploadId;
 use crate::catalog::uploads::single::is_single;
 use crate::catalog::uploads::{NeededUpload, OfUpload, parts_prefix, upload_path};
@@ -165,6 +166,11 @@ impl Catalog {
     /// Removes as many of these versions as are left to remove.
     fn remove_all(&mut self, now: WallTime, all: Vec<(ObjectPath, Version)>, left: &mut usize) {
         for (path, version) in all.into_iter().take(*left) {
+            if self.readers(now, &path.bucket).is_some() {
+                self.answer(now, &history::removal_by_limit(&path, version));
+                *left -= 1;
+                continue;
+            }
             let removed = self.keys.get_mut(&path).and_then(|versions| versions.kept.remove(&version));
             if let Some(record) = removed {
                 let _collected_later = self.becomes_garbage(now, &record);
@@ -172,12 +178,6 @@ impl Catalog {
             *left -= 1;
         }
     }
-}
-
-/// A catalog at one moment.
-struct At<'a> {
-    catalog: &'a mut Catalog,
-    now: WallTime,
 }
 
 impl Tables for At<'_> {

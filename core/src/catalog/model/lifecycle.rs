@@ -11,9 +11,10 @@ impl Catalog {
         match request {
             LifecycleRequest::TakeTurn { by, lasting } => {
                 let granted = self.run(now, take_lifecycle_turn(*by, *lasting));
-                CatalogAnswer::LifecycleTurn(
-                    granted.map(|now| LifecycleTurn { now, buckets: self.buckets.with_lifecycle() }),
-                )
+                CatalogAnswer::LifecycleTurn(granted.map(|now| LifecycleTurn {
+                    now,
+                    buckets: self.buckets.with_setting(crate::catalog::lifecycle::SETTING),
+                }))
             }
             LifecycleRequest::RemoveHidden { path, version } => {
                 self.remove_for(now, path, *version, Remover::Lifecycle)

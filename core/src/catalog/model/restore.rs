@@ -41,7 +41,7 @@ impl Catalog {
         };
         let floor = self.buckets.get(&held.path.bucket).and_then(|bucket| bucket.floor);
         let was_given = self.keys.get(&held.path).map(|of_key| of_key.last).max(floor) >= Some(held.version);
-        !was_given && !self.is_part_of_the_dead(&held.path) && is_ours()
+        !was_given && !self.history.kept.contains_key(&held.blob) && !self.is_part_of_the_dead(&held.path) && is_ours()
     }
 
     pub(super) fn renumber(&mut self, path: &ObjectPath, version: Version, number: Version) -> CatalogAnswer {

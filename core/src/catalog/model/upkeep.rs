@@ -1,11 +1,12 @@
 //! The requests of the [upkeep](crate::catalog::upkeep) to the in-memory catalog.
 
-use super::Catalog;
+use super::{At, Catalog};
 use crate::base::time::WallTime;
 use crate::catalog::changes::Subject;
+use crate::catalog::history::at_once;
 use crate::catalog::runs::{RunRequest, voided};
 use crate::catalog::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
-use crate::catalog::{CatalogAnswer, records};
+use crate::catalog::{CatalogAnswer, outbox, records};
 
 impl Catalog {
     pub(super) fn upkeep(&mut self, now: WallTime, request: &UpkeepRequest) -> CatalogAnswer {
@@ -25,6 +26,10 @@ impl Catalog {
             UpkeepRequest::Lease(LeaseRequest::Run(RunRequest::SkipNumbers { bucket, last })) => {
                 self.buckets.raise_floor(bucket, *last);
                 CatalogAnswer::Done
+            }
+            UpkeepRequest::Lease(LeaseRequest::Outbox(request)) => {
+                let Ok(answer) = at_once(outbox::answer(&mut At { catalog: self, now }, now, request));
+                answer
             }
             UpkeepRequest::Lease(request) => self.run(now, records::leases(request)),
             UpkeepRequest::Redundancy => CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(self.buckets.redundancy())),

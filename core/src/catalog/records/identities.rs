@@ -12,6 +12,7 @@ use crate::catalog::upkeep::UpkeepAnswer;
 /// A request about identities. `Debug` prints no secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IdentityRequest {
+    kind: &'static str,
     /// The text of the name, which a [`Procedure`] borrows.
     key: Option<String>,
     swap: Option<Swap>,
@@ -25,17 +26,22 @@ struct Swap {
 }
 
 impl IdentityRequest {
-    /// Reads one record, or all. Answered by [`UpkeepAnswer::Identities`].
+    /// Reads the records about targets. They have a kind of their own, because servers read them often.
+    pub const TARGETS: Self = Self { kind: "target", key: None, swap: None };
+
+    /// Reads one record, or all that are not about targets. Answered by [`UpkeepAnswer::Identities`].
     #[must_use]
     pub fn read(only: Option<&Name>) -> Self {
-        Self { key: only.map(Name::to_string), swap: None }
+        let kind = if only.and_then(Name::as_target).is_some() { Self::TARGETS.kind } else { "identity" };
+        Self { kind, key: only.map(Name::to_string), swap: None }
     }
 
     /// Replaces a record, if it still is `old`, or is `new` already. `None` stands for no record. Answered by
     /// [`UpkeepAnswer::Swapped`].
     #[must_use]
     pub fn swap(name: Name, old: Option<Identity>, new: Option<Identity>) -> Self {
-        Self { key: Some(name.to_string()), swap: Some(Swap { name, old, new }) }
+        let read = Self::read(Some(&name));
+        Self { swap: Some(Swap { name, old, new }), ..read }
     }
 
     /// The record that it may change.
@@ -50,7 +56,7 @@ impl IdentityRequest {
 }
 
 pub(super) fn identities(request: &IdentityRequest) -> Procedure<'_, CatalogAnswer> {
-    Procedure::new("identity", request.key.as_deref(), move |records| {
+    Procedure::new(request.kind, request.key.as_deref(), move |records| {
         let read = |key: &str, value: &Value| {
             let name = Name::read(key)?;
             Identity::of_json(&name, value).map(|identity| (name, identity))

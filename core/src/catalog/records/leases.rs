@@ -19,7 +19,11 @@ pub fn leases(request: &LeaseRequest) -> Procedure<'_, CatalogAnswer> {
         LeaseRequest::Rebalance { .. } | LeaseRequest::PauseRebalancing(_) => "rebalancing",
         LeaseRequest::AddOwners(more) => return super::add_owners(more),
         LeaseRequest::Identity(request) => return super::identities::identities(request),
+        LeaseRequest::Courier(request) => return super::couriers::couriers(request),
+        LeaseRequest::Outbox(_) => return Procedure::new("upkeep", Some(""), |_| Some(CatalogAnswer::Done)),
         LeaseRequest::Run(request) => return super::runs::runs(request),
+        // The catalog of another program keeps none.
+        LeaseRequest::History(_) => return Procedure::new("upkeep", Some("history"), |_| Some(CatalogAnswer::Done)),
     };
     Procedure::new("upkeep", Some(key), move |records| {
         let before = records.all(|_, value| value.is_object().then(|| value.clone()))?.pop().unwrap_or_default();
@@ -88,7 +92,12 @@ fn apply(request: &LeaseRequest, now: WallTime, record: &mut Value) -> Option<Ca
             record["is_paused"] = is_paused.into();
             return Some(CatalogAnswer::Done);
         }
-        LeaseRequest::Run(_) | LeaseRequest::AddOwners(_) | LeaseRequest::Identity(_) => {
+        LeaseRequest::Courier(_)
+        | LeaseRequest::Outbox(_)
+        | LeaseRequest::Run(_)
+        | LeaseRequest::AddOwners(_)
+        | LeaseRequest::Identity(_)
+        | LeaseRequest::History(_) => {
             unreachable!("these have procedures of their own")
         }
     };

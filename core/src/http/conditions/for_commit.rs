@@ -7,11 +7,13 @@ use alloc::sync::Arc;
 
 use super::Conditions;
 use crate::object::Key;
+use crate::object::event::Cause;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct ForCommit {
     kept_parts: Option<Arc<BTreeSet<Key>>>,
     forbid_versioning: bool,
+    cause: Option<Arc<Cause>>,
 }
 
 impl Conditions {
@@ -26,6 +28,19 @@ impl Conditions {
     #[must_use]
     pub fn kept_parts(&self) -> Option<&BTreeSet<Key>> {
         self.for_commit.kept_parts.as_deref()
+    }
+
+    /// Tells the history who writes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn caused_by(self, cause: Arc<Cause>) -> Self {
+        Self { for_commit: ForCommit { cause: Some(cause), ..self.for_commit }, ..self }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn cause(&self) -> Option<&Arc<Cause>> {
+        self.for_commit.cause.as_ref()
     }
 
     /// Adds the condition that the versioning of the bucket is off. Only the commit checks it.

@@ -163,6 +163,17 @@ impl Grants {
         if let Standing::Refused(why) = self.standing(need, context) { Some(why) } else { None }
     }
 
+    /// Why a statement of a policy or a limit denies this, if one does.
+    pub(crate) fn denial(&self, need: &Need<'_>, context: &RequestContext<'_>) -> Option<String> {
+        self.limits.iter().chain([&self.policies]).find_map(|policies| {
+            if let Standing::Refused(why) = self.by(policies, need, &need.resource(), context) {
+                Some(why)
+            } else {
+                None
+            }
+        })
+    }
+
     /// The sentence for an action that nothing allows.
     pub(crate) fn lack(&self, action: &'static str) -> String {
         format!("No policy of the user {} allows {} here.", self.principal, Spelled(action))

@@ -47,7 +47,9 @@ pub(crate) use self::document::name_given_twice;
 pub(crate) use self::fault::line_of;
 #[doc(hidden)]
 pub use self::identity::IdentityPolicy;
-pub(crate) use self::identity::{ADMIN_ACTIONS, Actions, BUILT_IN, EVERYTHING, Rule, action_named};
+pub(crate) use self::identity::{
+    ADMIN_ACTIONS, Actions, BUILT_IN, EVERYTHING, LISTENING, READ_HISTORY, Rule, action_named,
+};
 use self::key::ConditionKey;
 pub use self::public::{is_public, settings_for_public};
 use self::variables::{has_variable, resolve};

@@ -2,6 +2,7 @@
 
 use alloc::borrow::Cow;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use super::{chosen_checksum, owner};
 use crate::base::name::escape::{escape_except, is_unreserved};
@@ -57,6 +58,27 @@ pub struct ListedVersion<'a> {
     pub content: Option<ListedContent>,
 }
 
+/// What MinIO's listings with `metadata=true` add to an entry.
+#[derive(Debug, Default)]
+pub(crate) struct ListedMetadata {
+    /// Each name begins with a letter.
+    pub(crate) headers: Vec<(String, String)>,
+    /// As in a query.
+    pub(crate) tags: Option<String>,
+}
+
+fn write_metadata(entry: &mut Element<'_>, metadata: Option<&ListedMetadata>) {
+    let Some(ListedMetadata { headers, tags }) = metadata else { return };
+    // The name of a header becomes that of an element, where nothing can be escaped.
+    let fits = |name: &str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+    if !headers.is_empty() {
+        entry.nested("UserMetadata", |all| {
+            headers.iter().filter(|(name, _)| fits(name)).for_each(|(name, value)| all.text(name, value));
+        });
+    }
+    entry.optional("UserTags", tags.as_deref().filter(|tags| !tags.is_empty()));
+}
+
 /// The position where the next page of versions continues.
 #[derive(Debug, Clone, Copy)]
 pub struct NextVersions<'a> {
@@ -101,6 +123,18 @@ impl ListObjects {
     /// is included.
     #[must_use]
     pub fn answer(&self, bucket: &Bucket, by: &Owner, page: &Page<'_, ListedObject<'_>>) -> String {
+        self.answer_with(bucket, by, page, &[])
+    }
+
+    /// `metadata` is empty, or has an item for each entry.
+    pub(crate) fn answer_with(
+        &self,
+        bucket: &Bucket,
+        by: &Owner,
+        page: &Page<'_, ListedObject<'_>>,
+        metadata: &[ListedMetadata],
+    ) -> String {
+        let mut metadata = metadata.iter();
         let encode = Encode { url: self.url_encoded };
         let by = Some(by).filter(|_| self.fetch_owner);
         Element::document("ListBucketResult", Some(NAMESPACE), |root| {
@@ -137,6 +171,7 @@ impl ListObjects {
                     element.shown("Size", object.size_bytes);
                     owner(element, by);
                     element.text("StorageClass", object.storage_class);
+                    write_metadata(element, metadata.next());
                 });
             }
             encode.prefixes(root, page.prefixes);
@@ -148,6 +183,18 @@ impl ListVersions {
     /// The XML response.
     #[must_use]
     pub fn answer(&self, bucket: &Bucket, by: &Owner, page: &Page<'_, ListedVersion<'_>, NextVersions<'_>>) -> String {
+        self.answer_with(bucket, by, page, &[])
+    }
+
+    /// `metadata` is empty, or has an item for each entry.
+    pub(crate) fn answer_with(
+        &self,
+        bucket: &Bucket,
+        by: &Owner,
+        page: &Page<'_, ListedVersion<'_>, NextVersions<'_>>,
+        metadata: &[ListedMetadata],
+    ) -> String {
+        let mut metadata = metadata.iter();
         let encode = Encode { url: self.url_encoded };
         Element::document("ListVersionsResult", Some(NAMESPACE), |root| {
             root.text("Name", bucket.as_str());
@@ -173,6 +220,7 @@ impl ListVersions {
                         element.text("StorageClass", content.storage_class);
                     }
                     element.owner("Owner", by);
+                    write_metadata(element, metadata.next());
                 });
             }
             encode.prefixes(root, page.prefixes);

@@ -133,7 +133,7 @@ impl BucketCall {
         Ok(Self::Create { acl: CannedAcl::read(head)?.unwrap_or_default(), has_locks })
     }
 
-    pub(super) const fn writes(&self) -> bool {
+    pub(crate) const fn writes(&self) -> bool {
         match self {
             Self::Create { .. } | Self::Delete | Self::DeleteObjects | Self::PostObject => true,
             Self::Head | Self::Location | Self::List(_) | Self::ListVersions(_) | Self::ListUploads(_) => false,

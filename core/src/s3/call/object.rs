@@ -124,7 +124,7 @@ impl ObjectCall {
         }
     }
 
-    pub(super) const fn writes(&self) -> bool {
+    pub(crate) const fn writes(&self) -> bool {
         match self {
             Self::Get { .. } | Self::Attributes { .. } | Self::ListParts { .. } => false,
             Self::Put

@@ -10,7 +10,7 @@ use crate::s3::request::RequestHead;
 /// Services that share operations or an endpoint with S3, as signatures name them.
 const SERVICES: [&str; 5] = ["s3express", "s3-object-lambda", "s3-outposts", "s3tables", "s3vectors"];
 
-/// An API that Lode does not have.
+/// An API that is not S3.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::s3) enum OtherApi {
     /// STS, IAM and others whose requests are forms with an `Action`. Their errors have a format of their own.
@@ -76,9 +76,7 @@ impl OtherApi {
                 "Lode does not implement MinIO's metrics: ask the plain interface for /metrics. Its health checks are \
                  /minio/health/live, /ready, /cluster and /cluster/read, without a signature.",
             ),
-            Self::MinioEvents => not_implemented(
-                "Lode does not implement MinIO's stream of events, which mc watch needs. List the bucket.",
-            ),
+            Self::MinioEvents => not_implemented("MinIO's stream of events is served only at the address for S3."),
         }
     }
 }

@@ -226,12 +226,24 @@ const CORS: &[Members] = &[carried_out(
 )];
 
 const NOTIFICATION: &[Members] = &[
-    refused_when_read(
-        "NotificationConfiguration/TopicConfiguration NotificationConfiguration/QueueConfiguration \
-         NotificationConfiguration/CloudFunctionConfiguration NotificationConfiguration/EventBridgeConfiguration",
-        Any,
+    carried_out(
+        "NotificationConfiguration/QueueConfiguration/Id NotificationConfiguration/QueueConfiguration/Queue \
+         NotificationConfiguration/QueueConfiguration/Event \
+         NotificationConfiguration/QueueConfiguration/Filter/S3Key/FilterRule/Name \
+         NotificationConfiguration/QueueConfiguration/Filter/S3Key/FilterRule/Value \
+         NotificationConfiguration/TopicConfiguration/Id NotificationConfiguration/TopicConfiguration/Topic \
+         NotificationConfiguration/TopicConfiguration/Event \
+         NotificationConfiguration/TopicConfiguration/Filter/S3Key/FilterRule/Name \
+         NotificationConfiguration/TopicConfiguration/Filter/S3Key/FilterRule/Value \
+         NotificationConfiguration/CloudFunctionConfiguration/Id \
+         NotificationConfiguration/CloudFunctionConfiguration/CloudFunction \
+         NotificationConfiguration/CloudFunctionConfiguration/Event \
+         NotificationConfiguration/CloudFunctionConfiguration/Filter/S3Key/FilterRule/Name \
+         NotificationConfiguration/CloudFunctionConfiguration/Filter/S3Key/FilterRule/Value",
     ),
-    harmless("x-amz-skip-destination-validation", "no destination is accepted"),
+    refused_when_read("NotificationConfiguration/EventBridgeConfiguration", Any),
+    harmless("NotificationConfiguration/CloudFunctionConfiguration/InvocationRole", "a target has its own login"),
+    harmless("x-amz-skip-destination-validation", "no target is called before its first event"),
 ];
 
 const PUBLIC_ACCESS_BLOCK: &[Members] = &[carried_out(

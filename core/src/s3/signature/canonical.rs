@@ -67,11 +67,29 @@ pub(super) fn write(
     signature: &Version4<'_>,
     into: &mut impl FnMut(&[u8]),
 ) -> Result<(), S3Error> {
+    write_in(Order::ByValue, head, path, signature, into)
+}
+
+/// How the values of a repeated parameter are ordered.
+#[derive(Clone, Copy)]
+pub(super) enum Order {
+    ByValue,
+    /// MinIO's client for Go signs them so.
+    AsSent,
+}
+
+pub(super) fn write_in(
+    order: Order,
+    head: &RequestHead<'_>,
+    path: &[u8],
+    signature: &Version4<'_>,
+    into: &mut impl FnMut(&[u8]),
+) -> Result<(), S3Error> {
     into(head.method.as_bytes());
     into(b"\n");
     into(path);
     into(b"\n");
-    write_query(head, into)?;
+    write_query(order, head, into)?;
     into(b"\n");
     for name in signature.signed_headers.split(';') {
         into(name.as_bytes());
@@ -101,12 +119,15 @@ pub(super) fn without_secrets<'a>(head: &RequestHead<'a>) -> Vec<(&'a str, &'a [
     head.headers.iter().map(shown).collect()
 }
 
-/// Writes the parameters, sorted by name and then by value, without the signature itself.
-fn write_query(head: &RequestHead<'_>, into: &mut impl FnMut(&[u8])) -> Result<(), S3Error> {
+/// Writes the parameters, sorted by name, without the signature itself.
+fn write_query(order: Order, head: &RequestHead<'_>, into: &mut impl FnMut(&[u8])) -> Result<(), S3Error> {
     let signed = head.raw_parameters().filter(|(name, _)| !name.eq_ignore_ascii_case(b"x-amz-signature"));
     let spelled = signed.map(|(name, value)| Ok((canonical(name, Part::Query)?, canonical(value, Part::Query)?)));
     let mut parameters = spelled.collect::<Result<Vec<_>, S3Error>>()?;
-    parameters.sort_unstable();
+    match order {
+        Order::ByValue => parameters.sort_unstable(),
+        Order::AsSent => parameters.sort_by(|(one, _), (other, _)| one.cmp(other)),
+    }
     for (number, (name, value)) in parameters.iter().enumerate() {
         into(if number == 0 { b"" } else { b"&" });
         into(name);

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use sha2::{Digest as _, Sha256};
 
+use super::canonical::Order;
 use super::payload::PayloadText;
 use super::{Scope, SigningKey, altered, canonical};
 use crate::s3::error::{ErrorCode, S3Error};
@@ -85,9 +86,12 @@ impl Version4<'_> {
     }
 
     fn is_signed(&self, head: &RequestHead<'_>, path: &[u8], scope: &Scope, key: &SigningKey) -> Result<bool, S3Error> {
-        let mut hash = Sha256::new();
-        canonical::write(head, path, self, &mut |bytes| hash.update(bytes))?;
-        Ok(key.verify(&self.string_to_sign(scope, &hash.finalize().into()), &self.signature))
+        let fits = |order| {
+            let mut hash = Sha256::new();
+            canonical::write_in(order, head, path, self, &mut |bytes| hash.update(bytes))?;
+            Ok::<_, S3Error>(key.verify(&self.string_to_sign(scope, &hash.finalize().into()), &self.signature))
+        };
+        Ok(fits(Order::ByValue)? || (head.raw_parameters().any(|(name, _)| name == b"events") && fits(Order::AsSent)?))
     }
 
     pub(super) fn string_to_sign<'b>(&'b self, scope: &'b Scope, canonical_request: &'b [u8; 32]) -> StringToSign<'b> {

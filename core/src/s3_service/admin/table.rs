@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 
 use serde_json::{Value, json};
 
-use self::Right::{Action, Everything, Login, OwnOr};
+use self::Right::{Action, Everything, Login, OnBucket, OwnOr};
 use self::Sealed::{Answer, Both, Nothing, Request};
 use super::{Admin, Failure};
 use crate::s3::declared::MAX_DECLARED_BYTES;
@@ -19,7 +19,9 @@ pub(super) enum Right {
     /// This action, unless a user asks about themselves or their own keys.
     OwnOr(&'static str),
     Action(&'static str),
-    /// All rights, because the call can hand out any.
+    /// This action on the bucket that the call names.
+    OnBucket(&'static str),
+    /// All rights, because the call can hand out any, or decides where events go.
     Everything,
 }
 
@@ -90,6 +92,19 @@ pub(super) static CALLS: &[Call] = calls! {
     "GET" "calls" Login, Nothing => list_calls;
     "GET" "check-access" OwnOr("admin:GetUser"), Nothing => check_access;
     "POST" "apply" Everything, Nothing => apply;
+
+    "GET" "undo-windows" Action("admin:GetUndoWindow"), Nothing => list_windows;
+    "PUT" "set-undo-window" OnBucket("admin:SetUndoWindow"), Nothing => set_window;
+    "GET" "history" OnBucket("admin:ReadHistory"), Nothing => list_history;
+    "GET" "timeline" OnBucket("admin:ReadHistory"), Nothing => draw_timeline;
+    "GET" "view-name" OnBucket("admin:ReadHistory"), Nothing => name_view;
+    "GET" "undo" OnBucket("admin:Undo"), Nothing => undo;
+    "POST" "undo" OnBucket("admin:Undo"), Nothing => undo;
+    "GET" "targets" Action("admin:ServerInfo"), Nothing => list_targets;
+    "PUT" "add-target" Everything, Nothing => add_target;
+    "DELETE" "remove-target" Everything, Nothing => remove_target;
+    "POST" "test-target" Everything, Nothing => test_target;
+    "POST" "clear-target-gap" Everything, Nothing => clear_target_gap;
 };
 
 impl Call {
@@ -122,7 +137,7 @@ impl Admin<'_> {
             let (needs, own) = match call.right {
                 Login => ("login", false),
                 OwnOr(action) => (action, true),
-                Action(action) => (action, false),
+                Action(action) | OnBucket(action) => (action, false),
                 Everything => ("everything", false),
             };
             json!({ "method": call.method, "name": call.name, "needs": needs, "or_own": own })
@@ -139,7 +154,7 @@ mod tests {
     #[test]
     fn policies_know_each_action_of_the_table() {
         for call in CALLS {
-            if let OwnOr(action) | Action(action) = call.right {
+            if let OwnOr(action) | Action(action) | OnBucket(action) = call.right {
                 assert!(ADMIN_ACTIONS.contains(&action), "{}", call.name);
             }
         }

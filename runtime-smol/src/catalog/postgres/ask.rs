@@ -142,8 +142,8 @@ pub(super) async fn carry_out_unmarked(
     locked: bool,
 ) -> Result<CatalogAnswer, DbError> {
     match request {
-        CatalogRequest::Commit(commit) => commit::commit(session, commit, false, locked).await,
-        CatalogRequest::CommitMarker(commit) => commit::commit(session, commit, true, locked).await,
+        CatalogRequest::Commit(commit) => commit::commit(session, commit, false, locked, None).await,
+        CatalogRequest::CommitMarker(commit) => commit::commit(session, commit, true, locked, None).await,
         CatalogRequest::ShareBlob { manifest, version } => share::share_blob(session, manifest, *version).await,
         CatalogRequest::RemoveVersion { path, version } => {
             remove::remove(session, path, *version, Remover::Client, locked).await

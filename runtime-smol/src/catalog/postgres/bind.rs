@@ -122,7 +122,7 @@ fn successor(text: &str) -> String {
 }
 
 /// Sorts after all keys: no key can contain so many characters of four bytes.
-fn behind_all_keys() -> String {
+pub(super) fn behind_all_keys() -> String {
     "\u{10ffff}".repeat(lode_core::object::MAX_KEY_BYTES / 4 + 1)
 }
 

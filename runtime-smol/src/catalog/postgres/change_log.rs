@@ -4,14 +4,17 @@
 //! about to change, or to be cleared by another server. So these locks cause no deadlock.
 
 use lode_core::catalog::changes::{Change, ChangePage, ChangeRequest, Subject, Watched};
+use lode_core::catalog::history::{Watch, is_meant, unwrapped};
 use lode_core::catalog::runs::{BlobRange, voided};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 
 use super::ask::carry_out_unmarked;
+use super::at::At;
 use super::error::DbError;
+use super::history::{self, Caused};
 use super::row::each;
 use super::session::Session;
-use super::{bind, bucket, read};
+use super::{bind, bucket, commit, read};
 
 const MARK: &str = "
     INSERT INTO lode.changes AS c (subject, revision, is_marked)
@@ -67,14 +70,42 @@ pub(super) async fn carry_out(
     request: &CatalogRequest,
     locked: bool,
 ) -> Result<CatalogAnswer, DbError> {
+    let caused @ (request, _) = unwrapped(request);
+    if is_meant(request) {
+        return history::answer(session, request).await;
+    }
+    if let CatalogRequest::Commit(new) | CatalogRequest::CommitMarker(new) = request {
+        let marks = matches!(request, CatalogRequest::CommitMarker(_));
+        return commit::commit(session, new, marks, locked, Some(caused)).await;
+    }
     let Some(watched) = Watched::of(request) else { return carry_out_unmarked(session, request, locked).await };
     session.begin().await?;
     session.keep_open(true);
-    let marked = Box::pin(carry_out_and_mark(session, request, watched, locked)).await;
+    let marked = Box::pin(carry_out_watched(session, caused, watched, locked)).await;
     session.keep_open(false);
     let answer = marked?;
     session.commit().await?;
     Ok(answer)
+}
+
+async fn carry_out_watched(
+    session: &mut Session,
+    caused @ (request, _): Caused<'_>,
+    watched: Watched<'_>,
+    locked: bool,
+) -> Result<CatalogAnswer, DbError> {
+    if !history::lock(session, request).await? {
+        return carry_out_and_mark(session, request, watched, locked).await;
+    }
+    let mut at = At::now(session).await?;
+    let readers = history::readers(&mut at, request).await?;
+    let watch = history::begin(&mut at, readers.as_ref(), caused).await?;
+    let answer = if watch.as_ref().is_some_and(Watch::marks_itself) {
+        unmarked(at.session, request, false).await?
+    } else {
+        carry_out_and_mark(at.session, request, watched, false).await?
+    };
+    history::end(&mut at, watch, answer).await
 }
 
 async fn carry_out_and_mark(
@@ -144,12 +175,25 @@ pub(super) async fn answer(
 }
 
 /// This names the type of its future, because it is part of a recursion.
-fn unmarked<'a>(
+pub(super) fn unmarked<'a>(
     session: &'a mut Session,
     request: &'a CatalogRequest,
     locked: bool,
 ) -> futures::future::BoxFuture<'a, Result<CatalogAnswer, DbError>> {
     Box::pin(carry_out_unmarked(session, request, locked))
+}
+
+/// Carries out a request with its marks and events, as a [part](Session::nest) of the running transaction.
+pub(super) fn nested<'a>(
+    session: &'a mut Session,
+    request: &'a CatalogRequest,
+) -> futures::future::BoxFuture<'a, Result<CatalogAnswer, DbError>> {
+    Box::pin(async move {
+        let was_nested = session.nest(true);
+        let answer = carry_out(session, request, false).await;
+        session.nest(was_nested);
+        answer
+    })
 }
 
 async fn list(

@@ -1,20 +1,22 @@
 //! What is removed later, a little at a time: parts of dead uploads, and old versions that a bucket no longer keeps.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::CatalogAnswer;
 use lode_core::catalog::clearing::{self, Budget, Queue, Status, Step, Tables};
+use lode_core::catalog::history::{Readers, removal_by_limit};
 use lode_core::catalog::uploads::retention_of;
-use lode_core::object::{Bucket, Key, ObjectPath, Retention};
+use lode_core::object::{Bucket, Key, ObjectPath, Retention, Version};
 use lode_core::s3::call::UploadId;
 
+use super::at::At;
 use super::error::DbError;
 use super::garbage::make_garbage;
 use super::row::{Reading, each};
 use super::session::Session;
-use super::{bind, locks, upload_table, uploads};
+use super::{bind, change_log, history, locks, upload_table, uploads};
 use crate::base::clock::time_of_day;
 
 const LOOK_BEHIND_LOCKS: &str = "
@@ -80,6 +82,11 @@ const REMOVE: &str = concat!(
     )
     SELECT count(*) FROM key"
 );
+
+/// Locks a key on the same conditions.
+const LOCK_UNCHANGED: &str = "
+    SELECT bucket, key FROM lode.keys k JOIN lode.buckets b USING (bucket)
+    WHERE k.id = $1 AND k.revision = $2 AND b.retention IS NOT DISTINCT FROM $3 FOR UPDATE OF k";
 
 const GO_ON_AFTER: &str = "UPDATE lode.buckets_to_clear SET after = $2 WHERE bucket = $1";
 
@@ -170,8 +177,17 @@ impl Tables for Steps<'_> {
             each(&rows, |row| Ok((row.text::<Bucket>("bucket")?, row.get::<String>("after")?, row.retention()?)))?;
         let Some((bucket, after, retention)) = next.into_iter().next() else { return Ok(Step::Nothing) };
         let kept = if locks::keep_all(session, &bucket).await? { Retention::Unlimited } else { retention };
-        let page = Surplus::read(session, &bucket, &after, kept, budget.versions, budget.keys).await?;
-        if !page.remove(session, &bucket, retention).await? {
+        // What follows must begin after the wait, or it would not see a new retention or window.
+        super::bucket::share(session, &bucket).await?;
+        let has_readers = Readers::of(&mut At::now(session).await?, &bucket).await?.is_some();
+        let most = if has_readers { budget.versions.min(history::KEYS_AT_A_TIME) } else { budget.versions };
+        let page = Surplus::read(session, &bucket, &after, kept, most, budget.keys).await?;
+        let is_removed = if has_readers {
+            page.remove_watched(session, retention).await?
+        } else {
+            page.remove(session, &bucket, retention).await?
+        };
+        if !is_removed {
             return Ok(Step::Later);
         }
         budget.versions -= page.versions.len();
@@ -240,14 +256,33 @@ impl Surplus {
         Ok(surplus)
     }
 
+    /// Like [`remove`](Self::remove), with an event for each version.
+    async fn remove_watched(&self, session: &mut Session, retention: Retention) -> Result<bool, DbError> {
+        let mut removed = BTreeMap::<i64, i64>::new();
+        for &(id, revision, version) in &self.versions {
+            // Each removal raises the revision.
+            let revision = revision + *removed.entry(id).and_modify(|count| *count += 1).or_default();
+            let rows = session
+                .rows(sqlx::query(LOCK_UNCHANGED).bind(id).bind(revision).bind(bind::retention(retention)))
+                .await?;
+            let path = each(&rows, |row| Ok(ObjectPath { bucket: row.text("bucket")?, key: row.text("key")? }))?.pop();
+            let Some((path, version)) = path.zip(Version::new(version.unsigned_abs())) else { return Ok(false) };
+            if !matches!(
+                change_log::nested(session, &removal_by_limit(&path, version)).await?,
+                CatalogAnswer::Removed(Some(_))
+            ) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     /// Returns false if one of the keys has changed.
     async fn remove(&self, session: &mut Session, bucket: &Bucket, retention: Retention) -> Result<bool, DbError> {
         if self.versions.is_empty() {
             return Ok(true);
         }
         let column = |number: fn(&(i64, i64, i64)) -> i64| self.versions.iter().map(number).collect::<Vec<i64>>();
-        // The statement must begin after the wait, or it would not see a new retention.
-        super::bucket::share(session, bucket).await?;
         let keys: BTreeSet<i64> = self.versions.iter().map(|(id, _, _)| *id).collect();
         let remove = sqlx::query(REMOVE)
             .bind(column(|(id, _, _)| *id))

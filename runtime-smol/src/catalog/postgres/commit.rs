@@ -12,12 +12,14 @@
 //! have read the same revision, one of them writes and the others read again. A writer that was too late once locks the
 //! key before it reads, so this happens to it only once.
 //!
-//! If the write depends on uploads in parts, all of this runs in one transaction: see [`super::uploads`].
+//! If the write depends on uploads in parts, all of this runs in one transaction: see [`super::uploads`]. The same holds if the
+//! first statement finds that the bucket may have readers of events: see [`super::history`].
 
 use std::borrow::Cow;
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::Subject;
+use lode_core::catalog::history::{Watch, watched_bucket};
 use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
@@ -26,9 +28,10 @@ use lode_core::catalog::{
 };
 use lode_core::object::{Retention, Version};
 
+use super::at::At;
 use super::bind::{self, StateColumns};
-use super::bucket::LOCK_KEY;
 use super::error::DbError;
+use super::history::{self, Caused};
 use super::row::{Reading, each};
 use super::session::Session;
 use super::{change_log, locks, upload_table, uploads, versioning};
@@ -40,6 +43,8 @@ const READ: &str = "
            -- Only needed to check conditions.
            CASE WHEN $4 THEN (SELECT p.properties FROM lode.properties p WHERE p.blob = v.blob) END AS properties,
            l.version AS of_version, lode.millis() AS now,
+           EXISTS (SELECT FROM lode.bucket_settings WHERE bucket = $1 AND name IN ('undo', 'events'))
+               OR EXISTS (SELECT FROM lode.listeners WHERE bucket IN ('', $1)) AS may_have_readers,
            CASE WHEN l.blob IS NOT NULL THEN l.garbage_since IS NOT NULL WHEN f.last >= $3 THEN TRUE END AS is_garbage
     FROM (SELECT) one
     LEFT JOIN lode.buckets b ON b.bucket = $1
@@ -115,6 +120,7 @@ struct Found {
     lock: Option<String>,
     /// Whether the catalog may lack notes about locks. Then nothing is removed.
     keeps_all: bool,
+    may_have_readers: bool,
     /// When the bucket was created. New versions in it get numbers above `floor`.
     created: Option<WallTime>,
     floor: Option<Version>,
@@ -125,12 +131,13 @@ struct Found {
 }
 
 /// Writes the version if the rules allow it. With `locked`, nothing else can write the key in the meantime. With `marks`,
-/// a tombstone is written even if there is no object, provided that the bucket keeps versions.
+/// a tombstone is written even if there is no object, provided that the bucket keeps versions. Without `caused`, it has no events.
 pub(super) async fn commit(
     session: &mut Session,
     commit: &Commit,
     marks: bool,
     locked: bool,
+    caused: Option<Caused<'_>>,
 ) -> Result<CatalogAnswer, DbError> {
     let needed = NeededUpload::of(&commit.path, &commit.state);
     uploads::share_needed(session, commit, &needed).await?;
@@ -139,7 +146,9 @@ pub(super) async fn commit(
         lock(session, commit, has_begun).await?;
     }
     let mut found = read(session, commit).await?;
-    if (found.rules().replaces_null() || *found.state_of(commit) != commit.state) && !locked {
+    let caused = caused.filter(|(request, _)| watched_bucket(request).is_some());
+    let is_watched = caused.is_some() && found.may_have_readers;
+    if (is_watched || found.rules().replaces_null() || *found.state_of(commit) != commit.state) && !locked {
         // The version that is replaced must stay the same, and go in the same transaction. So must a mark for the change log.
         lock(session, commit, has_begun).await?;
         found = read(session, commit).await?;
@@ -165,9 +174,17 @@ pub(super) async fn commit(
         session.roll_back().await?;
         return Ok(CatalogAnswer::NoSuchUpload);
     }
+    let mut at = At { session, now: found.now };
+    let readers;
+    let mut watch = None;
+    if let Some(caused) = caused.filter(|_| found.may_have_readers) {
+        readers = history::readers(&mut at, caused.0).await?;
+        watch = history::begin(&mut at, readers.as_ref(), caused).await?;
+    }
+    let session = &mut *at.session;
     let replaced =
         if rules.replaces_null() { versioning::remove_null(session, &commit.path, rules).await? } else { Vec::new() };
-    let mut written = write(session, commit, &found, version).await?;
+    let mut written = write(session, commit, &found, version, watch.as_ref().map(Watch::time)).await?;
     written.garbage.splice(..0, replaced);
     if *found.state_of(commit) != commit.state || rules.makes_null_marker(&commit.state) {
         change_log::mark(session, &[Subject::Version { path: commit.path.clone(), version }]).await?;
@@ -176,8 +193,8 @@ pub(super) async fn commit(
     if let Some((progress, at)) = Progress::of(commit, version, rules).zip(written.written) {
         upload_table::advance(session, at, commit, &progress).await?;
     }
-    session.commit().await?;
-    Ok(CatalogAnswer::Written(written))
+    let answer = history::end(&mut at, watch, CatalogAnswer::Written(written)).await?;
+    at.session.commit().await.map(|()| answer)
 }
 
 /// Locks the key, in a transaction that may have begun already.
@@ -185,8 +202,7 @@ async fn lock(session: &mut Session, commit: &Commit, has_begun: bool) -> Result
     if !has_begun {
         session.begin().await?;
     }
-    let (bucket, key) = (commit.path.bucket.as_str(), commit.path.key.as_str());
-    session.rows(sqlx::query(LOCK_KEY).bind(bucket).bind(key)).await.map(drop)
+    history::lock_key(session, &commit.path).await.map(drop)
 }
 
 impl Found {
@@ -214,6 +230,7 @@ async fn read(session: &mut Session, commit: &Commit) -> Result<Found, DbError> 
         versioning: row.versioning()?,
         lock: row.get("lock")?,
         keeps_all: row.get("keeps_all")?,
+        may_have_readers: row.get("may_have_readers")?,
         now: row.time("now")?,
         created: row.optional_time("created")?,
         floor: row.optional_version("floor")?,
@@ -224,7 +241,13 @@ async fn read(session: &mut Session, commit: &Commit) -> Result<Found, DbError> 
     })
 }
 
-async fn write(session: &mut Session, commit: &Commit, found: &Found, version: Version) -> Result<Written, DbError> {
+async fn write(
+    session: &mut Session,
+    commit: &Commit,
+    found: &Found,
+    version: Version,
+    earliest: Option<WallTime>,
+) -> Result<Written, DbError> {
     let rules = found.rules();
     let state = found.state_of(commit);
     let (locked_until, locked_for) = locks::until(&commit.path, &state);
@@ -239,7 +262,7 @@ async fn write(session: &mut Session, commit: &Commit, found: &Found, version: V
     };
     let millis = |time: WallTime| bind::number(time.as_millis());
     let current = found.current.as_ref().map(|current| current.written);
-    let not_before = write::not_before(found.now, &state, current, (found.created, rules));
+    let not_before = write::not_before(found.now, &state, current, (found.created, rules)).max(earliest);
     let statement = sqlx::query(WRITE)
         .bind(commit.path.bucket.as_str())
         .bind(commit.path.key.as_str())

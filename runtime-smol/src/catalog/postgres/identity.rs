@@ -30,11 +30,13 @@ const COMPARE: &str = "
 /// The next character in sort order is a point, so it ends the range of the uploader's blobs.
 const COMPARE_VERSIONS: &str = "
     SELECT id, is_stale, EXISTS (
-        SELECT FROM unnest($1::text[], $2::text[], $3::bigint[], $4::text[]) AS held (bucket, key, version, uploader)
+        SELECT FROM unnest($1::text[], $2::text[], $3::bigint[], $4::text[], $5::text[]) AS held (bucket, key, version, uploader, blob)
         WHERE NOT EXISTS (
             SELECT FROM lode.keys k WHERE k.bucket = held.bucket AND k.key = held.key AND k.last >= held.version
         ) AND NOT EXISTS (
             SELECT FROM lode.bucket_creations c WHERE c.bucket = held.bucket AND c.floor >= held.version
+        ) AND NOT EXISTS (
+            SELECT FROM lode.kept WHERE kept.blob = held.blob
         ) AND (
             EXISTS (SELECT FROM lode.uploaders u WHERE u.uploader = ('x' || held.uploader)::bit(64)::bigint)
             OR EXISTS (
@@ -72,7 +74,8 @@ pub(super) async fn compare_versions(
         .bind(column(|held| held.path.bucket.to_string()))
         .bind(column(|held| held.path.key.as_str().to_owned()))
         .bind(versions.iter().map(|held| bind::version(held.version)).collect::<Vec<i64>>())
-        .bind(column(|held| held.blob.uploader().to_string()));
+        .bind(column(|held| held.blob.uploader().to_string()))
+        .bind(column(|held| held.blob.to_string()));
     let rows = session.rows(statement).await?;
     compared(session, &rows).await
 }

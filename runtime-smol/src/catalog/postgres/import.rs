@@ -17,14 +17,16 @@ const BEGIN: &str = "
 const IS_USED: &str = "
     SELECT WHERE EXISTS (SELECT FROM lode.keys) OR EXISTS (SELECT FROM lode.blobs) OR EXISTS (SELECT FROM lode.uploaders)
         OR EXISTS (SELECT FROM lode.records WHERE kind = 'access key')
-        OR EXISTS (SELECT FROM lode.bucket_settings) OR EXISTS (SELECT FROM lode.uploads)
+        OR EXISTS (SELECT FROM lode.bucket_settings) OR EXISTS (SELECT FROM lode.uploads) OR EXISTS (SELECT FROM lode.deleted_buckets)
         OR EXISTS (SELECT FROM lode.buckets WHERE bucket <> 'objects')";
 
 const EMPTY: &str = "
     DELETE FROM lode.buckets; DELETE FROM lode.buckets_to_clear; DELETE FROM lode.catalog_state; DELETE FROM lode.records";
 
-const END: &str =
-    "SELECT setval(pg_get_serial_sequence('lode.keys', 'id'), coalesce(max(id), 0) + 1, false) FROM lode.keys";
+const END: &str = "
+    ANALYZE lode.history, lode.kept;
+    SELECT setval('lode.event_sequence', greatest(1, (SELECT max(sequence) FROM lode.history), (SELECT max(sequence) FROM lode.outbox)));
+    SELECT setval(pg_get_serial_sequence('lode.keys', 'id'), coalesce(max(id), 0) + 1, false) FROM lode.keys";
 
 /// A transaction that fills a catalog. Dropping it leaves the catalog as it was.
 pub(in crate::catalog) struct Import<'a> {

@@ -77,17 +77,22 @@ pub(super) enum Listed {
 /// PostgreSQL scans the IDs and skips the blobs of other servers. It can choose only if it plans for this particular
 /// server and page size, so the statement is not kept prepared.
 const KEPT: &str = "
-    SELECT v.*, p.properties, k.bucket, k.key, page.holders, page.retired
+    SELECT v.*, page.holders, page.retired
     FROM (
         SELECT * FROM lode.blobs
         WHERE garbage_since IS NULL AND blob > $1
           AND ($3::text IS NULL OR CASE WHEN garbage_since IS NULL THEN lode.servers_of(holders || retired) END @> ARRAY[$3])
         ORDER BY blob LIMIT $2
     ) page
-    CROSS JOIN LATERAL
-        (SELECT * FROM lode.versions v WHERE v.key_id = page.key_id AND v.version = page.version LIMIT 1) v
-    JOIN lode.keys k ON k.id = page.key_id
-    LEFT JOIN lode.properties p ON p.blob = page.blob
+    CROSS JOIN LATERAL (
+        SELECT bucket, key, version, blob, v.written, v.size_bytes, v.checksum, content_type, metadata_names, metadata_values,
+               (SELECT properties FROM lode.properties WHERE blob = page.blob)
+        FROM lode.versions v JOIN lode.keys k ON k.id = v.key_id WHERE v.key_id = page.key_id AND v.version = page.version
+        UNION ALL
+        SELECT bucket, key, version, blob, written, size_bytes, checksum, content_type, metadata_names, metadata_values, properties
+        FROM lode.kept WHERE blob = page.blob
+        LIMIT 1
+    ) v
     ORDER BY page.blob";
 
 /// The index `blobs_by_server` can be read in no other way.

@@ -1,7 +1,7 @@
 //! Permanently removes a version. Like a commit, this reads first and then writes if the revision is unchanged.
 
-use lode_core::catalog::CatalogAnswer;
 use lode_core::catalog::removal::{Facts, Remover};
+use lode_core::catalog::{CatalogAnswer, Garbage};
 use lode_core::object::{ObjectPath, Version};
 
 use super::bind;
@@ -81,13 +81,20 @@ pub(super) async fn remove(
         session.roll_back().await?;
         return Ok(refusal);
     }
-    let (id, revision): (i64, i64) = (row.get("id")?, row.get("revision")?);
-    let write = sqlx::query(WRITE).bind(id).bind(revision).bind(number).bind(bucket);
+    let garbage = write(session, path, (row.get("id")?, row.get("revision")?), version).await?;
+    session.commit().await?;
+    Ok(CatalogAnswer::Removed(Some(garbage)))
+}
+
+/// Removes a version of the key with this ID, if that still has this revision.
+pub(super) async fn write(
+    session: &mut Session,
+    path: &ObjectPath,
+    (id, revision): (i64, i64),
+    version: Version,
+) -> Result<Garbage, DbError> {
+    let write = sqlx::query(WRITE).bind(id).bind(revision).bind(bind::version(version)).bind(path.bucket.as_str());
     let rows = session.write(write).await?;
     let garbage = each(&rows, |row| row.garbage()).map_err(DbError::behind_the_write)?.pop();
-    if garbage.is_none() {
-        return Err(DbError::Overtaken(format!("too many requests write {path} at the same time")));
-    }
-    session.commit().await?;
-    Ok(CatalogAnswer::Removed(garbage))
+    garbage.ok_or_else(|| DbError::Overtaken(format!("too many requests write {path} at the same time")))
 }

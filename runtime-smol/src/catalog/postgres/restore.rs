@@ -88,10 +88,14 @@ pub(super) async fn restore(session: &mut Session, versions: &[HeldBlob]) -> Res
     let buckets: BTreeSet<_> = versions.iter().map(|held| &held.path.bucket).collect();
     super::bucket::hold(session, buckets).await?;
     session.script(PLAN_FREELY, ANSWER_LIMIT).await?;
+    let answer = restore_held(session, versions).await?;
+    session.commit().await.map(|()| answer)
+}
+
+/// The same in a transaction that holds their buckets.
+pub(super) async fn restore_held(session: &mut Session, versions: &[HeldBlob]) -> Result<CatalogAnswer, DbError> {
     let unknown = unknown(session, versions).await?;
-    put_back(session, &unknown).await?;
-    session.commit().await?;
-    Ok(CatalogAnswer::Done)
+    put_back(session, &unknown).await.map(|()| CatalogAnswer::Done)
 }
 
 const RENUMBER: &str = "

@@ -185,6 +185,6 @@ pub(super) fn each<T>(rows: &[PgRow], read: impl Fn(&Reading<'_>) -> Result<T, D
     rows.iter().map(|row| read(&Reading(row))).collect()
 }
 
-fn damaged(column: &str, why: &dyn fmt::Display) -> DbError {
+pub(super) fn damaged(column: &str, why: &dyn fmt::Display) -> DbError {
     DbError::Refused(format!("the catalog contains an invalid value in a column {column}: {why}"))
 }

@@ -87,6 +87,10 @@ pub(super) struct Session {
     in_transaction: bool,
     /// See [`keep_open`](Self::keep_open).
     is_kept_open: bool,
+    /// See [`nest`](Self::nest).
+    is_nested: bool,
+    /// Whether the last transaction that has begun only reads.
+    only_reads: bool,
     last_used: Instant,
     survives_power_cuts: bool,
     has_checksums: bool,
@@ -130,6 +134,8 @@ impl Session {
             process,
             in_transaction: false,
             is_kept_open: false,
+            is_nested: false,
+            only_reads: false,
             last_used: Instant::now(),
             survives_power_cuts,
             has_checksums: Reading(&row).get("has_checksums")?,
@@ -221,7 +227,7 @@ impl Session {
     }
 
     pub(super) async fn begin(&mut self) -> Result<(), DbError> {
-        if self.is_kept_open && self.in_transaction { Ok(()) } else { self.begin_with("BEGIN").await }
+        if self.is_kept_open && self.in_transaction { Ok(()) } else { self.begin_with(false).await }
     }
 
     /// While this is set, requests run inside the present transaction: they neither begin nor commit one of their own. They can
@@ -230,19 +236,34 @@ impl Session {
         self.is_kept_open = is_kept_open;
     }
 
-    /// Begins a read-only transaction that uses one snapshot.
-    pub(super) async fn begin_reading(&mut self) -> Result<(), DbError> {
-        self.begin_with("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY").await
+    /// Like [`keep_open`](Self::keep_open), but they cannot roll back either. This is for requests that refuse before they write.
+    /// Returns what was set before.
+    pub(super) const fn nest(&mut self, is_nested: bool) -> bool {
+        std::mem::replace(&mut self.is_nested, is_nested)
     }
 
-    async fn begin_with(&mut self, begin: &'static str) -> Result<(), DbError> {
-        self.in_transaction = true;
+    /// Whether a transaction runs that may write.
+    pub(super) const fn is_writing(&self) -> bool {
+        self.in_transaction && !self.only_reads
+    }
+
+    /// Begins a read-only transaction that uses one snapshot.
+    pub(super) async fn begin_reading(&mut self) -> Result<(), DbError> {
+        self.begin_with(true).await
+    }
+
+    async fn begin_with(&mut self, only_reads: bool) -> Result<(), DbError> {
+        if self.is_nested {
+            return Ok(());
+        }
+        (self.in_transaction, self.only_reads) = (true, only_reads);
+        let begin = if only_reads { "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" } else { "BEGIN" };
         self.plain(begin).await?.map_err(|error| DbError::before_the_write(&error))
     }
 
     /// Commits the transaction, if there is one.
     pub(super) async fn commit(&mut self) -> Result<(), DbError> {
-        if !self.in_transaction || self.is_kept_open {
+        if !self.in_transaction || self.is_kept_open || self.is_nested {
             return Ok(());
         }
         match within(ANSWER_LIMIT, self.connection.execute(sqlx::raw_sql("COMMIT"))).await {
@@ -257,7 +278,7 @@ impl Session {
 
     /// Rolls back the transaction, if there is one.
     pub(super) async fn roll_back(&mut self) -> Result<(), DbError> {
-        if self.in_transaction {
+        if self.in_transaction && !self.is_nested {
             self.plain("ROLLBACK").await?.map_err(|error| DbError::before_the_write(&error))?;
             self.in_transaction = false;
         }

@@ -1,7 +1,8 @@
 //! Settings of buckets.
 
 use lode_core::catalog::{
-    BucketLock, BucketRecord, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue, VersionRules,
+    BucketLock, BucketRecord, BucketSettings, CatalogAnswer, QUOTA, SettingName, SettingValue, VersionRules, history,
+    outbox,
 };
 use lode_core::object::Bucket;
 use lode_core::redundancy::erasure::Settings;
@@ -54,8 +55,13 @@ pub(super) async fn set(
     if BucketLock::is_setting(name) {
         return set_lock(session, bucket, name, value).await;
     }
+    if [history::SETTING, outbox::SETTING].contains(&name.as_str()) {
+        // Commits that have found no readers of events must look again.
+        super::bucket::hold(session, [bucket]).await?;
+    }
     let set = sqlx::query(SET).bind(bucket.as_str()).bind(name.as_str()).bind(value.map(SettingValue::as_str));
     let is_there = !session.write(set).await?.is_empty();
+    session.commit().await?;
     Ok(if is_there { CatalogAnswer::Done } else { CatalogAnswer::NoSuchBucket })
 }
 

@@ -59,6 +59,7 @@ pub(super) async fn answer(session: &mut Session, request: &UpkeepRequest) -> Re
             session.write(sqlx::query(SKIP_NUMBERS).bind(bucket.as_str()).bind(bind::version(*last))).await?;
             Ok(CatalogAnswer::Done)
         }
+        UpkeepRequest::Lease(LeaseRequest::Outbox(request)) => Box::pin(super::outbox::answer(session, request)).await,
         UpkeepRequest::Lease(request) => run(session, records::leases(request)).await,
         UpkeepRequest::Redundancy => {
             Ok(CatalogAnswer::Upkeep(UpkeepAnswer::Redundancy(settings::redundancy(session).await?)))

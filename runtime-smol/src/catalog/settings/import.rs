@@ -2,7 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use lode_core::catalog::{BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, query};
+use lode_core::catalog::history::{self, Window};
+use lode_core::catalog::{
+    BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, KeyAnswer, KeyRequest, SettingName, SettingValue,
+    query,
+};
 
 use super::{Settings, SettingsError};
 use crate::catalog::Catalog;
@@ -75,7 +79,7 @@ pub async fn import(catalog: &dyn Catalog, settings: &Settings, surplus: Surplus
 }
 
 /// Gives a catalog that was restored from a backup these later settings: its other keys, and other settings of these buckets,
-/// are removed. No bucket is deleted, none keeps fewer old versions, and none loses its locks.
+/// are removed. No bucket is deleted, none keeps fewer old versions, and none loses its locks or a part of its undo window.
 ///
 /// # Errors
 /// If the catalog fails.
@@ -89,13 +93,14 @@ pub async fn replace(catalog: &dyn Catalog, settings: &Settings) -> Result<(), S
         };
         change(catalog, CatalogRequest::AccessKeys(request)).await?;
     }
-    for BucketSettings { record, values, .. } in &settings.buckets {
+    for wanted @ BucketSettings { record, values, .. } in &settings.buckets {
         let Some(there) = catalog.query(query::bucket_settings(record.bucket.clone())).await? else { continue };
         let mode = |record: &BucketRecord| record.versioning.map(|versioning| versioning.mode);
         if let Some((_, versioning)) = mode(&there.record).zip(mode(record)).filter(|(there, wanted)| there != wanted) {
             change_bucket(catalog, CatalogRequest::SetVersioning { bucket: record.bucket.clone(), versioning }).await?;
         }
-        for (name, _) in there.values.iter().filter(|(name, value)| values.get(*name) != Some(*value)) {
+        lengthen_window(catalog, &there, wanted).await?;
+        for (name, _) in plain_values(&there).filter(|(name, value)| values.get(*name) != Some(*value)) {
             let (bucket, name, value) = (record.bucket.clone(), name.clone(), values.get(name).cloned());
             change_bucket(catalog, CatalogRequest::SetBucketSetting { bucket, name, value }).await?;
         }
@@ -111,20 +116,43 @@ async fn add_to_bucket(
 ) -> Result<(), SettingsError> {
     let BucketRecord { bucket, created, versioning, retention, .. } = wanted.record.clone();
     // If the bucket was created again since the export, it keeps its own time, which is later.
+    // A bucket with a window always keeps its time, because that names its history.
+    let has_window =
+        catalog.query(query::bucket_settings(bucket.clone())).await?.as_ref().and_then(Window::of).is_some();
+    let created = created.filter(|_| !has_window);
     change(catalog, CatalogRequest::RestoreBucket { bucket: bucket.clone(), created }).await?;
     if let Some(versioning) = versioning {
         change(catalog, CatalogRequest::RestoreVersioning { bucket: bucket.clone(), versioning }).await?;
     }
     let now = catalog.query(query::bucket_settings(bucket.clone())).await?.ok_or(SettingsError::Changed)?;
+    if !has_window {
+        lengthen_window(catalog, &now, wanted).await?;
+    }
     let retention = if keeps_surplus { retention.max(now.record.retention) } else { retention };
     if retention != now.record.retention {
         change_bucket(catalog, CatalogRequest::SetRetention { bucket: bucket.clone(), retention }).await?;
     }
-    for (name, value) in wanted.values.iter().filter(|(name, _)| !now.values.contains_key(*name)) {
+    for (name, value) in plain_values(wanted).filter(|(name, _)| !now.values.contains_key(*name)) {
         let (bucket, name, value) = (bucket.clone(), name.clone(), Some(value.clone()));
         change_bucket(catalog, CatalogRequest::SetBucketSetting { bucket, name, value }).await?;
     }
     Ok(())
+}
+
+/// All settings but the window. That also says since when the history is whole, which is not true of another catalog.
+fn plain_values(settings: &BucketSettings) -> impl Iterator<Item = (&SettingName, &SettingValue)> {
+    settings.values.iter().filter(|(name, _)| name.as_str() != history::SETTING)
+}
+
+async fn lengthen_window(
+    catalog: &dyn Catalog,
+    there: &BucketSettings,
+    wanted: &BucketSettings,
+) -> Result<(), SettingsError> {
+    let length_of = |settings| Window::of(settings).map(|window| window.length);
+    let Some(length) = length_of(wanted).filter(|length| Some(*length) > length_of(there)) else { return Ok(()) };
+    let set = catalog.query(query::history::set_window(there.record.bucket.clone(), length, false)).await?;
+    set.map_err(|_| SettingsError::Changed)
 }
 
 async fn change(catalog: &dyn Catalog, request: CatalogRequest) -> Result<(), SettingsError> {
@@ -142,6 +170,7 @@ async fn change_bucket(catalog: &dyn Catalog, request: CatalogRequest) -> Result
 #[cfg(test)]
 mod tests {
     use lode_core::auth::access_key::{AccessKey, SecretKey};
+    use lode_core::base::time::WallTime;
     use lode_core::catalog::Versioning;
     use lode_core::catalog::upkeep::UpkeepRequest;
     use lode_core::object::{Bucket, Retention};
@@ -299,6 +328,28 @@ mod tests {
         assert_eq!((imported.keep_more, imported.buckets), (photos.clone(), 1), "the other settings are imported");
         let imported = add(&suspended, &of_locked);
         assert_eq!((imported.unlocked, imported.buckets), (photos, 1));
+    }
+
+    #[test]
+    fn a_window_begins_at_the_import_and_never_gets_shorter() {
+        let exported = |seconds: u64, created: u64| {
+            let catalog = full();
+            set(&catalog, vec![setting("undo", &format!(r#"{{"length":{seconds}000,"since":5,"purged":{{}}}}"#))]);
+            let mut settings = smol::block_on(Settings::read(&catalog)).unwrap();
+            settings.buckets[1].record.created = Some(WallTime::from_millis(created));
+            settings
+        };
+        let new = MemoryCatalog::new();
+        let now = || smol::block_on(Settings::read(&new)).unwrap().buckets.remove(1);
+        smol::block_on(import(&new, &exported(60, 1), Surplus::Goes)).unwrap();
+        let (first, window) = (now(), Window::of(&now()).unwrap());
+        assert!(window.length.as_secs() == 60 && window.since.as_millis() > 5, "{window:?}");
+        for other in [exported(30, 2), smol::block_on(Settings::read(&full())).unwrap()] {
+            smol::block_on(replace(&new, &other)).unwrap();
+            assert_eq!((now().record.created, now().values), (first.record.created, first.values.clone()));
+        }
+        smol::block_on(replace(&new, &exported(90, 1))).unwrap();
+        assert_eq!(Window::of(&now()), Some(Window { length: window.length * 3 / 2, ..window }));
     }
 
     #[test]

@@ -2,10 +2,13 @@
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::{Change, ChangePage, ChangeRequest, Subject, Watched};
+use lode_core::catalog::history::{self, Watch, at_once};
 use lode_core::catalog::runs::{BlobRange, voided};
 use lode_core::catalog::{CatalogAnswer, CatalogRequest};
 use rusqlite::{Connection, params};
 
+use super::at::{At, snapshot};
+use super::commit::as_commit;
 use super::request::carry_out_unmarked;
 use super::{bucket, read, row};
 
@@ -27,6 +30,22 @@ const LIST_MARKED: &str = "
 
 /// Runs the request with `now` as the catalog's time, and marks what it has changed. A write must be inside a transaction.
 pub(super) fn carry_out(connection: &Connection, now: WallTime, request: &CatalogRequest) -> Result<CatalogAnswer> {
+    let ((request, cause), mut at) = (history::unwrapped(request), At { connection, now });
+    if history::is_meant(request) {
+        let _same_state = snapshot(connection)?;
+        return at_once(history::answer(&mut at, now, request));
+    }
+    // Commits see to their readers themselves.
+    let bucket = history::watched_bucket(request).filter(|_| as_commit(request).is_none());
+    let Some(readers) = bucket.map(|bucket| at.readers(bucket)).transpose()?.flatten() else {
+        return carry_out_and_mark(connection, now, request);
+    };
+    let watch = at_once(Watch::begin(&mut at, now, &readers, request, cause))?;
+    let answer = if watch.marks_itself() { carry_out_unmarked } else { carry_out_and_mark }(connection, now, request)?;
+    at_once(watch.end(&mut at, answer))
+}
+
+fn carry_out_and_mark(connection: &Connection, now: WallTime, request: &CatalogRequest) -> Result<CatalogAnswer> {
     let Some(watched) = Watched::of(request) else { return carry_out_unmarked(connection, now, request) };
     let before = watched.bucket_to_read().map(|name| bucket::record(connection, name)).transpose()?.flatten();
     let removed = match watched.version_to_read() {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use lode_core::base::time::WallTime;
 use lode_core::catalog::clearing::{Budget, Queue, Status, Step, Tables, clear_at_once};
+use lode_core::catalog::history::removal_by_limit;
 use lode_core::catalog::uploads::single::is_single;
 use lode_core::catalog::uploads::table::range_of_parts;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload};
@@ -13,8 +14,9 @@ use lode_core::object::{BlobId, Bucket, Key, ObjectPath, Version};
 use lode_core::s3::call::UploadId;
 use rusqlite::{Connection, OptionalExtension as _, Params, params};
 
+use super::at::At;
 use super::row::{self, value};
-use super::{commit, identity, read};
+use super::{change_log, commit, identity, read};
 
 type Result<T> = std::result::Result<T, rusqlite::Error>;
 
@@ -121,19 +123,9 @@ pub(super) fn clear(
     clear_at_once(&mut At { connection, now }, now, limit, parts_after)
 }
 
-/// A transaction and its time.
-struct At<'a> {
-    connection: &'a Connection,
-    now: WallTime,
-}
-
 impl At<'_> {
-    fn execute(&self, statement: &str, values: impl Params) -> Result<usize> {
-        self.connection.prepare_cached(statement)?.execute(values)
-    }
-
     fn text(&self, select: &str, values: impl Params) -> Result<Option<String>> {
-        self.connection.prepare_cached(select)?.query_row(values, |row| row.get(0)).optional()
+        self.one(select, values, |row| row.get(0))
     }
 }
 
@@ -230,6 +222,7 @@ impl Tables for At<'_> {
         let bucket = read::bucket(connection, &name)?.ok_or(rusqlite::Error::QueryReturnedNoRows)?;
         let mut next = connection
             .prepare_cached("SELECT key FROM versions WHERE bucket = ?1 AND key > ?2 ORDER BY key LIMIT 1")?;
+        let has_readers = self.readers(&name)?.is_some();
         while budget.keys > 0 {
             let Some(key) = next.query_row(params![bucket.id, after], |row| value::<Key>(row, 0)).optional()? else {
                 return self.execute("DELETE FROM buckets_to_clear WHERE bucket = ?1", [bucket.id]).map(|_| Step::Done);
@@ -239,7 +232,11 @@ impl Tables for At<'_> {
             let surplus = commit::surplus(connection, now, bucket, &path, budget.versions)?;
             budget.versions -= surplus.len();
             for version in surplus {
-                commit::becomes_garbage(connection, now, bucket, &path, version)?;
+                if has_readers {
+                    change_log::carry_out(connection, now, &removal_by_limit(&path, version))?;
+                } else {
+                    commit::becomes_garbage(connection, now, bucket, &path, version)?;
+                }
             }
             if budget.versions == 0 {
                 // This key may have more.

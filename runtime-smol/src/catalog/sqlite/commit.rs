@@ -8,14 +8,18 @@ use std::collections::BTreeSet;
 use lode_core::base::address::ServerAddress;
 use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::Subject;
+use lode_core::catalog::history::{Readers, Watch, at_once};
 use lode_core::catalog::uploads::table::Progress;
 use lode_core::catalog::uploads::{NeededUpload, OfUpload, retention_of};
 use lode_core::catalog::write::{self, Before, NotWritten};
-use lode_core::catalog::{BlobOutcome, CatalogAnswer, Commit, Garbage, State, VersionRecord, Written, lock};
+use lode_core::catalog::{
+    BlobOutcome, CatalogAnswer, CatalogRequest, Commit, Garbage, State, VersionRecord, Written, lock,
+};
 use lode_core::object::{BlobId, Bucket, ObjectPath, Properties, Retention, Version};
 use lode_core::s3::kept::STORAGE_CLASS;
 use rusqlite::{Connection, OptionalExtension as _, params};
 
+use super::at::At;
 use super::held::{self, IdRange};
 use super::read::{self, BucketRow};
 use super::row::{self, Holders, value};
@@ -28,6 +32,7 @@ type Result<T> = std::result::Result<T, rusqlite::Error>;
 pub(super) struct Commits<'a> {
     connection: &'a Connection,
     bucket: Option<BucketRow>,
+    readers: Option<Readers>,
     totals: Totals<'a>,
 }
 
@@ -40,16 +45,35 @@ struct Totals<'a> {
 }
 
 impl<'a> Commits<'a> {
-    pub(super) fn begin(connection: &'a Connection, bucket: &Bucket) -> Result<Self> {
-        Ok(Self { connection, bucket: read::bucket(connection, bucket)?, totals: Totals::default() })
+    pub(super) fn begin(connection: &'a Connection, now: WallTime, bucket: &Bucket) -> Result<Self> {
+        let readers = At { connection, now }.readers(bucket)?;
+        Ok(Self { connection, bucket: read::bucket(connection, bucket)?, readers, totals: Totals::default() })
     }
 
     pub(super) fn finish(self) -> Result<()> {
         self.bucket.map_or(Ok(()), |bucket| self.totals.write(self.connection, bucket))
     }
 
+    /// Carries out a request that [is a commit](as_commit).
+    pub(super) fn add(&mut self, now: WallTime, request: &'a CatalogRequest) -> Result<CatalogAnswer> {
+        let Some(commit) = as_commit(request) else { unreachable!("the request is a commit") };
+        let marks = matches!(request, CatalogRequest::CommitMarker(_));
+        let Some(readers) = self.readers.take() else { return self.write((now, now), commit, marks) };
+        let mut at = At { connection: self.connection, now };
+        let watch = at_once(Watch::begin(&mut at, now, &readers, request, None))?;
+        let answer = self.write((now, watch.time()), commit, marks)?;
+        let answer = at_once(watch.end(&mut at, answer));
+        self.readers = Some(readers);
+        answer
+    }
+
     /// With `marks`, a tombstone is written even if there is no object, provided that the bucket keeps versions.
-    pub(super) fn add(&mut self, now: WallTime, commit: &'a Commit, marks: bool) -> Result<CatalogAnswer> {
+    fn write(
+        &mut self,
+        (now, earliest): (WallTime, WallTime),
+        commit: &'a Commit,
+        marks: bool,
+    ) -> Result<CatalogAnswer> {
         let connection = self.connection;
         let Some(bucket) = self.bucket.filter(|found| write::is_meant_for(commit, found.created)) else {
             let blob = read::outcome_of_upload(connection, commit.blob)?;
@@ -78,7 +102,7 @@ impl<'a> Commits<'a> {
         let state = lock::with_default(commit.state.marked(rules.mark()), bucket.lock).into_owned();
         let not_before =
             write::not_before(now, &state, current.map(|current| current.written), (bucket.created, rules));
-        let written = not_before.map_or(now, |not_before| now.max(not_before));
+        let written = not_before.map_or(earliest, |not_before| earliest.max(not_before));
         if state != commit.state || rules.makes_null_marker(&state) {
             change_log::mark(connection, now, &Subject::Version { path: commit.path.clone(), version })?;
         }
@@ -114,10 +138,23 @@ impl<'a> Totals<'a> {
     }
 }
 
+pub(super) const fn as_commit(request: &CatalogRequest) -> Option<&Commit> {
+    if let CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) = request {
+        Some(commit)
+    } else {
+        None
+    }
+}
+
 /// A single one of [`Commits`].
-pub(super) fn commit(connection: &Connection, now: WallTime, commit: &Commit, marks: bool) -> Result<CatalogAnswer> {
-    let mut commits = Commits::begin(connection, &commit.path.bucket)?;
-    let answer = commits.add(now, commit, marks)?;
+pub(super) fn commit(
+    connection: &Connection,
+    now: WallTime,
+    bucket: &Bucket,
+    request: &CatalogRequest,
+) -> Result<CatalogAnswer> {
+    let mut commits = Commits::begin(connection, now, bucket)?;
+    let answer = commits.add(now, request)?;
     commits.finish().map(|()| answer)
 }
 
@@ -150,6 +187,7 @@ fn history(
 ) -> Result<(Option<BlobOutcome>, Option<Version>)> {
     let mut select = connection.prepare_cached(
         "SELECT EXISTS (SELECT 1 FROM versions WHERE blob = ?1) OR EXISTS (SELECT 1 FROM garbage WHERE blob = ?1)
+             OR EXISTS (SELECT 1 FROM kept WHERE blob = ?1)
              OR EXISTS (SELECT 1 FROM forgotten WHERE uploader = substr(?1, 1, 8) AND last >= ?1),
          (SELECT version FROM removed WHERE bucket = ?2 AND key = ?3)",
     )?;

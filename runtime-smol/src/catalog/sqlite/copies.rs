@@ -114,7 +114,7 @@ pub(super) fn release(connection: &Connection, blob: BlobId, by: Incarnation) ->
 }
 
 pub(super) fn of_kept(connection: &Connection, blob: BlobId) -> Result<Option<Copies>> {
-    let mut select = connection.prepare_cached("SELECT holders, retired FROM versions WHERE blob = ?1")?;
+    let mut select = connection.prepare_cached("SELECT holders, retired FROM versions WHERE blob = ?1 UNION ALL SELECT holders, retired FROM kept WHERE blob = ?1")?;
     let copies = |row: &rusqlite::Row<'_>| Ok(Copies { holders: value(row, 0)?, retired: value(row, 1)? });
     select.query_row([blob.to_bytes()], copies).optional()
 }
@@ -130,7 +130,10 @@ fn note_kept(connection: &Connection, blob: BlobId, before: &Copies, after: &Cop
         return Ok(());
     }
     let mut update = connection.prepare_cached("UPDATE versions SET holders = ?2, retired = ?3 WHERE blob = ?1")?;
-    update.execute(params![blob.to_bytes(), row::holders(&after.holders), row::holders(&after.retired)])?;
+    let values = params![blob.to_bytes(), row::holders(&after.holders), row::holders(&after.retired)];
+    if update.execute(values)? == 0 {
+        connection.prepare_cached("UPDATE kept SET holders = ?2, retired = ?3 WHERE blob = ?1")?.execute(values)?;
+    }
     let (before, after) = (before.all(), after.all());
     after.difference(&before).try_for_each(|server| held::add(connection, server, IdRange::of(blob)))?;
     before.difference(&after).try_for_each(|server| held::prune(connection, server, blob))

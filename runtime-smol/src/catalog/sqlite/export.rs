@@ -36,14 +36,24 @@ macro_rules! servers {
     };
 }
 
+/// The members that live and kept versions share.
+macro_rules! content {
+    () => {
+        r", 'written', written, 'size_bytes', size, 'checksum', iif(size >= 0, '\x' || hex(checksum), NULL),
+            'content_type', content_type,
+            'metadata_names', json(iif(size >= 0, (SELECT json_group_array(m.key) FROM json_each(metadata) m), NULL)),
+            'metadata_values', json(iif(size >= 0, (SELECT json_group_array(m.value) FROM json_each(metadata) m), NULL))"
+    };
+}
+
 /// Each table of PostgreSQL, with the members of a JSON object for its rows and where they come from. Sizes are left to the
 /// triggers there. Claims, turns and reports of running servers are left out.
 const TABLES: &[(&str, &str, &str)] = &[
     (
         "catalog_state",
         "'only_one', 1, 'id', id, 'is_stale', is_stale, 'may_lack_objects', may_lack_objects,
-         'last_bucket_deletion', last_bucket_deletion, 'floor', floor, 'day_of_locks', day_of_locks",
-        "catalog_state",
+         'last_bucket_deletion', last_bucket_deletion, 'floor', floor, 'day_of_locks', day_of_locks, 'ran', ran",
+        "catalog_state, history_clocks",
     ),
     ("buckets", "'bucket', name, 'retention', old_versions, 'revision', 0", "buckets"),
     (
@@ -74,10 +84,7 @@ const TABLES: &[(&str, &str, &str)] = &[
         concat!(
             "'key_id', id, 'version', version, 'blob', ",
             id!("blob"),
-            r", 'written', written, 'size_bytes', size, 'checksum', iif(size >= 0, '\x' || hex(checksum), NULL),
-            'content_type', content_type,
-            'metadata_names', json(iif(size >= 0, (SELECT json_group_array(m.key) FROM json_each(metadata) m), NULL)),
-            'metadata_values', json(iif(size >= 0, (SELECT json_group_array(m.value) FROM json_each(metadata) m), NULL))"
+            content!()
         ),
         "versions JOIN keys USING (bucket, key)",
     ),
@@ -108,6 +115,14 @@ const TABLES: &[(&str, &str, &str)] = &[
         concat!("'blob', ", id!("blob"), ", 'properties', properties"),
         "versions WHERE properties IS NOT NULL",
     ),
+    ("kept", concat!("'bucket', bucket, 'created', created, 'key', key, 'version', version, 'gone', gone,
+             'properties', iif(is_null_marker, 'versioning=Suspended', properties), 'blob', ", id!("blob"), content!()), "kept JOIN histories ON id = history"),
+    ("blobs", concat!("'version', version, 'blob', ", id!("blob"), ", 'holders', ", servers!("holders"), ", 'retired', ", servers!("retired")), "kept"),
+    ("history", "'bucket', bucket, 'created', created, 'key', key, 'time', time, 'sequence', sequence, 'kind', kind, 'version', version,
+         'has_id', has_id, 'size_bytes', size, 's3_tag', s3_tag, 'source', source, 'user_name', user, 'access_key', access_key,
+         'address', address, 'old_value', old_value, 'gone', gone, 'ran', ran", "events JOIN histories ON id = history"),
+    ("deleted_buckets", "'bucket', bucket, 'created', created, 'settings', settings", "deleted_buckets"),
+    ("outbox", "'queue', queue, 'sequence', sequence, 'time', time, 'notice', notice", "outbox WHERE queue NOT GLOB 'listener *'"),
     ("locks", concat!("'blob', ", id!("blob"), ", 'until', until"), "locks"),
     // Before the uploads, whose trigger would add their subjects.
     ("changes", "'subject', subject, 'revision', revision, 'is_marked', is_marked", "changes"),
@@ -121,7 +136,7 @@ const TABLES: &[(&str, &str, &str)] = &[
     ("uploads_to_clear", "'upload', upload, 'noted', 1", "uploads_to_clear"),
     ("unfinished_uploads", "'upload', upload", "unfinished_uploads"),
     ("dead_uploads", "'upload', upload, 'until', until", "dead_uploads"),
-    ("records", "'kind', kind, 'key', key, 'value', value", "records WHERE kind NOT IN ('lease', 'sick report')"),
+    ("records", "'kind', kind, 'key', key, 'value', value", "records WHERE kind NOT IN ('lease', 'sick report', 'courier')"),
     ("uploaders", "'uploader', uploader", "uploaders"),
     ("forgotten", concat!("'uploader', lower(hex(uploader)), 'last', ", id!("last")), "forgotten"),
     ("forgotten_versions", concat!("'uploader', lower(hex(uploader)), 'last', ", id!("last")), "forgotten_versions"),

@@ -26,11 +26,19 @@ macro_rules! is_on_server {
     };
 }
 
-/// Selects what [`held_blob`] reads.
+/// Selects what [`held_blob`] reads, of live and of kept versions. SQLite merges the two as it goes.
 macro_rules! select_blobs {
-    () => {
-        "SELECT version, blob, written, size, checksum, content_type, metadata, properties, holders, retired, name, key
-         FROM versions INDEXED BY versions_by_blob CROSS JOIN buckets ON buckets.id = versions.bucket WHERE "
+    ($($condition:expr),+) => {
+        concat!(
+            "SELECT version, blob, written, size, checksum, content_type, metadata, properties, holders, retired, name, key
+             FROM versions INDEXED BY versions_by_blob CROSS JOIN buckets ON buckets.id = versions.bucket WHERE ",
+            $($condition),+,
+            " UNION ALL
+             SELECT version, blob, written, size, checksum, content_type, metadata, properties, holders, retired, bucket, key
+             FROM kept INDEXED BY kept_by_blob CROSS JOIN histories ON id = history WHERE ",
+            $($condition),+,
+            " ORDER BY blob"
+        )
     };
 }
 
@@ -62,8 +70,12 @@ pub(super) fn add(connection: &Connection, entry: &ServerAddress, range: IdRange
 pub(super) fn prune(connection: &Connection, entry: &ServerAddress, blob: BlobId) -> Result<()> {
     let holder = Holder::of(entry);
     let (server, range) = (holder.server.as_str(), IdRange::of(blob));
-    let mut any = connection
-        .prepare_cached(concat!("SELECT 1 FROM versions WHERE blob BETWEEN ?2 AND ?3 AND ", is_on_server!()))?;
+    let mut any = connection.prepare_cached(concat!(
+        "SELECT 1 FROM versions WHERE blob BETWEEN ?2 AND ?3 AND ",
+        is_on_server!(),
+        " UNION ALL SELECT 1 FROM kept WHERE blob BETWEEN ?2 AND ?3 AND ",
+        is_on_server!()
+    ))?;
     // A server is drained in the order of the ids, so its next blob is close behind this one.
     if any.exists(params![server, blob.to_bytes(), range.last()])?
         || any.exists(params![server, range.first(), blob.to_bytes()])?
@@ -82,7 +94,7 @@ pub(super) fn page(
     limit: usize,
 ) -> Result<CatalogAnswer> {
     let Some(server) = on.map(ServerAddress::as_str) else {
-        let mut select = connection.prepare_cached(concat!(select_blobs!(), "blob > ?1 ORDER BY blob"))?;
+        let mut select = connection.prepare_cached(select_blobs!("blob > ?1"))?;
         return select
             .query_map([row::behind(after)], held_blob)?
             .take(limit)
@@ -91,11 +103,7 @@ pub(super) fn page(
     };
     let mut ranges =
         connection.prepare_cached("SELECT first FROM held_ranges WHERE server = ?1 AND first >= ?2 ORDER BY first")?;
-    let mut select = connection.prepare_cached(concat!(
-        select_blobs!(),
-        is_on_server!(),
-        " AND blob > ?2 AND blob <= ?3 ORDER BY blob"
-    ))?;
+    let mut select = connection.prepare_cached(select_blobs!(is_on_server!(), " AND blob > ?2 AND blob <= ?3"))?;
     // While this statement is open, the others read the same state.
     let mut ranges = ranges.query(params![server, after.map_or([0; 16], |after| IdRange::of(after).first())])?;
     let mut page = Vec::new();
@@ -111,7 +119,7 @@ pub(super) fn page(
     Ok(CatalogAnswer::Blobs(page))
 }
 
-fn held_blob(row: &Row<'_>) -> Result<HeldBlob> {
+pub(super) fn held_blob(row: &Row<'_>) -> Result<HeldBlob> {
     let path = ObjectPath { bucket: value(row, 10)?, key: value(row, 11)? };
     let (holders, retired): (Holders, Holders) = (value(row, 8)?, value(row, 9)?);
     let (holders, retired) = (holders.into_iter().collect(), retired.into_iter().collect());

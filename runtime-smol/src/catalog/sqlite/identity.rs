@@ -107,14 +107,19 @@ fn lacks(connection: &Connection, held: &HeldVersion) -> Result<bool> {
              WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND key = ?2 AND version >= ?3
          ) AND NOT EXISTS (
              SELECT 1 FROM bucket_creations WHERE bucket = (SELECT id FROM buckets WHERE name = ?1) AND floor >= ?3
+         ) AND NOT EXISTS (
+             SELECT 1 FROM kept WHERE blob = ?7
          ) AND (
              EXISTS (SELECT 1 FROM uploaders WHERE uploader = ?4)
              OR EXISTS (SELECT 1 FROM versions WHERE blob BETWEEN ?5 AND ?6)
+             OR EXISTS (SELECT 1 FROM kept WHERE blob BETWEEN ?5 AND ?6)
          )",
     )?;
     let uploader = held.blob.uploader().number();
     let blob_of = |number: u64| BlobId::from_bytes((u128::from(uploader) << 64 | u128::from(number)).to_be_bytes());
     let (first, last) = (blob_of(0).to_bytes(), blob_of(u64::MAX).to_bytes());
     let (bucket, key, version) = (held.path.bucket.as_str(), held.path.key.as_str(), row::version(held.version)?);
-    select.query_row(params![bucket, key, version, uploader.cast_signed(), first, last], |row| row.get(0))
+    select.query_row(params![bucket, key, version, uploader.cast_signed(), first, last, held.blob.to_bytes()], |row| {
+        row.get(0)
+    })
 }

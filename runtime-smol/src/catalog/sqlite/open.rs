@@ -25,7 +25,7 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const APPLICATION: u32 = u32::from_be_bytes(*b"LODE");
 
 /// Each script migrates the previous schema to the next. The first one creates schema 1.
-const MIGRATIONS: [&str; 11] = [
+const MIGRATIONS: [&str; 12] = [
     include_str!("schema_1.sql"),
     include_str!("schema_2.sql"),
     include_str!("schema_3.sql"),
@@ -37,6 +37,7 @@ const MIGRATIONS: [&str; 11] = [
     include_str!("schema_9.sql"),
     include_str!("schema_10.sql"),
     include_str!("schema_11.sql"),
+    include_str!("schema_12.sql"),
 ];
 
 /// Text columns that releases with schema 5 added when they opened a catalog, each with its table.
@@ -52,7 +53,7 @@ const WRITER_CACHE_KIB: i64 = 32 << 10;
 const READER_CACHE_KIB: i64 = 2 << 10;
 
 /// Capacity of the cache of prepared statements. All statements fit into it.
-const STATEMENTS: usize = 192;
+const STATEMENTS: usize = 256;
 
 /// What kind of file this is, according to its contents.
 enum Kind {

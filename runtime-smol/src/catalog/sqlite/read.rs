@@ -55,7 +55,9 @@ pub(super) fn bucket(connection: &Connection, bucket: &Bucket) -> Result<Option<
 
 /// What has become of the blob. `None` if the catalog does not know it.
 pub(super) fn outcome(connection: &Connection, blob: BlobId) -> Result<Option<BlobOutcome>> {
-    let mut kept = connection.prepare_cached("SELECT version FROM versions WHERE blob = ?1")?;
+    let mut kept = connection.prepare_cached(
+        "SELECT version FROM versions WHERE blob = ?1 UNION ALL SELECT version FROM kept WHERE blob = ?1",
+    )?;
     if let Some(version) = kept.query_row([blob.to_bytes()], |row| value(row, 0)).optional()? {
         return Ok(Some(BlobOutcome::Kept(version)));
     }

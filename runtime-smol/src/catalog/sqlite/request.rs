@@ -46,8 +46,9 @@ pub(super) fn carry_out_unmarked(
     request: &CatalogRequest,
 ) -> Result<CatalogAnswer, rusqlite::Error> {
     match request {
-        CatalogRequest::Commit(commit) => commit::commit(connection, now, commit, false),
-        CatalogRequest::CommitMarker(commit) => commit::commit(connection, now, commit, true),
+        CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) => {
+            commit::commit(connection, now, &commit.path.bucket, request)
+        }
         CatalogRequest::ShareBlob { manifest, version } => share::share_blob(connection, manifest, *version),
         CatalogRequest::RemoveVersion { path, version } => {
             locks::remove(connection, now, path, *version, Remover::Client)

@@ -34,14 +34,18 @@ pub(super) fn set(
 /// Reads a bucket and its settings from the same state of the catalog, and its size if that is needed or it has a quota.
 pub(super) fn read(connection: &Connection, bucket: &Bucket, needs_size: bool) -> Result<CatalogAnswer> {
     let transaction = connection.unchecked_transaction()?;
-    let Some(record) = bucket::record(&transaction, bucket)? else { return Ok(CatalogAnswer::BucketSettings(None)) };
-    let mut select = transaction.prepare_cached(
+    let Some(settings) = of_bucket(&transaction, bucket)? else { return Ok(CatalogAnswer::BucketSettings(None)) };
+    let size = (needs_size || settings.get(QUOTA).is_some()).then(|| sizes::of_bucket(&transaction, bucket));
+    Ok(CatalogAnswer::BucketSettings(Some(settings.with_size(size.transpose()?))))
+}
+
+pub(super) fn of_bucket(connection: &Connection, bucket: &Bucket) -> Result<Option<BucketSettings>> {
+    let Some(record) = bucket::record(connection, bucket)? else { return Ok(None) };
+    let mut select = connection.prepare_cached(
         "SELECT s.name, s.value FROM bucket_settings s JOIN buckets b ON b.id = s.bucket WHERE b.name = ?1",
     )?;
     let rows = select.query_map([bucket.as_str()], |row| Ok((row::value(row, 0)?, row::value(row, 1)?)))?;
-    let settings = BucketSettings::new(record, rows.collect::<Result<_>>()?);
-    let size = (needs_size || settings.get(QUOTA).is_some()).then(|| sizes::of_bucket(&transaction, bucket));
-    Ok(CatalogAnswer::BucketSettings(Some(settings.with_size(size.transpose()?))))
+    Ok(Some(BucketSettings::new(record, rows.collect::<Result<_>>()?)))
 }
 
 /// Reads the redundancy of the cluster and of all buckets.

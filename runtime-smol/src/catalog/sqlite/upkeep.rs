@@ -1,12 +1,14 @@
 //! The requests of the [upkeep](lode_core::catalog::upkeep). Those that write run inside a transaction.
 
 use lode_core::base::time::WallTime;
+use lode_core::catalog::history::at_once;
 use lode_core::catalog::runs::RunRequest;
 use lode_core::catalog::tombstones::raised_floor;
 use lode_core::catalog::upkeep::{LeaseRequest, RepairStep, UpkeepAnswer, UpkeepRequest};
-use lode_core::catalog::{CatalogAnswer, records};
+use lode_core::catalog::{CatalogAnswer, outbox, records};
 use rusqlite::Connection;
 
+use super::at::At;
 use super::records::run;
 use super::{bucket, change_log, copies, garbage, read, settings};
 
@@ -34,6 +36,9 @@ pub(super) fn answer(
                 bucket::note(connection, read::BucketRow { floor: Some(raised_floor(row.floor, *last)), ..row })?;
             }
             Ok(CatalogAnswer::Done)
+        }
+        UpkeepRequest::Lease(LeaseRequest::Outbox(request)) => {
+            at_once(outbox::answer(&mut At { connection, now }, now, request))
         }
         UpkeepRequest::Lease(request) => run(connection, now, records::leases(request)),
         UpkeepRequest::Redundancy => {

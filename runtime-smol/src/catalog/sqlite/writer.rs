@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use futures::channel::oneshot;
 use lode_core::catalog::room::may_use_reserve;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, Commit};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
 use rusqlite::{Connection, TransactionBehavior};
 use smol::channel::{Receiver, Sender};
 
 use super::change_log::carry_out;
 use super::checkpoint::{Checkpoints, SYNC_FAILED, has_lost_pages};
-use super::commit::Commits;
+use super::commit::{Commits, as_commit};
 use super::failure::{lack_of_room, reason};
 use super::journal::has_surely_forgotten;
 use super::open::check_schema;
@@ -44,16 +44,6 @@ pub(super) type Outcome = Result<CatalogAnswer, CatalogFailure>;
 pub(super) struct Order {
     pub(super) request: CatalogRequest,
     pub(super) outcome: oneshot::Sender<Outcome>,
-}
-
-impl Order {
-    /// The commit, and whether it is that of a delete marker.
-    const fn as_commit(&self) -> Option<(&Commit, bool)> {
-        let (CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit)) = &self.request else {
-            return None;
-        };
-        Some((commit, matches!(self.request, CatalogRequest::CommitMarker(_))))
-    }
 }
 
 /// A running [`Writer`].
@@ -235,16 +225,16 @@ fn answer_all(connection: &Connection, orders: &[Order]) -> Result<Vec<CatalogAn
     let (mut answers, mut orders) = (Vec::with_capacity(orders.len()), orders.iter().peekable());
     while let Some(order) = orders.next() {
         let now = time_of_day();
-        let Some((first, marks)) = order.as_commit() else {
+        let Some(first) = as_commit(&order.request) else {
             answers.push(carry_out(connection, now, &order.request)?);
             continue;
         };
-        let mut commits = Commits::begin(connection, &first.path.bucket)?;
-        answers.push(commits.add(now, first, marks)?);
+        let mut commits = Commits::begin(connection, now, &first.path.bucket)?;
+        answers.push(commits.add(now, &order.request)?);
         let has_same_bucket =
-            |next: &&Order| next.as_commit().is_some_and(|(next, _)| next.path.bucket == first.path.bucket);
-        while let Some((next, marks)) = orders.next_if(has_same_bucket).and_then(Order::as_commit) {
-            answers.push(commits.add(now, next, marks)?);
+            |next: &&Order| as_commit(&next.request).is_some_and(|next| next.path.bucket == first.path.bucket);
+        while let Some(next) = orders.next_if(has_same_bucket) {
+            answers.push(commits.add(now, &next.request)?);
         }
         commits.finish()?;
     }

@@ -28,6 +28,7 @@ pub(super) struct BucketFolders(Vec<OnDisk>);
 
 struct OnDisk {
     dir: Dir,
+    default_undo: Duration,
     /// The folders that have had their turn. No lock is held while a disk is used: it may be frozen.
     used: Mutex<BTreeSet<Bucket>>,
 }
@@ -41,7 +42,7 @@ struct Found {
 }
 
 impl BucketFolders {
-    pub(super) fn of(store: &Store) -> Arc<Self> {
+    pub(super) fn of(store: &Store, default_undo: Duration) -> Arc<Self> {
         let disks = store.disks.iter().map(|disk| {
             let used = match fs::read_to_string(disk.dir.file(BUCKET_FOLDERS)) {
                 _ if store.is_new || disk.is_new => BTreeSet::new(),
@@ -50,7 +51,7 @@ impl BucketFolders {
                 Err(_) => folders_in(&disk.dir).into_iter().flatten().filter_map(|name| name.parse().ok()).collect(),
             };
             let _watching_tries_again = save(&disk.dir, &used);
-            OnDisk { dir: disk.dir.clone(), used: Mutex::new(used) }
+            OnDisk { dir: disk.dir.clone(), default_undo, used: Mutex::new(used) }
         });
         Arc::new(Self(disks.collect()))
     }
@@ -124,8 +125,9 @@ impl OnDisk {
     async fn create(&self, found: &Found, catalog: Option<&dyn Catalog>) -> BTreeSet<Bucket> {
         let mut used = found.used.clone();
         for name in &found.new {
+            let wanted = [Wanted::from(name.clone()).with_undo(self.default_undo)];
             match catalog {
-                Some(catalog) if buckets::create(catalog, &[Wanted::from(name.clone())]).await.is_ok() => {
+                Some(catalog) if buckets::create(catalog, &wanted).await.is_ok() => {
                     used.insert(name.clone());
                 }
                 Some(_) | None => break,

@@ -1,6 +1,7 @@
 //! The buckets that a start creates.
 
 use std::str::FromStr;
+use std::time::Duration;
 
 use lode_core::catalog::{CatalogFailure, CatalogRequest, query};
 use lode_core::object::Bucket;
@@ -24,11 +25,19 @@ pub(super) struct Wanted {
     bucket: Bucket,
     /// What clients without a key may do in it, if it is created now.
     anonymous: Vec<&'static str>,
+    /// Its undo window, if it is created now.
+    undo: Duration,
+}
+
+impl Wanted {
+    pub(super) fn with_undo(self, undo: Duration) -> Self {
+        Self { undo, ..self }
+    }
 }
 
 impl From<Bucket> for Wanted {
     fn from(bucket: Bucket) -> Self {
-        Self { bucket, anonymous: Vec::new() }
+        Self { bucket, anonymous: Vec::new(), undo: Duration::ZERO }
     }
 }
 
@@ -45,7 +54,7 @@ impl FromStr for Wanted {
             "public" => [&DOWNLOAD[..], &UPLOAD].concat(),
             _ => return Err("after the colon, write none, download, upload or public".to_owned()),
         };
-        Ok(Self { bucket: name.parse::<Bucket>().map_err(|error| error.to_string())?, anonymous })
+        Ok(Self { bucket: name.parse::<Bucket>().map_err(|error| error.to_string())?, anonymous, undo: Duration::ZERO })
     }
 }
 
@@ -54,7 +63,7 @@ impl FromStr for Wanted {
 /// # Errors
 /// If the catalog fails.
 pub(super) async fn create(catalog: &dyn Catalog, wanted: &[Wanted]) -> Result<(), CatalogFailure> {
-    for Wanted { bucket, anonymous } in wanted {
+    for Wanted { bucket, anonymous, undo } in wanted {
         let before = catalog.query(query::bucket_settings(bucket.clone())).await?;
         if *bucket == Bucket::objects() && before.as_ref().is_some_and(unused_bucket::is_unused) {
             catalog.ask(set(bucket, unused_bucket::CREATED)).await?;
@@ -63,6 +72,9 @@ pub(super) async fn create(catalog: &dyn Catalog, wanted: &[Wanted]) -> Result<(
         }
         catalog.ask(CatalogRequest::CreateBucket { bucket: bucket.clone() }).await?;
         tracing::info!(%bucket, "created a bucket");
+        if !undo.is_zero() {
+            let _may_be_deleted = catalog.query(query::history::set_window(bucket.clone(), *undo, false)).await?;
+        }
         if !anonymous.is_empty() {
             catalog.ask(open_to_everybody(bucket, anonymous)).await?;
             tracing::warn!(%bucket, actions = anonymous.join(", "), "clients without a key may use this bucket");

@@ -12,6 +12,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use lode_core::auth::openid::Provider;
+use lode_core::auth::target::Target;
 use lode_core::s3::cors::CorsOrigin;
 use lode_core::s3::encryption::OperatorKeys;
 
@@ -297,7 +298,10 @@ impl Variables {
 
     pub(super) fn finish(self, has_providers: bool) -> Leftovers {
         let Self { unread, given, mut warnings, withheld, faults, .. } = self;
-        let ignored: Vec<_> = unread.into_keys().filter(|name| !(has_providers && Provider::reads(name))).collect();
+        let ignored: Vec<_> = unread
+            .into_keys()
+            .filter(|name| !(Target::reads(name) || (has_providers && Provider::reads(name))))
+            .collect();
         if !ignored.is_empty() {
             warnings.push(format!("these variables of MinIO are ignored: {}", ignored.join(", ")));
         }

@@ -32,6 +32,7 @@ use crate::startup::serve::rabbit;
 use crate::startup::{cluster_key, encryption_key, root_key, secret_file, tls};
 use crate::startup::{declared_file, providers};
 use lode_core::auth::openid::Provider;
+use lode_core::auth::target::Target;
 use lode_core::s3::declared::Declared;
 
 const S3_PORT: u16 = 9000;
@@ -55,8 +56,10 @@ pub(super) struct Settings {
     pub(super) region: Option<Region>,
     pub(super) domains: Vec<String>,
     pub(super) buckets: Vec<Wanted>,
+    pub(super) default_undo: std::time::Duration,
     pub(super) declared: Option<Declared>,
     pub(super) providers: Vec<Provider>,
+    pub(super) targets: Vec<Result<Target, String>>,
     pub(super) cors: Vec<CorsOrigin>,
     pub(super) tls: Option<ServerTls>,
     pub(super) console_tls: Option<ServerTls>,
@@ -132,7 +135,8 @@ impl Settings {
             root,
             region,
             domains,
-            buckets,
+            buckets: buckets.into_iter().map(|wanted| wanted.with_undo(args.undo.default_undo)).collect(),
+            default_undo: args.undo.default_undo,
             declared: args.apply.as_deref().map(declared_file::read).transpose()?.map(|file| file.declared),
             cors,
             tls: tls(),
@@ -145,6 +149,7 @@ impl Settings {
             cluster,
             is_cors_of_minio,
             tls_key: certificates.map(|found| found.key),
+            targets: Target::all_of(minio.environment.iter()),
             leftovers: minio.finish(!providers.is_empty()),
             providers,
         })

@@ -22,6 +22,7 @@ use super::encryption_key::EncryptionKeyArgs;
 use super::proxy::ProxyArgs;
 use super::server::{BoundsArgs, LogArgs, ThreadArgs, UpkeepArgs};
 use super::tls::{self, Interfaces, TlsModeArgs};
+use super::undo::DefaultUndoArgs;
 use super::values::{CatalogParser, ListenAddress, bytes, listed};
 use crate::startup::exit::EXIT_STATUS_HELP;
 
@@ -95,6 +96,9 @@ pub(crate) struct ServerArgs {
 
     #[command(flatten)]
     pub(crate) cors: CorsArgs,
+
+    #[command(flatten)]
+    pub(crate) undo: DefaultUndoArgs,
 
     #[command(flatten)]
     pub(crate) tls: StoreTlsArgs,

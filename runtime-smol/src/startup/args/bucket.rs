@@ -1,12 +1,14 @@
 //! Arguments of `lode bucket`.
 
 use std::str::FromStr;
+use std::time::Duration;
 
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use lode_core::object::{Bucket, Key, Retention};
 
 use super::client::{ClusterArgs, OutputArgs};
 use super::key::Switch;
+use super::undo::window;
 use super::values::{SizeError, bytes};
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::s3_url::bucket_named;
@@ -25,7 +27,14 @@ pub(crate) struct BucketArgs {
 #[derive(Debug, Subcommand)]
 pub(crate) enum BucketAction {
     /// Create a bucket, unless it exists. This needs an access key that may write to it
-    Create(OneBucketArgs),
+    Create {
+        #[command(flatten)]
+        bucket: OneBucketArgs,
+
+        /// For how long changes can be undone, such as 7d, or off [default: the server's --default-undo]
+        #[arg(long, value_name = "DURATION", value_parser = window)]
+        undo: Option<Duration>,
+    },
     /// Delete a bucket that has no objects, old versions or delete markers. This needs an access key
     Delete(OneBucketArgs),
     /// Show all buckets, how much they hold and may hold, how many old versions they keep, and whether they are public or websites
@@ -40,7 +49,7 @@ pub(crate) enum BucketAction {
         #[command(flatten)]
         output: OutputArgs,
     },
-    /// Set how many old versions a bucket keeps, how much it may hold, and whether it is public or a website
+    /// Set the undo window of a bucket, how many old versions it keeps, how much it may hold, and whether it is public or a website
     #[command(group = ArgGroup::new("setting").required(true).multiple(true))]
     Set {
         /// Name of the bucket, with or without s3://
@@ -52,6 +61,12 @@ pub(crate) enum BucketAction {
         /// If that is fewer than before, the surplus is removed in the background.
         #[arg(long, value_name = "N", allow_negative_numbers = true, group = "setting")]
         old_versions: Option<Retention>,
+
+        /// For how long changes can be undone, such as 7d, or off: see `lode undo --help`
+        ///
+        /// A shorter window begins only when the present one has passed. To cancel that, set the present length again.
+        #[arg(long, value_name = "DURATION", value_parser = window, group = "setting")]
+        undo: Option<Duration>,
 
         /// The most that the bucket may hold, such as 10GiB, or none
         ///
@@ -142,7 +157,7 @@ impl BucketArgs {
     /// The output options of the chosen action.
     pub(crate) const fn output(&self) -> OutputArgs {
         match self.action {
-            BucketAction::Create(OneBucketArgs { output, .. })
+            BucketAction::Create { bucket: OneBucketArgs { output, .. }, .. }
             | BucketAction::Delete(OneBucketArgs { output, .. })
             | BucketAction::List { output, .. }
             | BucketAction::Set { output, .. } => output,
@@ -157,6 +172,7 @@ Examples:
   lode bucket list
   lode bucket set objects --old-versions 10
   lode bucket set objects --old-versions unlimited
+  lode bucket set photos --undo 7d
   lode bucket set photos --quota 10GiB
   lode bucket set downloads --public read
   lode bucket set www.example.org --public read --website on --error-document 404.html

@@ -5,14 +5,19 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use humantime::Duration;
 use lode_core::base::address::ServerAddress;
+use lode_core::base::time::WallTime;
+use lode_core::object::Bucket;
 use lode_smol::catalog::CatalogUrl;
 
 use super::client::OutputArgs;
 use super::cluster_key::KeyFileArgs;
 use super::rebuild::{EarlierBuckets, SettingsArgs};
 use super::tls::CommandTlsArgs;
+use super::undo::{folder, window};
 use super::values::{CatalogParser, address_or_disk, server_address};
 use crate::startup::exit::EXIT_STATUS_HELP;
+use crate::startup::local_time;
+use crate::startup::s3_url::bucket_named;
 
 /// Back up the catalog, recover it, or move it to PostgreSQL
 #[derive(Debug, Args)]
@@ -80,8 +85,17 @@ pub(crate) enum CatalogAction {
     /// Tell which keys of the operator are still needed to read encrypted objects
     ///
     /// A key that is not needed can be removed from the file of the API servers, once they encrypt with another one. Complete or
-    /// abort unfinished uploads first. Objects with keys of clients do not count.
+    /// abort unfinished uploads first. Versions that are kept for undo count; objects with keys of clients do not.
     EncryptionKeys(EncryptionKeysArgs),
+    /// Drop versions that are kept for undo, to free space or because they must go
+    ///
+    /// This cannot be undone, so it needs the catalog itself: no key allows it. That of `lode server` is
+    /// sqlite:DIR/lode.sys/catalog/catalog.db. Servers can keep running, and the disk may be full.
+    Purge(PurgeArgs),
+    /// Shorten or end the undo window of a bucket at once
+    ///
+    /// With `lode bucket set --undo`, that waits until the present window has passed. Servers can keep running.
+    SetUndo(SetUndoArgs),
 }
 
 #[derive(Debug, Args)]
@@ -266,6 +280,48 @@ pub(crate) struct MoveArgs {
     pub(crate) output: OutputArgs,
 }
 
+#[derive(Debug, Args)]
+pub(crate) struct PurgeArgs {
+    /// Bucket, which may be deleted, and the beginning of keys
+    #[arg(value_name = "s3://BUCKET[/PREFIX]", value_parser = folder)]
+    pub(crate) folder: (Bucket, String),
+
+    /// Drop what was replaced or deleted until then: 2027-01-05T09:00:00Z, a local time, '2d ago', or now
+    #[arg(long, value_name = "TIME", value_parser = local_time::read)]
+    pub(crate) until: WallTime,
+
+    #[command(flatten)]
+    pub(crate) common: ForGood,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SetUndoArgs {
+    /// Name of the bucket, with or without s3://
+    #[arg(value_parser = bucket_named)]
+    pub(crate) name: Bucket,
+
+    /// New length of the window, such as 1d, or off
+    #[arg(value_parser = window)]
+    pub(crate) length: std::time::Duration,
+
+    #[command(flatten)]
+    pub(crate) common: ForGood,
+}
+
+// What the commands have that drop kept versions.
+#[derive(Debug, Args)]
+pub(crate) struct ForGood {
+    #[command(flatten)]
+    pub(crate) place: CatalogPlace,
+
+    /// Do not ask
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+
+    #[command(flatten)]
+    pub(crate) output: OutputArgs,
+}
+
 impl CatalogArgs {
     /// Output options of the chosen action.
     pub(crate) const fn output(&self) -> OutputArgs {
@@ -279,6 +335,8 @@ impl CatalogArgs {
             CatalogAction::ExportSettings(args) => args.output,
             CatalogAction::ImportSettings(args) => args.output,
             CatalogAction::EncryptionKeys(args) => args.output,
+            CatalogAction::Purge(args) => args.common.output,
+            CatalogAction::SetUndo(args) => args.common.output,
         }
     }
 }

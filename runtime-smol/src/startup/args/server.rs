@@ -22,6 +22,7 @@ use super::cors::CorsArgs;
 use super::encryption_key::EncryptionKeyArgs;
 use super::proxy::ProxyArgs;
 use super::tls::{self, ApiTlsArgs, DataTlsArgs};
+use super::undo::DefaultUndoArgs;
 use super::values::{CatalogParser, ListenAddress, bytes};
 use crate::startup::exit::EXIT_STATUS_HELP;
 use crate::startup::failure::Failure;
@@ -330,6 +331,9 @@ pub(crate) struct S3Args {
 
     #[command(flatten)]
     pub(crate) cors: CorsArgs,
+
+    #[command(flatten)]
+    pub(crate) undo: DefaultUndoArgs,
 
     #[command(flatten)]
     pub(crate) tls: TlsArgs,

@@ -15,7 +15,7 @@ use proptest::strategy::Strategy as _;
 use proptest::test_runner::{Config, TestCaseError, TestRunner};
 
 use super::requests::{all_that_is_there, sequence};
-use super::{shards, sharing, tombstones, traps, uploads};
+use super::{history, shards, sharing, tombstones, traps, uploads};
 
 /// Every version that is committed here is written later than this time.
 const OUR_DAYS_MILLIS: u64 = 1_600_000_000_000;
@@ -52,6 +52,7 @@ pub(crate) fn agree_with_the_model(cases: u32, new_and_empty: impl Fn() -> Box<d
     {
         TestRunner::new(config.clone()).run(&sequences, agree).unwrap_or_else(|error| panic!("{error}"));
     }
+    history::agree_with_the_model(cases.div_ceil(4), &new_and_empty);
 }
 
 /// A catalog and the model to compare it with.

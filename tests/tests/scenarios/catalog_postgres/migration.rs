@@ -100,8 +100,12 @@ fn schema_1_is_brought_to_the_latest_and_nothing_is_lost() {
 }
 
 const UNDO_6: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/6_undo.sql");
-const UNDO_11: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/11_undo.sql");
+const UNDO_TO_10: &str = concat!(
+    include_str!("../../../../runtime-smol/src/catalog/postgres/schema/12_undo.sql"),
+    include_str!("../../../../runtime-smol/src/catalog/postgres/schema/11_undo.sql")
+);
 pub(super) const UNDO_TO_9: &str = concat!(
+    include_str!("../../../../runtime-smol/src/catalog/postgres/schema/12_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/11_undo.sql"),
     include_str!("../../../../runtime-smol/src/catalog/postgres/schema/10_undo.sql")
 );
@@ -199,7 +203,7 @@ fn a_migration_does_not_lose_a_deadlock_with_a_running_server() {
         wait::until_true(wait::LIMIT, "the request has its first table", has_its_table);
         drop(connect(&database));
     });
-    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "11");
+    assert_eq!(postgres.sql(&database, "SELECT max(version) FROM lode.schema_version"), "12");
 }
 
 const RESTORE_BACKUP: &str = include_str!("../../../../runtime-smol/src/catalog/postgres/schema/restore_backup.sql");
@@ -347,7 +351,7 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
     let rows = "INSERT INTO lode.changes VALUES ('identity key ada', 7, FALSE); INSERT INTO lode.records VALUES ('identity', 'key ada', '{}')";
     let tried = format!(
         "{rows}; CREATE FUNCTION pg_temp.try() RETURNS text LANGUAGE plpgsql AS $try$ BEGIN
-             EXECUTE $undo${UNDO_11}$undo$; RETURN 'it works';
+             EXECUTE $undo${UNDO_TO_10}$undo$; RETURN 'it works';
          EXCEPTION WHEN raise_exception THEN RETURN SQLERRM; END $try$;
          SELECT pg_temp.try()"
     );
@@ -358,7 +362,7 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
         postgres
             .sql(&database, "SELECT subject || ' ' || revision FROM lode.changes WHERE subject !~ '^bucket' ORDER BY 1")
     };
-    postgres.sql(&database, &format!("UPDATE lode.records SET key = 'tokens' WHERE kind = 'identity'; {UNDO_11}"));
+    postgres.sql(&database, &format!("UPDATE lode.records SET key = 'tokens' WHERE kind = 'identity'; {UNDO_TO_10}"));
     assert_eq!(changes(), "all subjects 1");
     drop(connect(&database));
     assert_eq!(changes(), "all subjects 1\nidentity key ada 7");

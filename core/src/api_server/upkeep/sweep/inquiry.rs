@@ -21,6 +21,7 @@ use super::super::context::UpkeepContext;
 use crate::api_server::pending::TaskId;
 use crate::base::id::OperationId;
 use crate::catalog::changes::KEPT_FOR;
+use crate::catalog::history::{HistoryAnswer, HistoryRequest};
 use crate::catalog::runs::{BlobRange, RunRequest};
 use crate::catalog::upkeep::UpkeepAnswer;
 use crate::catalog::{BlobOutcome, CatalogAnswer, CatalogFailure, CatalogRequest, State, VersionRecord, share};
@@ -84,6 +85,11 @@ impl Inquiry {
             (unknown.size_bytes, unknown.path) = (entry.size_bytes, Some(path.clone()));
             if let Some(label) = entry.label {
                 self.look_up(&path, CatalogRequest::Read { path: path.clone(), version: Some(label.version) }, context);
+                self.look_up(
+                    &path,
+                    HistoryRequest::KeptAs { path: path.clone(), version: label.version }.into(),
+                    context,
+                );
             }
             self.look_up(
                 &path,
@@ -112,6 +118,11 @@ impl Inquiry {
                     self.deleted.insert(path);
                 }
             }
+            (Some(path), Ok(CatalogAnswer::Upkeep(UpkeepAnswer::History(HistoryAnswer::Kept(all))))) => {
+                all.iter().for_each(|kept| self.compare(&path, &kept.row.held.record, context));
+            }
+            // The catalog of a program that embeds Lode may keep no history.
+            (Some(_), Ok(CatalogAnswer::Done)) => {}
             (Some(_), Ok(_) | Err(_)) => self.has_failed = true,
             (None, Ok(CatalogAnswer::Settled(outcomes))) => {
                 // It was asked twice, because a recovery may have restored the version in between.

@@ -57,8 +57,14 @@ pub(crate) const BUILT_IN: [(&str, &str); 5] = [
     ),
 ];
 
+/// The right to read what buckets have held before.
+pub(crate) const READ_HISTORY: &str = "admin:ReadHistory";
+
+/// Unlike other actions of administration, these heed the buckets that a statement names.
+const ON_BUCKETS: [&str; 3] = [READ_HISTORY, "admin:SetUndoWindow", "admin:Undo"];
+
 /// The actions of administration that a call or a route needs here. Policies may name others of MinIO.
-pub(crate) const ADMIN_ACTIONS: [&str; 24] = [
+pub(crate) const ADMIN_ACTIONS: [&str; 28] = [
     "admin:AddUserToGroup",
     "admin:AttachUserOrGroupPolicy",
     "admin:CreatePolicy",
@@ -72,32 +78,32 @@ pub(crate) const ADMIN_ACTIONS: [&str; 24] = [
     "admin:GetBucketQuota",
     "admin:GetGroup",
     "admin:GetPolicy",
+    "admin:GetUndoWindow",
     "admin:GetUser",
     "admin:ListGroups",
     "admin:ListServiceAccounts",
     "admin:ListUserPolicies",
     "admin:ListUsers",
     "admin:Prometheus",
+    READ_HISTORY,
     "admin:RemoveServiceAccount",
     "admin:ServerInfo",
     "admin:ServiceRestart",
     "admin:SetBucketQuota",
+    "admin:SetUndoWindow",
+    "admin:Undo",
     "admin:UpdateServiceAccount",
 ];
 
 /// Actions of S3 that no bucket's policy decides about.
 const BEFORE_BUCKETS: [&str; 2] = ["CreateBucket", "ListAllMyBuckets"];
 
+/// MinIO's actions to listen to one bucket, and to all. The right to list is enough for that, unless these are denied.
+pub(crate) const LISTENING: [&str; 2] = ["ListenBucketNotification", "ListenNotification"];
+
 /// Actions that only MinIO has, and that no call here needs.
-const OF_MINIO: [&str; 7] = [
-    "ForceDeleteBucket",
-    "HeadBucket",
-    "ListenBucketNotification",
-    "ListenNotification",
-    "PutObjectFanOut",
-    "ResetBucketReplicationState",
-    "DeleteBucketCors",
-];
+const OF_MINIO: [&str; 5] =
+    ["ForceDeleteBucket", "HeadBucket", "PutObjectFanOut", "ResetBucketReplicationState", "DeleteBucketCors"];
 
 /// A policy of users, groups or keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -140,7 +146,7 @@ impl Actions {
 }
 
 fn all_actions() -> impl Iterator<Item = &'static str> {
-    action::all().map(|(name, _)| name).chain(BEFORE_BUCKETS).chain(ADMIN_ACTIONS)
+    action::all().map(|(name, _)| name).chain(BEFORE_BUCKETS).chain(LISTENING).chain(ADMIN_ACTIONS)
 }
 
 /// The action with this name in any case, with or without `s3:`.
@@ -275,7 +281,9 @@ impl Rule {
         let (Listed::These(named) | Listed::Others(named)) = &patterns;
         let is_about_s3 =
             matches!(patterns, Listed::Others(_)) || named.iter().any(|name| name == "*" || name.starts_with("s3:"));
-        let resources = if is_about_s3 {
+        let limits_history = ON_BUCKETS.iter().any(|action| named.contains(&spelled(action)))
+            && RESOURCES.iter().any(|name| source.contains_key(*name));
+        let resources = if is_about_s3 || limits_history {
             one_of(source, RESOURCES, |all| each_text(all, resource_pattern))?
         } else {
             Listed::Others(Vec::new())
@@ -341,7 +349,13 @@ impl Rule {
             Listed::These(_) => has(resource) || has(&format!("{resource}/")),
             Listed::Others(_) => has(resource) && has(&format!("{resource}/")),
         };
-        (is_global(action) || has_resource()) && self.statement.applies(action, need, context)
+        let is_here = match context.signer.filter(|_| ON_BUCKETS.contains(&action)) {
+            // The right is one on a whole bucket, so a denial for some of its keys takes it away.
+            Some(signer) if self.denies() => self.touches(action, need.bucket(), signer.key),
+            Some(_) => has_resource(),
+            None => is_global(action) || has_resource(),
+        };
+        is_here && self.statement.applies(action, need, context)
     }
 
     /// Whether it may be about this action somewhere in the bucket, whatever its conditions are.

@@ -3,18 +3,29 @@
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
+use core::time::Duration;
+
+use serde_json::Value;
 
 use super::{Admin, Failure, Plan, Step, at_line};
 use crate::auth::identity::{Identity, Name};
+use crate::catalog::history::{self, HistoryRequest, MAX_WINDOW, Window};
+
 use crate::catalog::{BucketLock, BucketRecord, BucketSettings, CatalogRequest, QUOTA, SettingName, Versioning, query};
 use crate::object::{Bucket, Retention};
 use crate::s3::access::{BucketPolicy, is_public, settings_for_public};
 use crate::s3::call::BucketSetting;
 use crate::s3::declared::{Declared, DeclaredBucket, packed};
+use crate::s3::timestamp::Length;
 use crate::s3_service::{answer, unused_bucket};
 
+const NO_WINDOW: &str = "has an invalid setting undo: write a length up to 366d, such as 7d or 12h, or off";
+
 /// The bucket whose settings a step changes.
-pub(super) const fn bucket_of(request: &CatalogRequest) -> Option<&Bucket> {
+pub(super) fn bucket_of(request: &CatalogRequest) -> Option<&Bucket> {
+    if let Some(HistoryRequest::SetWindow { bucket, .. }) = HistoryRequest::of(request) {
+        return Some(bucket);
+    }
     if let CatalogRequest::SetBucketSetting { bucket, .. }
     | CatalogRequest::SetVersioning { bucket, .. }
     | CatalogRequest::SetRetention { bucket, .. }
@@ -23,6 +34,13 @@ pub(super) const fn bucket_of(request: &CatalogRequest) -> Option<&Bucket> {
         return Some(bucket);
     }
     None
+}
+
+/// The length in the setting `undo`: as an option has it, or as an export does.
+fn window_in(text: Option<&str>) -> Option<Duration> {
+    let text = text.unwrap_or("off");
+    let exported = || text.parse::<Value>().ok()?["length"].as_u64().map(Duration::from_millis);
+    Length::read(text).or_else(exported).filter(|length| *length <= MAX_WINDOW)
 }
 
 fn set(settings: &mut BucketSettings, name: &str, text: Option<&str>) -> Result<(), Failure> {
@@ -45,12 +63,24 @@ impl Admin<'_> {
         let mut push = |told: String, request| plan.0.push((told, Step::Catalog(request)));
         let present = self.service.query(query::bucket_configuration(bucket.clone())).await?;
         if present.is_none() {
+            self.service.refuse_view(self.client(), bucket).await?;
             push(format!("create the bucket {bucket}"), CatalogRequest::CreateBucket { bucket: bucket.clone() });
         }
+        let is_new = present.is_none() || self.service.is_hidden(bucket).await?;
         let present = present.unwrap_or_else(|| {
             BucketSettings::new(BucketRecord::new(bucket.clone(), Retention::Old(0), None), [].into())
         });
         let refused = |why: &str| at_line(line)(Failure::invalid(format!("the bucket {bucket} {why}")));
+
+        let length = match declared.settings.iter().find(|(_, name, _)| name.as_str() == history::SETTING) {
+            Some((.., text)) => Some(window_in(text.as_deref()).ok_or_else(|| refused(NO_WINDOW))?),
+            None => is_new.then_some(self.service.config.default_undo),
+        };
+        let coming = Window::of(&present).map(|window| window.shorter.map_or(window.length, |(length, _)| length));
+        if let Some(length) = length.filter(|length| *length != coming.unwrap_or_default()) {
+            let request = HistoryRequest::SetWindow { bucket: bucket.clone(), length, at_once: false };
+            push(format!("set the undo window of {bucket} to {}", Length(length)), request.into());
+        }
 
         let mut rules = present.record.rules();
         // Versioning would keep all old versions. If the run stopped then, the next one would refuse to keep fewer.
@@ -133,7 +163,7 @@ impl Admin<'_> {
         if declared.has_locks && wanted.get(lock).is_none() {
             set(&mut wanted, lock, Some(&BucketLock::default().to_xml()))?;
         }
-        for (line, name, text) in &declared.settings {
+        for (line, name, text) in declared.settings.iter().filter(|(_, name, _)| name.as_str() != history::SETTING) {
             self.want(&mut wanted, name.as_str(), text.as_deref()).map_err(at_line(*line))?;
         }
         if let Some(public) = declared.is_public.filter(|public| *public || is_public(&wanted)) {

@@ -14,7 +14,8 @@ needed (name) AS (
     SELECT relname || '.pkey' FROM relation WHERE relname IN (
         'blobs', 'bucket_creations', 'bucket_settings', 'bucket_versioning', 'buckets', 'buckets_to_clear', 'catalog_state', 'changes',
         'dead_uploads', 'forgotten', 'forgotten_versions', 'kept_changes', 'keys', 'locks', 'piece_references', 'properties', 'records',
-        'schema_version', 'unfinished_uploads', 'uploaders', 'uploads', 'uploads_to_clear', 'versions'
+        'schema_version', 'unfinished_uploads', 'uploaders', 'uploads', 'uploads_to_clear', 'versions',
+        'deleted_buckets', 'history', 'kept', 'listeners', 'outbox'
     )
     UNION ALL
     SELECT unnest(string_to_array(names, ' ')) FROM found, (VALUES
@@ -30,7 +31,9 @@ needed (name) AS (
         (7, NULL, 'changes.marked_changes access_keys.refuse_earlier_server buckets.refuse_earlier_server'),
         (7, NULL, 'bucket_settings.refuse_earlier_server bucket_versioning.refuse_earlier_server properties.refuse_earlier_server'),
         (8, 8, 'changes.refuse_version_7 versions.refuse_version_7'),
-        (9, NULL, 'blobs.blobs_by_server bucket_settings.settings_of_redundancy changes.refuse_earlier_server')
+        (9, NULL, 'blobs.blobs_by_server bucket_settings.settings_of_redundancy changes.refuse_earlier_server'),
+        (12, NULL, 'bucket_settings.settings_of_undo history.history_by_time history.history_of_returns kept_sizes.kept_sizes_by_slot'),
+        (12, NULL, 'kept.kept_by_key kept.kept_by_time kept.kept_by_number kept.size_added kept.size_removed')
     ) parts (first, last, names)
     -- A later release may have removed any of them.
     WHERE version BETWEEN first AND coalesce(last, current_setting('lode.version')::int)

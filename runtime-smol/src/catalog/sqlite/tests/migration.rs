@@ -213,7 +213,7 @@ fn a_catalog_is_migrated_only_after_its_backup() {
     std::fs::remove_dir(&backup).unwrap();
 
     std::thread::scope(|scope| (0..4).for_each(|_| _ = scope.spawn(|| assert!(is_there(&open(&file), "a")))));
-    assert_eq!((schema_of(&file), schema_of(&backup)), (11, 5));
+    assert_eq!((schema_of(&file), schema_of(&backup)), (12, 5));
     assert!(is_there(&open(&backup), "a"));
 }
 
@@ -270,7 +270,8 @@ fn there_is_no_way_back_while_a_version_or_garbage_has_a_shard() {
 fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("catalog");
-    let undo = || rusqlite::Connection::open(&file).unwrap().execute_batch(include_str!("../schema_11_undo.sql"));
+    let scripts = concat!(include_str!("../schema_12_undo.sql"), include_str!("../schema_11_undo.sql"));
+    let undo = || rusqlite::Connection::open(&file).unwrap().execute_batch(scripts);
     let changes = || {
         let all = "SELECT group_concat(subject || ' ' || revision) FROM changes WHERE subject NOT GLOB 'bucket*'";
         rusqlite::Connection::open(&file).unwrap().query_row(all, (), |row| row.get::<_, String>(0)).unwrap()
@@ -284,5 +285,5 @@ fn there_is_no_way_back_with_a_user_and_a_deleted_one_stays_in_the_change_log() 
     write("UPDATE records SET key = 'tokens' WHERE kind = 'identity'");
     assert_eq!((undo(), schema_of(&file), changes()), (Ok(()), 10, "all subjects 1".to_owned()));
     drop(open(&file));
-    assert_eq!((schema_of(&file), changes()), (11, "all subjects 1,identity key ada 7".to_owned()));
+    assert_eq!((schema_of(&file), changes()), (12, "all subjects 1,identity key ada 7".to_owned()));
 }

@@ -1,0 +1,160 @@
+//! The history of buckets with an undo [`Window`]: their events, and the versions that have left them.
+//!
+//! | a version is | it is replaced or removed | an undo needs it | the window passes, or it is purged |
+//! |--------------|---------------------------|------------------|------------------------------------|
+//! | live         | → kept                    | stays            | stays                              |
+//! | kept         | -                         | → live           | → garbage                          |
+//!
+//! A [kept](Kept) version is alive for all requests about blobs and parts, and gone for all requests about keys. Each move
+//! is marked for the [change log](super::changes). Tombstones that are no delete markers are not kept.
+//!
+//! A version was *present* at a time if it was written by then, and was not kept then. The highest present version of each key
+//! makes the view of a bucket, which is read through [`Bucket::at`](crate::object::Bucket::at).
+//!
+//! All logic is here, over [`Tables`]. A catalog carries out a request in one transaction, like this:
+//!
+//! | request | the catalog calls |
+//! |---|---|
+//! | [`HistoryRequest::By`] | nothing: it goes on with [the request inside](unwrapped) |
+//! | any other [`HistoryRequest`], or a read of a view | [`answer`], if [`is_meant`] says so |
+//! | one with a [`watched_bucket`] that has [`Readers`] | [`Watch::begin`], its own code, [`Watch::end`] |
+//! | an [unmarked](super::changes::ChangeRequest::Unmarked) one | its own code |
+
+mod expiry;
+mod moves;
+mod request;
+mod restore;
+mod tables;
+
+mod undo;
+mod view;
+mod watch;
+mod window;
+
+use alloc::boxed::Box;
+use alloc::sync::Arc;
+
+use futures_util::FutureExt as _;
+
+pub use self::expiry::{MAX_TICK, TICK};
+pub use self::request::{
+    Action, Column, History, HistoryAnswer, HistoryRequest, KeyUndo, Recovered, Refused, Undo, UndoPage, Whereabouts,
+};
+pub use self::tables::{BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Tables, Usage};
+pub use self::watch::{Readers, Watch, watched_bucket};
+pub use self::window::{MAX_WINDOW, Moment, SETTING, Window};
+use super::upkeep::{LeaseRequest, UpkeepAnswer, UpkeepRequest};
+use super::{CatalogAnswer, CatalogRequest};
+use crate::base::time::WallTime;
+use crate::object::event::{Cause, Source};
+use crate::object::{ObjectPath, Version};
+
+/// The request inside a [`HistoryRequest::By`], with its cause. Any other request stays as it is.
+#[must_use]
+pub fn unwrapped(request: &CatalogRequest) -> (&CatalogRequest, Option<&Arc<Cause>>) {
+    if let Some(HistoryRequest::By { cause, request }) = HistoryRequest::of(request) {
+        (request, Some(cause))
+    } else {
+        (request, None)
+    }
+}
+
+/// Whether this is a request about history that moves or drops versions, or changes for how long they are kept.
+pub(crate) fn is_change(request: &CatalogRequest) -> bool {
+    matches!(
+        HistoryRequest::of(request),
+        Some(
+            HistoryRequest::SetWindow { .. }
+                | HistoryRequest::Revive { .. }
+                | HistoryRequest::Undo(Undo { apply: Some(_), .. })
+                | HistoryRequest::Expire { .. }
+                | HistoryRequest::Purge { .. }
+        )
+    )
+}
+
+/// How a bucket with readers loses a version that is beyond its limit.
+#[must_use]
+pub fn removal_by_limit(path: &ObjectPath, version: Version) -> CatalogRequest {
+    let request = CatalogRequest::RemoveVersion { path: path.clone(), version };
+    HistoryRequest::By { cause: Cause::of(Source::Lifecycle), request }.into()
+}
+
+/// Whether [`answer`] carries out this [unwrapped] request.
+#[must_use]
+pub fn is_meant(request: &CatalogRequest) -> bool {
+    HistoryRequest::of(request).is_some() || view::bucket_read_by(request).is_some()
+}
+
+/// Carries out a request that [is meant](is_meant) for it.
+///
+/// # Errors
+/// If the tables fail.
+pub async fn answer<T: Tables>(
+    tables: &mut T,
+    now: WallTime,
+    request: &CatalogRequest,
+) -> Result<CatalogAnswer, T::Error> {
+    let Some(request) = HistoryRequest::of(request) else { return view::answer(tables, request).await };
+    let answer = match request {
+        HistoryRequest::By { .. } => HistoryAnswer::Refused(Refused::Unsupported),
+        HistoryRequest::Describe => HistoryAnswer::Histories(now, window::describe(tables).await?),
+        HistoryRequest::SetWindow { bucket, length, at_once } => {
+            window::set(tables, now, bucket, *length, *at_once).await?
+        }
+        HistoryRequest::Revive { id, without } => window::revive(tables, id, without).await?,
+        HistoryRequest::Events { id, query } => HistoryAnswer::Events(tables.events(id, query).await?),
+        HistoryRequest::Timeline { id, prefix, after, step, columns } => {
+            HistoryAnswer::Timeline(view::timeline(tables, id, prefix, *after, *step, *columns).await?)
+        }
+        HistoryRequest::Undo(undo) => undo::page(tables, now, undo).await?,
+        HistoryRequest::Tick { ran } => expiry::tick(tables, *ran).await?,
+        HistoryRequest::Expire { id } => expiry::expire(tables, now, id).await?,
+        HistoryRequest::Purge { id, prefix, until } => expiry::purge(tables, id, prefix, *until).await?,
+        HistoryRequest::Locate { id, key, label } => {
+            HistoryAnswer::Whereabouts(moves::locate(tables, id, key, *label).await?.map(Box::new))
+        }
+        HistoryRequest::DeletedBucket(id) => {
+            let found = window::find(tables, id).await?.filter(|(_, window)| window.deleted.is_some());
+            HistoryAnswer::Settings(found.map(|(settings, _)| settings.into()))
+        }
+        HistoryRequest::FindKept(blobs) => HistoryAnswer::Kept(tables.kept(KeptQuery::Blobs(blobs)).await?),
+        HistoryRequest::KeptAs { path, version } => {
+            HistoryAnswer::Kept(tables.kept(KeptQuery::Number(path, *version)).await?)
+        }
+        HistoryRequest::Recover(all) => restore::recover(tables, all).await?,
+    };
+    Ok(answer.into())
+}
+
+/// The outcome of a procedure over tables that never make it wait.
+///
+/// # Panics
+/// If they do.
+pub fn at_once<T>(procedure: impl Future<Output = T>) -> T {
+    procedure.now_or_never().unwrap_or_else(|| unreachable!("these tables do not wait"))
+}
+
+impl HistoryRequest {
+    /// The request about history that this is, if any.
+    #[must_use]
+    pub fn of(request: &CatalogRequest) -> Option<&Self> {
+        if let CatalogRequest::Upkeep(UpkeepRequest::Lease(LeaseRequest::History(own))) = request {
+            Some(own)
+        } else {
+            None
+        }
+    }
+}
+
+impl From<HistoryRequest> for CatalogRequest {
+    fn from(request: HistoryRequest) -> Self {
+        LeaseRequest::History(Box::new(request)).into()
+    }
+}
+
+impl From<HistoryAnswer> for CatalogAnswer {
+    fn from(answer: HistoryAnswer) -> Self {
+        Self::Upkeep(UpkeepAnswer::History(answer))
+    }
+}

@@ -1,0 +1,143 @@
+//! Drops what a window has passed, or an operator purges.
+//!
+//! A window must pass twice: by the catalog's clock, and in time that servers have run. So no jump of a clock ends it early.
+//! First the beginning of the history moves on, and then all before it goes.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::request::{HistoryAnswer, Refused};
+use super::tables::{BucketId, EventQuery, KeptQuery, Keys, Row, Tables, Usage};
+use super::window::{self, Moment, Window};
+use crate::base::time::WallTime;
+use crate::catalog::changes::Subject;
+use crate::catalog::tombstones::cutoff;
+use crate::catalog::{BucketSettings, HeldBlob};
+
+/// How often a server tells the catalog that it runs.
+pub const TICK: Duration = Duration::from_secs(2);
+
+/// The most that one tick counts. It may count time from before an event, so windows last longer by this.
+pub const MAX_TICK: Duration = Duration::from_secs(5);
+
+/// How many versions one request drops. Other writers may have to wait for it.
+const AT_A_TIME: usize = 250;
+
+/// In so many steps, the beginning of a history moves through one window. Each step changes a setting.
+const STEPS: u32 = 100;
+
+const END_OF_TIME: WallTime = WallTime::from_millis(u64::MAX);
+
+pub(super) async fn tick<T: Tables>(tables: &mut T, claimed: Duration) -> Result<HistoryAnswer, T::Error> {
+    let before = tables.clocks().await?.ran;
+    let ran = Duration::from_millis((WallTime::EPOCH + claimed.clamp(before, before + MAX_TICK)).as_millis());
+    tables.note_ran(ran).await?;
+    Ok(HistoryAnswer::Ran(ran))
+}
+
+pub(super) async fn expire<T: Tables>(tables: &mut T, now: WallTime, id: &BucketId) -> Result<HistoryAnswer, T::Error> {
+    let nothing = HistoryAnswer::Dropped(Usage::default(), false);
+    if !tables.is_whole().await? {
+        return Ok(nothing);
+    }
+    // As a rule there is nothing to do, and writers need not wait.
+    let (changed, until) = due(tables, now, id).await?;
+    if changed.is_none()
+        && tables.first_event(id, until, Duration::ZERO).await?.is_none()
+        && tables.kept(KeptQuery::Gone { id, prefix: "", until, limit: 1 }).await?.is_empty()
+    {
+        return Ok(nothing);
+    }
+    tables.hold(&id.bucket).await?;
+    let (changed, until) = due(tables, now, id).await?;
+    if let Some((settings, window)) = changed {
+        window::store(tables, &settings, &window).await?;
+    }
+    drop_some(tables, id, "", until).await
+}
+
+/// The window if it changes, and until when its history goes.
+async fn due<T: Tables>(
+    tables: &mut T,
+    now: WallTime,
+    id: &BucketId,
+) -> Result<(Option<(BucketSettings, Window)>, WallTime), T::Error> {
+    let Some((settings, before)) = window::find(tables, id).await? else { return Ok((None, END_OF_TIME)) };
+    let (ran, mut window) = (tables.clocks().await?.ran, before.clone());
+    let has_passed = |moment: &mut Moment| {
+        // A recovered catalog counts anew.
+        moment.ran = moment.ran.min(ran);
+        moment.time + before.length <= now && moment.ran + before.length + MAX_TICK <= ran
+    };
+    if let Some((length, _)) = window.shorter.take_if(|(_, asked)| has_passed(asked)) {
+        window.length = length;
+    }
+    if window.deleted.as_mut().is_some_and(has_passed) || window.length.is_zero() {
+        return Ok((Some((settings, Window { length: Duration::ZERO, ..window })), END_OF_TIME));
+    }
+    if let Some((by_clock, by_running)) = cutoff(now, window.length).zip(ran.checked_sub(window.length + MAX_TICK)) {
+        let end = tables.first_event(id, by_clock, by_running).await?.unwrap_or(by_clock);
+        let oldest = tables.first_event(id, end, Duration::ZERO).await?;
+        if oldest.is_some_and(|oldest| oldest > window.since && oldest + window.length / STEPS < end) {
+            window.since = last_before(tables, id, "", end).await?.unwrap_or(window.since);
+        }
+    }
+    let until = window.since;
+    Ok(((window != before).then_some((settings, window)), until))
+}
+
+/// The history is whole from its last dropped event on. A later time could be that of a clock that is far ahead.
+async fn last_before<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    prefix: &str,
+    end: WallTime,
+) -> Result<Option<WallTime>, T::Error> {
+    let query =
+        EventQuery { keys: Keys::Prefix(prefix.into()), after: WallTime::EPOCH, before: Some((end, 0)), limit: 1 };
+    Ok(tables.events(id, &query).await?.pop().map(|event| event.time))
+}
+
+pub(super) async fn purge<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    prefix: &str,
+    until: WallTime,
+) -> Result<HistoryAnswer, T::Error> {
+    tables.hold(&id.bucket).await?;
+    let Some((settings, mut window)) = window::find(tables, id).await? else {
+        return Ok(HistoryAnswer::Refused(Refused::NoWindow));
+    };
+    let since =
+        if prefix.is_empty() { &mut window.since } else { window.purged.entry(prefix.into()).or_insert(window.since) };
+    if let Some(last) =
+        last_before(tables, id, prefix, until + Duration::from_millis(1)).await?.filter(|last| *last > *since)
+    {
+        *since = last;
+        window::store(tables, &settings, &window).await?;
+    }
+    drop_some(tables, id, prefix, until).await
+}
+
+async fn drop_some<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    prefix: &str,
+    until: WallTime,
+) -> Result<HistoryAnswer, T::Error> {
+    let bucket = tables.settings(&id.bucket).await?.map(|live| live.record).filter(|live| BucketId::of(live) == *id);
+    let dropped = tables.kept(KeptQuery::Gone { id, prefix, until, limit: AT_A_TIME }).await?;
+    for kept in &dropped {
+        tables.release(kept, true).await?;
+        let (Some(bucket), HeldBlob { path, record, .. }) = (&bucket, &kept.row.held) else { continue };
+        // A copy that is left somewhere must not come back in a recovery. Without old versions, a later object sees to that.
+        let live = if bucket.retention.keeps(1) { Vec::new() } else { tables.live(path, None).await? };
+        if !live.last().is_some_and(|row: &Row| row.is_object() && row.held.record.version > record.version) {
+            let (path, written) = (path.clone(), Some(record.written));
+            tables.mark(Subject::Removal { path, version: record.version, blob: record.blob, written }).await?;
+        }
+    }
+    let has_more =
+        dropped.len() == AT_A_TIME || tables.drop_events(id, prefix, until, 8 * AT_A_TIME).await? == 8 * AT_A_TIME;
+    Ok(HistoryAnswer::Dropped(dropped.iter().collect(), has_more))
+}

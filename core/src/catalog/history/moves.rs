@@ -1,0 +1,84 @@
+//! Moves a version between live and kept, and tells the change log where it is.
+
+use alloc::sync::Arc;
+
+use super::request::Whereabouts;
+use super::tables::{BucketId, Kept, KeptQuery, Neighbours, Row, Tables};
+use crate::base::time::WallTime;
+use crate::catalog::changes::Subject;
+use crate::catalog::{CatalogRequest, HeldBlob, State, VersionRules, Versioning};
+use crate::object::event::{Cause, Event, EventKind};
+use crate::object::{Key, Properties, VersionLabel};
+
+impl Row {
+    /// Whether it is an object, or may have hidden one. Other tombstones only serve a recovery.
+    pub(crate) fn matters(&self, rules: VersionRules) -> bool {
+        self.is_object() || rules.versioning.is_some() || rules.is_delete_marker(self.held.record.written)
+    }
+
+    pub(super) fn is_object(&self) -> bool {
+        self.held.record.state != State::Tombstone
+    }
+
+    pub(super) fn is_null(&self, rules: VersionRules) -> bool {
+        let mark = self.held.record.stored().and_then(|stored| stored.metadata.properties().versioning());
+        self.is_null_marker || rules.is_null(mark, self.held.record.written)
+    }
+
+    pub(crate) fn event(&self, rules: VersionRules, kind: EventKind, time: WallTime, cause: &Arc<Cause>) -> Event {
+        Event::about(&self.held.path, (&self.held.record, !self.is_null(rules)), kind, time, cause)
+    }
+
+    /// Its subject in the change log, as a version of this bucket.
+    pub(crate) fn subject(&self, id: &BucketId) -> Subject {
+        let HeldBlob { path, record, .. } = &self.held;
+        Subject::Kept { id: id.clone(), key: path.key.clone(), version: record.version, written: record.written }
+    }
+}
+
+/// Keeps a version that has just left its key.
+pub(super) async fn keep<T: Tables>(tables: &mut T, kept: &Kept) -> Result<(), T::Error> {
+    tables.keep(kept).await?;
+    tables.mark(kept.row.subject(&kept.id)).await
+}
+
+/// Makes a kept version live again. Its bucket must exist, and its number must be free.
+pub(super) async fn bring_back<T: Tables>(tables: &mut T, kept: &Kept) -> Result<(), T::Error> {
+    let held = &kept.row.held;
+    tables.release(kept, false).await?;
+    tables.ask(&CatalogRequest::Restore { versions: alloc::vec![held.clone()] }).await?;
+    if kept.row.is_null_marker {
+        let (name, value) = (Properties::VERSIONING, Some(Versioning::Suspended.as_str().into()));
+        tables
+            .ask(&CatalogRequest::ChangeProperty { path: held.path.clone(), version: held.record.version, name, value })
+            .await?;
+    }
+    tables.mark(kept.row.subject(&kept.id)).await
+}
+
+pub(super) async fn locate<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    key: &Key,
+    VersionLabel { version, written }: VersionLabel,
+) -> Result<Option<Whereabouts>, T::Error> {
+    let path = id.path(key.clone());
+    let mut found = tables
+        .live(&path, Some(version))
+        .await?
+        .pop()
+        .filter(|row| row.held.record.written == written)
+        .map(|row| (row, None));
+    if found.is_none() {
+        let mut all = tables.kept(KeptQuery::Number(&path, version)).await?.into_iter();
+        found = all
+            .find(|kept| kept.id == *id && kept.row.held.record.written == written)
+            .map(|kept| (kept.row, Some(kept.gone)));
+    }
+    let Some((Row { held, is_null_marker }, gone)) = found else { return Ok(None) };
+    let exists =
+        gone.is_none() || tables.settings(&id.bucket).await?.is_some_and(|live| BucketId::of(&live.record) == *id);
+    let neighbours = if exists { tables.neighbours(&path, version).await? } else { Neighbours::default() };
+    let absences = tables.absences(id, key, version).await?;
+    Ok(Some(Whereabouts { record: held.record, is_null_marker, gone, absences, neighbours }))
+}

@@ -1,0 +1,219 @@
+//! Requests about history, and their answers. [`query::history`](crate::catalog::query::history) pairs them.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::tables::{BucketId, EventQuery, Kept, Keys, Neighbours, Usage};
+use super::window::Window;
+use crate::base::time::WallTime;
+use crate::catalog::{BucketSettings, CatalogRequest, SettingName, VersionRecord};
+use crate::object::event::{Cause, Event};
+use crate::object::{BlobId, Bucket, Key, ObjectPath, Version, VersionLabel};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[allow(clippy::large_enum_variant, reason = "each request is boxed whole")]
+pub enum HistoryRequest {
+    /// Tells who makes a request that is no commit. A commit has that in its conditions. Catalogs of other programs do not
+    /// know this, so it is only for buckets whose settings ask for events.
+    By {
+        cause: Arc<Cause>,
+        request: CatalogRequest,
+    },
+    /// Lists all histories, ordered by their ids.
+    Describe,
+    /// Sets the length of a window, at most [`MAX_WINDOW`](super::MAX_WINDOW); zero turns it off. A shorter one waits until the
+    /// present one has passed, and any other length cancels that. Nothing from the network may ask for `at_once`.
+    SetWindow {
+        bucket: Bucket,
+        length: Duration,
+        at_once: bool,
+    },
+    /// Brings a deleted bucket back, empty, with all settings but these.
+    Revive {
+        id: BucketId,
+        without: Vec<SettingName>,
+    },
+    Events {
+        id: BucketId,
+        query: EventQuery,
+    },
+    /// Counts the events in so many steps of time.
+    Timeline {
+        id: BucketId,
+        prefix: String,
+        after: WallTime,
+        step: Duration,
+        columns: u32,
+    },
+    Undo(Undo),
+    /// Raises the time that servers have run to this, and tells it.
+    Tick {
+        ran: Duration,
+    },
+    /// Drops some of what the window has passed.
+    Expire {
+        id: BucketId,
+    },
+    /// Drops some of the versions that have left keys with this prefix until then, and their events. Nothing from the network
+    /// may ask for this.
+    Purge {
+        id: BucketId,
+        prefix: String,
+        until: WallTime,
+    },
+    /// Reads what the change log says about a version that is or was kept.
+    Locate {
+        id: BucketId,
+        key: Key,
+        label: VersionLabel,
+    },
+    /// Reads the settings of a deleted bucket.
+    DeletedBucket(BucketId),
+    /// Finds the kept versions that have these blobs.
+    FindKept(Vec<BlobId>),
+    /// Finds the kept versions with this number, without the index of blobs.
+    KeptAs {
+        path: ObjectPath,
+        version: Version,
+    },
+    /// Puts back what a recovery has found. It can be repeated.
+    Recover(Vec<Recovered>),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum HistoryAnswer {
+    Done,
+    Refused(Refused),
+    /// With the time of the catalog.
+    Histories(WallTime, Vec<History>),
+    Events(Vec<Event>),
+    Timeline(Vec<Column>),
+    Undone(UndoPage),
+    Ran(Duration),
+    /// What was dropped, and whether there may be more.
+    Dropped(Usage, bool),
+    Whereabouts(Option<Box<Whereabouts>>),
+    Kept(Vec<Kept>),
+    Settings(Option<Box<BucketSettings>>),
+}
+
+/// Why a request about history has changed nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Refused {
+    NoSuchBucket,
+    NoWindow,
+    /// The history begins only at this time.
+    TooEarly(WallTime),
+    /// Another bucket has the name of the deleted one.
+    NameIsTaken,
+    /// The catalog is that of another program, and keeps no history.
+    Unsupported,
+}
+
+/// The history of one bucket, which may be deleted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct History {
+    pub id: BucketId,
+    /// Both are `None` if the window has ended, and its last rows are being dropped.
+    pub window: Option<Window>,
+    pub settings: Option<BucketSettings>,
+    pub kept: Usage,
+    /// The time of the latest event. It is in the future if the clock was set back.
+    pub latest: Option<WallTime>,
+}
+
+/// The events in one step of time.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Column {
+    pub writes: u64,
+    pub deletions: u64,
+}
+
+/// Plans an undo for a page of keys, or carries it out.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Undo {
+    pub id: BucketId,
+    pub keys: Keys,
+    pub to: WallTime,
+    /// Only what this [user or key](Cause::is_by) has done.
+    pub by: Option<String>,
+    pub after: Option<Key>,
+    /// How many keys with events it looks at.
+    pub limit: usize,
+    /// Who carries it out, and the [sequence](UndoPage::sequence) of the plan's first page. `None` only plans.
+    pub apply: Option<(Arc<Cause>, u64)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UndoPage {
+    /// Without the keys that are as they were.
+    pub keys: Vec<KeyUndo>,
+    /// `after` for the next page. `None` at the end.
+    pub next: Option<Key>,
+    /// Later events have a higher one.
+    pub sequence: u64,
+}
+
+/// What an undo does to one key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeyUndo {
+    pub key: Key,
+    pub action: Action,
+    /// The versions that return under their own ids, without delete markers.
+    pub returned: Usage,
+    /// Whether the ACL of something that returns lets anybody read it.
+    pub becomes_public: bool,
+}
+
+/// What becomes of the current object. The catalog does all but `Copy` and `Mark`, which need a new blob.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Action {
+    /// It stays. Only older versions, tags or ACLs return.
+    Amend,
+    /// The object of that time, of this length, is the current one again.
+    Restore(u64),
+    /// It did not exist then, and is kept.
+    Delete,
+    /// Later versions stay. So the caller writes the live version `from` anew, if `current` still is the current one.
+    Copy { from: Box<VersionRecord>, current: Box<VersionRecord> },
+    /// The caller writes a delete marker, on the same condition.
+    Mark { current: Box<VersionRecord> },
+    /// It stays, because somebody has changed it since the plan, or after the one whose changes are undone.
+    Overtaken,
+    /// It stays, because a locked version or one with the same id is in the way.
+    Blocked,
+    /// It stays, because what it was then is purged.
+    Purged,
+    /// It stays, because a recovery has lost who changed it at this time.
+    Anonymous(WallTime),
+}
+
+/// Where a version is that has been kept.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Whereabouts {
+    pub record: VersionRecord,
+    pub is_null_marker: bool,
+    /// Since when it is kept. `None` if it is live.
+    pub gone: Option<WallTime>,
+    /// From when until when it was kept before.
+    pub absences: Vec<(WallTime, WallTime)>,
+    pub neighbours: Neighbours,
+}
+
+/// Something that a recovery has found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Recovered {
+    /// With whether the log lacks it.
+    Kept(Kept, bool),
+    /// If the catalog keeps this blob, it forgets it, so that it can be restored.
+    Returned(BlobId),
+    /// If the catalog keeps this blob, it is garbage.
+    Dropped(BlobId),
+    /// Unless the catalog has it. It gets a new sequence.
+    Event(BucketId, Event),
+    /// The settings of a deleted bucket, or that it needs none any more.
+    Deleted(BucketId, Option<BucketSettings>),
+}

@@ -1,0 +1,239 @@
+//! What a catalog stores for history.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::base::time::WallTime;
+use crate::catalog::changes::Subject;
+use crate::catalog::listing::Scan;
+use crate::catalog::{
+    BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord, outbox,
+};
+use crate::object::event::{Event, EventKind};
+use crate::object::{BlobId, Bucket, Key, ObjectPath, Version};
+
+/// One bucket among all that have had its name.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct BucketId {
+    pub bucket: Bucket,
+    /// The epoch if that is not known.
+    pub created: WallTime,
+}
+
+impl BucketId {
+    #[must_use]
+    pub fn of(record: &BucketRecord) -> Self {
+        Self { bucket: record.bucket.clone(), created: record.created.unwrap_or(WallTime::EPOCH) }
+    }
+
+    #[must_use]
+    pub fn path(&self, key: Key) -> ObjectPath {
+        ObjectPath { bucket: self.bucket.clone(), key }
+    }
+}
+
+/// All that a catalog has about a version.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Row {
+    pub held: HeldBlob,
+    pub is_null_marker: bool,
+}
+
+/// A version that has left its bucket. Its blob identifies it: after a recovery, two may have the same number.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Kept {
+    pub id: BucketId,
+    pub row: Row,
+    pub gone: WallTime,
+}
+
+/// A number of objects, and their length together. Delete markers do not count.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Usage {
+    pub versions: u64,
+    pub bytes: u64,
+}
+
+impl<'a> FromIterator<&'a Kept> for Usage {
+    fn from_iter<I: IntoIterator<Item = &'a Kept>>(all: I) -> Self {
+        all.into_iter().fold(Self::default(), |sum, kept| match &kept.row.held.record.state {
+            State::Object(stored) => {
+                Self { versions: sum.versions + 1, bytes: sum.bytes.saturating_add(stored.size_bytes) }
+            }
+            State::Tombstone => sum,
+        })
+    }
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Clocks {
+    /// That of the last event.
+    pub sequence: u64,
+    /// For how long servers have run while there were windows, in whole milliseconds.
+    pub ran: Duration,
+}
+
+/// The live versions of a key around a number.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Neighbours {
+    pub below: Option<Version>,
+    pub above: Option<Version>,
+    /// The last number that the key was given, or the floor of its bucket if that is higher.
+    pub last: Option<Version>,
+}
+
+/// Some keys of a bucket.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Keys {
+    Prefix(String),
+    One(Key),
+}
+
+/// Some events of a bucket, latest first by time and sequence.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EventQuery {
+    pub keys: Keys,
+    /// Only later ones.
+    pub after: WallTime,
+    /// Only those before this time and sequence.
+    pub before: Option<(WallTime, u64)>,
+    pub limit: usize,
+}
+
+/// Some kept versions. They come in the order of their blobs, unless the variant names another.
+#[derive(Debug, Clone, Copy)]
+pub enum KeptQuery<'a> {
+    Blobs(&'a [BlobId]),
+    /// In all buckets that have had the name.
+    Number(&'a ObjectPath, Version),
+    /// Those of the key that were written until this time, and have gone after it.
+    Around(&'a BucketId, &'a Key, WallTime),
+    /// The first by time and blob that have gone until then. With a prefix that is not empty: by key, version and blob.
+    Gone {
+        id: &'a BucketId,
+        prefix: &'a str,
+        until: WallTime,
+        limit: usize,
+    },
+}
+
+/// The tables of a catalog in one transaction. Each method returns the errors of the database.
+#[allow(async_fn_in_trait, reason = "the futures of the procedures are `Send` if those of their tables are")]
+pub trait Tables: outbox::Tables {
+    /// Carries out an ordinary request, without marks and history: `Restore`, `NoteHolders`, `ChangeProperty`,
+    /// `RestoreBucket`, `RestoreVersioning`, `SetRetention`, `SetBucketSetting` or `SkipNumbers`.
+    async fn ask(&mut self, request: &CatalogRequest) -> Result<CatalogAnswer, Self::Error>;
+
+    /// Marks a subject for the change log.
+    async fn mark(&mut self, subject: Subject) -> Result<(), Self::Error>;
+
+    /// Whether the catalog is neither stale nor may lack objects.
+    async fn is_whole(&mut self) -> Result<bool, Self::Error>;
+
+    /// Keeps all other writers away from the buckets of this name and their histories, until the transaction ends.
+    async fn hold(&mut self, _bucket: &Bucket) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
+    async fn clocks(&mut self) -> Result<Clocks, Self::Error>;
+
+    /// Raises [`Clocks::ran`] to this.
+    async fn note_ran(&mut self, ran: Duration) -> Result<(), Self::Error>;
+
+    /// A number above all before it. It begins at the microseconds since 1970, so that it is above those of a lost catalog.
+    async fn next_sequence(&mut self) -> Result<u64, Self::Error>;
+
+    /// A bucket that exists, without its size.
+    async fn settings(&mut self, bucket: &Bucket) -> Result<Option<BucketSettings>, Self::Error>;
+
+    /// The buckets that have the [setting](super::SETTING).
+    async fn buckets_with_windows(&mut self) -> Result<Vec<Bucket>, Self::Error>;
+
+    /// The texts about deleted buckets: of this name, or all.
+    async fn deleted_buckets(&mut self, only: Option<&Bucket>) -> Result<Vec<(BucketId, String)>, Self::Error>;
+
+    async fn set_deleted_bucket(&mut self, id: &BucketId, text: Option<&str>) -> Result<(), Self::Error>;
+
+    /// What is kept of each bucket that has any event or kept version. It does not count rows.
+    async fn usage(&mut self) -> Result<Vec<(BucketId, Usage)>, Self::Error>;
+
+    /// One live version of a key, or all, lowest first.
+    async fn live(&mut self, path: &ObjectPath, only: Option<Version>) -> Result<Vec<Row>, Self::Error>;
+
+    async fn neighbours(&mut self, path: &ObjectPath, version: Version) -> Result<Neighbours, Self::Error>;
+
+    /// Removes a live version, whatever lock it has. Its blob becomes garbage.
+    async fn remove(&mut self, path: &ObjectPath, version: Version) -> Result<(), Self::Error>;
+
+    /// Gives later versions of the key higher numbers than this, if its bucket exists.
+    async fn use_number(&mut self, path: &ObjectPath, version: Version) -> Result<(), Self::Error>;
+
+    /// Keeps a version whose blob is garbage or unknown, with its references to parts.
+    async fn keep(&mut self, kept: &Kept) -> Result<(), Self::Error>;
+
+    /// Forgets a kept version that was just read. Its blob becomes garbage, or else unknown.
+    async fn release(&mut self, kept: &Kept, as_garbage: bool) -> Result<(), Self::Error>;
+
+    async fn kept(&mut self, query: KeptQuery<'_>) -> Result<Vec<Kept>, Self::Error>;
+
+    /// The highest number of a kept version.
+    async fn highest_kept(&mut self, id: &BucketId) -> Result<Option<Version>, Self::Error>;
+
+    /// For each key in the range, in order: the highest of its kept versions, or of its live ones, that was present at this
+    /// time. It may be a tombstone. The [absences](Self::absences) count. A deleted bucket has no live ones.
+    async fn present(
+        &mut self,
+        id: &BucketId,
+        of_kept: bool,
+        scan: &Scan,
+        at: WallTime,
+    ) -> Result<Vec<(Key, VersionRecord)>, Self::Error>;
+
+    /// Stores an event, with the present [`Clocks::ran`].
+    async fn add_event(&mut self, id: &BucketId, event: &Event) -> Result<(), Self::Error>;
+
+    async fn events(&mut self, id: &BucketId, query: &EventQuery) -> Result<Vec<Event>, Self::Error>;
+
+    /// The time of the latest event of a key.
+    async fn last_change(&mut self, id: &BucketId, key: &Key) -> Result<Option<WallTime>, Self::Error>;
+
+    /// The events `Tagged`, `Untagged` and `Acl` of a key after this time, latest first.
+    async fn amendments(&mut self, id: &BucketId, key: &Key, after: WallTime) -> Result<Vec<Event>, Self::Error>;
+
+    /// `gone` and `time` of the events `Returned` of a version, in order. It was absent from the first, and back at the second.
+    async fn absences(
+        &mut self,
+        id: &BucketId,
+        key: &Key,
+        version: Version,
+    ) -> Result<Vec<(WallTime, WallTime)>, Self::Error>;
+
+    /// The keys in the range that have events, in order, each with the time of its latest.
+    async fn changed_keys(&mut self, id: &BucketId, scan: &Scan) -> Result<Vec<(Key, WallTime)>, Self::Error>;
+
+    /// How many events of each kind the keys with this prefix have after one time and until another.
+    async fn count_events(
+        &mut self,
+        id: &BucketId,
+        prefix: &str,
+        between: (WallTime, WallTime),
+    ) -> Result<Vec<(EventKind, u64)>, Self::Error>;
+
+    /// The lowest time until `until` of an event that was stored when servers had run for at least `ran`.
+    async fn first_event(
+        &mut self,
+        id: &BucketId,
+        until: WallTime,
+        ran: Duration,
+    ) -> Result<Option<WallTime>, Self::Error>;
+
+    /// Drops up to `limit` events of keys with this prefix until this time, and returns how many.
+    async fn drop_events(
+        &mut self,
+        id: &BucketId,
+        prefix: &str,
+        until: WallTime,
+        limit: usize,
+    ) -> Result<usize, Self::Error>;
+}

@@ -1,0 +1,171 @@
+//! Decides what an undo does to one key.
+//!
+//! The versions of that time return. An object that has an id never leaves, unless the bucket keeps no old versions.
+//!
+//! | then the key had | what lies above that now     | the undo                        |
+//! |------------------|------------------------------|---------------------------------|
+//! | an object        | markers, the version `null`  | withdraws these: they are kept  |
+//! | an object        | an object with an id         | has a copy written on top       |
+//! | none             | an object, without versions  | withdraws it                    |
+//! | none             | an object, with versions     | has a delete marker written     |
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use crate::base::time::WallTime;
+use crate::catalog::history::request::{Action, KeyUndo};
+use crate::catalog::history::tables::{Kept, Row};
+use crate::catalog::history::view::before;
+use crate::catalog::removal::Remover;
+use crate::catalog::{VersionRecord, VersionRules};
+use crate::object::event::Event;
+use crate::object::s3_properties::{ACL, TAGGING};
+use crate::object::{Key, Version};
+
+/// What a key had at some time.
+#[derive(Default)]
+pub(super) struct Past {
+    pub(super) to: Option<WallTime>,
+    /// The kept versions that were present, and the highest live one.
+    pub(super) kept: Vec<Kept>,
+    pub(super) live: Option<Version>,
+    /// Further versions, which return only below the current one.
+    pub(super) older: Vec<Kept>,
+    pub(super) amendments: Vec<Event>,
+}
+
+/// The steps, in their order.
+pub(super) struct Plan {
+    pub(super) withdrawn: Vec<Row>,
+    pub(super) returned: Vec<Kept>,
+    /// With a property and its new value.
+    pub(super) amended: Vec<(Row, &'static str, Option<String>)>,
+    action: Action,
+    becomes_public: bool,
+}
+
+const fn number(row: &Row) -> Version {
+    row.held.record.version
+}
+
+impl Plan {
+    pub(super) const fn only(action: Action) -> Self {
+        Self { withdrawn: Vec::new(), returned: Vec::new(), amended: Vec::new(), action, becomes_public: false }
+    }
+
+    /// The current object stays.
+    pub(super) fn overtaken(live: &[Row], past: Past, rules: VersionRules) -> Self {
+        let mut plan = Self::only(Action::Overtaken);
+        plan.return_below(live.iter().map(number).collect(), [past.kept, past.older].concat(), rules);
+        plan
+    }
+
+    fn return_below(&mut self, mut taken: BTreeSet<Version>, older: Vec<Kept>, rules: VersionRules) {
+        for kept in older.into_iter().filter(|kept| rules.retention.keeps(1) && !kept.row.is_null(rules)) {
+            if Some(&number(&kept.row)) < taken.last() && taken.insert(number(&kept.row)) {
+                self.becomes_public |= is_public(kept.row.held.record.property(ACL));
+                self.returned.push(kept);
+            }
+        }
+    }
+
+    /// `None` if the key is as it was.
+    pub(super) fn of(live: Vec<Row>, mut past: Past, rules: VersionRules, now: WallTime) -> Option<Self> {
+        let current = live.last().filter(|row| row.is_object()).map(|row| row.held.record.blob);
+        let mut rows: BTreeMap<_, _> = live.into_iter().map(|row| (number(&row), row)).collect();
+        past.kept.sort_by_key(|kept| number(&kept.row));
+        let then = past.kept.last().map(|kept| &kept.row).into_iter().chain(past.live.and_then(|live| rows.get(&live)));
+        let wanted = then.max_by_key(|row| number(row)).filter(|row| row.is_object());
+        let wanted = wanted.map(|row| before(&past.amendments, row.held.record.clone()));
+        let is_wanted = |row: &Row| wanted.as_ref().is_some_and(|wanted| wanted.blob == row.held.record.blob);
+
+        let mut plan = Self::only(Action::Amend);
+        let has_versions = rules.retention.keeps(1);
+        if has_versions && past.kept.iter().any(|kept| kept.row.is_null(rules)) {
+            plan.withdraw(&mut rows, |row| row.is_null(rules) && !is_wanted(row));
+        } else if !has_versions && current != wanted.as_ref().map(|wanted| wanted.blob) {
+            plan.withdraw(&mut rows, |row| !is_wanted(row));
+        }
+        for kept in past.kept.into_iter().filter(|kept| has_versions || is_wanted(&kept.row)) {
+            if rows.insert(number(&kept.row), kept.row.clone()).is_some() {
+                return Some(Self::only(Action::Blocked));
+            }
+            plan.becomes_public |= is_public(before(&past.amendments, kept.row.held.record.clone()).property(ACL));
+            plan.returned.push(kept);
+        }
+        if let Some(wanted) = &wanted
+            && rows.range(wanted.version..).skip(1).all(|(_, row)| !row.is_object() || row.is_null(rules))
+        {
+            plan.withdraw(&mut rows, |row| number(row) > wanted.version);
+        }
+        if plan.withdrawn.iter().any(|row| Remover::Client.is_locked_out(&row.held.path, &row.held.record, now)) {
+            return Some(Self::only(Action::Blocked));
+        }
+        plan.return_below(rows.keys().copied().collect(), past.older, rules);
+        plan.amend(&rows, &past.amendments, past.to);
+
+        let top = rows.pop_last().map(|(_, row)| row.held.record);
+        let shows_public = wanted.as_ref().is_some_and(|wanted| is_public(wanted.property(ACL)));
+        plan.action = match (wanted, top) {
+            (Some(wanted), Some(top)) if wanted.blob != top.blob && !looks_same(&wanted, &top) => {
+                Action::Copy { from: wanted.into(), current: top.into() }
+            }
+            (Some(wanted), Some(top)) if current != Some(top.blob) => Action::Restore(wanted.stored()?.size_bytes),
+            (None, Some(top)) if top.stored().is_some() => Action::Mark { current: top.into() },
+            (None, _) if current.is_some() => Action::Delete,
+            (_, _) if plan.returned.is_empty() && plan.amended.is_empty() => return None,
+            (_, _) => Action::Amend,
+        };
+        plan.becomes_public |= shows_public && plan.action != Action::Amend;
+        Some(plan)
+    }
+
+    fn withdraw(&mut self, rows: &mut BTreeMap<Version, Row>, must_go: impl Fn(&Row) -> bool) {
+        self.withdrawn.extend(rows.extract_if(.., |_, row| must_go(row)).map(|(_, row)| row));
+    }
+
+    fn amend(&mut self, rows: &BTreeMap<Version, Row>, amendments: &[Event], to: Option<WallTime>) {
+        // The earliest event comes last, and so it counts.
+        let old: BTreeMap<_, _> = amendments
+            .iter()
+            .filter_map(|event| Some(((event.version, event.kind.property()?), &event.old_value)))
+            .collect();
+        for ((version, name), value) in old {
+            let row = rows.get(&version).filter(|row| Some(row.held.record.written) <= to);
+            if let Some(row) = row.filter(|row| row.held.record.property(name) != value.as_deref()) {
+                self.becomes_public |= name == ACL && is_public(value.as_deref());
+                self.amended.push((row.clone(), name, value.clone()));
+            }
+        }
+        // What shrinks comes first, because the other one may need the room.
+        self.amended.sort_by_key(|(row, name, value)| {
+            value.as_deref().map(str::len) > row.held.record.property(name).map(str::len)
+        });
+    }
+
+    pub(super) fn summary(self, key: Key) -> KeyUndo {
+        KeyUndo {
+            key,
+            action: self.action,
+            returned: self.returned.iter().collect(),
+            becomes_public: self.becomes_public,
+        }
+    }
+}
+
+/// Whether clients cannot tell the two objects apart, except by id, time and lock. Anybody can make two contents with one MD5,
+/// but not a second one for a given content.
+fn looks_same(one: &VersionRecord, other: &VersionRecord) -> bool {
+    let Some((first, second)) = one.stored().zip(other.stored()) else { return false };
+    let (ours, theirs) = (first.metadata.properties(), second.metadata.properties());
+    (first.size_bytes, first.s3_tag(), &first.content_type)
+        == (second.size_bytes, second.s3_tag(), &second.content_type)
+        && first.metadata.iter().eq(second.metadata.iter())
+        && ours.headers().eq(theirs.headers())
+        && [TAGGING, ACL, crate::object::Properties::ENCRYPTION].iter().all(|name| ours.get(name) == theirs.get(name))
+}
+
+fn is_public(acl: Option<&str>) -> bool {
+    acl.is_some_and(|acl| acl.split('&').any(|grant| grant.ends_with("=everybody")))
+}

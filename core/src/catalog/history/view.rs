@@ -1,0 +1,222 @@
+//! Reads a bucket as it was at some time.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::vec::Vec;
+use core::ops::Bound;
+use core::time::Duration;
+
+use super::request::Column;
+use super::tables::{BucketId, KeptQuery, Tables};
+use super::window;
+use crate::base::time::WallTime;
+use crate::catalog::listing::{ListQuery, Listing, MAX_PAGE, Scan, TaggedPage, TaggedRow};
+use crate::catalog::version_listing::{
+    ListedVersion, VersionMarker, VersionPage, VersionQuery, VersionRow, WhichVersion,
+};
+use crate::catalog::{
+    BucketRecord, BucketSettings, CatalogAnswer, CatalogRequest, Found, State, VersionRecord, tagging,
+};
+use crate::object::event::{Event, EventKind};
+use crate::object::{Bucket, BucketSize, Key, Retention};
+
+/// The most steps of a time line.
+const MAX_COLUMNS: u32 = 1000;
+
+/// The view that this request reads, if any.
+pub(super) fn bucket_read_by(request: &CatalogRequest) -> Option<&Bucket> {
+    let bucket = if let CatalogRequest::Read { path, .. } | CatalogRequest::FindVersion { path, .. } = request {
+        &path.bucket
+    } else if let CatalogRequest::List(ListQuery { bucket, .. })
+    | CatalogRequest::ListTagged(ListQuery { bucket, .. })
+    | CatalogRequest::ListVersions(VersionQuery { bucket, .. })
+    | CatalogRequest::ReadMany { bucket, .. }
+    | CatalogRequest::DescribeBuckets { bucket: Some(bucket) }
+    | CatalogRequest::BucketSettings { bucket }
+    | CatalogRequest::BucketConfiguration { bucket } = request
+    {
+        bucket
+    } else {
+        return None;
+    };
+    bucket.as_view().map(|_| bucket)
+}
+
+/// A bucket at a time within its window. It has no `id` otherwise.
+struct View {
+    id: Option<BucketId>,
+    at: WallTime,
+}
+
+pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) -> Result<CatalogAnswer, T::Error> {
+    let Some((name, (bucket, at))) = bucket_read_by(request).and_then(|name| Some((name, name.as_view()?))) else {
+        unreachable!("the request reads a view")
+    };
+    let mut all = window::all_named(tables, &bucket).await?;
+    all.retain(|(_, window)| window.since <= at && window.deleted.is_none_or(|deleted| at < deleted.time));
+    // A bucket that was brought back is older than those that had its name meanwhile.
+    let view = View { id: all.iter().map(|(settings, _)| BucketId::of(&settings.record)).max(), at };
+    let record = view.id.as_ref().map(|id| BucketRecord::new(name.clone(), Retention::Old(0), Some(id.created)));
+    Ok(if let CatalogRequest::Read { path, version } = request {
+        let found = view.read(tables, &path.key).await?;
+        CatalogAnswer::Found(found.filter(|found| version.is_none_or(|version| version == found.record.version)))
+    } else if let CatalogRequest::ReadMany { keys, .. } = request {
+        let mut all = Vec::new();
+        for key in keys {
+            all.push(view.read(tables, key).await?);
+        }
+        CatalogAnswer::FoundMany(all)
+    } else if let CatalogRequest::FindVersion { path, which } = request {
+        let found = view.read(tables, &path.key).await?.and_then(|found| as_version(&path.key, &found.record));
+        CatalogAnswer::FoundVersion(
+            found.filter(|found| !matches!(which, WhichVersion::Number(other) if *other != found.version)),
+        )
+    } else if let CatalogRequest::List(query) = request {
+        CatalogAnswer::Listed(view.list(tables, query).await?.map(|listed| listed.page))
+    } else if let CatalogRequest::ListTagged(query) = request {
+        CatalogAnswer::ListedTagged(view.list(tables, query).await?)
+    } else if let CatalogRequest::ListVersions(query) = request {
+        let VersionQuery { bucket, prefix, delimiter, after, limit } = query.clone();
+        let query = ListQuery { bucket, prefix, delimiter, after: after.map(|after| after.key), limit };
+        CatalogAnswer::ListedVersions(view.list(tables, &query).await?.map(as_versions))
+    } else if matches!(request, CatalogRequest::DescribeBuckets { .. }) {
+        CatalogAnswer::BucketRecords(record.into_iter().collect())
+    } else {
+        let size = matches!(request, CatalogRequest::BucketSettings { .. }).then(BucketSize::default);
+        CatalogAnswer::BucketSettings(record.map(|record| BucketSettings::new(record, BTreeMap::new()).with_size(size)))
+    })
+}
+
+impl View {
+    async fn read<T: Tables>(&self, tables: &mut T, key: &Key) -> Result<Option<Found>, T::Error> {
+        let Some(id) = &self.id else { return Ok(None) };
+        let scan = only(key);
+        let live = tables.present(id, false, &scan, self.at).await?.pop().map(|(_, record)| record.version);
+        let row =
+            match tables.present(id, true, &scan, self.at).await?.pop().filter(|(_, kept)| Some(kept.version) > live) {
+                Some((_, kept)) => tables.kept(KeptQuery::Blobs(&[kept.blob])).await?.pop().map(|kept| kept.row),
+                None if live.is_some() => tables.live(&id.path(key.clone()), live).await?.pop(),
+                None => None,
+            };
+        let Some(row) = row.filter(|row| row.is_object()) else { return Ok(None) };
+        let mut record = before(&tables.amendments(id, key, self.at).await?, row.held.record);
+        if let State::Object(stored) = &mut record.state {
+            let properties = stored.metadata.properties().clone().with_versioning(None);
+            stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
+        }
+        Ok(Some(Found { record, holders: row.held.holders }))
+    }
+
+    async fn list<T: Tables>(&self, tables: &mut T, query: &ListQuery) -> Result<Option<TaggedPage>, T::Error> {
+        let Some(id) = &self.id else { return Ok(None) };
+        let mut listing = Listing::new(query);
+        while let Some(scan) = listing.scan() {
+            let (mut rows, mut rest) = (Vec::new(), Some(scan.clone()));
+            while let Some(next) = rest.take_if(|_| rows.len() < scan.most) {
+                rest = self.read_some(tables, id, next, &mut rows).await?;
+            }
+            rows.truncate(scan.most);
+            listing.read_tagged(&scan, rows);
+        }
+        Ok(Some(listing.tagged_page()))
+    }
+
+    /// Adds the objects of a beginning of the range, and returns the rest of it.
+    async fn read_some<T: Tables>(
+        &self,
+        tables: &mut T,
+        id: &BucketId,
+        whole: Scan,
+        rows: &mut Vec<TaggedRow>,
+    ) -> Result<Option<Scan>, T::Error> {
+        let up_to = |last: Option<&Key>| Scan {
+            until: last.map_or(whole.until.clone(), |last| only(last).until),
+            ..whole.clone()
+        };
+        // Only keys with events have versions that were not present. So this limits how many the database has to skip.
+        let changed = tables.changed_keys(id, &whole).await?;
+        let last = changed.get(whole.most - 1).map(|(key, _)| key.clone());
+        let mut all = tables.present(id, false, &up_to(last.as_ref()), self.at).await?;
+        let last = all.get(whole.most - 1).map(|(key, _)| key.clone()).or(last);
+        if changed.iter().any(|(_, time)| *time > self.at) {
+            all.extend(tables.present(id, true, &up_to(last.as_ref()), self.at).await?);
+            all.sort_by(|(one, first), (other, second)| one.cmp(other).then(second.version.cmp(&first.version)));
+            all.dedup_by(|(one, _), (other, _)| one == other);
+        }
+        rows.extend(all.iter().filter_map(|(key, record)| TaggedRow::of(key, record)));
+        Ok(last.map(|last| Scan {
+            from: Bound::Excluded(last.as_str().into()),
+            most: (whole.most * 2).min(MAX_PAGE),
+            ..whole
+        }))
+    }
+}
+
+/// The range of one key. No key contains NUL.
+pub(super) fn only(key: &Key) -> Scan {
+    Scan { from: Bound::Included(key.as_str().into()), until: Some(format!("{}\u{1}", key.as_str())), most: 1 }
+}
+
+/// A version with the tags and the ACL that it had before these [amendments](Tables::amendments).
+pub(super) fn before(amendments: &[Event], mut record: VersionRecord) -> VersionRecord {
+    let State::Object(stored) = &mut record.state else { return record };
+    for event in amendments.iter().filter(|event| event.version == record.version) {
+        let mut properties = stored.metadata.properties().clone();
+        if event
+            .kind
+            .property()
+            .is_some_and(|name| tagging::change(&mut properties, name, event.old_value.as_deref()).is_ok())
+        {
+            stored.metadata = core::mem::take(&mut stored.metadata).with_properties(properties);
+        }
+    }
+    record
+}
+
+fn as_version(key: &Key, record: &VersionRecord) -> Option<ListedVersion> {
+    let (stored, VersionRecord { version, written, .. }) = (record.stored()?, record);
+    let row = VersionRow::new(
+        key.clone(),
+        *version,
+        *written,
+        Some((stored.size_bytes, stored.checksum)),
+        stored.metadata.properties(),
+    );
+    VersionRow { is_latest: true, ..row }.shown(Default::default())
+}
+
+fn as_versions(listed: TaggedPage) -> VersionPage {
+    let versions = listed.contents().map(|(object, content)| ListedVersion {
+        key: object.key.clone(),
+        version: object.version,
+        is_null: true,
+        is_latest: true,
+        written: object.written,
+        content: Some(content),
+    });
+    let versions = versions.collect();
+    VersionPage {
+        versions,
+        prefixes: listed.page.prefixes,
+        next: listed.page.next.map(|key| VersionMarker { key, version: None }),
+    }
+}
+
+pub(super) async fn timeline<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    prefix: &str,
+    mut after: WallTime,
+    step: Duration,
+    columns: u32,
+) -> Result<Vec<Column>, T::Error> {
+    let mut all = alloc::vec![Column::default(); columns.min(MAX_COLUMNS) as usize];
+    for column in &mut all {
+        for (kind, count) in tables.count_events(id, prefix, (after, after + step)).await? {
+            let is_deletion = matches!(kind, EventKind::Deleted | EventKind::Marked | EventKind::Removed);
+            *(if is_deletion { &mut column.deletions } else { &mut column.writes }) += count;
+        }
+        after = after + step;
+    }
+    Ok(all)
+}

@@ -1,0 +1,279 @@
+//! Turns the outcome of a transaction into events, and keeps the versions that it has displaced.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::moves;
+use super::tables::{BucketId, Kept, Row, Tables};
+use super::window::{self, Moment, Window};
+use crate::base::time::WallTime;
+use crate::catalog::outbox::Audience;
+use crate::catalog::{
+    BucketSettings, CatalogAnswer, CatalogRequest, Commit, LifecycleRequest, LockChange, LockRequest, State,
+    VersionRecord, VersionRules, Written,
+};
+use crate::object::event::{Cause, Event, EventKind, Source};
+use crate::object::s3_properties::{ACL, TAGGING};
+use crate::object::{Bucket, Key, ObjectPath, Retention, Version};
+
+/// Who wants the events of a bucket: its history, targets, or listeners.
+pub struct Readers {
+    pub(super) id: BucketId,
+    settings: BucketSettings,
+    window: Option<Window>,
+    audience: Audience,
+}
+
+impl Readers {
+    /// `None` if the bucket has none, or does not exist.
+    ///
+    /// # Errors
+    /// If the tables fail.
+    pub async fn of<T: Tables>(tables: &mut T, bucket: &Bucket) -> Result<Option<Self>, T::Error> {
+        let Some(settings) = tables.settings(bucket).await?.filter(|_| !bucket.is_hidden()) else { return Ok(None) };
+        let (window, audience) = (Window::of(&settings), Audience::of(tables, &settings).await?);
+        let id = BucketId::of(&settings.record);
+        Ok((window.is_some() || !audience.is_empty()).then_some(Self { id, settings, window, audience }))
+    }
+
+    pub(super) const fn rules(&self) -> VersionRules {
+        self.settings.record.rules()
+    }
+
+    /// The time for a change of these versions of a key. Whatever the clock does, each state gets a moment of its own.
+    pub(super) async fn next_time<T: Tables>(
+        &self,
+        tables: &mut T,
+        now: WallTime,
+        key: &Key,
+        rows: &[Row],
+    ) -> Result<WallTime, T::Error> {
+        let Some(window) = &self.window else { return Ok(now) };
+        let earlier =
+            tables.last_change(&self.id, key).await?.into_iter().chain(rows.iter().map(|row| row.held.record.written));
+        Ok(now.max(earlier.fold(window.since_for(key), WallTime::max) + Duration::from_millis(1)))
+    }
+
+    /// Gives the event its sequence, and stores it for all readers.
+    pub(super) async fn tell<T: Tables>(
+        &self,
+        tables: &mut T,
+        mut event: Event,
+        state: &State,
+    ) -> Result<(), T::Error> {
+        event.sequence = tables.next_sequence().await?;
+        if self.window.is_some() {
+            tables.add_event(&self.id, &event).await?;
+        }
+        self.audience.tell(tables, &event, state).await
+    }
+}
+
+impl Event {
+    /// An event about this version, without a sequence.
+    pub(crate) fn about(
+        path: &ObjectPath,
+        (record, has_id): (&VersionRecord, bool),
+        kind: EventKind,
+        time: WallTime,
+        cause: &Arc<Cause>,
+    ) -> Self {
+        let content = record.stored().map(|stored| (stored.size_bytes, stored.s3_tag()));
+        let (path, version, cause) = (path.clone(), record.version, Arc::clone(cause));
+        Self { path, time, sequence: 0, kind, version, has_id, content, cause, old_value: None, gone: None }
+    }
+}
+
+impl EventKind {
+    pub(crate) fn of_write(record: &VersionRecord, rules: VersionRules) -> Self {
+        match record.state {
+            State::Object(_) => Self::Written,
+            State::Tombstone if rules.is_delete_marker(record.written) => Self::Marked,
+            State::Tombstone => Self::Deleted,
+        }
+    }
+
+    pub(super) fn of_property(name: &str, is_set: bool) -> Option<Self> {
+        match name {
+            TAGGING => Some(if is_set { Self::Tagged } else { Self::Untagged }),
+            ACL => Some(Self::Acl),
+            _ => None,
+        }
+    }
+
+    /// The property whose old value such an event keeps.
+    pub(crate) const fn property(self) -> Option<&'static str> {
+        match self {
+            Self::Tagged | Self::Untagged => Some(TAGGING),
+            Self::Acl => Some(ACL),
+            Self::Written
+            | Self::Deleted
+            | Self::Marked
+            | Self::Removed
+            | Self::Returned
+            | Self::Retention
+            | Self::LegalHold => None,
+        }
+    }
+}
+
+/// What a request may change.
+#[derive(Clone, Copy)]
+enum Change<'a> {
+    Commit(&'a Commit),
+    Version(&'a ObjectPath, Version, EventKind),
+    Deletion(&'a Bucket),
+}
+
+impl<'a> Change<'a> {
+    fn of(request: &'a CatalogRequest) -> Option<Self> {
+        if let CatalogRequest::Commit(commit) | CatalogRequest::CommitMarker(commit) = request {
+            Some(Self::Commit(commit))
+        } else if let CatalogRequest::RemoveVersion { path, version }
+        | CatalogRequest::Lock(LockRequest::Remove { path, version })
+        | CatalogRequest::Lifecycle(LifecycleRequest::RemoveHidden { path, version }) = request
+        {
+            Some(Self::Version(path, *version, EventKind::Removed))
+        } else if let CatalogRequest::ChangeProperty { path, version, name, value } = request {
+            Some(Self::Version(path, *version, EventKind::of_property(name, value.is_some())?))
+        } else if let CatalogRequest::Lock(LockRequest::Change { path, version, change, .. }) = request {
+            let kind = match change {
+                LockChange::Retention(_) => EventKind::Retention,
+                LockChange::LegalHold(_) => EventKind::LegalHold,
+            };
+            Some(Self::Version(path, *version, kind))
+        } else if let CatalogRequest::DeleteBucket { bucket } = request {
+            Some(Self::Deletion(bucket))
+        } else {
+            None
+        }
+    }
+}
+
+/// The bucket whose readers must hear of this request.
+#[must_use]
+pub fn watched_bucket(request: &CatalogRequest) -> Option<&Bucket> {
+    let bucket = match Change::of(request)? {
+        Change::Commit(Commit { path, .. }) | Change::Version(path, ..) => &path.bucket,
+        Change::Deletion(bucket) => bucket,
+    };
+    (!bucket.is_hidden()).then_some(bucket)
+}
+
+/// A request that is being carried out in a bucket with readers.
+pub struct Watch<'a> {
+    readers: &'a Readers,
+    change: Change<'a>,
+    cause: Arc<Cause>,
+    time: WallTime,
+    /// The versions that it may displace or change, as they are before.
+    rows: Vec<Row>,
+}
+
+impl<'a> Watch<'a> {
+    /// Call this before a request with a [`watched_bucket`] is carried out. No other may write its key until the end.
+    ///
+    /// # Errors
+    /// If the tables fail.
+    pub async fn begin<T: Tables>(
+        tables: &mut T,
+        now: WallTime,
+        readers: &'a Readers,
+        request: &'a CatalogRequest,
+        cause: Option<&Arc<Cause>>,
+    ) -> Result<Self, T::Error> {
+        let Some(change) = Change::of(request) else { unreachable!("the request has a watched bucket") };
+        let (path, rows, cause) = match change {
+            Change::Commit(Commit { path, conditions, .. }) => {
+                let displaces = readers.rules().retention != Retention::Unlimited || readers.rules().replaces_null();
+                let rows =
+                    if displaces && readers.window.is_some() { tables.live(path, None).await? } else { Vec::new() };
+                (Some(path), rows, conditions.cause())
+            }
+            Change::Version(path, version, _) => (Some(path), tables.live(path, Some(version)).await?, cause),
+            Change::Deletion(_) => (None, Vec::new(), cause),
+        };
+        let time = match path {
+            Some(path) => readers.next_time(tables, now, &path.key, &rows).await?,
+            None => now,
+        };
+        let source = if matches!(request, CatalogRequest::Lifecycle(_)) { Source::Lifecycle } else { Source::Unknown };
+        Ok(Self { readers, change, cause: cause.map_or_else(|| Cause::of(source), Arc::clone), time, rows })
+    }
+
+    /// The earliest time for a new version.
+    #[must_use]
+    pub const fn time(&self) -> WallTime {
+        self.time
+    }
+
+    /// Whether this is the removal of a version that is kept. The log must not say that it is gone for good.
+    #[must_use]
+    pub fn marks_itself(&self) -> bool {
+        matches!(self.change, Change::Version(_, _, EventKind::Removed)) && self.rows.iter().any(|row| self.keeps(row))
+    }
+
+    fn keeps(&self, row: &Row) -> bool {
+        self.readers.window.is_some() && row.matters(self.readers.rules())
+    }
+
+    /// Takes the answer of the catalog's own code. In the one that it returns, kept blobs have no holders to remove them from.
+    ///
+    /// # Errors
+    /// If the tables fail.
+    pub async fn end<T: Tables>(self, tables: &mut T, mut answer: CatalogAnswer) -> Result<CatalogAnswer, T::Error> {
+        let (readers, rules) = (self.readers, self.readers.rules());
+        let (mut gone, mut displaced) = (self.time, &mut [][..]);
+        match (self.change, &mut answer) {
+            (Change::Commit(commit), CatalogAnswer::Written(Written { version, written: Some(written), garbage })) => {
+                let record = VersionRecord {
+                    version: *version,
+                    blob: commit.blob,
+                    state: commit.state.clone(),
+                    written: *written,
+                };
+                let (kind, has_id) = (EventKind::of_write(&record, rules), !rules.is_null(rules.mark(), *written));
+                readers
+                    .tell(
+                        tables,
+                        Event::about(&commit.path, (&record, has_id), kind, *written, &self.cause),
+                        &commit.state,
+                    )
+                    .await?;
+                (gone, displaced) = (*written, &mut garbage[..]);
+            }
+            (Change::Version(_, _, kind), done @ (CatalogAnswer::Done | CatalogAnswer::Removed(Some(_)))) => {
+                if let Some(row) = self.rows.first().filter(|row| row.matters(rules)) {
+                    let old_value = kind.property().and_then(|name| row.held.record.property(name)).map(String::from);
+                    let event = Event { old_value, ..row.event(rules, kind, self.time, &self.cause) };
+                    readers.tell(tables, event, &row.held.record.state).await?;
+                }
+                if let CatalogAnswer::Removed(garbage) = done {
+                    displaced = garbage.as_mut_slice();
+                }
+            }
+            (Change::Deletion(_), CatalogAnswer::BucketDeleted) => {
+                if let Some(window) = readers.window.clone() {
+                    let deleted = Some(Moment { time: self.time, ran: tables.clocks().await?.ran });
+                    window::store(tables, &readers.settings, &Window { deleted, shorter: None, ..window }).await?;
+                }
+            }
+            (Change::Commit(_) | Change::Version(..) | Change::Deletion(_), _) => {}
+        }
+        let rows: BTreeMap<_, _> =
+            self.rows.iter().filter(|row| self.keeps(row)).map(|row| (row.held.record.blob, row)).collect();
+        for garbage in displaced {
+            if let Some(&row) = rows.get(&garbage.blob) {
+                let mut row = row.clone();
+                // A repair may have noted another copy since the row was read.
+                row.held.holders = core::mem::take(&mut garbage.holders);
+                row.held.holders.retain(|holder| !row.held.retired.contains(holder));
+                moves::keep(tables, &Kept { id: readers.id.clone(), row, gone }).await?;
+            }
+        }
+        Ok(answer)
+    }
+}

@@ -1,0 +1,234 @@
+//! The undo window of a bucket. It is one of its settings, which outlive the bucket for as long as the window lasts.
+//!
+//! | a window is | a length that is not shorter | a shorter one | its length passes | its bucket is deleted |
+//! |-------------|------------------------------|---------------|-------------------|-----------------------|
+//! | off         | → open                       | -             | -                 | -                     |
+//! | open        | has it at once               | → shortening  | stays             | → deleted             |
+//! | shortening  | → open                       | waits anew    | → open, or off    | → deleted             |
+//! | deleted     | -                            | -             | → off             | -                     |
+
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::request::{History, HistoryAnswer, Refused};
+use super::tables::{BucketId, EventQuery, Keys, Tables, Usage};
+use crate::base::time::WallTime;
+use crate::catalog::changes::{BucketField, Subject, bucket_of, bucket_to_json};
+use crate::catalog::runs::RunRequest;
+use crate::catalog::{BucketRecord, BucketSettings, CatalogRequest, SettingName};
+use crate::object::{Bucket, Key, Retention};
+
+/// The name of the setting.
+pub const SETTING: &str = "undo";
+
+pub const MAX_WINDOW: Duration = Duration::from_secs(366 * 24 * 60 * 60);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Window {
+    pub length: Duration,
+    /// The history is whole from this time on.
+    pub since: WallTime,
+    /// The length that it is going to have, and when that was asked for. Zero is off.
+    pub shorter: Option<(Duration, Moment)>,
+    /// When the bucket was deleted.
+    pub deleted: Option<Moment>,
+    /// For keys with these prefixes, the history is whole only from a later time on.
+    pub purged: BTreeMap<String, WallTime>,
+}
+
+/// A time by both clocks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Moment {
+    pub time: WallTime,
+    /// See [`Clocks::ran`](super::Clocks::ran).
+    pub ran: Duration,
+}
+
+impl Window {
+    const fn new(length: Duration, since: WallTime) -> Self {
+        Self { length, since, shorter: None, deleted: None, purged: BTreeMap::new() }
+    }
+
+    /// The window of a bucket. One that cannot be read is as long as possible, so that damage drops nothing.
+    #[must_use]
+    pub fn of(settings: &BucketSettings) -> Option<Self> {
+        settings.get(SETTING).map(|text| Self::read(text).unwrap_or(Self::new(MAX_WINDOW, WallTime::EPOCH)))
+    }
+
+    /// From when on the history of this key is whole.
+    #[must_use]
+    pub fn since_for(&self, key: &Key) -> WallTime {
+        let purged = self.purged.iter().filter(|(prefix, _)| key.as_str().starts_with(*prefix));
+        purged.fold(self.since, |since, (_, until)| since.max(*until))
+    }
+
+    fn read(text: &str) -> Option<Self> {
+        let value: Value = text.parse().ok()?;
+        let length = |value: &Value| value.as_u64().map(Duration::from_millis);
+        let time = |value: &Value| value.as_u64().map(WallTime::from_millis);
+        let moment = |value: &Value| Some(Moment { time: time(&value[0])?, ran: length(&value[1])? });
+        let purged = value["purged"].as_object()?.iter().map(|(prefix, until)| Some((prefix.clone(), time(until)?)));
+        Some(Self {
+            length: length(&value["length"])?.min(MAX_WINDOW),
+            since: time(&value["since"])?,
+            shorter: length(&value["shorter"][0]).zip(moment(&value["shorter"][1])),
+            deleted: moment(&value["deleted"]),
+            purged: purged.collect::<Option<_>>()?,
+        })
+    }
+
+    /// A JSON object. All numbers are milliseconds.
+    fn text(&self) -> String {
+        let length = |length: Duration| (WallTime::EPOCH + length).as_millis();
+        let moment = |Moment { time, ran }| [time.as_millis(), length(ran)];
+        let purged = self.purged.iter().filter(|(_, until)| **until > self.since);
+        let value = json!({
+            "length": length(self.length),
+            "since": self.since.as_millis(),
+            "shorter": self.shorter.map(|(to, asked)| (length(to), moment(asked))),
+            "deleted": self.deleted.map(moment),
+            "purged": purged.map(|(prefix, until)| (prefix, until.as_millis())).collect::<BTreeMap<_, _>>(),
+        });
+        value.to_string()
+    }
+}
+
+/// The buckets with a window that have or had this name.
+pub(super) async fn all_named<T: Tables>(
+    tables: &mut T,
+    bucket: &Bucket,
+) -> Result<Vec<(BucketSettings, Window)>, T::Error> {
+    let live = tables.settings(bucket).await?;
+    let deleted = tables.deleted_buckets(Some(bucket)).await?;
+    let live = live.and_then(|live| Window::of(&live).map(|window| (live, window)));
+    Ok(live.into_iter().chain(deleted.iter().map(|(id, text)| read_deleted(id, text))).collect())
+}
+
+pub(super) async fn find<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+) -> Result<Option<(BucketSettings, Window)>, T::Error> {
+    Ok(all_named(tables, &id.bucket).await?.into_iter().find(|(settings, _)| BucketId::of(&settings.record) == *id))
+}
+
+fn read_deleted(id: &BucketId, text: &str) -> (BucketSettings, Window) {
+    let bare = || {
+        BucketSettings::new(
+            BucketRecord::new(id.bucket.clone(), Retention::Unlimited, Some(id.created)),
+            BTreeMap::new(),
+        )
+    };
+    let settings = text.parse().ok().and_then(|value| bucket_of(&id.bucket, &value)).unwrap_or_else(bare);
+    let mut window = Window::of(&settings).unwrap_or(Window::new(MAX_WINDOW, id.created));
+    window.deleted.get_or_insert(Moment { time: id.created, ran: Duration::MAX });
+    (settings, window)
+}
+
+/// Stores the window of a bucket, which may be deleted. One of length zero is removed.
+pub(super) async fn store<T: Tables>(
+    tables: &mut T,
+    settings: &BucketSettings,
+    window: &Window,
+) -> Result<(), T::Error> {
+    let id = BucketId::of(&settings.record);
+    let (Ok(name), Ok(value)) = (SETTING.parse::<SettingName>(), window.text().parse()) else {
+        unreachable!("a window has few purges, and JSON has no NUL")
+    };
+    let value = (!window.length.is_zero()).then_some(value);
+    if window.deleted.is_none() {
+        tables.ask(&CatalogRequest::SetBucketSetting { bucket: id.bucket.clone(), name: name.clone(), value }).await?;
+        return tables.mark(Subject::BucketField { bucket: id.bucket, field: BucketField::Setting(name) }).await;
+    }
+    let text = value.map(|value| {
+        let mut settings = settings.clone();
+        settings.values.insert(name, value);
+        bucket_to_json(&settings).to_string()
+    });
+    tables.set_deleted_bucket(&id, text.as_deref()).await?;
+    tables.mark(Subject::DeletedBucket(id)).await
+}
+
+pub(super) async fn set<T: Tables>(
+    tables: &mut T,
+    now: WallTime,
+    bucket: &Bucket,
+    length: Duration,
+    at_once: bool,
+) -> Result<HistoryAnswer, T::Error> {
+    tables.hold(bucket).await?;
+    let Some(settings) = tables.settings(bucket).await?.filter(|_| !bucket.is_hidden()) else {
+        return Ok(HistoryAnswer::Refused(Refused::NoSuchBucket));
+    };
+    let (length, before) = (length.min(MAX_WINDOW), Window::of(&settings).unwrap_or(Window::new(Duration::ZERO, now)));
+    let mut window = before.clone();
+    if at_once || length >= window.length {
+        (window.length, window.shorter) = (length, None);
+    } else if window.shorter.is_none_or(|(wanted, _)| wanted != length) {
+        window.shorter = Some((length, Moment { time: now, ran: tables.clocks().await?.ran }));
+    }
+    if window != before {
+        store(tables, &settings, &window).await?;
+    }
+    Ok(HistoryAnswer::Done)
+}
+
+pub(super) async fn revive<T: Tables>(
+    tables: &mut T,
+    id: &BucketId,
+    without: &[SettingName],
+) -> Result<HistoryAnswer, T::Error> {
+    tables.hold(&id.bucket).await?;
+    if let Some(live) = tables.settings(&id.bucket).await? {
+        let is_back = BucketId::of(&live.record) == *id;
+        return Ok(if is_back { HistoryAnswer::Done } else { HistoryAnswer::Refused(Refused::NameIsTaken) });
+    }
+    let Some((settings, window)) = find(tables, id).await? else {
+        return Ok(HistoryAnswer::Refused(Refused::NoWindow));
+    };
+    let (record, bucket) = (&settings.record, || id.bucket.clone());
+    let mut requests = alloc::vec![CatalogRequest::RestoreBucket { bucket: bucket(), created: record.created }];
+    requests
+        .extend(record.versioning.map(|versioning| CatalogRequest::RestoreVersioning { bucket: bucket(), versioning }));
+    requests.push(CatalogRequest::SetRetention { bucket: bucket(), retention: record.retention });
+    requests
+        .extend(tables.highest_kept(id).await?.map(|last| RunRequest::SkipNumbers { bucket: bucket(), last }.into()));
+    for (name, value) in settings.values.iter().filter(|(name, _)| !without.contains(name)) {
+        requests.push(CatalogRequest::SetBucketSetting {
+            bucket: bucket(),
+            name: name.clone(),
+            value: Some(value.clone()),
+        });
+    }
+    for request in &requests {
+        tables.ask(request).await?;
+    }
+    tables.mark(Subject::Bucket(bucket())).await?;
+    store(tables, &settings, &Window { length: Duration::ZERO, ..window.clone() }).await?;
+    store(tables, &settings, &Window { deleted: None, ..window }).await?;
+    Ok(HistoryAnswer::Done)
+}
+
+pub(super) async fn describe<T: Tables>(tables: &mut T) -> Result<Vec<History>, T::Error> {
+    let mut windows = BTreeMap::new();
+    for (id, text) in tables.deleted_buckets(None).await? {
+        windows.insert(id.clone(), read_deleted(&id, &text));
+    }
+    for bucket in tables.buckets_with_windows().await? {
+        let Some(settings) = tables.settings(&bucket).await? else { continue };
+        windows.extend(Window::of(&settings).map(|window| (BucketId::of(&settings.record), (settings, window))));
+    }
+    let mut usage: BTreeMap<_, _> = windows.keys().map(|id| (id.clone(), Usage::default())).collect();
+    usage.extend(tables.usage().await?);
+    let last = EventQuery { keys: Keys::Prefix(String::new()), after: WallTime::EPOCH, before: None, limit: 1 };
+    let mut all = Vec::new();
+    for (id, kept) in usage {
+        let latest = tables.events(&id, &last).await?.pop().map(|event| event.time);
+        let (settings, window) = windows.remove(&id).unzip();
+        all.push(History { id, window, settings, kept, latest });
+    }
+    Ok(all)
+}

@@ -1,0 +1,64 @@
+//! The [outbox](crate::catalog::outbox) of the in-memory catalog.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::convert::Infallible;
+
+use super::At;
+use crate::base::time::WallTime;
+use crate::catalog::outbox::{Backlog, Entry, Listener, Tables};
+use crate::object::Bucket;
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Outbox {
+    queues: BTreeMap<String, BTreeMap<u64, Entry>>,
+    listeners: Vec<Listener>,
+}
+
+impl Tables for At<'_> {
+    type Error = Infallible;
+
+    async fn enqueue(&mut self, queue: &str, entry: Entry) -> Result<(), Infallible> {
+        self.catalog.outbox.queues.entry(queue.into()).or_default().insert(entry.sequence, entry);
+        Ok(())
+    }
+
+    async fn queued(&mut self, queue: &str, limit: usize) -> Result<Vec<Entry>, Infallible> {
+        Ok(self.catalog.outbox.queues.get(queue).into_iter().flat_map(BTreeMap::values).take(limit).cloned().collect())
+    }
+
+    async fn excess(&mut self, queue: &str, keep: u64, limit: usize) -> Result<Vec<(u64, WallTime)>, Infallible> {
+        let Some(entries) = self.catalog.outbox.queues.get(queue) else { return Ok(Vec::new()) };
+        let excess = entries.values().zip(keep..entries.len() as u64).take(limit);
+        Ok(excess.map(|(entry, _)| (entry.sequence, entry.time)).collect())
+    }
+
+    async fn dequeue(&mut self, queue: &str, ranges: &[(u64, u64)]) -> Result<(), Infallible> {
+        if let Some(entries) = self.catalog.outbox.queues.get_mut(queue) {
+            entries.retain(|sequence, _| !ranges.iter().any(|(first, last)| (first..=last).contains(&sequence)));
+        }
+        Ok(())
+    }
+
+    async fn backlogs(&mut self) -> Result<Vec<(String, Backlog)>, Infallible> {
+        let all = self.catalog.outbox.queues.iter().filter_map(|(queue, entries)| {
+            let oldest = entries.values().map(|entry| entry.time).min()?;
+            Some((queue.clone(), Backlog { events: entries.len() as u64, oldest }))
+        });
+        Ok(all.collect())
+    }
+
+    async fn listeners(&mut self, bucket: Option<&Bucket>) -> Result<Vec<Listener>, Infallible> {
+        let hears =
+            |row: &&Listener| bucket.is_none_or(|bucket| row.bucket.is_empty() || row.bucket == bucket.as_str());
+        Ok(self.catalog.outbox.listeners.iter().filter(hears).cloned().collect())
+    }
+
+    async fn set_listener(&mut self, queue: &str, buckets: &[&str], until: WallTime) -> Result<bool, Infallible> {
+        let rows = &mut self.catalog.outbox.listeners;
+        let had_any = rows.extract_if(.., |row| row.queue == queue).count() > 0;
+        rows.extend(buckets.iter().map(|&bucket| Listener { queue: queue.into(), bucket: bucket.into(), until }));
+        Ok(had_any)
+    }
+}

@@ -1,0 +1,353 @@
+//! The outbox: the events that wait for [targets](crate::auth::target) and listeners.
+//!
+//! The transaction of a change adds an [`Entry`] to each [`Queue`] that wants it. A reader takes the oldest entries, and removes
+//! exactly those that it has passed on. A cursor would miss some, because sequences of different keys commit out of order.
+//!
+//! Writers count nothing, so that they share no row. API servers drop the [excess](OutboxRequest::Excess) every few seconds.
+
+mod notice;
+mod rules;
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::fmt;
+use core::time::Duration;
+
+pub use self::notice::{Content, Notice};
+pub use self::rules::{Filter, Rule, SETTING};
+use super::profile::Effect;
+use super::upkeep::{LeaseRequest, UpkeepAnswer};
+use super::{BucketSettings, CatalogAnswer, CatalogRequest, State, VersionRecord, history};
+use crate::auth::target::{Gap, Progress, Target, TargetId};
+use crate::base::time::WallTime;
+use crate::object::event::{Cause, Event, EventKind, Source};
+use crate::object::{Bucket, Key, ObjectPath};
+
+/// How long a listener gets events after it has last asked for them.
+pub const LISTENER_LEASE: Duration = Duration::from_secs(30);
+
+/// The most entries that one request names as excess.
+const MAX_EXCESS: usize = 10_000;
+
+/// For whom entries wait. Catalogs store its text.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Queue {
+    Target(TargetId),
+    /// An API server, by a random number.
+    Listener(u64),
+}
+
+/// An event in a queue.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Entry {
+    pub sequence: u64,
+    pub time: WallTime,
+    /// The rest of its [`Notice`], without NUL.
+    pub notice: String,
+}
+
+/// What waits in a queue that is not empty.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Backlog {
+    pub events: u64,
+    pub oldest: WallTime,
+}
+
+/// A row of the table of listeners.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Listener {
+    pub queue: String,
+    /// Empty for all buckets.
+    pub bucket: String,
+    pub until: WallTime,
+}
+
+/// The state of all queues.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Backlogs {
+    /// By the clock of the catalog.
+    pub now: WallTime,
+    /// In order.
+    pub targets: Vec<(TargetId, Backlog)>,
+    /// The listeners that have left rows behind.
+    pub expired: BTreeSet<u64>,
+}
+
+/// What an API server has last found out about a target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TargetReport {
+    pub id: TargetId,
+    /// `None` if this server does not know where it is.
+    pub target: Option<Arc<Target>>,
+    /// Otherwise it is from the variables.
+    pub is_stored: bool,
+    pub backlog: Option<Backlog>,
+    /// Why the backlog was not delivered at the last attempt.
+    pub error: Option<String>,
+    pub progress: Option<Progress>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum OutboxRequest {
+    /// Reads the first entries by sequence.
+    Peek {
+        queue: Queue,
+        limit: usize,
+    },
+    Remove {
+        queue: Queue,
+        sequences: Vec<u64>,
+    },
+    /// Names the first entries that are not among the last `keep`.
+    Excess {
+        queue: Queue,
+        keep: u64,
+    },
+    Backlogs,
+    /// Subscribes to these buckets for a [`LISTENER_LEASE`]; `None` stands for all. Without any, the listener and its entries go.
+    Listen {
+        id: u64,
+        buckets: BTreeSet<Option<Bucket>>,
+    },
+    /// Adds entries for the versions of these keys that were written since then. They come last, and tell what is there now, so
+    /// no earlier event outdates them.
+    Announce {
+        target: TargetId,
+        bucket: Bucket,
+        keys: BTreeSet<Key>,
+        since: WallTime,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum OutboxAnswer {
+    Done,
+    Entries(Vec<Entry>),
+    /// The sequence and the time of each.
+    Excess(Vec<(u64, WallTime)>),
+    Backlogs(Backlogs),
+    /// Whether the listener was still subscribed, or the courier has the lease.
+    Holds(bool),
+    /// The last errors of the couriers.
+    Errors(Vec<(TargetId, String)>),
+}
+
+/// The tables `outbox` and `listeners` in one transaction. Each method returns the errors of the database.
+#[allow(async_fn_in_trait, reason = "the futures of the procedures are `Send` if those of their tables are")]
+pub trait Tables {
+    type Error;
+
+    async fn enqueue(&mut self, queue: &str, entry: Entry) -> Result<(), Self::Error>;
+
+    /// The first entries by sequence.
+    async fn queued(&mut self, queue: &str, limit: usize) -> Result<Vec<Entry>, Self::Error>;
+
+    /// The sequences and times of the first entries that are not among the last `keep`.
+    async fn excess(&mut self, queue: &str, keep: u64, limit: usize) -> Result<Vec<(u64, WallTime)>, Self::Error>;
+
+    /// Removes the entries in these ranges of sequences. Both ends are included.
+    async fn dequeue(&mut self, queue: &str, ranges: &[(u64, u64)]) -> Result<(), Self::Error>;
+
+    /// In any order.
+    async fn backlogs(&mut self) -> Result<Vec<(String, Backlog)>, Self::Error>;
+
+    /// The rows of this bucket and those for all buckets, or else all rows. In any order.
+    async fn listeners(&mut self, bucket: Option<&Bucket>) -> Result<Vec<Listener>, Self::Error>;
+
+    /// Replaces the rows of a listener, and tells whether it had any.
+    async fn set_listener(&mut self, queue: &str, buckets: &[&str], until: WallTime) -> Result<bool, Self::Error>;
+}
+
+/// Who wants the events of one bucket.
+#[derive(Debug, Clone, Default)]
+pub struct Audience {
+    rules: Vec<Rule>,
+    listeners: BTreeSet<String>,
+}
+
+impl Audience {
+    /// # Errors
+    /// If the tables fail.
+    pub async fn of<T: Tables>(tables: &mut T, settings: &BucketSettings) -> Result<Self, T::Error> {
+        if settings.record.bucket.is_hidden() {
+            return Ok(Self::default());
+        }
+        let listeners = tables.listeners(Some(&settings.record.bucket)).await?;
+        Ok(Self { rules: Rule::all_of(settings), listeners: listeners.into_iter().map(|row| row.queue).collect() })
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.rules.is_empty() && self.listeners.is_empty()
+    }
+
+    /// Adds the event once to each queue that wants it. `state` is that of its version.
+    ///
+    /// # Errors
+    /// If the tables fail.
+    pub async fn tell<T: Tables>(&self, tables: &mut T, event: &Event, state: &State) -> Result<(), T::Error> {
+        let mut told = Vec::new();
+        for rule in &self.rules {
+            if !told.contains(&&rule.target)
+                && let Some(name) =
+                    rule.filter.name_of(notice::kind_of(event), event.cause.source, event.path.key.as_str())
+            {
+                told.push(&rule.target);
+                tables.enqueue(&rule.target.to_string(), notice::entry(event, state, name, &rule.id)).await?;
+            }
+        }
+        for queue in &self.listeners {
+            tables.enqueue(queue, notice::entry(event, state, "", "")).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Carries out a request.
+///
+/// # Errors
+/// If the tables fail.
+pub async fn answer<T: history::Tables>(
+    tables: &mut T,
+    now: WallTime,
+    request: &OutboxRequest,
+) -> Result<CatalogAnswer, T::Error> {
+    let answer = match request {
+        OutboxRequest::Peek { queue, limit } => OutboxAnswer::Entries(tables.queued(&queue.to_string(), *limit).await?),
+        OutboxRequest::Remove { queue, sequences } => {
+            tables.dequeue(&queue.to_string(), &ranges_of(sequences.clone())).await?;
+            OutboxAnswer::Done
+        }
+        OutboxRequest::Excess { queue, keep } => {
+            OutboxAnswer::Excess(tables.excess(&queue.to_string(), *keep, MAX_EXCESS).await?)
+        }
+        OutboxRequest::Backlogs => {
+            let queues = tables.backlogs().await?;
+            OutboxAnswer::Backlogs(Backlogs::of(now, &queues, &tables.listeners(None).await?))
+        }
+        OutboxRequest::Listen { id, buckets } => {
+            let queue = Queue::Listener(*id).to_string();
+            let names: Vec<_> = buckets.iter().map(|bucket| bucket.as_ref().map_or("", Bucket::as_str)).collect();
+            if names.is_empty() {
+                tables.dequeue(&queue, &[(0, i64::MAX.unsigned_abs())]).await?;
+            }
+            OutboxAnswer::Holds(tables.set_listener(&queue, &names, now + LISTENER_LEASE).await?)
+        }
+        OutboxRequest::Announce { target, bucket, keys, since } => {
+            announce(tables, target, bucket, keys, *since).await?;
+            OutboxAnswer::Done
+        }
+    };
+    Ok(answer.into())
+}
+
+fn ranges_of(mut sequences: Vec<u64>) -> Vec<(u64, u64)> {
+    sequences.sort_unstable();
+    sequences.chunk_by(|one, next| next - one <= 1).filter_map(|run| Some((*run.first()?, *run.last()?))).collect()
+}
+
+async fn announce<T: history::Tables>(
+    tables: &mut T,
+    target: &TargetId,
+    bucket: &Bucket,
+    keys: &BTreeSet<Key>,
+    since: WallTime,
+) -> Result<(), T::Error> {
+    tables.hold(bucket).await?;
+    let Some(settings) = tables.settings(bucket).await? else { return Ok(()) };
+    let mut audience = Audience { rules: Rule::all_of(&settings), listeners: BTreeSet::new() };
+    audience.rules.retain(|rule| rule.target == *target);
+    let versioning = settings.record.rules();
+    for key in keys {
+        let mut rows = tables.live(&ObjectPath { bucket: bucket.clone(), key: key.clone() }, None).await?;
+        rows.retain(|row| row.held.record.written >= since);
+        for history::Row { held, is_null_marker } in rows {
+            let VersionRecord { version, state, written: time, .. } = held.record;
+            let (kind, has_id, content) = match &state {
+                State::Object(stored) => {
+                    let is_null = versioning.is_null(stored.metadata.properties().versioning(), time);
+                    (EventKind::Written, !is_null, Some((stored.size_bytes, stored.s3_tag())))
+                }
+                State::Tombstone if versioning.is_delete_marker(time) => (EventKind::Marked, !is_null_marker, None),
+                State::Tombstone => (EventKind::Deleted, false, None),
+            };
+            let (path, sequence, cause) = (held.path, tables.next_sequence().await?, Cause::of(Source::Recovery));
+            let event =
+                Event { path, time, sequence, kind, version, has_id, content, cause, old_value: None, gone: None };
+            audience.tell(tables, &event, &state).await?;
+        }
+    }
+    Ok(())
+}
+
+impl Backlogs {
+    fn of(now: WallTime, queues: &[(String, Backlog)], listeners: &[Listener]) -> Self {
+        let mut targets: Vec<_> =
+            queues.iter().filter_map(|(queue, backlog)| Some((TargetId::read(queue)?, *backlog))).collect();
+        targets.sort_by(|(one, _), (other, _)| one.cmp(other));
+        // A lease that is much too long was taken before the clock was set back.
+        let alive = listeners.iter().filter(|row| now < row.until && row.until <= now + LISTENER_LEASE * 2);
+        let alive: BTreeSet<_> = alive.map(|row| &row.queue).collect();
+        let all = queues.iter().map(|(queue, _)| queue).chain(listeners.iter().map(|row| &row.queue));
+        let expired = all
+            .filter(|queue| !alive.contains(queue))
+            .filter_map(|queue| queue.strip_prefix("listener ")?.parse().ok());
+        Self { now, targets, expired: expired.collect() }
+    }
+}
+
+impl TargetReport {
+    /// How many events wait.
+    #[must_use]
+    pub fn waiting(&self) -> u64 {
+        self.backlog.map_or(0, |backlog| backlog.events)
+    }
+
+    #[must_use]
+    pub fn gap(&self) -> Option<Gap> {
+        self.progress?.gap
+    }
+
+    #[must_use]
+    pub fn is_resending(&self) -> bool {
+        self.progress.is_some_and(|progress| progress.resend.is_some())
+    }
+}
+
+impl OutboxRequest {
+    /// What it does, and about how many rows it touches.
+    #[must_use]
+    pub fn profile(&self) -> (Effect, usize) {
+        match self {
+            Self::Peek { limit, .. } => (Effect::Reads, *limit),
+            Self::Excess { .. } | Self::Backlogs => (Effect::Reads, usize::MAX),
+            Self::Remove { sequences, .. } => (Effect::Repeatable, sequences.len()),
+            Self::Listen { buckets, .. } => (Effect::WritesOnce, buckets.len()),
+            Self::Announce { keys, .. } => (Effect::WritesOnce, keys.len()),
+        }
+    }
+}
+
+impl fmt::Display for Queue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Target(id) => id.fmt(f),
+            Self::Listener(id) => write!(f, "listener {id}"),
+        }
+    }
+}
+
+impl From<OutboxRequest> for CatalogRequest {
+    fn from(request: OutboxRequest) -> Self {
+        LeaseRequest::Outbox(Box::new(request)).into()
+    }
+}
+
+impl From<OutboxAnswer> for CatalogAnswer {
+    fn from(answer: OutboxAnswer) -> Self {
+        Self::Upkeep(UpkeepAnswer::Outbox(answer))
+    }
+}

@@ -1,0 +1,60 @@
+//! The queries about the [outbox](crate::catalog::outbox). Each [request](OutboxRequest) says what it does.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::{Answer, Query};
+use crate::auth::identity::{Identity, Name};
+use crate::auth::target::TargetId;
+use crate::base::time::WallTime;
+use crate::catalog::outbox::{Backlogs, Entry, OutboxAnswer, OutboxRequest, Queue};
+use crate::catalog::records::{CourierRequest, CourierStep, IdentityRequest};
+use crate::catalog::upkeep::UpkeepAnswer;
+use crate::catalog::{CatalogAnswer, CatalogFailure};
+use crate::object::{Bucket, Key};
+
+macro_rules! of_outbox {
+    ($request:expr, $answer:pat => $content:expr) => {
+        query!($request, CatalogAnswer::Upkeep(UpkeepAnswer::Outbox($answer)) => $content)
+    };
+}
+
+pub fn peek(queue: Queue, limit: usize) -> Query<Vec<Entry>> {
+    of_outbox!(OutboxRequest::Peek { queue, limit }, OutboxAnswer::Entries(all) => all)
+}
+
+pub fn remove(queue: Queue, sequences: Vec<u64>) -> Query<()> {
+    of_outbox!(OutboxRequest::Remove { queue, sequences }, OutboxAnswer::Done => ())
+}
+
+pub fn excess(queue: Queue, keep: u64) -> Query<Vec<(u64, WallTime)>> {
+    of_outbox!(OutboxRequest::Excess { queue, keep }, OutboxAnswer::Excess(all) => all)
+}
+
+pub fn backlogs() -> Query<Backlogs> {
+    of_outbox!(OutboxRequest::Backlogs, OutboxAnswer::Backlogs(all) => all)
+}
+
+/// Tells whether the listener was still subscribed, and so has missed nothing.
+pub fn listen(id: u64, buckets: BTreeSet<Option<Bucket>>) -> Query<bool> {
+    of_outbox!(OutboxRequest::Listen { id, buckets }, OutboxAnswer::Holds(holds) => holds)
+}
+
+pub fn announce(target: TargetId, bucket: Bucket, keys: BTreeSet<Key>, since: WallTime) -> Query<()> {
+    of_outbox!(OutboxRequest::Announce { target, bucket, keys, since }, OutboxAnswer::Done => ())
+}
+
+/// Tells whether no other courier has the lease.
+pub fn courier(target: &TargetId, by: u64, step: CourierStep) -> Query<bool> {
+    of_outbox!(CourierRequest::step(target, by, step), OutboxAnswer::Holds(holds) => holds)
+}
+
+pub fn errors() -> Query<Vec<(TargetId, String)>> {
+    of_outbox!(CourierRequest::ERRORS, OutboxAnswer::Errors(all) => all)
+}
+
+/// The stored targets, and the progress of all.
+pub fn targets() -> Query<Vec<(Name, Identity)>> {
+    query!(IdentityRequest::TARGETS, CatalogAnswer::Upkeep(UpkeepAnswer::Identities(all)) => all)
+}

@@ -1,0 +1,118 @@
+//! Events: what has happened to an object, and who has done it.
+
+use alloc::string::String;
+use alloc::sync::Arc;
+
+use super::etag::s3::S3ETag;
+use super::{ObjectPath, Version};
+use crate::base::time::WallTime;
+
+/// One committed change of one key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Event {
+    pub path: ObjectPath,
+    /// By the clock of the catalog. With an undo window, each transaction on a key has a later time than the one before.
+    pub time: WallTime,
+    /// Rises with each event of a key. At most 2^63 - 1.
+    pub sequence: u64,
+    pub kind: EventKind,
+    pub version: Version,
+    /// Whether S3 clients know the version by its number, and not as `null`.
+    pub has_id: bool,
+    /// The length and the entity tag, if the version is an object.
+    pub content: Option<(u64, S3ETag)>,
+    pub cause: Arc<Cause>,
+    /// The tags or the ACL before their change, as the property had them.
+    pub old_value: Option<String>,
+    /// Since when a version that has returned was gone.
+    pub gone: Option<WallTime>,
+}
+
+macro_rules! named {
+    ($(#[$about:meta])* $name:ident { $($(#[$meaning:meta])* $variant:ident = $text:literal,)* }) => {
+        $(#[$about])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum $name { $($(#[$meaning])* $variant,)* }
+
+        impl $name {
+            /// The name that catalogs store.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $text,)* }
+            }
+
+            /// The reverse of [`as_str`](Self::as_str).
+            #[must_use]
+            pub fn read(text: &str) -> Option<Self> {
+                match text { $($text => Some(Self::$variant),)* _ => None }
+            }
+        }
+    };
+}
+
+named! {
+    /// What has happened.
+    EventKind {
+        Written = "written",
+        /// The object was deleted where no versions are kept.
+        Deleted = "deleted",
+        /// A delete marker was written.
+        Marked = "marked",
+        /// A version or a delete marker was removed.
+        Removed = "removed",
+        /// An undo has brought a version or a delete marker back.
+        Returned = "returned",
+        Tagged = "tagged",
+        Untagged = "untagged",
+        Acl = "acl",
+        Retention = "retention",
+        LegalHold = "legal-hold",
+    }
+}
+
+named! {
+    /// What has made a change.
+    #[derive(Default)]
+    Source {
+        /// Nobody has told the catalog.
+        #[default]
+        Unknown = "unknown",
+        /// Any request but the next three.
+        Request = "request",
+        Form = "form",
+        Copy = "copy",
+        /// The completion of an upload in parts.
+        Parts = "parts",
+        /// A lifecycle rule, or the limit on old versions.
+        Lifecycle = "lifecycle",
+        Undo = "undo",
+        /// A recovery has found the change, and cannot tell who has made it.
+        Recovery = "recovery",
+    }
+}
+
+/// Who has made a change. A text is empty if there is nothing to tell. None contains NUL.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Cause {
+    pub source: Source,
+    /// The user for whom the key acts.
+    pub user: String,
+    /// The id of the access key.
+    pub key: String,
+    /// The IP address of the client.
+    pub address: String,
+}
+
+impl Cause {
+    /// A cause without a client.
+    #[must_use]
+    pub fn of(source: Source) -> Arc<Self> {
+        Arc::new(Self { source, ..Self::default() })
+    }
+
+    /// Whether `who` names its user or its key. The word `lifecycle` also names those rules.
+    #[must_use]
+    pub fn is_by(&self, who: &str) -> bool {
+        self.user == who || self.key == who || (self.source == Source::Lifecycle && who == self.source.as_str())
+    }
+}

@@ -1,0 +1,230 @@
+//! Views, undos and expiry, with recoveries in between.
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::catalog::history::{Action, History, HistoryRequest, Keys, MAX_TICK, Undo};
+use crate::catalog::listing::ListQuery;
+use crate::catalog::query::history as ask;
+use crate::object::event::{Cause, Source};
+use crate::object::s3_properties::TAGGING;
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+/// The length and the tags of each object. All lengths differ.
+type Objects = BTreeMap<String, (u64, Option<String>)>;
+
+fn key(name: char) -> ObjectPath {
+    ObjectPath { bucket: bucket(), key: name.to_string().parse().unwrap() }
+}
+
+impl Store {
+    fn with_window(length: Duration) -> Self {
+        let store = Self::with_bucket();
+        store.logged(HistoryRequest::SetWindow { bucket: bucket(), length, at_once: false }.into());
+        store
+    }
+
+    fn fetch<T>(&self, query: Query<T>) -> T {
+        at_once(Outside(self).fetch(query)).unwrap()
+    }
+
+    fn histories(&self) -> (WallTime, Vec<History>) {
+        self.fetch(ask::describe()).unwrap()
+    }
+
+    fn objects_in(&self, bucket: &Bucket) -> Objects {
+        let (mut all, mut after) = (Objects::new(), None);
+        loop {
+            let query = ListQuery { bucket: bucket.clone(), prefix: String::new(), delimiter: None, after, limit: 1 };
+            let page = self.fetch(query::list(query)).unwrap().page;
+            for listed in page.objects {
+                let record = self.found(ObjectPath { bucket: bucket.clone(), key: listed.key.clone() }).record;
+                assert_eq!(record.version, listed.version);
+                assert!(!self.converted.lock().unwrap().contains_key(&record.blob), "it was collected");
+                all.insert(listed.key.as_str().into(), (listed.size_bytes, record.property(TAGGING).map(String::from)));
+            }
+            let Some(next) = page.next else { return all };
+            after = Some(next);
+        }
+    }
+
+    fn delete(&self, path: ObjectPath) {
+        if self.versions_of(path.clone()).first().is_some_and(|record| record.stored().is_some()) {
+            self.commit(path, State::Tombstone, String::new(), Conditions::default());
+        }
+    }
+
+    fn undo(&self, to: WallTime, by: Option<&str>) -> Vec<Action> {
+        let (id, apply) = (self.histories().1[0].id.clone(), Some((Cause::of(Source::Undo), u64::MAX)));
+        let undo =
+            Undo { id, keys: Keys::Prefix(String::new()), to, by: by.map(String::from), after: None, limit: 9, apply };
+        let keys = self.fetch(ask::undo(undo)).unwrap().keys;
+        for one in &keys {
+            let path = ObjectPath { bucket: bucket(), key: one.key.clone() };
+            if let Action::Copy { from, .. } = &one.action {
+                let tags = from.property(TAGGING).map(|tags| format!(" {TAGGING}={tags}")).unwrap_or_default();
+                self.put_with(path, "x".repeat(from.stored().unwrap().size_bytes.try_into().unwrap()), &tags);
+            } else if let Action::Mark { .. } = one.action {
+                self.delete(path);
+            }
+        }
+        self.logged(CatalogRequest::Buckets);
+        keys.into_iter().map(|one| one.action).collect()
+    }
+
+    /// Servers run for so many ticks. Returns how many versions are kept then.
+    fn run_for(&self, ticks: u32) -> u64 {
+        for _ in 0..ticks {
+            self.fetch(ask::tick(self.fetch(ask::tick(Duration::ZERO)).unwrap() + MAX_TICK)).unwrap();
+            self.histories()
+                .1
+                .into_iter()
+                .for_each(|history| self.logged(HistoryRequest::Expire { id: history.id }.into()));
+        }
+        self.histories().1.iter().map(|history| history.kept.versions).sum()
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Step {
+    Put(char),
+    Delete(char),
+    Remove(char, usize),
+    Tag(char),
+    Versioning(Versioning),
+    Undo(usize),
+    DeleteBucket,
+    Log,
+    BackUp,
+    Restore,
+    Lose,
+}
+
+fn any_step() -> impl Strategy<Value = Step> {
+    let key = || prop::char::range('a', 'c');
+    prop_oneof![
+        8 => key().prop_map(Step::Put),
+        3 => key().prop_map(Step::Delete),
+        3 => (key(), 0..2_usize).prop_map(|(key, which)| Step::Remove(key, which)),
+        2 => key().prop_map(Step::Tag),
+        1 => prop::sample::select(vec![Versioning::Enabled, Versioning::Suspended]).prop_map(Step::Versioning),
+        4 => (0..99_usize).prop_map(Step::Undo),
+        7 => prop::sample::select(vec![Step::DeleteBucket, Step::Log, Step::BackUp, Step::Restore, Step::Lose]),
+    ]
+}
+
+proptest! {
+    #[test]
+    fn each_moment_can_be_seen_and_brought_back(steps in prop::collection::vec(any_step(), 1..30)) {
+        let store = Store::with_window(DAY);
+        let mut backup = store.catalog.lock().unwrap().0.clone();
+        let (mut moments, mut recovered) = (vec![(store.histories().0, Objects::new())], WallTime::EPOCH);
+        // A recovery loses older tags.
+        let known = |mut all: Objects, has_tags: bool| {
+            all.values_mut().for_each(|(_, tags)| _ = tags.take_if(|_| !has_tags));
+            all
+        };
+        for (number, step) in steps.into_iter().enumerate() {
+            let version_of = |name, which: usize| store.versions_of(key(name)).get(which).map(|record| record.version);
+            match step {
+                Step::Put(name) => _ = store.put(key(name), "x".repeat(number)),
+                Step::Delete(name) => {
+                    store.delete(key(name));
+                    if store.settings(bucket()).record.rules().replaces_null() {
+                        store.logged(CatalogRequest::Buckets);
+                    }
+                }
+                Step::Remove(name, which) => if let Some(version) = version_of(name, which) {
+                    store.logged(CatalogRequest::RemoveVersion { path: key(name), version });
+                },
+                Step::Tag(name) => if let Some(version) = version_of(name, 0) {
+                    let value = Some(number.to_string());
+                    store.logged(CatalogRequest::ChangeProperty { path: key(name), version, name: TAGGING, value });
+                },
+                Step::Versioning(versioning) => store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning }),
+                Step::Undo(which) => {
+                    let (to, then) = moments[which % moments.len()].clone();
+                    store.undo(to, None);
+                    prop_assert_eq!(known(store.objects_in(&bucket()), to > recovered), known(then, to > recovered));
+                }
+                Step::DeleteBucket => {
+                    for name in 'a'..='c' {
+                        while let Some(version) = version_of(name, 0) {
+                            store.answer(CatalogRequest::RemoveVersion { path: key(name), version });
+                        }
+                    }
+                    store.logged(CatalogRequest::DeleteBucket { bucket: bucket() });
+                    store.lose_catalog();
+                    store.recover();
+                    let (now, mut all) = store.histories();
+                    recovered = now;
+                    prop_assert_eq!(store.fetch(query::bucket_records(Some(bucket()))), []);
+                    store.logged(HistoryRequest::Revive { id: all.remove(0).id, without: Vec::new() }.into());
+                }
+                Step::Log => {
+                    store.logged(CatalogRequest::Buckets);
+                    store.collect();
+                }
+                Step::BackUp => backup = store.catalog.lock().unwrap().0.clone(),
+                Step::Restore | Step::Lose => {
+                    store.catalog.lock().unwrap().0 = if matches!(step, Step::Lose) { Catalog::new() } else { backup.clone() };
+                    store.recover();
+                    recovered = store.histories().0;
+                    prop_assert_eq!(&store.objects_in(&bucket()), &moments.last().unwrap().1);
+                }
+            }
+            moments.push((store.histories().0, store.objects_in(&bucket())));
+        }
+        for (at, then) in moments {
+            prop_assert_eq!(known(store.objects_in(&bucket().at(at)), at > recovered), known(then, at > recovered), "{:?}", at);
+        }
+    }
+}
+
+#[test]
+fn a_window_passes_only_by_both_clocks_and_what_it_drops_stays_gone() {
+    let store = Store::with_window(MAX_TICK * 20);
+    let version = store.put(path(), "old".into());
+    store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+    store.logged(HistoryRequest::SetWindow { bucket: bucket(), length: Duration::ZERO, at_once: false }.into());
+    store.catalog.lock().unwrap().1 += 1_000_000;
+    assert_eq!(store.run_for(20), 1);
+    assert_eq!(store.run_for(2), 0);
+    assert_eq!(store.fetch(query::garbage(None, 9)).len(), 1);
+    store.lose_catalog();
+    store.recover();
+    assert_eq!((store.histories().1, store.versions_of(path())), (vec![], vec![]));
+}
+
+#[test]
+fn an_undo_of_one_author_spares_what_others_have_written() {
+    let store = Store::with_window(DAY);
+    let put = |name, length, user: &str| {
+        let cause = Cause { source: Source::Request, user: user.into(), ..Cause::default() };
+        store.put_if(key(name), "x".repeat(length), "", Conditions::default().caused_by(cause.into()));
+    };
+    let to = store.histories().0;
+    for (name, length, user) in [('a', 1, "ann"), ('a', 2, "eve"), ('b', 3, "eve"), ('b', 4, "ann"), ('c', 5, "eve")] {
+        put(name, length, user);
+    }
+    assert_eq!(store.undo(to, Some("eve")), [Action::Restore(1), Action::Overtaken, Action::Delete]);
+    assert_eq!(store.undo(to, Some("eve")), [Action::Overtaken]);
+    store.lose_catalog();
+    store.recover();
+    assert!(matches!(store.undo(to, Some("eve"))[..], [Action::Anonymous(_), ..]));
+}
+
+#[test]
+fn an_undo_does_not_delete_an_object_whose_past_was_purged() {
+    let store = Store::with_window(DAY);
+    ('a'..='b').for_each(|name| _ = store.put(key(name), "old".into()));
+    let to = store.histories().0;
+    ('a'..='b').for_each(|name| _ = store.put(key(name), "later".into()));
+    let (until, mut all) = store.histories();
+    store.logged(HistoryRequest::Purge { id: all.remove(0).id, prefix: "a".into(), until }.into());
+    store.put(key('a'), "latest".into());
+    store.lose_catalog();
+    store.recover();
+    assert_eq!(store.undo(to, None), [Action::Purged, Action::Restore(3)]);
+}

@@ -1,0 +1,50 @@
+//! MinIO's call for a stream of events: `GET /BUCKET?events=…`, or `GET /?events=…` for all buckets.
+
+use alloc::borrow::Cow;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::parameters::Parameters;
+use super::{OtherApi, S3Call};
+use crate::catalog::outbox::Filter;
+use crate::object::Bucket;
+use crate::s3::error::S3Error;
+use crate::s3::request::RequestHead;
+
+/// Only a write shows that a client is gone, so none waits longer for its ping.
+const MAX_PING_SECONDS: usize = 10;
+
+#[derive(Debug)]
+pub(crate) struct Listen {
+    pub(crate) bucket: Option<Bucket>,
+    pub(crate) filter: Filter,
+    /// After so much silence, the client gets a line without events.
+    pub(crate) ping: Duration,
+}
+
+/// Whether a request asks for a stream of events. `domains` are the same as for [`S3Call::read`].
+pub(crate) fn is_listening(head: &RequestHead<'_>, domains: &[&str]) -> bool {
+    head.raw_parameters().any(|(name, _)| name == b"events")
+        && OtherApi::of(head, domains) == Some(OtherApi::MinioEvents)
+}
+
+impl Listen {
+    /// With what all keys begin that the filter lets through. Its own prefix may have a wildcard.
+    pub(crate) fn prefix(&self) -> &str {
+        self.filter.prefix.split('*').next().unwrap_or_default()
+    }
+
+    pub(crate) fn read(head: &RequestHead<'_>, domains: &[&str]) -> Result<Self, S3Error> {
+        let mut events: Vec<_> = head.parameters("events")?.into_iter().map(Cow::into_owned).collect();
+        if let Some(unknown) = events.iter().find(|name| !Filter::knows(name)) {
+            let message = "There is no such event. Write a name such as s3:ObjectCreated:* or s3:ObjectRemoved:Delete.";
+            return Err(S3Error::argument("events", unknown, message));
+        }
+        events.sort_unstable();
+        events.dedup();
+        let mut parameters = Parameters::read(head)?;
+        let [prefix, suffix] = ["prefix", "suffix"].map(|name| parameters.text(name).unwrap_or_default());
+        let ping = Duration::from_secs(parameters.count("ping", MAX_PING_SECONDS)?.max(1) as u64);
+        Ok(Self { bucket: S3Call::bucket_named_in(head, domains)?, filter: Filter { events, prefix, suffix }, ping })
+    }
+}

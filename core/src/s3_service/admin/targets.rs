@@ -1,0 +1,107 @@
+//! The calls about the targets of events. They name one by its name, its id or its ARN.
+
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use serde_json::{Value, json};
+
+use super::{Admin, Failure, time};
+use crate::auth::identity::{Identity, Name};
+use crate::auth::target::{Progress, Target, TargetId};
+use crate::catalog::outbox::{Queue, TargetReport};
+use crate::catalog::query::outbox;
+use crate::catalog::records::CourierStep;
+use crate::s3_service::targets::{SEND_TIMEOUT, no_answer};
+
+/// Each target has a courier on each server, and a series in the metrics.
+const MAX_TARGETS: usize = 100;
+
+impl Admin<'_> {
+    pub(super) async fn list_targets(&self) -> Result<Value, Failure> {
+        let (reports, _) = self.service.read_targets().await?;
+        Ok(json!({ "targets": reports.iter().map(TargetReport::to_json).collect::<Vec<_>>() }))
+    }
+
+    /// A target that exists gets the new address, and keeps its backlog.
+    pub(super) async fn add_target(&self) -> Result<Value, Failure> {
+        let target = Target::new(&self.parameter::<String>("name")?, &self.json()?);
+        let target = target.map_err(|why| Failure::invalid(format!("The target is invalid: {why}.")))?;
+        let (id, record) = (target.id.clone(), Identity::Target(Arc::new(target)));
+        self.refuse_variables(&id)?;
+        if self.service.read_targets().await?.0.iter().filter(|other| other.id != id).count() >= MAX_TARGETS {
+            return Err(Failure::invalid(format!("A store can have {MAX_TARGETS} targets. Remove one first.")));
+        }
+        self.service.change_identity(&Name::Target(id.clone()), |_| Ok::<_, Failure>(Some(record.clone()))).await?;
+        Ok(json!({ "id": id.to_string(), "arn": id.arn() }))
+    }
+
+    /// Its backlog goes with it.
+    pub(super) async fn remove_target(&self) -> Result<Value, Failure> {
+        let (service, id) = (self.service, self.named_target().await?.id);
+        self.refuse_variables(&id)?;
+        if let Some(bucket) = service.buckets_sending_to(&id).await?.first() {
+            let message =
+                format!("The bucket {bucket} sends events to {id}. Remove its rule first, as with `mc event rm`.");
+            return Err(Failure::named("TargetInUse", 409, message));
+        }
+        let queue = Queue::Target(id.clone());
+        while let entries @ [_, ..] = &*service.query_directly(outbox::excess(queue.clone(), 0)).await? {
+            let sequences = entries.iter().map(|(sequence, _)| *sequence).collect();
+            service.query_directly(outbox::remove(queue.clone(), sequences)).await?;
+        }
+        service.query_directly(outbox::courier(&id, 0, CourierStep::Release(None))).await?;
+        for name in [Name::Target(id.clone()), Name::Progress(id)] {
+            service.change_identity(&name, |_| Ok::<_, Failure>(None)).await?;
+        }
+        service.read_targets().await?;
+        Ok(Value::Null)
+    }
+
+    /// The message has no record, so that no receiver looks for an object. It has the members of Amazon's test event, too.
+    pub(super) async fn test_target(&self) -> Result<Value, Failure> {
+        const NAME: &str = "s3:TestEvent";
+        let (host, TargetReport { id, target, .. }) = (&self.service.host, self.named_target().await?);
+        let body = json!({ "EventName": NAME, "Key": "", "Records": [], "Service": "Lode", "Event": NAME, "Time": time(self.now()) });
+        let sent = match &target {
+            Some(target) => host.within(SEND_TIMEOUT, host.send_event(target, body.to_string())).await,
+            None => Some(Err("this server does not have its address".into())),
+        };
+        let failed =
+            |why| Failure::named("TargetFailed", 400, format!("The target {id} did not take the event: {why}"));
+        sent.unwrap_or_else(|| Err(no_answer())).map(|()| Value::Null).map_err(failed)
+    }
+
+    pub(super) async fn clear_target_gap(&self) -> Result<Value, Failure> {
+        let name = Name::Progress(self.named_target().await?.id);
+        let cleared = |old| Identity::Progress(Progress { gap: None, ..old });
+        self.service
+            .change_identity(&name, |old| Ok::<_, Failure>(old.and_then(Identity::as_progress).map(cleared)))
+            .await?;
+        self.service.read_targets().await?;
+        Ok(Value::Null)
+    }
+
+    async fn named_target(&self) -> Result<TargetReport, Failure> {
+        let name: String = self.parameter("name")?;
+        let (id, (mut found, _)) =
+            (TargetId::of_arn(&name).or_else(|| TargetId::read(&name)), self.service.read_targets().await?);
+        found.retain(|report| id.as_ref() == Some(&report.id) || report.id.name_and_kind().0 == name);
+        if found.len() > 1 {
+            return Err(Failure::invalid(format!("Two targets have this name. Write {name}:webhook or {name}:amqp.")));
+        }
+        found.pop().ok_or_else(|| {
+            Failure::named("NoSuchTarget", 404, format!("There is no target {name:.80}. See `lode target list`."))
+        })
+    }
+
+    fn refuse_variables(&self, id: &TargetId) -> Result<(), Failure> {
+        if self.service.config.targets.iter().any(|target| target.id == *id) {
+            return Err(Failure::invalid(format!(
+                "The target {id} is from the server's variables MINIO_NOTIFY_*. Change it there."
+            )));
+        }
+        Ok(())
+    }
+}

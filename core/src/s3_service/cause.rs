@@ -1,0 +1,91 @@
+//! Tells the catalog who makes a change, for its history and its events.
+
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
+
+use super::{Login, Request, Service};
+use crate::api_server::messages::versions::{NewVersion, VersionOperation};
+use crate::catalog::history::{self, HistoryRequest};
+use crate::catalog::{CatalogRequest, LockRequest, outbox};
+use crate::http::conditions::Conditions;
+use crate::object::event::{Cause, Source};
+use crate::s3::call::{ObjectCall, S3Call};
+
+/// The cause of what this request changes.
+pub(super) fn cause_of(request: &Request<'_>, login: Option<&Login>, source: Source) -> Arc<Cause> {
+    // The id of the root key and the name from a provider may have any characters, but PostgreSQL stores no NUL.
+    let storable = |text: &str| text.replace('\0', "?");
+    let key = login.map(|login| &login.key);
+    Arc::new(Cause {
+        source,
+        user: key.and_then(|key| key.holder.as_ref()).map_or_else(String::new, |holder| storable(&holder.name)),
+        key: key.map_or_else(String::new, |key| storable(key.id.as_str())),
+        address: request.address.to_canonical().to_string(),
+    })
+}
+
+pub(super) const fn source_of(call: &S3Call) -> Source {
+    match call {
+        S3Call::Object { call: ObjectCall::Copy(_), .. } => Source::Copy,
+        S3Call::Object { call: ObjectCall::CompleteUpload { .. }, .. } => Source::Parts,
+        S3Call::Object { .. } | S3Call::Bucket { .. } | S3Call::ListBuckets(_) => Source::Request,
+    }
+}
+
+impl Service {
+    /// Gives all changes of a service [for one write](Self::for_write) this cause.
+    pub(super) fn caused_by(self, cause: Arc<Cause>) -> Self {
+        Self { cause: Some(cause), ..self }
+    }
+
+    /// Adds who asks for it to an operation of the plain interface, if this is the [writer](super::Admission::writer).
+    #[doc(hidden)]
+    pub fn attribute(&self, operation: &mut VersionOperation) {
+        let removal = match operation {
+            VersionOperation::Put(NewVersion { conditions, .. })
+            | VersionOperation::Delete { conditions, .. }
+            | VersionOperation::MarkDeleted { conditions, .. } => return self.attribute_commit(conditions),
+            VersionOperation::Remove { path, version } => {
+                CatalogRequest::RemoveVersion { path: path.clone(), version: *version }
+            }
+            VersionOperation::RemoveGoverned { path, version } => {
+                CatalogRequest::Lock(LockRequest::Remove { path: path.clone(), version: *version })
+            }
+            VersionOperation::Get { .. }
+            | VersionOperation::GetManifest { .. }
+            | VersionOperation::GetFound { .. }
+            | VersionOperation::Locate { .. }
+            | VersionOperation::SetBucket { .. }
+            | VersionOperation::AskCatalog(_) => return,
+        };
+        let removal = self.attributed(removal);
+        if HistoryRequest::of(&removal).is_some() {
+            *operation = VersionOperation::AskCatalog(removal);
+        }
+    }
+
+    /// Each commit gets its cause, because any bucket may have a listener.
+    pub(super) fn attribute_commit(&self, conditions: &mut Conditions) {
+        if let Some(cause) = &self.cause {
+            *conditions = core::mem::take(conditions).caused_by(Arc::clone(cause));
+        }
+    }
+
+    /// Wraps a change of a version in its cause, if the settings of its bucket show that the catalog knows such requests.
+    pub(super) fn attributed(&self, request: CatalogRequest) -> CatalogRequest {
+        let (CatalogRequest::RemoveVersion { path, .. }
+        | CatalogRequest::ChangeProperty { path, .. }
+        | CatalogRequest::Lock(LockRequest::Change { path, .. } | LockRequest::Remove { path, .. })) = &request
+        else {
+            return request;
+        };
+        let is_recorded = self.written.as_ref().is_some_and(|settings| {
+            settings.record.bucket == path.bucket
+                && [history::SETTING, outbox::SETTING].iter().any(|name| settings.get(name).is_some())
+        });
+        match self.cause.as_ref().filter(|_| is_recorded) {
+            Some(cause) => HistoryRequest::By { cause: Arc::clone(cause), request }.into(),
+            None => request,
+        }
+    }
+}

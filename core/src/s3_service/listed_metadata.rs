@@ -1,0 +1,112 @@
+//! Adds metadata and tags to a listing with MinIO's parameter `metadata=true`, as far as the client may read them.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::auth::Client;
+use super::{Login, Request, Service, answer};
+use crate::catalog::{CatalogAnswer, CatalogRequest, Found, State, Stored, query};
+use crate::object::{Bucket, ContentType, Key, ObjectPath, Version};
+use crate::s3::access::denied;
+use crate::s3::answer::ListedMetadata;
+use crate::s3::call::{ObjectCall, ObjectSetting, Overrides, S3Call, SettingAction, VersionId};
+use crate::s3::encryption::Encryption;
+use crate::s3::error::S3Error;
+use crate::s3::upload::DEFAULT_CONTENT_TYPE;
+use crate::s3::{header_text, kept};
+
+/// An entry of a listing, with its id if that is one of versions.
+pub(super) type Entry<'a> = (&'a Key, Version, Option<&'a VersionId>);
+
+pub(super) fn is_wanted(request: &Request<'_>) -> bool {
+    matches!(request.head.parameter("metadata"), Ok(Some(value)) if value == "true")
+}
+
+impl Service {
+    /// What the client is told about each of these entries.
+    pub(super) async fn listed_metadata(
+        &self,
+        (request, client): (&Request<'_>, Client<'_>),
+        bucket: &Bucket,
+        entries: Vec<Entry<'_>>,
+    ) -> Result<Vec<ListedMetadata>, S3Error> {
+        if client.0.is_some_and(Login::is_old_link) {
+            return Err(denied("A link to a listing with metadata needs a signature of version 4."));
+        }
+        let (name, mut all) = (self.name_for_client(request, bucket), Vec::new());
+        let mut current = self.current_of(bucket, &entries).await?.into_iter();
+        for (key, version, id) in entries {
+            // A policy can take a while to decide.
+            self.host.yield_now().await;
+            let path = |bucket: &Bucket| ObjectPath { bucket: bucket.clone(), key: key.clone() };
+            let call = |call| S3Call::Object { path: path(&name), version: id.cloned(), call };
+            let head = call(ObjectCall::Get { head_only: true, part: None, overrides: Overrides::default() });
+            let tagging = call(ObjectCall::Setting { setting: ObjectSetting::Tagging, action: SettingAction::Get });
+            let sees_headers = self.may_read(request, client, head, Some(version)).await?;
+            let sees_tags = self.may_read(request, client, tagging, Some(version)).await?;
+            let mut found = current.next().flatten().filter(|found| found.record.version == version);
+            if found.is_none() && (sees_headers || sees_tags) {
+                found = self.query(query::version(path(bucket), Some(version))).await?;
+            }
+            all.push(match found.map(|found| found.record.state) {
+                Some(State::Object(stored)) => ListedMetadata {
+                    headers: if sees_headers { headers_of(&stored) } else { Vec::new() },
+                    tags: sees_tags.then(|| kept::tags(stored.metadata.properties()).to_text()),
+                },
+                Some(State::Tombstone) | None => ListedMetadata::default(),
+            });
+        }
+        Ok(all)
+    }
+
+    /// The current versions of these keys, in one request.
+    async fn current_of(&self, bucket: &Bucket, entries: &[Entry<'_>]) -> Result<Vec<Option<Found>>, S3Error> {
+        if entries.is_empty() {
+            return Ok(Vec::new());
+        }
+        let keys = entries.iter().map(|entry| entry.0.clone()).collect();
+        let read = self.ask_machine(CatalogRequest::ReadMany { bucket: bucket.clone(), keys }).await?;
+        if let CatalogAnswer::FoundMany(all) = read { Ok(all) } else { Err(answer::unexpected()) }
+    }
+
+    /// Whether the client may read this version with this call. If it is unknown, no decision by its tags or ACL counts.
+    pub(super) async fn may_read(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        mut call: S3Call,
+        version: Option<Version>,
+    ) -> Result<bool, S3Error> {
+        match self.authorize_named(request, client, &mut call).await {
+            Err(error) if error.status() >= 500 => Err(error),
+            decided => Ok(decided.is_ok_and(|permit| permit.version.is_none() || permit.version == version)),
+        }
+    }
+}
+
+/// The headers of an object, spelled as MinIO lists them: `mc` compares their case.
+fn headers_of(stored: &Stored) -> Vec<(String, String)> {
+    let (properties, mut all) = (stored.metadata.properties(), Vec::new());
+    let Ok(encryption) = Encryption::of(properties) else { return all };
+    if let Some(encryption) = encryption {
+        all.extend(encryption.headers(None).map(|(name, value)| (capitalized(name), value)));
+        // Without the client's key, a HEAD tells nothing either.
+        if encryption.check(None).is_err() {
+            return all;
+        }
+    }
+    let content_type = stored.content_type.as_ref().map_or(DEFAULT_CONTENT_TYPE, ContentType::as_str);
+    all.push(("content-type".into(), content_type.into()));
+    all.extend(properties.headers().map(|(name, value)| (name.into(), header_text::to_send(value).into())));
+    all.extend(stored.metadata.iter().map(|(name, value)| (capitalized(&format!("x-amz-meta-{name}")), value.into())));
+    all
+}
+
+fn capitalized(name: &str) -> String {
+    let before = ['-'].into_iter().chain(name.chars());
+    name.chars()
+        .zip(before)
+        .map(|(letter, before)| if before == '-' { letter.to_ascii_uppercase() } else { letter })
+        .collect()
+}

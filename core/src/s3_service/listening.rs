@@ -1,0 +1,234 @@
+//! Answers a client that [listens](Listen) with a line of JSON for each event that it may see.
+//!
+//! The stream has no regular end. A driver breaks it off, so that the client knows that it misses events from then on.
+
+use alloc::borrow::Cow;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use serde_json::json;
+
+use super::auth::Client;
+use super::listeners::Subscription;
+use super::objects::get_of;
+use super::{Exchange, Head, Login, Note, Proof, Request, Response, Service, is_reserved};
+use crate::catalog::outbox::{Content, Notice};
+use crate::catalog::query;
+use crate::object::Bucket;
+use crate::s3::access::{LISTENING, Need, denied};
+use crate::s3::call::{BucketCall, Listen, S3Call};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::notification::write_record;
+use crate::s3::signature::Claim;
+use crate::s3::time::XmlTime;
+
+const PING: &str = "{\"Records\":null}\n";
+
+/// How often the rights of a listener are checked while nothing happens.
+const TICK: Duration = Duration::from_secs(1);
+
+/// How long a client may take to read some lines.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+const BUCKET_CREATED: &str = "s3:BucketCreated:*";
+const BUCKET_REMOVED: &str = "s3:BucketRemoved:*";
+
+struct Listener<'a> {
+    service: &'a Service,
+    request: &'a Request<'a>,
+    claim: Claim<'a>,
+    login: Login,
+    call: Listen,
+    /// If it asks for events about buckets: those that exist, each with whether it may see them.
+    buckets: BTreeMap<Bucket, bool>,
+}
+
+impl Service {
+    pub(super) async fn listen(&self, request: &Request<'_>, exchange: &mut dyn Exchange) -> Result<Response, S3Error> {
+        let mut listener = match self.admit_listener(request, exchange).await {
+            Ok(listener) => listener,
+            Err(error) => return Err(self.refuse(request, error).await),
+        };
+        exchange.take_listener_place()?;
+        let subscription = self.subscribe(listener.call.bucket.clone()).await?;
+        let _exist_already = listener.lines_about_buckets(true).await?;
+        let head = Head::new(200).header("content-type", "text/event-stream").header("cache-control", "no-store");
+        // Otherwise nginx holds the lines back.
+        exchange.begin(self.identified(head.header("x-accel-buffering", "no")));
+        if let Err(error) = listener.stream(&subscription, exchange).await {
+            exchange.note(Note::LateError(&error));
+            listener.send(exchange, &format!("{}\n", json!({ "Records": null, "Error": error.message() }))).await;
+        }
+        Ok(Response::Sent)
+    }
+
+    async fn admit_listener<'a>(
+        &'a self,
+        request: &'a Request<'a>,
+        exchange: &mut dyn Exchange,
+    ) -> Result<Listener<'a>, S3Error> {
+        exchange.note(Note::Operation(LISTENING[0].into()));
+        let claim = self.claim_of_listener(request)?;
+        let login = self.authenticate(request, Proof::Signature(&claim)).await?;
+        exchange.note(login.note());
+        self.check_owner(&request.head)?;
+        if login.is_old_link() {
+            return Err(denied("A link for listening needs a signature of version 4."));
+        }
+        let call = Listen::read(&request.head, &self.domains())?;
+        let mut listener = Listener { service: self, request, claim, login, call, buckets: BTreeMap::new() };
+        listener.check_rights().await?;
+        Ok(listener)
+    }
+
+    fn claim_of_listener<'a>(&self, request: &'a Request<'a>) -> Result<Claim<'a>, S3Error> {
+        let claim = Claim::read_beside_token(&request.head, &self.domains(), self.host.time_of_day())?;
+        claim.ok_or_else(|| denied("Listening for events needs a key."))
+    }
+}
+
+/// Whether something is allowed, unless that cannot be found out.
+fn is_allowed<T>(decided: Result<T, S3Error>) -> Result<bool, S3Error> {
+    decided.map(|_| true).or_else(|error| if error.status() < 500 { Ok(false) } else { Err(error) })
+}
+
+impl Listener<'_> {
+    /// Returns when the client is gone, or does not read.
+    async fn stream(&mut self, subscription: &Subscription<'_>, exchange: &mut dyn Exchange) -> Result<(), S3Error> {
+        let (host, mut lines) = (&self.service.host, String::from(PING));
+        while self.send(exchange, &core::mem::take(&mut lines)).await {
+            let ping = host.now() + self.call.ping;
+            while lines.is_empty() {
+                let notices = host.within(TICK, subscription.next()).await.transpose()?.unwrap_or_default();
+                lines = match self.lines_about(&notices).await {
+                    // While the catalog fails, there is no event to withhold.
+                    Err(error) if error.status() >= 500 && notices.is_empty() => String::new(),
+                    lines => lines?,
+                };
+                if lines.is_empty() && ping <= host.now() {
+                    lines.push_str(PING);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn send(&self, exchange: &mut dyn Exchange, lines: &str) -> bool {
+        self.service.host.within(PATIENCE, exchange.write(lines.as_bytes())).await == Some(true)
+    }
+
+    const fn client(&self) -> Client<'_> {
+        Client(Some(&self.login))
+    }
+
+    /// Decides with the key and the rights as they are now. A link ends when it expires.
+    async fn check_rights(&mut self) -> Result<(), S3Error> {
+        if self.claim.is_presigned() {
+            self.service.claim_of_listener(self.request)?;
+        }
+        self.login = self.service.authenticate(self.request, Proof::Signature(&self.claim)).await?;
+        let Some(bucket) = &self.call.bucket else { return Ok(()) };
+        self.service.refuse_view(self.client(), bucket).await?;
+        self.check_prefix(bucket, self.call.prefix()).await
+    }
+
+    async fn check_prefix(&self, bucket: &Bucket, prefix: &str) -> Result<(), S3Error> {
+        if is_reserved(bucket) {
+            return Err(ErrorCode::AccessDenied.into());
+        }
+        let (request, client) = (self.request, self.client());
+        let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
+        let context = self.service.policy_context(request, &request.head, client);
+        let mut actions = LISTENING.into_iter().take(if self.call.bucket.is_some() { 1 } else { 2 });
+        if let Some(why) =
+            actions.find_map(|action| client.grants()?.denial(&Need::named(&call, bucket, action), &context))
+        {
+            return Err(denied(why));
+        }
+        self.service.may_list(request, client, bucket, prefix).await
+    }
+
+    /// Whether a listener of all buckets could list this key.
+    async fn sees(&self, bucket: &Bucket, key: &str) -> Result<bool, S3Error> {
+        match self.check_prefix(bucket, self.call.prefix()).await {
+            // The last deletions in a bucket may arrive when its policy is gone with it.
+            Err(error) if error.code() == ErrorCode::NoSuchBucket => {
+                let is_unlimited = || self.client().as_grants().is_some_and(|grants| grants.is_unlimited());
+                Ok(self.buckets.get(bucket).copied().unwrap_or_else(is_unlimited))
+            }
+            whole => Ok(is_allowed(whole)? || is_allowed(self.check_prefix(bucket, key).await)?),
+        }
+    }
+
+    async fn lines_about(&mut self, notices: &[Arc<Notice>]) -> Result<String, S3Error> {
+        self.check_rights().await?;
+        let mut lines = self.lines_about_buckets(notices.is_empty()).await?;
+        for notice in notices {
+            let Some(name) = self.call.filter.name_for(notice) else { continue };
+            // A policy can take a while to decide.
+            self.service.host.yield_now().await;
+            let is_shown = match &self.call.bucket {
+                Some(bucket) => *bucket == notice.path.bucket,
+                None => self.sees(&notice.path.bucket, notice.path.key.as_str()).await?,
+            };
+            if is_shown {
+                lines.push_str("{\"Records\":[");
+                let shown = self.shown(notice).await?;
+                write_record(&mut lines, &shown, name, &self.service.config.region);
+                lines.push_str("]}\n");
+            }
+        }
+        Ok(lines)
+    }
+
+    /// Who may not read the object gets no more than a listing tells.
+    async fn shown<'n>(&self, notice: &'n Notice) -> Result<Cow<'n, Notice>, S3Error> {
+        let version = notice.version_id.as_ref().and_then(|id| id.parse().ok());
+        if self.service.may_read(self.request, self.client(), get_of(&notice.path), version).await? {
+            return Ok(Cow::Borrowed(notice));
+        }
+        let content = notice.content.clone().map(|all| Content { content_type: None, metadata: Vec::new(), ..all });
+        Ok(Cow::Owned(Notice { principal: String::new(), address: String::new(), content, ..notice.clone() }))
+    }
+
+    /// `mc mirror --watch` of a whole store creates a bucket only when it is told to. The catalog has no events about buckets, so
+    /// this compares their list. A removal waits until the listener `is_idle`, to come after that of the objects.
+    async fn lines_about_buckets(&mut self, is_idle: bool) -> Result<String, S3Error> {
+        let wants =
+            |name: &str| self.call.bucket.is_none() && self.call.filter.events.iter().any(|asked| asked == name);
+        let mut lines = String::new();
+        if !wants(BUCKET_CREATED) && !wants(BUCKET_REMOVED) {
+            return Ok(lines);
+        }
+        let time = XmlTime(self.service.host.time_of_day()).to_string();
+        let mut tell = |name: &str, bucket: &Bucket, is_seen: bool| {
+            if is_seen && wants(name) {
+                let s3 = json!({ "bucket": { "name": bucket.as_str() }, "object": { "key": "" } });
+                let record = json!({ "eventVersion": "2.0", "eventSource": "minio:s3", "eventTime": time, "eventName": name, "s3": s3 });
+                lines += &(json!({ "Records": [record] }).to_string() + "\n");
+            }
+        };
+        let (mut gone, mut present) = (self.buckets.clone(), BTreeMap::new());
+        for (bucket, _) in self.service.query(query::buckets()).await? {
+            let is_seen = if let Some(is_seen) = gone.remove(&bucket) {
+                is_seen
+            } else {
+                let is_seen = is_allowed(self.check_prefix(&bucket, self.call.prefix()).await)?;
+                tell(BUCKET_CREATED, &bucket, is_seen);
+                is_seen
+            };
+            present.insert(bucket, is_seen);
+        }
+        if is_idle {
+            gone.iter().for_each(|(bucket, is_seen)| tell(BUCKET_REMOVED, bucket, *is_seen));
+        } else {
+            present.append(&mut gone);
+        }
+        self.buckets = present;
+        Ok(lines)
+    }
+}

@@ -1,0 +1,245 @@
+//! Events for [targets](crate::auth::target): the rules of buckets, and the survey that keeps the [outbox](crate::catalog::outbox)
+//! bounded and finds gaps. Each API server runs that survey, and a [courier] for each target.
+//!
+//! | the survey finds | and so |
+//! |---|---|
+//! | more events than a target's limit | it notes a gap, and then drops the oldest |
+//! | that the catalog has another id than a target's [`Progress`] | it notes a gap from there on: the catalog was recovered |
+//! | that events were delivered | it advances the progress, about once a minute |
+
+mod courier;
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::ToString as _;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::task::Poll;
+use core::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::{poll_fn, select};
+use futures_util::stream::FuturesUnordered;
+use serde_json::{Value, json};
+
+pub(super) use self::courier::{SEND_TIMEOUT, no_answer};
+use super::{Reply, Service, State, answer};
+use crate::auth::identity::{Identity, Name};
+use crate::auth::target::{DEFAULT_QUEUE_LIMIT, Progress, TargetId};
+use crate::base::time::WallTime;
+use crate::catalog::BucketSettings;
+use crate::catalog::outbox::{Backlogs, Queue, Rule, SETTING, TargetReport};
+use crate::catalog::query::{self, outbox};
+use crate::object::Bucket;
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::notification;
+use crate::s3::time::XmlTime;
+
+const SURVEY_PERIOD: Duration = Duration::from_secs(2);
+
+/// How far the progress stays behind. A transaction commits later than its time, and a recovery may date a version earlier.
+const MARGIN: Duration = Duration::from_secs(60);
+
+/// What a server remembers of targets.
+#[derive(Default)]
+pub(super) struct Targets {
+    reports: Vec<TargetReport>,
+    /// The time of the last event that it has delivered to each. Beyond that the progress rests, so an idle store writes nothing.
+    latest: BTreeMap<TargetId, WallTime>,
+}
+
+impl State {
+    /// The targets of events, as they were a moment ago.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn targets(&self) -> &[TargetReport] {
+        &self.targets.reports
+    }
+}
+
+impl Service {
+    /// Delivers events to their targets, and never returns. The driver of a server with a catalog runs this once. It can be
+    /// dropped at any time.
+    pub async fn deliver_events(&self) {
+        let (mut couriers, mut served) = (FuturesUnordered::new(), BTreeSet::new());
+        loop {
+            let survey = Box::pin(async {
+                self.host.sleep(SURVEY_PERIOD).await;
+                // The verdict tells of a catalog that fails.
+                _ = self.survey_targets().await;
+            });
+            let deliveries = poll_fn(|cx| {
+                while let Poll::Ready(Some(gone)) = couriers.poll_next_unpin(cx) {
+                    served.remove(&gone);
+                }
+                Poll::<()>::Pending
+            });
+            select(survey, deliveries).await;
+            for report in self.host.state(|state| state.targets.reports.clone()) {
+                if report.target.is_some() && served.insert(report.id.clone()) {
+                    couriers.push(courier::run(self, report.id));
+                }
+            }
+        }
+    }
+
+    async fn survey_targets(&self) -> Result<(), S3Error> {
+        // Read first: what was read from a catalog before its recovery must not count for the one after it.
+        let is_used = self.host.state(|state| !state.targets.reports.is_empty());
+        let catalog = if is_used { self.current_catalog().await.ok() } else { None };
+        let (reports, Backlogs { now, expired, .. }) = self.read_targets().await?;
+        for id in expired {
+            self.query_directly(outbox::listen(id, BTreeSet::new())).await?;
+        }
+        let Some(catalog) = catalog else { return Ok(()) };
+        for TargetReport { id, target, backlog, progress, .. } in &reports {
+            let latest = self.host.state(|state| state.targets.latest.get(id).copied());
+            if progress.is_none() && backlog.is_none() && latest.is_none() {
+                continue;
+            }
+            let open_since = backlog.map_or(now, |backlog| backlog.oldest.min(now));
+            let mut new = progress.unwrap_or(progress_at(catalog, open_since));
+            if new.catalog != catalog {
+                new.miss(new.until, now);
+            }
+            let is_behind = latest >= Some(new.until) && open_since >= new.until + MARGIN * 2;
+            if new.catalog != catalog || is_behind || open_since < new.until {
+                new = Progress { gap: new.gap, resend: new.resend, ..progress_at(catalog, open_since) };
+            }
+            if *progress != Some(new) && self.current_catalog().await? == catalog {
+                self.swap_progress(id, *progress, new).await?;
+            }
+            let limit = target.as_ref().map_or(DEFAULT_QUEUE_LIMIT, |target| target.queue_limit);
+            let mut excess = backlog.map_or(0, |backlog| backlog.events.saturating_sub(limit));
+            while excess > 0 {
+                let oldest = self.query_directly(outbox::excess(Queue::Target(id.clone()), limit)).await?;
+                excess = if oldest.is_empty() { 0 } else { excess.saturating_sub(oldest.len() as u64) };
+                self.give_up(id, oldest, now).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The id of the catalog, if that is current.
+    async fn current_catalog(&self) -> Result<u64, S3Error> {
+        self.rely_on_catalog().await?;
+        let status = self.query_directly(query::catalog_status()).await?;
+        if status.is_stale { Err(ErrorCode::ServiceUnavailable.into()) } else { Ok(status.id.number()) }
+    }
+
+    /// Notes a gap until `now`, and drops the entries with these sequences and times.
+    async fn give_up(&self, id: &TargetId, entries: Vec<(u64, WallTime)>, now: WallTime) -> Result<(), S3Error> {
+        let Some(old) = self.progress(id).await? else { return Ok(()) };
+        let mut new = old;
+        entries.iter().for_each(|(_, time)| new.miss(*time, now));
+        if self.swap_progress(id, Some(old), new).await? {
+            let sequences = entries.into_iter().map(|(sequence, _)| sequence).collect();
+            self.query_directly(outbox::remove(Queue::Target(id.clone()), sequences)).await?;
+        }
+        Ok(())
+    }
+
+    async fn progress(&self, id: &TargetId) -> Result<Option<Progress>, S3Error> {
+        Ok(self.identity(&Name::Progress(id.clone())).await?.and_then(|record| record.as_progress()))
+    }
+
+    /// It does not wait for the change log: an older progress only makes a gap wider.
+    async fn swap_progress(&self, id: &TargetId, old: Option<Progress>, new: Progress) -> Result<bool, S3Error> {
+        let (old, new) = (old.map(Identity::Progress), Some(Identity::Progress(new)));
+        self.query_directly(query::swap_identity(Name::Progress(id.clone()), old, new)).await
+    }
+
+    /// Reads the state of all targets, in order, and remembers it.
+    pub(super) async fn read_targets(&self) -> Result<(Vec<TargetReport>, Backlogs), S3Error> {
+        fn entry<'a>(all: &'a mut BTreeMap<TargetId, TargetReport>, id: &TargetId) -> &'a mut TargetReport {
+            let new = TargetReport {
+                id: id.clone(),
+                target: None,
+                is_stored: false,
+                backlog: None,
+                error: None,
+                progress: None,
+            };
+            all.entry(id.clone()).or_insert(new)
+        }
+        let mut all = BTreeMap::new();
+        for target in &self.config.targets {
+            entry(&mut all, &target.id).target = Some(Arc::new(target.clone()));
+        }
+        for (name, record) in self.query_directly(outbox::targets()).await? {
+            let Some(report) = name.as_target().map(|id| entry(&mut all, id)) else { continue };
+            report.progress = report.progress.or(record.as_progress());
+            if let (None, Identity::Target(target)) = (&report.target, record) {
+                (report.target, report.is_stored) = (Some(target), true);
+            }
+        }
+        let backlogs = self.query_directly(outbox::backlogs()).await?;
+        let errors =
+            if backlogs.targets.is_empty() { Vec::new() } else { self.query_directly(outbox::errors()).await? };
+        for (id, backlog) in &backlogs.targets {
+            let (report, error) = (entry(&mut all, id), errors.iter().find(|(failed, _)| failed == id));
+            (report.backlog, report.error) = (Some(*backlog), error.map(|(_, error)| error.clone()));
+        }
+        let reports: Vec<_> = all.into_values().collect();
+        self.host.state(|state| state.targets.reports.clone_from(&reports));
+        Ok((reports, backlogs))
+    }
+
+    /// The buckets whose rules name this target.
+    pub(super) async fn buckets_sending_to(&self, id: &TargetId) -> Result<Vec<Bucket>, S3Error> {
+        let mut found = Vec::new();
+        for (bucket, _) in self.query(query::buckets()).await? {
+            let settings = self.query(query::bucket_configuration(bucket.clone())).await?;
+            found.extend(settings.iter().flat_map(Rule::all_of).any(|rule| rule.target == *id).then_some(bucket));
+        }
+        Ok(found)
+    }
+
+    /// PutBucketNotificationConfiguration. It does not call the targets, which may start later than this store.
+    pub(super) async fn set_event_rules(&self, settings: &BucketSettings, document: &[u8]) -> Result<Reply, S3Error> {
+        let (rules, before) = (notification::read(document)?, Rule::all_of(settings));
+        // Clients send all rules to remove one, so those of a target that has gone may stay.
+        let new: BTreeSet<_> =
+            rules.iter().filter(|rule| !before.contains(rule)).map(|rule| rule.target.clone()).collect();
+        if !new.is_empty() {
+            let catalog = self.current_catalog().await?;
+            let (reports, Backlogs { now, .. }) = self.read_targets().await?;
+            let is_known = |id: &TargetId| reports.iter().any(|report| report.id == *id && report.target.is_some());
+            if let Some(unknown) = new.iter().find(|id| !is_known(id)) {
+                return Err(notification::no_such_target(&unknown.arn()));
+            }
+            // The log gets the progress with the rules, so that the loss of their first events is noticed.
+            for id in new {
+                self.swap_progress(&id, None, progress_at(catalog, now)).await?;
+                self.host.state(|state| state.targets.latest.insert(id, now));
+            }
+        }
+        let text = (!rules.is_empty()).then(|| Rule::text_of(&rules));
+        self.set_setting_named(&settings.record.bucket, SETTING, text.as_deref()).await?;
+        Ok(answer::empty(200))
+    }
+}
+
+/// The progress of a target whose events before this time are delivered.
+fn progress_at(catalog: u64, time: WallTime) -> Progress {
+    let until = WallTime::from_millis(time.as_millis().saturating_sub(MARGIN.as_secs() * 1000));
+    Progress { catalog, until, gap: None, resend: None }
+}
+
+impl TargetReport {
+    /// As the calls of administration and `GET /cluster` show it. It has no secret.
+    #[must_use]
+    pub fn to_json(&self) -> Value {
+        let ((name, kind), time) = (self.id.name_and_kind(), |time| XmlTime(time).to_string());
+        let source = if self.is_stored { "stored" } else { self.target.as_ref().map_or("missing", |_| "variables") };
+        json!({
+            "id": self.id.to_string(), "name": name, "kind": kind, "arn": self.id.arn(), "source": source,
+            "address": self.target.as_ref().map(|target| &target.address),
+            "backlog": self.waiting(),
+            "oldest": self.backlog.map(|backlog| time(backlog.oldest)),
+            "error": self.error,
+            "gap": self.gap().map(|gap| json!({ "since": time(gap.since), "until": time(gap.until) })),
+            "resending": self.is_resending(),
+        })
+    }
+}

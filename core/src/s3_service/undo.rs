@@ -1,0 +1,179 @@
+//! Carries out an undo. The [catalog](crate::catalog::history) decides, and moves versions. This writes what needs a new blob.
+
+use alloc::format;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::auth::Client;
+use super::copy::head_only;
+use super::{Context, Request, Service, Settings, Source, answer};
+use crate::api_server::messages::versions::{NewVersion, VersionOperation};
+use crate::auth::access_key::Access;
+use crate::base::time::Instant;
+use crate::catalog::history::{Action, BucketId, KeyUndo, MAX_WINDOW, Window};
+use crate::catalog::{State, Stored, VersionRecord, query};
+use crate::http::conditions::Conditions;
+use crate::object::event::Cause;
+use crate::object::s3_properties::{ACL, ACL_IS_LOGGED, COMPLETED, UPLOAD};
+use crate::object::{Bucket, ObjectPath, Properties};
+use crate::s3::access::{Need, denied};
+use crate::s3::call::{BucketCall, S3Call};
+use crate::s3::error::{ErrorCode, S3Error};
+
+/// With this header, CreateBucket asks for a window of so many seconds in place of the default.
+pub const UNDO_HEADER: &str = "x-lode-undo";
+
+/// How many versions are written concurrently.
+const AT_A_TIME: usize = 16;
+
+/// For how long a client may repeat a request that has created a bucket, and has failed before it set the window.
+const REPEATED_WITHIN: Duration = Duration::from_secs(60);
+
+/// For how long a server remembers whether versions are kept. A full store refuses many requests.
+const REMEMBERED_FOR: Duration = Duration::from_secs(10);
+
+/// What belongs to one version, and not to its content.
+const NOT_COPIED: [&str; 6] =
+    [Properties::RETENTION, Properties::LEGAL_HOLD, Properties::VERSIONING, Properties::RETAGGED, UPLOAD, COMPLETED];
+
+/// Whether any bucket has kept versions, and when that was asked.
+#[derive(Default)]
+pub(super) struct HasKept(Option<(Instant, bool)>);
+
+impl Service {
+    /// Writes the versions and delete markers that these keys need. A key that was changed meanwhile becomes `Overtaken`.
+    pub(super) async fn finish_undo(
+        &self,
+        id: &BucketId,
+        keys: &mut [KeyUndo],
+        cause: &Arc<Cause>,
+    ) -> Result<(), S3Error> {
+        let needs_blob = |key: &&mut KeyUndo| matches!(key.action, Action::Copy { .. } | Action::Mark { .. });
+        let mut left: Vec<_> = keys.iter_mut().filter(needs_blob).collect();
+        if left.is_empty() {
+            return Ok(());
+        }
+        // With these settings, all content is shared.
+        let config = Arc::new(Settings { large_object_bytes: 1, ..Settings::clone(&self.config) });
+        let writer = Self { config, ..self.for_write(&id.bucket).await? };
+        for some in left.chunks_mut(AT_A_TIME) {
+            let writes: Vec<_> = some.iter().map(|key| writer.write_for_undo(id, key, cause)).collect();
+            let outcomes = join_all(writes).await;
+            for (key, outcome) in some.iter_mut().zip(outcomes) {
+                match outcome {
+                    Err(error) if matches!(error.status(), 404 | 409 | 412) => key.action = Action::Overtaken,
+                    outcome => outcome?,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn write_for_undo(&self, id: &BucketId, key: &KeyUndo, cause: &Arc<Cause>) -> Result<(), S3Error> {
+        let (Action::Copy { current, .. } | Action::Mark { current }) = &key.action else { return Ok(()) };
+        let conditions = Conditions::exactly(current.written, current.state.as_current()).caused_by(Arc::clone(cause));
+        let path = id.path(key.key.clone());
+        if let Action::Copy { from, .. } = &key.action {
+            return self.write_again(path, from, conditions).await;
+        }
+        answer::granted(self.host.ask(VersionOperation::MarkDeleted { path, conditions }).await).map(drop)
+    }
+
+    /// Shares the content of a version, and stores its blob again: that is a manifest then. A small encrypted object cannot be
+    /// shared, because parts have other keys. Its ciphertext is stored as it is, so no key is needed.
+    async fn write_again(&self, path: ObjectPath, from: &VersionRecord, conditions: Conditions) -> Result<(), S3Error> {
+        let (State::Object(old), version) = (&from.state, from.version) else { return Err(answer::unexpected()) };
+        let head = self.look_at(path.clone(), Some(version), head_only()).await?;
+        let head = self.share(&path, head).await?;
+        let (mut properties, extents) =
+            (old.metadata.properties().clone(), head.metadata.properties().get(Properties::PIECES));
+        let added = [(Properties::PIECES, extents), (ACL_IS_LOGGED, properties.get(ACL).map(|_| "1"))];
+        for (name, value) in NOT_COPIED.map(|name| (name, None)).into_iter().chain(added) {
+            properties.change(name, value).map_err(|_| ErrorCode::MetadataTooLarge)?;
+        }
+        let is_plain = extents.is_none() && !properties.is_encrypted();
+        let stored = Stored { metadata: old.metadata.clone().with_properties(properties), ..old.clone() };
+        let length_bytes = stored.blob_bytes();
+        let source = if is_plain {
+            Source::version(path.clone(), version, length_bytes)
+        } else {
+            Source::Manifest { path: path.clone(), version, length_bytes }
+        };
+        let Stored { content_type, metadata, .. } = stored;
+        let new = NewVersion { path, declared_bytes: Some(length_bytes), conditions, content_type, metadata };
+        let written = self.host.store(self.marked(new).await?, alloc::vec![source], Vec::new(), None).await;
+        answer::granted(written.response).map(drop).map_err(|error| {
+            if error.code() != ErrorCode::IncompleteBody {
+                return error;
+            }
+            S3Error::new(ErrorCode::ServiceUnavailable)
+                .with_message("An old version cannot be read now: see `lode status`.")
+        })
+    }
+
+    /// Checks an action of administration that a policy may limit to some buckets.
+    pub(super) fn check_right_on(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        bucket: &Bucket,
+        action: &'static str,
+    ) -> Result<(), S3Error> {
+        let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
+        let (need, context) = (Need::named(&call, bucket, action), self.policy_context(request, &request.head, client));
+        let grants = client.as_grants().ok_or(ErrorCode::AccessDenied)?;
+        grants.decide(&need, &context, |access| *access == Access::FULL).map(drop).map_err(denied)
+    }
+
+    /// The window for the bucket that this request creates.
+    pub(super) fn first_window(&self, cx: &Context<'_>, bucket: &Bucket) -> Result<Duration, S3Error> {
+        let Some(text) = cx.request.header(UNDO_HEADER) else { return Ok(self.config.default_undo) };
+        self.check_right_on(cx.request, cx.client, bucket, "admin:SetUndoWindow")?;
+        let length = text.parse().ok().map(Duration::from_secs).filter(|length| *length <= MAX_WINDOW);
+        let message = "The header x-lode-undo takes a number of seconds, up to 366 days.";
+        length.ok_or_else(|| S3Error::new(ErrorCode::InvalidArgument).with_message(message))
+    }
+
+    /// Gives a window to a bucket that a client has asked to create.
+    pub(super) async fn open_first_window(
+        &self,
+        bucket: &Bucket,
+        is_new: bool,
+        length: Duration,
+    ) -> Result<(), S3Error> {
+        if length.is_zero() {
+            return Ok(());
+        }
+        let there = self.current_settings(bucket).await?;
+        let is_repeated = there.size.is_some_and(|size| size.objects == 0)
+            && there.record.created.is_some_and(|created| self.host.time_of_day() < created + REPEATED_WITHIN);
+        if Window::of(&there).is_some() || !(is_new || is_repeated) {
+            return Ok(());
+        }
+        let set = self.query(query::history::set_window(bucket.clone(), length, false)).await;
+        self.forget_settings(bucket);
+        set.map(drop)
+    }
+
+    /// Adds to the error for a full store that kept versions take space, if they do.
+    pub(super) async fn naming_kept_versions(&self, error: S3Error) -> S3Error {
+        let now = self.host.now();
+        let known = self.host.state(|state| state.has_kept.0).filter(|(asked, _)| now < *asked + REMEMBERED_FOR);
+        let has_kept = if let Some((_, has_kept)) = known {
+            has_kept
+        } else {
+            let described = self.query_directly(query::history::describe()).await;
+            let has_kept = matches!(described, Ok(Ok((_, all))) if all.iter().any(|one| one.kept.versions > 0));
+            self.host.state(|state| state.has_kept.0 = Some((now, has_kept)));
+            has_kept
+        };
+        let message = format!(
+            "{}. Versions that are kept for undo take space, too: `lode catalog purge` on the server frees it.",
+            error.message().trim_end_matches('.')
+        );
+        if has_kept { error.with_message(message) } else { error }
+    }
+}

@@ -1,0 +1,185 @@
+//! Views: buckets as they were, under [names](crate::s3::view) that any S3 client can use.
+//!
+//! A client needs what it would need to read the bucket itself, and the right to read its history. Only
+//! [`Service::authorize_named`] leads from a name to a view. So websites and the plain interface never reach one.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::auth::Client;
+use super::buckets::no_such_bucket;
+use super::policy::Details;
+use super::settings::KnownSettings;
+use super::{Permit, Request, Service};
+use crate::auth::access_key::Access;
+use crate::base::time::{Instant, WallTime};
+use crate::catalog::history::History;
+use crate::catalog::query;
+use crate::object::Bucket;
+use crate::s3::access::{Need, READ_HISTORY, denied};
+use crate::s3::call::{BucketCall, ObjectCall, S3Call};
+use crate::s3::error::{ErrorCode, S3Error};
+use crate::s3::view::{ViewName, view_name};
+
+/// How many views are remembered.
+const VIEWS: usize = 64;
+
+/// The views that were found a moment ago, by their names.
+pub(super) type RememberedViews = BTreeMap<Bucket, (Instant, View)>;
+
+#[derive(Clone)]
+pub(super) struct View {
+    base: Bucket,
+    /// What the catalog is asked for.
+    pub(super) at: Bucket,
+    /// The last settings of the bucket, if it is deleted.
+    pub(super) former: Option<Arc<KnownSettings>>,
+}
+
+/// The bucket from which a call reads: that of the source, for a copy.
+const fn bucket_read_by(call: &mut S3Call) -> Option<&mut Bucket> {
+    match call {
+        S3Call::Object { call: ObjectCall::Copy(source) | ObjectCall::CopyPart { source, .. }, .. } => {
+            Some(&mut source.path.bucket)
+        }
+        S3Call::Object { path, call, .. } if !call.writes() => Some(&mut path.bucket),
+        S3Call::Bucket { bucket, call } if !call.writes() => Some(bucket),
+        S3Call::Object { .. } | S3Call::Bucket { .. } | S3Call::ListBuckets(_) => None,
+    }
+}
+
+/// The first and the last time at which a bucket can be viewed.
+fn span(history: &History, now: WallTime) -> Option<(WallTime, WallTime)> {
+    let window = history.window.as_ref()?;
+    let last = match window.deleted {
+        Some(deleted) => WallTime::from_millis(deleted.time.as_millis().saturating_sub(1)),
+        None => now.max(history.latest.unwrap_or(now)),
+    };
+    Some((window.since, last))
+}
+
+impl Service {
+    /// [Decides](Self::authorize) about a call that may name a view. If it does, it is about [`Bucket::at`] afterwards.
+    pub(super) async fn authorize_named(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        call: &mut S3Call,
+    ) -> Result<Permit, S3Error> {
+        let mut view = None;
+        if let Some(name) = bucket_read_by(call).filter(|name| ViewName::read(name).is_some()) {
+            view = Box::pin(self.find_view(request, client, name)).await?;
+            if let Some(view) = &view {
+                self.check_history_right(request, client, &view.base)?;
+                name.clone_from(&view.base);
+            }
+        }
+        let permit = self.check_call(request, client, call, Details::Head, view.as_ref()).await?;
+        if let Some((view, bucket)) = view.zip(bucket_read_by(call)) {
+            *bucket = view.at;
+        }
+        Ok(permit)
+    }
+
+    /// Checks the right to read what a bucket has held before. Neither the bucket's policy nor an ACL gives it.
+    pub(super) fn check_history_right(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        bucket: &Bucket,
+    ) -> Result<(), S3Error> {
+        let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
+        let need = Need::named(&call, bucket, READ_HISTORY);
+        let context = self.policy_context(request, &request.head, client);
+        let grants = client.as_grants().ok_or(ErrorCode::AccessDenied)?;
+        let decided = grants.decide(&need, &context, |access| *access == Access::FULL);
+        decided.map(drop).map_err(|why| denied(format!("The past of a bucket needs the right {READ_HISTORY}. {why}")))
+    }
+
+    /// Refuses to write to a view, or to create a bucket that would hide one.
+    pub(super) async fn refuse_view(&self, client: Client<'_>, name: &Bucket) -> Result<(), S3Error> {
+        if ViewName::read(name).is_none() {
+            return Ok(());
+        }
+        let named = Box::pin(self.histories_named(client, name)).await?;
+        let Some(history) = named.and_then(|(_, mut all)| all.pop()) else { return Ok(()) };
+        Err(denied(format!(
+            "{name} is a read-only view of the bucket {} at a point in time. Copy objects out of it, or use `lode undo`.",
+            history.id.bucket
+        )))
+    }
+
+    /// The name under which the client of this request knows the bucket that it is about.
+    pub(super) fn name_for_client(&self, request: &Request<'_>, bucket: &Bucket) -> Bucket {
+        let sent =
+            bucket.as_view().and_then(|_| S3Call::bucket_named_in(&request.head, &self.domains_of(request)).ok()?);
+        sent.unwrap_or_else(|| bucket.clone())
+    }
+
+    /// `None` if the name is that of no view.
+    async fn find_view(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        name: &Bucket,
+    ) -> Result<Option<View>, S3Error> {
+        let (asked, known) = (self.host.now(), self.host.state(|state| state.views.get(name).cloned()));
+        if let Some((_, view)) = known.filter(|(since, _)| asked < *since + self.config.settings_max_age) {
+            return Ok(Some(view));
+        }
+        let named = ViewName::read(name).zip(self.histories_named(client, name).await?);
+        let Some((ViewName { stem, time }, (now, all))) = named else { return Ok(None) };
+        let missing = |why| no_such_bucket(name).with_message(format!("The specified bucket does not exist. {why}."));
+        let Some(base) = all.first().map(|history| &history.id.bucket) else {
+            return Err(missing(format!("It is no view either, because no bucket {stem} has an undo window")));
+        };
+        let covers =
+            |history: &&History| span(history, now).is_some_and(|(first, last)| (first..=last).contains(&time));
+        let Some(history) = all.iter().rfind(covers) else {
+            self.check_history_right(request, client, base)?;
+            let spans = all.iter().rev().take(5).filter_map(|history| span(history, now));
+            let spans: Vec<_> = spans
+                .map(|(first, last)| format!("from {} to {}", view_name(base, first), view_name(base, last)))
+                .collect();
+            return Err(missing(format!("The views of {base} reach {}, in UTC", spans.join(", and "))));
+        };
+        let is_deleted = history.window.as_ref().is_some_and(|window| window.deleted.is_some());
+        let former =
+            history.settings.clone().filter(|_| is_deleted).map(|last| Arc::new(KnownSettings::new(last, None)));
+        let view = View { base: base.clone(), at: base.at(time), former };
+        self.host.state(|state| {
+            if state.views.len() >= VIEWS {
+                state.views.clear();
+            }
+            state.views.insert(name.clone(), (asked, view.clone()));
+        });
+        Ok(Some(view))
+    }
+
+    /// The time of the catalog, and the histories of the bucket that a view's name means. `None` if a real bucket has the name.
+    async fn histories_named(
+        &self,
+        client: Client<'_>,
+        name: &Bucket,
+    ) -> Result<Option<(WallTime, Vec<History>)>, S3Error> {
+        match self.settings(name).await {
+            Err(error) if error.code() == ErrorCode::NoSuchBucket => {}
+            real => return real.map(|_| None),
+        }
+        let meant = ViewName::read(name).filter(|_| client.0.is_some()).ok_or(ErrorCode::AccessDenied)?;
+        let Ok((now, mut all)) = self.query(query::history::describe()).await? else { return Ok(None) };
+        all.retain(|history| history.window.is_some() && meant.is_of(&history.id.bucket));
+        // A bucket that is named like the short form of an older one must not take over its views.
+        let oldest = all.iter().min_by_key(|history| history.id.created).map(|history| history.id.bucket.clone());
+        all.retain(|history| Some(&history.id.bucket) == oldest.as_ref());
+        Ok(Some((now, all)))
+    }
+}
+
+/// Forgets the views of a bucket that was changed or deleted.
+pub(super) fn forget(views: &mut RememberedViews, bucket: &Bucket) {
+    views.retain(|_, (_, view)| view.base != *bucket);
+}

@@ -1,0 +1,101 @@
+// An undo in a dialog: the plan, the question, and the progress.
+
+import { admin } from "../lib/admin.js";
+import { h, name, objectName } from "../lib/dom.js";
+import { counted, exactly, iso, number, sentence, size } from "../lib/format.js";
+import { dialog } from "../lib/forms.js";
+import { badge, notice, withCode } from "../lib/widgets.js";
+import { countIn, nothingToDo, offer } from "../objects/job.js";
+
+/** @typedef {{ key: string, action: keyof typeof ACTIONS, size: number | null, public: boolean }} Step */
+/** @typedef {{ plan: string, cursor: string | null, keys: Step[], notes?: string[], bucket?: { revives: boolean } }} Sheet */
+/** @typedef {{ bucket: string, prefix?: string, key?: string, by?: string }} Selection */
+
+/** Those with a reason leave the key as it is. */
+const ACTIONS = /** @type {const} */ ({
+  restore: { title: "Restore", tone: "good", about: "to the content of that moment", why: "" },
+  delete: { title: "Delete", tone: "bad", about: "that did not exist then", why: "" },
+  amend: { title: "Amend", tone: "busy", about: "whose older versions, tags or ACLs return", why: "" },
+  overtaken: { title: "Leave", tone: "warning", about: "that others have changed since", why: "Somebody has changed it since." },
+  blocked: {
+    title: "Leave",
+    tone: "warning",
+    about: "with a lock or a version in the way",
+    why: "A lock or a version is in the way.",
+  },
+  purged: { title: "Leave", tone: "warning", about: "whose old content is purged", why: "Its old content is purged." },
+});
+
+/** How many keys the plan names for each action. It counts all. */
+const NAMED = 100;
+
+/** @param {(cursor: string | undefined) => Promise<Sheet>} read */
+async function* stepsOf(read) {
+  for (let sheet = await read(undefined); ; sheet = await read(sheet.cursor)) {
+    yield sheet.keys;
+    if (!sheet.cursor) return;
+  }
+}
+
+/** @param {Selection} selection @param {number} to @param {() => void} done It is also called if only some are restored. */
+export async function undo(selection, to, done) {
+  const { bucket, prefix, key, by } = selection;
+  const shown = dialog(["Restore ", objectName(key || prefix || `all of ${bucket}`), "?"]);
+  const asked = { ...selection, to: iso(to) };
+  const groups = Object.entries(ACTIONS).map(([action, told]) => ({ action, ...told, count: 0, bytes: 0, named: h("ul") }));
+  let [first, exposed] = [/** @type {Sheet | undefined} */ (undefined), 0];
+  const plan = stepsOf(async (cursor) => {
+    /** @type {Sheet} */
+    const sheet = await admin("GET", "undo", { ...asked, cursor }, { signal: shown.signal });
+    first ??= sheet;
+    return sheet;
+  });
+  let left = await countIn(shown, plan, (step) => {
+    exposed += Number(step.public);
+    for (const group of groups.filter(({ action }) => action === step.action)) {
+      group.bytes += step.size ?? 0;
+      if (++group.count <= NAMED)
+        group.named.append(h("li", {}, objectName(step.key), " ", step.public && badge("Public", "warning")));
+    }
+  });
+  if (left === null) return;
+  const revives = first?.bucket?.revives;
+  if (!left && !revives) return nothingToDo(shown, by ? "They have changed nothing here since then." : "It is as it was then.");
+  const work = async (/** @type {import("../objects/job.js").Job} */ job) => {
+    job.total = left ?? 0;
+    const applied = stepsOf((cursor) => {
+      job.signal.throwIfAborted();
+      return job.send(() => admin("POST", "undo", { ...asked, cursor, plan: first?.plan }));
+    });
+    for await (const steps of applied) {
+      for (const { key, action } of steps) {
+        if (ACTIONS[action].why) job.fail(key, ACTIONS[action].why);
+        else job.done++;
+      }
+      left = job.total - job.done;
+    }
+    return `${revives ? `The bucket ${bucket} is back. ` : ""}The changes to ${counted(job.done, "object")} are undone.`;
+  };
+  const parts = groups.map(({ title, tone, about, count, bytes, named }) => {
+    const told = ` ${counted(count, "object")}${bytes ? ` (${size(bytes)})` : ""} ${about}`;
+    const keys = h("div", { class: "choices", tabindex: 0 }, named, count > NAMED && `and ${number(count - NAMED)} more`);
+    return count > 0 && h("details", { open: count <= 5 }, h("summary", {}, badge(title, tone), told), keys);
+  });
+  offer(
+    shown,
+    { submit: "Restore", verb: "restored", work, done },
+    h(
+      "p",
+      {},
+      "This undoes what ",
+      by ? h("strong", {}, name(by)) : "anybody",
+      " has changed since ",
+      h("strong", {}, exactly(to)),
+      ".",
+    ),
+    parts,
+    exposed > 0 && notice("warning", `${counted(exposed, "object becomes", "objects become")} public by an ACL.`),
+    first?.notes?.map((note) => notice("warning", withCode(sentence(note)))),
+    h("p", { class: "hint" }, "What it replaces or deletes is kept, so you can undo this, too."),
+  );
+}

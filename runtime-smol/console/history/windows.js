@@ -1,0 +1,123 @@
+// The undo windows of buckets: what they keep, and how they are changed.
+
+import { bucketPage } from "../lib/address.js";
+import { admin, may } from "../lib/admin.js";
+import { h } from "../lib/dom.js";
+import { counted, moment, size } from "../lib/format.js";
+import { count, field, form, select } from "../lib/forms.js";
+import { unless } from "../lib/s3.js";
+import { badge, button, card, notice, table, toast } from "../lib/widgets.js";
+
+/** @typedef {import("../app.js").Page} Page */
+/**
+ * @typedef {object} UndoWindow
+ * @property {string} bucket
+ * @property {string} created It tells buckets of one name apart.
+ * @property {number} seconds
+ * @property {string} since The earliest moment that can be restored.
+ * @property {{ seconds: number, at: string } | null} shorter
+ * @property {string | null} deleted
+ * @property {{ versions: number, bytes: number }} kept
+ */
+/** @typedef {{ now: string, default_seconds: number, windows: UndoWindow[] }} Windows */
+
+const DAY = 86400;
+const UNITS = { 1: "second", 60: "minute", 3600: "hour", [DAY]: "day" };
+
+/** The largest unit that tells a length exactly. @param {number} seconds */
+function unitOf(seconds) {
+  return /** @type {const} */ ([DAY, 3600, 60]).find((unit) => seconds % unit === 0) ?? 1;
+}
+
+/** @param {number} seconds */
+export function lengthOf(seconds) {
+  return counted(seconds / unitOf(seconds), UNITS[unitOf(seconds)]);
+}
+
+/** @param {UndoWindow} window */
+export function keptBy({ kept }) {
+  return `${size(kept.bytes)} in ${counted(kept.versions, "kept version")}`;
+}
+
+/** Null if the key may not know, or the catalog keeps no history. @param {{ bucket: string, signal?: AbortSignal }} of */
+export async function readWindows({ bucket, signal }) {
+  /** @type {Windows | null} */
+  const told = await unless(admin("GET", "undo-windows", { bucket: bucket || undefined }, { signal }), 403, 501);
+  return told && { ...told, windows: told.windows.filter(({ seconds }) => seconds > 0) };
+}
+
+/** What a question before a deletion says about the window, if there is one. @param {string} bucket */
+export async function undoPromise(bucket) {
+  const live = (await readWindows({ bucket }))?.windows.find(({ deleted }) => !deleted);
+  if (live?.shorter) return "The history of the bucket can undo this, but its window is being shortened.";
+  return live && `The history of the bucket can undo this for ${lengthOf(live.seconds)}.`;
+}
+
+/** @param {string} bucket @param {number} seconds */
+function setWindow(bucket, seconds) {
+  return admin("PUT", "set-undo-window", { bucket, seconds: String(seconds) });
+}
+
+/** The choice for a new bucket. That begins with the default, and cannot have less at once. @param {number} least Seconds. */
+export function windowOffer(least) {
+  const lengths = [least, DAY, 7 * DAY, 30 * DAY, 90 * DAY].filter((seconds) => seconds >= least);
+  const control = select(Object.fromEntries(lengths.map((seconds) => [seconds, seconds ? lengthOf(seconds) : "Off"])), "");
+  const hint = "For this long, every overwrite and deletion can be undone, also those of a stolen key. What is kept takes space.";
+  const save = async (/** @type {string} */ bucket) => Number(control.value) > least && setWindow(bucket, Number(control.value));
+  return { shown: field("Undo window", control, hint), save };
+}
+
+/** A thief would ask for a shorter window, so this stands above all else. @param {Page} page @param {UndoWindow} window */
+export function shortening({ session, refresh }, { bucket, seconds, shorter, deleted }) {
+  if (!shorter || deleted) return null;
+  const cancel = async () => {
+    await setWindow(bucket, seconds);
+    toast(`The undo window stays at ${lengthOf(seconds)}.`);
+    refresh();
+  };
+  const change = shorter.seconds ? `shrinks to ${lengthOf(shorter.seconds)}` : "ends";
+  const keep =
+    may(session, "SetUndoWindow") && button(`Keep ${lengthOf(seconds)}`, cancel, { kind: "small", about: `for ${bucket}` });
+  const title = h("strong", {}, `The undo window of ${bucket} ${change} on `, moment(shorter.at), ".");
+  return notice("warning", title, h("p", { class: "actions" }, "If nobody meant this, a key may be stolen.", keep));
+}
+
+/** @param {Page} page @param {UndoWindow | undefined} live */
+export function windowCard({ bucket, session, refresh }, live) {
+  const seconds = live?.seconds ?? 7 * DAY;
+  const length = count(String(seconds / unitOf(seconds)), { required: true });
+  const unit = select({ 1: "Seconds", 60: "Minutes", 3600: "Hours", [DAY]: "Days" }, String(unitOf(seconds)));
+  const save = async (/** @type {number} */ wanted) => {
+    await setWindow(bucket, wanted);
+    toast(live && wanted < seconds ? `This takes effect in ${lengthOf(seconds)}.` : "The undo window is saved.");
+    refresh();
+  };
+  const options = {
+    submit: live ? "Save the window" : "Turn undo on",
+    action: () => save(length.valueAsNumber * Number(unit.value)),
+    isLocked: !may(session, "SetUndoWindow"),
+    beside: live && live.shorter?.seconds !== 0 && button("Turn undo off", () => save(0)),
+  };
+  return card(
+    "Undo window",
+    { about: live && `${keptBy(live)}.`, actions: live ? badge(lengthOf(seconds), "good") : badge("Off") },
+    h("p", {}, "Within the window, every overwrite and deletion can be undone, also those of the root key."),
+    h("p", { class: "hint" }, "Shortening it, or turning it off, takes effect only when the present window has passed."),
+    form(options, h("div", { class: "columns" }, field("Keep changes for", length), field("Unit of the window", unit))),
+  );
+}
+
+/** @param {Page} page @param {UndoWindow[]} windows */
+export function deletedBuckets({ session }, windows) {
+  const rows = windows.flatMap(({ bucket, created, deleted, kept }) => {
+    const link = {
+      class: "button small",
+      href: bucketPage(bucket, "history", { created }),
+      "aria-label": `Bring back ${bucket}`,
+    };
+    const title = deleted && [h("strong", { class: "name" }, bucket), h("p", { class: "hint" }, "Deleted on ", moment(deleted))];
+    return title ? [[title, size(kept.bytes), may(session, "GetHistory") && h("a", link, "Bring back")]] : [];
+  });
+  const about = "They are kept until their undo window has passed.";
+  return rows.length > 0 && card("Deleted buckets", { about }, table([["Name"], ["Kept", "number"], ["", "tools"]], rows));
+}

@@ -1,0 +1,73 @@
+// The targets of events, and how far each is behind.
+
+import { admin } from "../lib/admin.js";
+import { h, name, patch } from "../lib/dom.js";
+import { counted, moment, sentence } from "../lib/format.js";
+import { isOperator, repeat } from "../lib/http.js";
+import { badge, button, card, empty, facts, heading, messageOf, notice, toast, withCode } from "../lib/widgets.js";
+
+/**
+ * @typedef {object} Target
+ * @property {string} id
+ * @property {string} arn
+ * @property {string | null} address
+ * @property {"stored" | "variables" | "missing"} source
+ * @property {number} backlog
+ * @property {string | null} oldest
+ * @property {string | null} error
+ * @property {{ since: string, until: string } | null} gap
+ * @property {boolean} resending
+ */
+
+/** @param {import("../app.js").Page} page */
+export async function open({ session, signal, show }) {
+  const shown = h("div", { class: "stack targets" });
+  const advice = "Lode tells webhooks and AMQP exchanges what happens in buckets. Name one with `lode target add`.";
+  const draw = async () => {
+    /** @type {{ targets: Target[] }} */
+    const { targets } = await admin("GET", "targets", {}, { signal });
+    const cards = targets.map((target) => targetCard(target, isOperator(session), draw));
+    patch(shown, cards.length ? cards : h("div", { class: "card" }, empty("bell", "No targets yet", withCode(advice))));
+  };
+  await draw();
+  repeat(2000, signal, () => draw().catch((error) => patch(shown, notice("bad", name(messageOf(error) ?? "")))));
+  show("Events", heading("Events"), shown);
+}
+
+/** @param {Target} target @param {boolean} mayAct @param {() => Promise<void>} changed */
+function targetCard({ id, arn, address, source, backlog, oldest, error, gap, resending }, mayAct, changed) {
+  const test = () => admin("POST", "test-target", { name: id }).then(() => toast([name(id), " has taken the test event."]));
+  const clear = () => admin("POST", "clear-target-gap", { name: id }).then(changed);
+  const [isMissing, tool] = [source === "missing", { kind: "small", key: id }];
+  const state =
+    error || isMissing
+      ? badge("Failing", "bad")
+      : backlog
+        ? badge("Sending", "busy")
+        : gap
+          ? badge("Gap", "warning")
+          : badge("Up to date", "good");
+  const missed = gap && [
+    h("strong", {}, "It may have missed events between ", moment(gap.since), " and ", moment(gap.until), "."),
+    h(
+      "p",
+      { class: "actions" },
+      `What was written then ${resending ? "is being" : "was"} announced again. Deletions cannot be.`,
+      mayAct && !resending && button("Dismiss", clear, { ...tool, about: `the gap of ${id}` }),
+    ),
+  ];
+  return card(
+    id,
+    {
+      about: address && name(address),
+      actions: [state, mayAct && !isMissing && button("Send a test event", test, { ...tool, about: `to ${id}` })],
+    },
+    facts([
+      ["Backlog", [counted(backlog, "event"), oldest && [", since ", moment(oldest)]]],
+      ["Last error", error && name(sentence(error))],
+      ["ARN", h("span", { class: "mono" }, arn)],
+    ]),
+    isMissing && notice("bad", "This server knows no such target. Add it again, or remove the rules that name it."),
+    missed && notice("warning", missed),
+  );
+}

@@ -1,0 +1,106 @@
+//! The connections to the targets of events. The core decides what is sent, and when.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use async_io::Timer;
+use http_types::Method;
+use lode_core::auth::openid::WebUrl;
+use lode_core::auth::target::{Endpoint, Exchange, Target, TargetId};
+use lode_core::base::address::ServerAddress;
+use smol::lock::OnceCell;
+
+use crate::bus::EventChannel;
+use crate::http::client::{ClientLimits, HttpClient, Request};
+use crate::tls::Trust;
+
+/// The longest answer of a webhook that is read, in order to keep its connection.
+const ANSWER_BYTES: usize = 64 << 10;
+
+/// Connections are closed after they were unused for this long, or up to twice as long.
+const IDLE: Duration = Duration::from_secs(60);
+
+/// The link to each target, and whether it was used lately.
+#[derive(Default)]
+pub(super) struct Links(Mutex<BTreeMap<TargetId, (Arc<Link>, bool)>>);
+
+/// All messages that wait for a connection share one attempt to make it.
+struct Link {
+    endpoint: Endpoint,
+    web: OnceCell<Result<(HttpClient, ServerAddress), String>>,
+    amqp: OnceCell<Result<EventChannel, String>>,
+}
+
+impl Links {
+    pub(super) async fn send(&self, target: &Target, body: String) -> Result<(), String> {
+        let link = self.link_to(target);
+        match &target.endpoint {
+            Endpoint::Webhook { url, authorization } => link.post(url, authorization.as_deref(), &body).await,
+            Endpoint::Amqp(exchange) => Box::pin(link.publish(exchange, &body)).await,
+        }
+    }
+
+    /// Never returns.
+    pub(super) async fn close_unused(&self) {
+        loop {
+            Timer::after(IDLE).await;
+            self.lock().retain(|_, (_, is_used)| std::mem::take(is_used));
+        }
+    }
+
+    fn link_to(&self, target: &Target) -> Arc<Link> {
+        let mut links = self.lock();
+        if let Some((link, is_used)) = links.get_mut(&target.id)
+            && link.endpoint == target.endpoint
+            && link.web.get().is_none_or(Result::is_ok)
+            && link.amqp.get().is_none_or(|channel| channel.as_ref().is_ok_and(EventChannel::is_open))
+        {
+            *is_used = true;
+            return Arc::clone(link);
+        }
+        let link = Arc::new(Link { endpoint: target.endpoint.clone(), web: OnceCell::new(), amqp: OnceCell::new() });
+        links.insert(target.id.clone(), (Arc::clone(&link), true));
+        link
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<TargetId, (Arc<Link>, bool)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Link {
+    async fn post(&self, url: &WebUrl, authorization: Option<&str>, body: &str) -> Result<(), String> {
+        let (client, address) = self.web.get_or_init(|| client_for(url)).await.as_ref()?;
+        let request = Request::new(Method::Post, &url.target).host(&url.authority).body(body.as_bytes()).repeatable();
+        let mut request = request.header("content-type", "application/json").header("user-agent", "lode");
+        if let Some(authorization) = authorization {
+            request = request.header("authorization", authorization);
+        }
+        let response = client.send(address, &request).await.map_err(|error| error.to_string())?;
+        let status = response.status();
+        _ = response.stall_limit(Duration::from_secs(1)).read_whole(ANSWER_BYTES).await;
+        match status {
+            200..=299 => Ok(()),
+            300..=399 => {
+                Err(format!("it answers with the redirect {status}, which is not followed: name the final URL"))
+            }
+            401 | 403 => Err(format!("it answers with the status {status}: check the token")),
+            _ => Err(format!("it answers with the status {status}")),
+        }
+    }
+
+    async fn publish(&self, exchange: &Exchange, body: &str) -> Result<(), String> {
+        self.amqp.get_or_init(|| EventChannel::open(exchange)).await.as_ref()?.publish(exchange, body).await
+    }
+}
+
+async fn client_for(url: &WebUrl) -> Result<(HttpClient, ServerAddress), String> {
+    let address = url.port().and_then(|port| format!("{}:{port}", url.host()).parse().ok());
+    let address = address.ok_or_else(|| format!("{} is no address of a server", url.authority))?;
+    let mut client = HttpClient::new(ClientLimits { connect: Duration::from_secs(10), ..ClientLimits::default() });
+    if url.is_secure {
+        client = client.tls(smol::unblock(Trust::of_system).await.map_err(|error| error.to_string())?);
+    }
+    Ok((client, address))
+}

@@ -1,0 +1,79 @@
+//! Publishes events to an exchange, and waits until the broker confirms each.
+
+use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, ExchangeDeclareOptions};
+use lapin::types::{AMQPValue, FieldTable};
+use lapin::{BasicProperties, Channel, Confirmation, Connection, ExchangeKind};
+use lode_core::auth::target::Exchange;
+use serde::Deserialize;
+
+use super::dial::{Socket, dial};
+use super::url::BusUrl;
+
+const PERSISTENT: u8 = 2;
+
+/// A connection for one target. Dropping it hangs up.
+pub(crate) struct EventChannel {
+    channel: Channel,
+    _connection: (Connection, Socket),
+}
+
+/// The members of a message that are also its headers, as from MinIO.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Subject {
+    event_name: String,
+    key: String,
+}
+
+impl EventChannel {
+    pub(crate) async fn open(exchange: &Exchange) -> Result<Self, String> {
+        let url = exchange.url.parse::<BusUrl>().map_err(|error| error.to_string())?;
+        let connection = dial(&url, fastrand::usize(..)).await.map_err(|error| error.to_string())?;
+        // An exchange that exists is used as it is. A refusal closes the channel, so each attempt has its own.
+        let channel = match channel_to(&connection.0, exchange, true).await {
+            Ok(channel) => channel,
+            Err(_) => channel_to(&connection.0, exchange, false).await.map_err(|error| error.to_string())?,
+        };
+        Ok(Self { channel, _connection: connection })
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.channel.status().connected()
+    }
+
+    pub(crate) async fn publish(&self, exchange: &Exchange, body: &str) -> Result<(), String> {
+        let (Subject { event_name, key }, mut headers) =
+            (serde_json::from_str(body).unwrap_or_default(), FieldTable::default());
+        for (name, value) in
+            [("minio-event", &*event_name), ("minio-bucket", key.split('/').next().unwrap_or_default())]
+        {
+            headers.insert(name.into(), AMQPValue::LongString(value.into()));
+        }
+        let properties = BasicProperties::default().with_content_type("application/json".into());
+        let properties = properties.with_delivery_mode(PERSISTENT).with_headers(headers);
+        // Otherwise the broker would confirm a message that no queue gets, and drop it.
+        let options = BasicPublishOptions { mandatory: true, immediate: false };
+        let (name, key) = (exchange.name.as_str().into(), exchange.routing_key.as_str().into());
+        let confirmed =
+            async { self.channel.basic_publish(name, key, options, body.as_bytes(), properties).await?.await };
+        match confirmed.await.map_err(|error| error.to_string())? {
+            Confirmation::Ack(None) => Ok(()),
+            Confirmation::Ack(Some(_)) => Err("no queue is bound to the exchange with this routing key".into()),
+            Confirmation::Nack(_) | Confirmation::NotRequested => {
+                Err("the broker refuses it; its queue may be full".into())
+            }
+        }
+    }
+}
+
+async fn channel_to(connection: &Connection, exchange: &Exchange, passive: bool) -> Result<Channel, lapin::Error> {
+    let channel = connection.create_channel().await?;
+    if !exchange.name.is_empty() {
+        let options =
+            ExchangeDeclareOptions { passive, durable: exchange.is_durable, ..ExchangeDeclareOptions::default() };
+        let kind = ExchangeKind::Custom(exchange.kind.clone());
+        channel.exchange_declare(exchange.name.as_str().into(), kind, options, FieldTable::default()).await?;
+    }
+    channel.confirm_select(ConfirmSelectOptions::default()).await?;
+    Ok(channel)
+}

@@ -1,0 +1,327 @@
+//! The tables of history, as the core reads and writes them.
+
+use std::ops::Bound;
+use std::sync::Arc;
+use std::time::Duration;
+
+use lode_core::base::time::WallTime;
+use lode_core::catalog::changes::Subject;
+use lode_core::catalog::history::{
+    BucketId, Clocks, EventQuery, Kept, KeptQuery, Keys, Neighbours, Row, Tables, Usage,
+};
+use lode_core::catalog::listing::Scan;
+use lode_core::catalog::{BucketSettings, CatalogAnswer, CatalogRequest, HeldBlob, State, VersionRecord, Versioning};
+use lode_core::object::event::{Cause, Event, EventKind, Source};
+use lode_core::object::{Bucket, Key, ObjectPath, Properties, Version};
+
+use super::statements as sql;
+use crate::catalog::postgres::at::At;
+use crate::catalog::postgres::bind::{self, StateColumns};
+use crate::catalog::postgres::error::DbError;
+use crate::catalog::postgres::row::{Reading, damaged, each};
+use crate::catalog::postgres::session::Statement;
+use crate::catalog::postgres::{bucket, change_log, remove, restore, settings, uploads};
+
+impl At<'_> {
+    async fn select<T>(
+        &mut self,
+        select: Statement<'_>,
+        read: fn(&Reading<'_>) -> Result<T, DbError>,
+    ) -> Result<Vec<T>, DbError> {
+        each(&self.session.rows(select).await?, read)
+    }
+}
+
+impl Tables for At<'_> {
+    async fn ask(&mut self, request: &CatalogRequest) -> Result<CatalogAnswer, DbError> {
+        if let CatalogRequest::Restore { versions } = request {
+            return restore::restore_held(self.session, versions).await;
+        }
+        let was_nested = self.session.nest(true);
+        let answer = change_log::unmarked(self.session, request, true).await;
+        self.session.nest(was_nested);
+        answer
+    }
+
+    async fn mark(&mut self, subject: Subject) -> Result<(), DbError> {
+        change_log::mark(self.session, &[subject]).await
+    }
+
+    async fn is_whole(&mut self) -> Result<bool, DbError> {
+        Ok(!self.session.rows(sqlx::query(sql::IS_WHOLE)).await?.is_empty())
+    }
+
+    async fn hold(&mut self, bucket: &Bucket) -> Result<(), DbError> {
+        bucket::hold(self.session, [bucket]).await
+    }
+
+    async fn clocks(&mut self) -> Result<Clocks, DbError> {
+        let row = self.session.row(sqlx::query(sql::CLOCKS)).await?;
+        let row = Reading(&row);
+        Ok(Clocks { sequence: number(&row, "last_value")?, ran: Duration::from_millis(number(&row, "ran")?) })
+    }
+
+    async fn note_ran(&mut self, ran: Duration) -> Result<(), DbError> {
+        self.session.rows(sqlx::query(sql::NOTE_RAN).bind(bind::millis(ran))).await.map(drop)
+    }
+
+    async fn next_sequence(&mut self) -> Result<u64, DbError> {
+        number(&Reading(&self.session.row(sqlx::query("SELECT lode.next_sequence()")).await?), "next_sequence")
+    }
+
+    async fn settings(&mut self, bucket: &Bucket) -> Result<Option<BucketSettings>, DbError> {
+        let CatalogAnswer::BucketSettings(found) = settings::read(self.session, bucket, false).await? else {
+            return Ok(None);
+        };
+        Ok(found.map(|settings| settings.with_size(None)))
+    }
+
+    async fn buckets_with_windows(&mut self) -> Result<Vec<Bucket>, DbError> {
+        self.select(sqlx::query(sql::WITH_WINDOWS), |row| row.text("bucket")).await
+    }
+
+    async fn deleted_buckets(&mut self, only: Option<&Bucket>) -> Result<Vec<(BucketId, String)>, DbError> {
+        let select = sqlx::query(sql::DELETED).bind(only.map(Bucket::as_str));
+        self.select(select, |row| Ok((read_id(row)?, row.get("settings")?))).await
+    }
+
+    async fn set_deleted_bucket(&mut self, id: &BucketId, text: Option<&str>) -> Result<(), DbError> {
+        self.session.rows(of_id(sql::SET_DELETED, id).bind(text)).await.map(drop)
+    }
+
+    async fn usage(&mut self) -> Result<Vec<(BucketId, Usage)>, DbError> {
+        let rows = self.session.rows(sqlx::query(sql::USAGE)).await?;
+        each(&rows, |row| {
+            Ok((read_id(row)?, Usage { versions: number(row, "versions")?, bytes: number(row, "bytes")? }))
+        })
+    }
+
+    async fn live(&mut self, path: &ObjectPath, only: Option<Version>) -> Result<Vec<Row>, DbError> {
+        let (select, only) =
+            (of_path(sql::LIVE[usize::from(self.session.is_writing())], path), only.map(bind::version));
+        self.select(select.bind(only.unwrap_or(0)).bind(only.unwrap_or(i64::MAX)), read_row).await
+    }
+
+    async fn neighbours(&mut self, path: &ObjectPath, version: Version) -> Result<Neighbours, DbError> {
+        let row = self.session.row(of_path(sql::NEIGHBOURS, path).bind(bind::version(version))).await?;
+        let read = |column| Reading(&row).optional_version(column);
+        Ok(Neighbours { below: read("below")?, above: read("above")?, last: read("last")? })
+    }
+
+    async fn remove(&mut self, path: &ObjectPath, version: Version) -> Result<(), DbError> {
+        let unlock = of_path(sql::UNLOCK, path).bind(bind::version(version));
+        for key in self.select(unlock, |row| Ok((row.get("id")?, row.get("revision")?))).await? {
+            remove::write(self.session, path, key, version).await?;
+        }
+        Ok(())
+    }
+
+    async fn use_number(&mut self, path: &ObjectPath, version: Version) -> Result<(), DbError> {
+        self.session.rows(of_path(sql::USE_NUMBER, path).bind(bind::version(version))).await.map(drop)
+    }
+
+    async fn keep(&mut self, Kept { id, row, gone }: &Kept) -> Result<(), DbError> {
+        let HeldBlob { path, record, holders, retired } = &row.held;
+        let mut columns = StateColumns::from(&record.state);
+        if row.is_null_marker {
+            columns.properties = Some(Properties::default().with_versioning(Some(Versioning::Suspended)).to_string());
+        }
+        let keep = of_id(sql::KEEP, id)
+            .bind(record.blob.to_string())
+            .bind(path.key.as_str())
+            .bind(bind::version(record.version))
+            .bind(millis(record.written))
+            .bind(millis(*gone))
+            .bind(columns.size_bytes)
+            .bind(columns.checksum)
+            .bind(columns.content_type)
+            .bind(columns.metadata_names)
+            .bind(columns.metadata_values)
+            .bind(columns.properties)
+            .bind(bind::texts(holders))
+            .bind(bind::texts(retired))
+            .bind(uploads::referred_to(&record.state));
+        self.session.rows(keep).await.map(drop)
+    }
+
+    async fn release(&mut self, kept: &Kept, as_garbage: bool) -> Result<(), DbError> {
+        let release = sqlx::query(sql::RELEASE).bind(kept.row.held.record.blob.to_string()).bind(as_garbage);
+        self.session.rows(release).await.map(drop)
+    }
+
+    async fn kept(&mut self, query: KeptQuery<'_>) -> Result<Vec<Kept>, DbError> {
+        let form = usize::from(self.session.is_writing());
+        let select = match query {
+            KeptQuery::Blobs(blobs) => sqlx::query(sql::KEPT_BLOBS[form]).bind(bind::ids(blobs)),
+            KeptQuery::Number(path, version) => of_path(sql::KEPT_NUMBER[form], path).bind(bind::version(version)),
+            KeptQuery::Around(id, key, at) => of_id(sql::KEPT_AROUND[form], id).bind(key.as_str()).bind(millis(at)),
+            KeptQuery::Gone { id, prefix: "", until, limit } => {
+                of_id(sql::KEPT_GONE, id).bind(millis(until)).bind(bind::limit(limit))
+            }
+            KeptQuery::Gone { id, prefix, until, limit } => {
+                of_prefix(sql::KEPT_GONE_IN_RANGE, id, prefix).bind(millis(until)).bind(bind::limit(limit))
+            }
+        };
+        self.select(select, |row| Ok(Kept { id: read_id(row)?, row: read_row(row)?, gone: row.time("gone")? })).await
+    }
+
+    async fn highest_kept(&mut self, id: &BucketId) -> Result<Option<Version>, DbError> {
+        Ok(self.select(of_id(sql::HIGHEST_KEPT, id), |row| row.version("version")).await?.pop())
+    }
+
+    async fn present(
+        &mut self,
+        id: &BucketId,
+        of_kept: bool,
+        scan: &Scan,
+        at: WallTime,
+    ) -> Result<Vec<(Key, VersionRecord)>, DbError> {
+        let select = of_scan(if of_kept { sql::PRESENT_KEPT } else { sql::PRESENT_LIVE }, id, scan);
+        self.select(select.bind(millis(at)), |row| Ok((row.text("key")?, row.record()?))).await
+    }
+
+    async fn add_event(&mut self, id: &BucketId, event: &Event) -> Result<(), DbError> {
+        let add = of_id(sql::ADD_EVENT, id)
+            .bind(event.path.key.as_str())
+            .bind(millis(event.time))
+            .bind(bind::number(event.sequence))
+            .bind(event.kind.as_str())
+            .bind(bind::version(event.version))
+            .bind(event.has_id)
+            .bind(event.content.map(|(size, _)| bind::number(size)))
+            .bind(event.content.map(|(_, tag)| tag.bare().to_string()))
+            .bind(event.cause.source.as_str())
+            .bind(&event.cause.user)
+            .bind(&event.cause.key)
+            .bind(&event.cause.address)
+            .bind(&event.old_value)
+            .bind(event.gone.map(millis));
+        self.session.rows(add).await.map(drop)
+    }
+
+    async fn events(&mut self, id: &BucketId, query: &EventQuery) -> Result<Vec<Event>, DbError> {
+        let select = match &query.keys {
+            Keys::One(key) => of_id(sql::EVENTS_OF_KEY, id).bind(key.as_str()),
+            Keys::Prefix(prefix) => of_prefix(sql::EVENTS_IN_RANGE, id, prefix),
+        };
+        let (time, sequence) =
+            query.before.map_or((i64::MAX, 0), |(time, number)| (millis(time), bind::number(number)));
+        let select = select.bind(millis(query.after)).bind(time).bind(sequence).bind(bind::limit(query.limit));
+        self.select(select, read_event).await
+    }
+
+    async fn last_change(&mut self, id: &BucketId, key: &Key) -> Result<Option<WallTime>, DbError> {
+        Ok(self.select(of_id(sql::LAST_CHANGE, id).bind(key.as_str()), |row| row.time("time")).await?.pop())
+    }
+
+    async fn amendments(&mut self, id: &BucketId, key: &Key, after: WallTime) -> Result<Vec<Event>, DbError> {
+        self.select(of_id(sql::AMENDMENTS, id).bind(key.as_str()).bind(millis(after)), read_event).await
+    }
+
+    async fn absences(
+        &mut self,
+        id: &BucketId,
+        key: &Key,
+        version: Version,
+    ) -> Result<Vec<(WallTime, WallTime)>, DbError> {
+        let select = of_id(sql::ABSENCES, id).bind(key.as_str()).bind(bind::version(version));
+        self.select(select, |row| Ok((row.time("gone")?, row.time("time")?))).await
+    }
+
+    async fn changed_keys(&mut self, id: &BucketId, scan: &Scan) -> Result<Vec<(Key, WallTime)>, DbError> {
+        self.select(of_scan(sql::CHANGED_KEYS, id, scan), |row| Ok((row.text("key")?, row.time("time")?))).await
+    }
+
+    async fn count_events(
+        &mut self,
+        id: &BucketId,
+        prefix: &str,
+        (after, until): (WallTime, WallTime),
+    ) -> Result<Vec<(EventKind, u64)>, DbError> {
+        let select = of_prefix(sql::COUNT_EVENTS, id, prefix).bind(millis(after)).bind(millis(until));
+        self.select(select, |row| Ok((read_kind(row)?, number(row, "count")?))).await
+    }
+
+    async fn first_event(
+        &mut self,
+        id: &BucketId,
+        until: WallTime,
+        ran: Duration,
+    ) -> Result<Option<WallTime>, DbError> {
+        let select = of_id(sql::FIRST_EVENT, id).bind(millis(until)).bind(bind::millis(ran));
+        Ok(self.select(select, |row| row.time("time")).await?.pop())
+    }
+
+    async fn drop_events(
+        &mut self,
+        id: &BucketId,
+        prefix: &str,
+        until: WallTime,
+        limit: usize,
+    ) -> Result<usize, DbError> {
+        let delete = of_prefix(sql::DROP_EVENTS, id, prefix).bind(millis(until)).bind(bind::limit(limit));
+        Reading(&self.session.row(delete).await?).count()
+    }
+}
+
+fn millis(time: WallTime) -> i64 {
+    bind::number(time.as_millis())
+}
+
+fn of_path(text: &'static str, path: &ObjectPath) -> Statement<'static> {
+    sqlx::query(text).bind(path.bucket.as_str()).bind(path.key.as_str())
+}
+
+fn of_id(text: &'static str, id: &BucketId) -> Statement<'static> {
+    sqlx::query(text).bind(id.bucket.as_str()).bind(millis(id.created))
+}
+
+fn of_scan(text: &'static str, id: &BucketId, scan: &Scan) -> Statement<'static> {
+    let (from, until) = bind::range(scan);
+    of_id(text, id).bind(from).bind(until).bind(bind::limit(scan.most))
+}
+
+/// The prefix decides whether to search by key or by time, so the statement is planned each time.
+fn of_prefix(text: &'static str, id: &BucketId, prefix: &str) -> Statement<'static> {
+    let until = prefix.to_owned() + &bind::behind_all_keys();
+    let (from, until) = bind::texts_between(&Bound::Included(prefix.to_owned()), Some(&until));
+    of_id(text, id).bind(from).bind(until).persistent(false)
+}
+
+fn number(row: &Reading<'_>, column: &str) -> Result<u64, DbError> {
+    u64::try_from(row.get::<i64>(column)?).map_err(|error| damaged(column, &error))
+}
+
+fn read_id(row: &Reading<'_>) -> Result<BucketId, DbError> {
+    Ok(BucketId { bucket: row.text("bucket")?, created: row.time("created")? })
+}
+
+fn read_row(row: &Reading<'_>) -> Result<Row, DbError> {
+    let held = row.held_blob()?;
+    let is_null_marker =
+        held.record.state == State::Tombstone && row.properties()?.versioning() == Some(Versioning::Suspended);
+    Ok(Row { held, is_null_marker })
+}
+
+fn read_kind(row: &Reading<'_>) -> Result<EventKind, DbError> {
+    EventKind::read(row.get("kind")?).ok_or_else(|| damaged("kind", &"there is no such event"))
+}
+
+fn read_event(row: &Reading<'_>) -> Result<Event, DbError> {
+    let is_object = row.get::<Option<i64>>("size_bytes")?.is_some();
+    let source = Source::read(row.get("source")?).unwrap_or_default();
+    let cause =
+        Cause { source, user: row.get("user_name")?, key: row.get("access_key")?, address: row.get("address")? };
+    Ok(Event {
+        path: ObjectPath { bucket: row.text("bucket")?, key: row.text("key")? },
+        time: row.time("time")?,
+        sequence: number(row, "sequence")?,
+        kind: read_kind(row)?,
+        version: row.version("version")?,
+        has_id: row.get("has_id")?,
+        content: if is_object { Some((number(row, "size_bytes")?, row.text("s3_tag")?)) } else { None },
+        cause: Arc::new(cause),
+        old_value: row.get("old_value")?,
+        gone: row.optional_time("gone")?,
+    })
+}

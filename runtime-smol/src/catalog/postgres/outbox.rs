@@ -1,0 +1,91 @@
+//! The tables of the [outbox].
+
+use lode_core::base::time::WallTime;
+use lode_core::catalog::CatalogAnswer;
+use lode_core::catalog::outbox::{self, Backlog, Entry, Listener, OutboxRequest, Tables};
+use lode_core::catalog::profile::Effect;
+use lode_core::object::Bucket;
+use sqlx::query;
+
+use super::at::At;
+use super::bind::{self, number};
+use super::error::DbError;
+use super::row::{Reading, each};
+use super::session::Session;
+
+const ENQUEUE: &str = "INSERT INTO lode.outbox VALUES ($1, $2, $3, $4)";
+const QUEUED: &str = "SELECT sequence, time, notice FROM lode.outbox WHERE queue = $1 ORDER BY sequence LIMIT $2";
+const EXCESS: &str = "
+    SELECT sequence, time FROM lode.outbox
+    WHERE queue = $1 AND sequence <= (SELECT sequence FROM lode.outbox WHERE queue = $1 ORDER BY sequence DESC LIMIT 1 OFFSET $2)
+    ORDER BY sequence LIMIT $3";
+/// `OFFSET 0` makes each range a search of the index, also in a plan that was made while the table was empty.
+const DEQUEUE: &str = "
+    DELETE FROM lode.outbox WHERE ctid = ANY (ARRAY(
+        SELECT o.place FROM unnest($2::bigint[], $3::bigint[]) AS r (low, high),
+        LATERAL (SELECT ctid AS place FROM lode.outbox WHERE queue = $1 AND sequence BETWEEN r.low AND r.high OFFSET 0) o))";
+const BACKLOGS: &str = "SELECT queue, count(*) AS events, min(time) AS oldest FROM lode.outbox GROUP BY queue";
+const LISTENERS: &str = "SELECT queue, bucket, until FROM lode.listeners WHERE $1::text IS NULL OR bucket IN ('', $1)";
+const LEAVE: &str = "DELETE FROM lode.listeners WHERE queue = $1 RETURNING bucket";
+const LISTEN: &str = "INSERT INTO lode.listeners SELECT unnest($1::text[]), $2, $3 ON CONFLICT DO NOTHING";
+
+pub(super) async fn answer(session: &mut Session, request: &OutboxRequest) -> Result<CatalogAnswer, DbError> {
+    if request.profile().0 != Effect::Reads {
+        session.begin().await?;
+    }
+    let mut tables = At::now(session).await?;
+    let now = tables.now;
+    let answer = outbox::answer(&mut tables, now, request).await?;
+    session.commit().await?;
+    Ok(answer)
+}
+
+fn number_in(row: &Reading<'_>, column: &str) -> Result<u64, DbError> {
+    row.get(column).map(i64::cast_unsigned)
+}
+
+impl Tables for At<'_> {
+    type Error = DbError;
+
+    async fn enqueue(&mut self, queue: &str, Entry { sequence, time, notice }: Entry) -> Result<(), DbError> {
+        let insert = query(ENQUEUE).bind(queue).bind(number(sequence)).bind(number(time.as_millis())).bind(notice);
+        self.session.write(insert).await.map(drop)
+    }
+
+    async fn queued(&mut self, queue: &str, limit: usize) -> Result<Vec<Entry>, DbError> {
+        let rows = self.session.rows(query(QUEUED).bind(queue).bind(bind::limit(limit))).await?;
+        each(&rows, |row| {
+            Ok(Entry { sequence: number_in(row, "sequence")?, time: row.time("time")?, notice: row.get("notice")? })
+        })
+    }
+
+    async fn excess(&mut self, queue: &str, keep: u64, limit: usize) -> Result<Vec<(u64, WallTime)>, DbError> {
+        let rows = self.session.rows(query(EXCESS).bind(queue).bind(number(keep)).bind(bind::limit(limit))).await?;
+        each(&rows, |row| Ok((number_in(row, "sequence")?, row.time("time")?)))
+    }
+
+    async fn dequeue(&mut self, queue: &str, ranges: &[(u64, u64)]) -> Result<(), DbError> {
+        let (low, high): (Vec<_>, Vec<_>) = ranges.iter().map(|(low, high)| (number(*low), number(*high))).unzip();
+        self.session.write(query(DEQUEUE).bind(queue).bind(low).bind(high)).await.map(drop)
+    }
+
+    async fn backlogs(&mut self) -> Result<Vec<(String, Backlog)>, DbError> {
+        let rows = self.session.rows(query(BACKLOGS)).await?;
+        each(&rows, |row| {
+            Ok((row.get("queue")?, Backlog { events: number_in(row, "events")?, oldest: row.time("oldest")? }))
+        })
+    }
+
+    async fn listeners(&mut self, bucket: Option<&Bucket>) -> Result<Vec<Listener>, DbError> {
+        let rows = self.session.rows(query(LISTENERS).bind(bucket.map(Bucket::as_str))).await?;
+        each(&rows, |row| {
+            Ok(Listener { queue: row.get("queue")?, bucket: row.get("bucket")?, until: row.time("until")? })
+        })
+    }
+
+    async fn set_listener(&mut self, queue: &str, buckets: &[&str], until: WallTime) -> Result<bool, DbError> {
+        let removed = self.session.write(query(LEAVE).bind(queue)).await?;
+        self.session.write(query(LISTEN).bind(buckets).bind(queue).bind(number(until.as_millis()))).await?;
+        Ok(!removed.is_empty())
+    }
+}

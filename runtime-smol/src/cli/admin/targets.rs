@@ -1,0 +1,56 @@
+//! `lode target`.
+
+use http_types::Method;
+use serde_json::{Value, json};
+
+use super::Admin;
+use crate::cli::table::{Cell, Table};
+use crate::startup::args::{NewTarget, TargetAction};
+use crate::startup::declared_file::secret_in;
+use crate::startup::failure::Failure;
+use crate::startup::name::for_people;
+use crate::startup::output::Output;
+
+/// Carries out the command.
+pub(in crate::cli) async fn run(action: &TargetAction, output: Output) -> Result<(), Failure> {
+    let admin = Admin::new(&action.common().cluster);
+    let (name, method, call, state) = match action {
+        TargetAction::Add(NewTarget { target, url, token_file, exchange, exchange_type, routing_key, queue_limit }) => {
+            let body = json!({
+                "url": if url == "-" { secret_in(url.as_ref())? } else { url.clone() },
+                "auth_token": token_file.as_deref().map(secret_in).transpose()?,
+                "exchange": exchange, "exchange_type": exchange_type, "routing_key": routing_key, "queue_limit": queue_limit,
+            });
+            let added = admin.call(Method::Put, "add-target", &[("name", &target.name)], &body.to_string()).await?;
+            return output.answer(&(text(&added["arn"]) + "\n"), &added);
+        }
+        TargetAction::List(_) => {
+            let all = admin.get("targets", &[]).await?;
+            return output.answer(&table(all["targets"].as_array().map_or(&[], Vec::as_slice)), &all);
+        }
+        TargetAction::Test(target) => (&target.name, Method::Post, "test-target", "has taken the test event"),
+        TargetAction::ClearGap(target) => (&target.name, Method::Post, "clear-target-gap", "has no gap now"),
+        TargetAction::Remove(target) => (&target.name, Method::Delete, "remove-target", "is removed"),
+    };
+    admin.call(method, call, &[("name", name)], "").await?;
+    output.done(&format!("the target {name} {state}\n"), &json!({ "name": name }))
+}
+
+/// The targets as a server lists them, for people.
+pub(in crate::cli) fn table(targets: &[Value]) -> String {
+    let mut table = Table::new(&["TARGET", "ADDRESS", "WAITING", "GAP SINCE", "LAST ERROR"]);
+    for target in targets {
+        table.row(vec![
+            Cell::left(text(&target["arn"])),
+            Cell::left(for_people(target["address"].as_str().unwrap_or("unknown"))),
+            Cell::right(target["backlog"].to_string()),
+            Cell::left(text(&target["gap"]["since"])),
+            Cell::left(text(&target["error"])),
+        ]);
+    }
+    table.render(false)
+}
+
+fn text(value: &Value) -> String {
+    for_people(value.as_str().unwrap_or_default())
+}

@@ -1,0 +1,159 @@
+//! `lode undo`.
+
+use std::collections::BTreeMap;
+
+use http_types::Method;
+use lode_core::s3::timestamp::Timestamp;
+use serde_json::{Value, json};
+
+use super::history::{Pages, items, text};
+use crate::cli::confirm::confirm;
+use crate::startup::args::{UndoArgs, WhichChanges};
+use crate::startup::failure::Failure;
+use crate::startup::local_time;
+use crate::startup::output::{Output, print, remark};
+use crate::startup::progress::{Counting, size};
+
+/// What an undo does to a key, and what that means. The first three change it.
+const ACTIONS: [(&str, &str); 6] = [
+    ("restore", "restored"),
+    ("delete", "deleted: did not exist then"),
+    ("amend", "given back older versions, tags or an ACL"),
+    ("overtaken", "left alone: somebody else has made a later change"),
+    ("blocked", "left alone: a locked version, or one with the same id, is in the way"),
+    ("purged", "left alone: the version of that time is purged"),
+];
+
+/// How many keys of each kind a summary names.
+const EXAMPLES: usize = 5;
+
+/// The pages of a plan or an undo together.
+#[derive(Default)]
+struct Tally {
+    /// The first page.
+    head: Value,
+    counts: BTreeMap<String, u64>,
+    examples: BTreeMap<String, Vec<Value>>,
+    notes: Vec<Value>,
+}
+
+/// Carries out the command.
+pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), Failure> {
+    let pages = |method| Pages::new(&args.common.cluster, (method, "undo"), &args.which);
+    let (mut plan, mut planning) = (Tally::default(), pages(Method::Get)?.with("to", Some(Timestamp(args.to))));
+    let bar = (!args.dry_run).then(|| Counting::without_end(output, "planning", "keys"));
+    while let Some(page) = planning.next().await? {
+        for key in items(&page["keys"]).filter(|_| args.dry_run) {
+            output.answer(&format!("{:9}  {}\n", text(&key["action"]), text(&key["key"])), key)?;
+        }
+        plan.add(page);
+        bar.iter().for_each(|bar| bar.done(plan.sum(&ACTIONS)));
+    }
+    drop(bar);
+    let (told, mut json) = (plan.as_plan(args), json!({ "to": plan.head["to"], "bucket": plan.head["bucket"] }));
+    (json["plan"], json["notes"], json["done"]) = (plan.to_json(), json!(plan.notes), Value::Null);
+    if plan.sum(&ACTIONS[..3]) == 0 && plan.head["bucket"]["revives"] != true {
+        return output.done(&(told + "There is nothing to undo.\n"), &json);
+    }
+    match (args.dry_run, args.yes) {
+        (true, _) => return output.answer(&told, &json),
+        (false, true) if output.is_json() => {}
+        (false, true) => output.done(&told, &json)?,
+        (false, false) => {
+            if output.is_json() {
+                remark(told.trim_end())
+            } else {
+                print(&told)?
+            }
+            confirm("Undo this?")?;
+        }
+    }
+
+    let mut applying =
+        pages(Method::Post)?.with("to", plan.head["to"].as_str()).with("plan", plan.head["plan"].as_str());
+    let (mut done, bar) = (Tally::default(), Counting::new(output, "undoing", plan.sum(&ACTIONS), "keys"));
+    let advise = |_: &Failure| {
+        bar.remark(&format!("A part may be done. To go on, repeat the command with --to {}", text(&json["to"])))
+    };
+    while let Some(page) = applying.next().await.inspect_err(advise)? {
+        done.add(page);
+        bar.done(done.sum(&ACTIONS));
+    }
+    drop(bar);
+    (json["done"], json["undo_to"]) = (done.to_json(), done.head["now"].clone());
+    let back = format!("lode undo {} --to {}", as_typed(&args.which), text(&json["undo_to"]));
+    output.done(&format!("Done:\n{}To undo this undo: {back}\n", done.lines(&ACTIONS[3..])), &json)
+}
+
+impl Tally {
+    fn add(&mut self, page: Value) {
+        for (name, count) in page["counts"].as_object().into_iter().flatten() {
+            *self.counts.entry(name.clone()).or_default() += count.as_u64().unwrap_or(0);
+        }
+        for key in items(&page["keys"]) {
+            for kind in key["action"].as_str().into_iter().chain((key["public"] == true).then_some("public")) {
+                let examples = self.examples.entry(kind.to_owned()).or_default();
+                examples.extend((examples.len() < EXAMPLES).then(|| key["key"].clone()));
+            }
+        }
+        for note in items(&page["notes"]) {
+            self.notes.extend((!self.notes.contains(note)).then(|| note.clone()));
+        }
+        if self.head.is_null() {
+            self.head = page;
+        }
+    }
+
+    fn count(&self, name: &str) -> u64 {
+        self.counts.get(name).copied().unwrap_or(0)
+    }
+
+    fn sum(&self, actions: &[(&str, &str)]) -> u64 {
+        actions.iter().map(|(name, _)| self.count(name)).sum()
+    }
+
+    fn to_json(&self) -> Value {
+        json!({ "counts": self.counts, "examples": self.examples })
+    }
+
+    fn as_plan(&self, args: &UndoArgs) -> String {
+        let [to, now] =
+            ["to", "now"].map(|name| text(&self.head[name]).parse().map_or(args.to, |Timestamp(time)| time));
+        let by = args.which.by.as_ref().map(|who| format!(" --by {}", quoted(who))).unwrap_or_default();
+        let mut told = format!("Plan for {}{by}, back to {}:\n", as_typed(&args.which), local_time::told(to, now));
+        told += &self.lines(if args.dry_run { &[] } else { &ACTIONS });
+        told.extend(self.notes.iter().map(|note| text(note) + "\n"));
+        told + &format!("S3 clients can read the bucket of that time as s3://{}\n", text(&self.head["bucket"]["view"]))
+    }
+
+    /// A line for each count, with examples of these actions and of what becomes public.
+    fn lines(&self, with_examples: &[(&str, &str)]) -> String {
+        let mut told = String::new();
+        for row @ (name, meaning) in ACTIONS.into_iter().chain([("public", "made PUBLIC by an ACL that returns")]) {
+            let count @ 1.. = self.count(name) else { continue };
+            let bytes = if name == "restore" { format!(", {}", size(self.count("bytes"))) } else { String::new() };
+            told += &format!("  {count} object{} {meaning}{bytes}\n", if count == 1 { "" } else { "s" });
+            if let Some(keys) = self.examples.get(name).filter(|_| name == "public" || with_examples.contains(&row)) {
+                told.extend(keys.iter().map(|key| format!("      {}\n", text(key))));
+                told.extend((count > keys.len() as u64).then_some("      … (--dry-run lists all)\n"));
+            }
+        }
+        told
+    }
+}
+
+fn as_typed(WhichChanges { folder: (bucket, prefix), exact, .. }: &WhichChanges) -> String {
+    quoted(&format!("s3://{bucket}{}{prefix}", if prefix.is_empty() { "" } else { "/" }))
+        + if *exact { " --exact" } else { "" }
+}
+
+/// One word for a shell, without control characters.
+fn quoted(word: &str) -> String {
+    if word.contains(char::is_control) {
+        format!("$'{}'", word.as_bytes().escape_ascii())
+    } else if word.chars().all(|one| one.is_alphanumeric() || "/:._-@".contains(one)) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}

@@ -1,0 +1,80 @@
+//! Arguments of `lode target`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use super::team::Common;
+
+/// Manage the webhooks and AMQP exchanges that get events
+///
+/// The rules of a bucket name a target by its ARN. Set them with `mc event add`, or any other S3 client.
+#[derive(Debug, Subcommand)]
+#[command(after_help = "\
+Examples:
+  lode target add thumbs https://example.com/hook --token-file token.txt
+  lode target add jobs amqp://lode:password@broker --exchange uploads
+  lode target test thumbs")]
+pub(crate) enum TargetAction {
+    /// Add a target and print its ARN. One that exists is replaced, and keeps its waiting events
+    Add(NewTarget),
+    /// Show all targets with their backlog, last error and gap
+    List(Common),
+    /// Send a test event, and wait until the target takes it
+    Test(OneTarget),
+    /// Stop reporting that a target may have missed events
+    ClearGap(OneTarget),
+    /// Remove a target that no bucket uses, and drop its waiting events
+    #[command(alias = "delete")]
+    Remove(OneTarget),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct OneTarget {
+    /// The name of the target
+    pub(crate) name: String,
+
+    #[command(flatten)]
+    pub(crate) common: Common,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct NewTarget {
+    #[command(flatten)]
+    pub(crate) target: OneTarget,
+
+    /// Its URL, with the scheme http, https, amqp or amqps; - reads it from standard input
+    pub(crate) url: String,
+
+    /// File with the bearer token of a webhook; - for standard input
+    #[arg(long, value_name = "FILE")]
+    pub(crate) token_file: Option<PathBuf>,
+
+    /// AMQP exchange, which is declared as durable if it is missing
+    #[arg(long, value_name = "NAME")]
+    pub(crate) exchange: Option<String>,
+
+    /// Type with which it is declared [default: fanout]
+    #[arg(long, value_name = "TYPE")]
+    pub(crate) exchange_type: Option<String>,
+
+    /// Routing key of all AMQP messages
+    #[arg(long, value_name = "KEY")]
+    pub(crate) routing_key: Option<String>,
+
+    /// How many events may wait; beyond that the oldest are dropped [default: 100000]
+    #[arg(long, value_name = "NUMBER")]
+    pub(crate) queue_limit: Option<std::num::NonZeroU64>,
+}
+
+impl TargetAction {
+    pub(crate) const fn common(&self) -> &Common {
+        match self {
+            Self::List(common) => common,
+            Self::Add(NewTarget { target, .. })
+            | Self::Test(target)
+            | Self::ClearGap(target)
+            | Self::Remove(target) => &target.common,
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! The targets of events, from MinIO's variables.
+
+use lode_core::auth::target::Target;
+
+/// Logs what [`Target::all_of`] has found. An invalid target does not stop the start, since earlier releases ignored it.
+pub(crate) fn logged(found: &[Result<Target, String>]) -> Vec<Target> {
+    for target in found {
+        match target {
+            Ok(Target { id, address, .. }) => tracing::info!(arn = id.arn(), address, "buckets can send events"),
+            Err(why) => tracing::warn!("{why}"),
+        }
+    }
+    found.iter().flatten().cloned().collect()
+}
