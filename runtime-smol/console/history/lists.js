@@ -97,11 +97,13 @@ export function changes(scope, [from, until], pick, signal) {
       button("Pick the moment before", () => pick(Date.parse(time) - 1), { icon: "clock", kind: "bare", about: plainName(key) }),
     ];
   };
+  // The server filters after it has read a page.
+  const limit = scope.by ? "250" : "15";
   return paged(async (start) => {
     /** @type {{ events: Change[], cursor: string | null }} */
     let page;
     do {
-      page = await admin("GET", "history", { ...scope, since: iso(from), until: iso(until), limit: "15", ...start }, { signal });
+      page = await admin("GET", "history", { ...scope, since: iso(from), until: iso(until), limit, ...start }, { signal });
       start = { cursor: page.cursor ?? undefined };
     } while (page.cursor && !page.events.length);
     const nothing = empty(

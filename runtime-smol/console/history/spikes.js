@@ -31,8 +31,8 @@ function outstanding({ columns, step }, kind, peak) {
 export async function justBefore(scope, counts, at, kind, signal) {
   const peak = counts.columns[at]?.[kind];
   if (!peak) return counts.from + at * counts.step;
-  // A client pauses between its batches, so a spike may have holes.
-  const [spike, reach] = [outstanding(counts, kind, peak), Math.ceil(5000 / counts.step)];
+  // A spike may have holes, most of all between batches of deletions.
+  const [spike, reach] = [outstanding(counts, kind, peak), Math.ceil((kind === "deletions" ? 5000 : 500) / counts.step)];
   for (let before = at - 1; before >= Math.max(at - reach, 0); before--) if (spike[before]) at = before;
   while (counts.step > 1) {
     const start = counts.from + at * counts.step;

@@ -44,10 +44,13 @@ export async function undo(selection, to, done) {
   const asked = { ...selection, to: iso(to) };
   const groups = Object.entries(ACTIONS).map(([action, told]) => ({ action, ...told, count: 0, bytes: 0, named: h("ul") }));
   let [first, exposed] = [/** @type {Sheet | undefined} */ (undefined), 0];
+  /** @type {Set<string>} */
+  const notes = new Set();
   const plan = stepsOf(async (cursor) => {
     /** @type {Sheet} */
     const sheet = await admin("GET", "undo", { ...asked, cursor }, { signal: shown.signal });
     first ??= sheet;
+    sheet.notes?.forEach((note) => notes.add(note));
     return sheet;
   });
   let left = await countIn(shown, plan, (step) => {
@@ -95,7 +98,7 @@ export async function undo(selection, to, done) {
     ),
     parts,
     exposed > 0 && notice("warning", `${counted(exposed, "object becomes", "objects become")} public by an ACL.`),
-    first?.notes?.map((note) => notice("warning", withCode(sentence(note)))),
+    [...notes].map((note) => notice("warning", withCode(sentence(note)))),
     h("p", { class: "hint" }, "What it replaces or deletes is kept, so you can undo this, too."),
   );
 }

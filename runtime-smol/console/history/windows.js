@@ -15,6 +15,7 @@ import { badge, button, card, notice, table, toast } from "../lib/widgets.js";
  * @property {string} created It tells buckets of one name apart.
  * @property {number} seconds
  * @property {string} since The earliest moment that can be restored.
+ * @property {string | null} latest The last change. It is in the future if the clock was set back.
  * @property {{ seconds: number, at: string } | null} shorter
  * @property {string | null} deleted
  * @property {{ versions: number, bytes: number }} kept
@@ -58,13 +59,18 @@ function setWindow(bucket, seconds) {
   return admin("PUT", "set-undo-window", { bucket, seconds: String(seconds) });
 }
 
-/** The choice for a new bucket. That begins with the default, and cannot have less at once. @param {number} least Seconds. */
-export function windowOffer(least) {
-  const lengths = [least, DAY, 7 * DAY, 30 * DAY, 90 * DAY].filter((seconds) => seconds >= least);
-  const control = select(Object.fromEntries(lengths.map((seconds) => [seconds, seconds ? lengthOf(seconds) : "Off"])), "");
+/** The choice for a new bucket. @param {number} usual The default, in seconds. */
+export function windowOffer(usual) {
+  const lengths = [0, usual, DAY, 7 * DAY, 30 * DAY, 90 * DAY];
+  const control = select(
+    Object.fromEntries(lengths.map((seconds) => [seconds, seconds ? lengthOf(seconds) : "Off"])),
+    String(usual),
+  );
   const hint = "For this long, every overwrite and deletion can be undone, also those of a stolen key. What is kept takes space.";
-  const save = async (/** @type {string} */ bucket) => Number(control.value) > least && setWindow(bucket, Number(control.value));
-  return { shown: field("Undo window", control, hint), save };
+  return {
+    shown: field("Undo window", control, hint),
+    headers: () => (Number(control.value) === usual ? null : { "x-lode-undo": control.value }),
+  };
 }
 
 /** A thief would ask for a shorter window, so this stands above all else. @param {Page} page @param {UndoWindow} window */
@@ -116,7 +122,7 @@ export function deletedBuckets({ session }, windows) {
       "aria-label": `Bring back ${bucket}`,
     };
     const title = deleted && [h("strong", { class: "name" }, bucket), h("p", { class: "hint" }, "Deleted on ", moment(deleted))];
-    return title ? [[title, size(kept.bytes), may(session, "GetHistory") && h("a", link, "Bring back")]] : [];
+    return title ? [[title, size(kept.bytes), may(session, "ReadHistory") && h("a", link, "Bring back")]] : [];
   });
   const about = "They are kept until their undo window has passed.";
   return rows.length > 0 && card("Deleted buckets", { about }, table([["Name"], ["Kept", "number"], ["", "tools"]], rows));

@@ -134,13 +134,14 @@ function createBucket(undo) {
     const bucket = control.value;
     // S3 answers 200 if the bucket exists, and the form would then change its settings.
     if (await unless(s3("HEAD", target(bucket)), 403, 404)) throw new Failure(409, "", "A bucket with this name exists already.");
-    await s3("PUT", target(bucket), { headers: locks.control.checked ? { "x-amz-bucket-object-lock-enabled": "true" } : {} });
+    await s3("PUT", target(bucket), {
+      headers: { ...(locks.control.checked && { "x-amz-bucket-object-lock-enabled": "true" }), ...undo?.headers() },
+    });
     if (versions.control.checked && !locks.control.checked) {
       await s3("PUT", target(bucket, "", { versioning: "" }), {
         body: "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
       });
     }
-    await undo?.save(bucket);
     location.assign(bucketPage(bucket));
   };
   ask({ title: "Create a bucket", submit: "Create", action }, shown, versions.shown, locks.shown, undo?.shown);

@@ -62,14 +62,18 @@ class History {
     this.page = page;
     this.window = window;
     this.start = Date.parse(window.since);
-    this.end = Math.max(window.deleted ? Date.parse(window.deleted) : now, this.start + 1);
+    this.end = Math.max(
+      window.deleted ? Date.parse(window.deleted) : now,
+      Date.parse(window.latest ?? window.since),
+      this.start + 1,
+    );
     /** @type {State} */
     this.state = { prefix: parameters.get("prefix") ?? "", by: parameters.get("by") ?? undefined, from, until, to, last };
   }
 
   get #scope() {
     const { bucket, deleted } = this.window;
-    return { bucket, prefix: this.state.prefix, at: deleted ? iso(this.end - 1) : undefined };
+    return { bucket, prefix: this.state.prefix, at: deleted ?? undefined };
   }
 
   /** @returns {[number, number]} */
