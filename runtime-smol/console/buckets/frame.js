@@ -52,7 +52,7 @@ async function openTabs({ bucket, session, signal }) {
     { ...tabs, versioning: read("versioning"), lock: read("object-lock"), encryption: read("encryption") },
     signal,
   );
-  const history = mayAdminister(session, "GetUndoWindow") && mayAdminister(session, "ReadHistory");
+  const history = mayAdminister(session, "ReadHistory");
   return { ...may, history, settings: versioning && lock && encryption };
 }
 

@@ -89,7 +89,7 @@ export class Timeline {
   /** @param {KeyboardEvent} event */
   #press(event) {
     const { from, step, columns } = this.counts;
-    const at = this.#cursor ?? columns.length;
+    const at = this.#cursor ?? (this.#picked ? this.#within((this.#picked - from) / step) : columns.length);
     const here = this.#within(at);
     const bars = columns.flatMap(({ writes, deletions }, index) => (writes + deletions ? [index] : []));
     /** @type {Record<string, number>} */

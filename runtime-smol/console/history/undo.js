@@ -63,7 +63,7 @@ export async function undo(selection, to, done) {
   });
   if (left === null) return;
   const revives = first?.bucket?.revives;
-  if (!left && !revives) return nothingToDo(shown, by ? "They have changed nothing here since then." : "It is as it was then.");
+  if (!left && !revives) return nothingToDo(shown, ["The history has nothing to undo here.", ...notes].join(" "));
   const work = async (/** @type {import("../objects/job.js").Job} */ job) => {
     job.total = left ?? 0;
     const applied = stepsOf((cursor) => {

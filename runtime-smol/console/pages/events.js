@@ -2,7 +2,7 @@
 
 import { admin } from "../lib/admin.js";
 import { h, name, patch } from "../lib/dom.js";
-import { counted, moment, sentence } from "../lib/format.js";
+import { counted, exactly, moment, sentence } from "../lib/format.js";
 import { isOperator, repeat } from "../lib/http.js";
 import { badge, button, card, empty, facts, heading, messageOf, notice, toast, withCode } from "../lib/widgets.js";
 
@@ -48,11 +48,11 @@ function targetCard({ id, arn, address, source, backlog, oldest, error, gap, res
           ? badge("Gap", "warning")
           : badge("Up to date", "good");
   const missed = gap && [
-    h("strong", {}, "It may have missed events between ", moment(gap.since), " and ", moment(gap.until), "."),
+    h("strong", {}, "It may have missed events of ", exactly(Date.parse(gap.since), Date.parse(gap.until)), "."),
     h(
       "p",
       { class: "actions" },
-      `What was written then ${resending ? "is being" : "was"} announced again. Deletions cannot be.`,
+      `What was written then ${resending ? "is being" : "was"} announced again. Deletions may be missing.`,
       mayAct && !resending && button("Dismiss", clear, { ...tool, about: `the gap of ${id}` }),
     ),
   ];
