@@ -223,9 +223,28 @@ class UndoTest(unittest.TestCase):
         self.assertEqual(cluster.content("photos"), before)
         self.assertEqual(cluster.s3.head_object(Bucket="photos", Key=min(before))["Metadata"], {"of": "ada"})
 
+    def test_a_restored_backup_gets_the_later_history_and_higher_sequences(self) -> None:
+        url = database("restored")
+        cluster = self.cluster(url)
+        cluster.bucket("photos", 3600)
+        cluster.fill("photos")
+        backup = subprocess.check_output(["pg_dump", "--schema=lode", "--format=custom", url])
+        before, then = cluster.fill("photos"), cluster.moment()
+        cluster.destroy("photos")
+        last = int(sql(url, "SELECT max(sequence) FROM lode.history"))
+        sql(url, "DROP SCHEMA lode CASCADE")
+        subprocess.run(["pg_restore", "--dbname", url], input=backup, check=True)
+        self.assertGreater(int(sql(url, "SELECT lode.next_sequence()")), last)
+        servers = [f"127.0.0.1:{cluster.base + offset}" for offset in (101, 102, 103)]
+        cluster.lode("catalog", "recover", "--catalog", url, "--data", *servers, variables=cluster.variables)
+        cluster.stop()
+        cluster.start()
+        cluster.undo("photos", then)
+        self.assertEqual(cluster.content("photos"), before)
+
     def end_all_and_go_back(self, cluster: Cluster) -> dict[str, bytes]:
         """Returns the objects of `photos`, which an undo has brought back."""
-        cluster.bucket("photos", 15)
+        cluster.bucket("photos", 3600)
         before, then = cluster.fill("photos"), cluster.moment()
         cluster.fill("photos")
         cluster.destroy("photos")
@@ -233,6 +252,8 @@ class UndoTest(unittest.TestCase):
         view = cluster.admin("GET", "view-name", bucket="photos", at=then)["name"]
         cluster.notify("photos", free_port())
         self.assertIn("still undo windows", cluster.go_back())
+        cluster.lode("catalog", "set-undo", "photos", "2s", "--yes", "--catalog", cluster.catalog)
+        until("nothing is kept", lambda: cluster.windows()[0]["kept"] == {"versions": 0, "bytes": 0})
         cluster.admin("PUT", "set-undo-window", bucket="photos", seconds=0)
         until("the window has passed", lambda: not cluster.windows())
         self.assertEqual(code_of(cluster.s3.list_objects_v2, Bucket=view), "NoSuchBucket")

@@ -21,7 +21,7 @@ use super::row::Reading;
 use super::session::Session;
 
 /// How many keys one transaction changes one by one. Other writers wait for it, and give up after a few seconds.
-pub(super) const KEYS_AT_A_TIME: usize = 100;
+pub(super) const KEYS_AT_A_TIME: usize = 50;
 
 /// A request, and who has made it.
 pub(super) type Caused<'a> = (&'a CatalogRequest, Option<&'a Arc<Cause>>);

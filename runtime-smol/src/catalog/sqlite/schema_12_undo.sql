@@ -5,7 +5,7 @@
 
 CREATE TEMPORARY TABLE undone_12 (
     schema INTEGER CONSTRAINT "this catalog does not have schema 12" CHECK (schema = 12),
-    windows INTEGER CONSTRAINT "there are still undo windows: end them with `lode bucket set --undo off`, and let them pass" CHECK (NOT windows),
+    windows INTEGER CONSTRAINT "there are still undo windows: end them with `lode catalog set-undo NAME off`" CHECK (NOT windows),
     kept INTEGER CONSTRAINT "versions or deleted buckets are still kept: let a server run until their windows have passed" CHECK (NOT kept),
     events INTEGER CONSTRAINT "there are still rules, targets or undelivered events: remove the rules, and then the targets" CHECK (NOT events)
 );

@@ -8,7 +8,7 @@ DO $$ BEGIN
         RAISE EXCEPTION 'this catalog does not have version 12';
     END IF;
     IF EXISTS (SELECT FROM lode.bucket_settings WHERE name = 'undo') THEN
-        RAISE EXCEPTION 'there are still undo windows: end them with `lode bucket set --undo off`, and let them pass';
+        RAISE EXCEPTION 'there are still undo windows: end them with `lode catalog set-undo NAME off`';
     END IF;
     IF EXISTS (TABLE lode.kept) OR EXISTS (TABLE lode.deleted_buckets) THEN
         RAISE EXCEPTION 'versions or deleted buckets are still kept: let a server run until their windows have passed';
