@@ -83,10 +83,11 @@ const REMOVE: &str = concat!(
     SELECT count(*) FROM key"
 );
 
-/// Locks a key on the same conditions.
+/// Locks a key on the same conditions, in the same order as a commit. `FOR UPDATE` checks the revision again after a wait.
 const LOCK_UNCHANGED: &str = "
     SELECT bucket, key FROM lode.keys k JOIN lode.buckets b USING (bucket)
-    WHERE k.id = $1 AND k.revision = $2 AND b.retention IS NOT DISTINCT FROM $3 FOR UPDATE OF k";
+    WHERE k.id = $1 AND k.revision = $2 AND b.retention IS NOT DISTINCT FROM $3
+        AND (SELECT lode.lock_key(bucket, key) FROM lode.keys WHERE id = $1) IS NOT NULL FOR UPDATE OF k";
 
 const GO_ON_AFTER: &str = "UPDATE lode.buckets_to_clear SET after = $2 WHERE bucket = $1";
 
