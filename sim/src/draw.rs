@@ -27,6 +27,7 @@ pub mod steady;
 mod strength;
 #[cfg(test)]
 mod tests;
+mod undo;
 mod uneven;
 mod workload;
 
@@ -48,8 +49,25 @@ const REST_US: u64 = 1_000;
 /// The plans of these seeds all have permanent faults.
 pub const LASTING_SEEDS: Range<u64> = 1_000_000_000_000..2_000_000_000_000;
 
+/// The plans of these seeds all have an undo window or events.
+pub const UNDO_SEEDS: Range<u64> = 2_000_000_000_000..3_000_000_000_000;
+
 #[must_use]
 pub fn from_seed(seed: u64) -> Plan {
+    let mut streams_seed = seed;
+    loop {
+        let mut plan = Plan { seed, ..without_undo(streams_seed) };
+        undo::add_to(&mut plan, &mut SeedStreams::new(streams_seed).stream("undo", 0));
+        if !UNDO_SEEDS.contains(&seed) || plan.history_actions().next().is_some() {
+            return plan;
+        }
+        streams_seed += UNDO_SEEDS.end - UNDO_SEEDS.start;
+    }
+}
+
+/// The plan of a seed before it may get an undo window and events.
+#[must_use]
+pub fn without_undo(seed: u64) -> Plan {
     let mut plan = without_codes(seed);
     codes::add_to(&mut plan, &mut SeedStreams::new(seed).stream("codes", 0));
     recoveries::add_to(&mut plan, &mut SeedStreams::new(seed).stream("recoveries", 0));

@@ -50,6 +50,7 @@ mod story;
 #[cfg(test)]
 mod tests;
 mod transfers;
+mod undo;
 mod upkeep;
 mod versions;
 
@@ -212,6 +213,9 @@ pub const ALL: &[Scenario] = &[
     lasting::LAGGING_STANDBY,
     recovery::TWICE,
     recovery::INTERRUPTED,
+    undo::RECOVERED,
+    undo::JUMP,
+    undo::GAP,
     s3::TWICE,
     s3::ABORTED,
     s3::REMOVED_MEANWHILE,

@@ -87,7 +87,7 @@ const RECOVERED_SEEDS: [u64; 25] = [
 fn seeds_that_once_failed_hold() {
     let uncoded = SEEDS.into_iter().chain(LASTING_SEEDS.map(|seed| 1_000_000_000_000 + seed));
     for plan in
-        uncoded.map(draw::without_codes).chain(CODED_SEEDS.into_iter().chain(RECOVERED_SEEDS).map(draw::from_seed))
+        uncoded.map(draw::without_codes).chain(CODED_SEEDS.into_iter().chain(RECOVERED_SEEDS).map(draw::without_undo))
     {
         let violations = run::run(&plan, Keep::Nothing).violations;
         assert!(violations.is_empty(), "seed {}: {violations:?}", plan.seed);

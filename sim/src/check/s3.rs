@@ -23,7 +23,8 @@ type Judgement = Option<Result<(), String>>;
 
 type Rule = fn(&Facts<'_>, &Call) -> Judgement;
 
-/// The name of each checker, and its rules. Only the first holds after the catalog was restored from a backup.
+/// The name of each checker, and its rules. Only the first holds after the catalog was restored from a backup, and for
+/// views.
 const CHECKERS: [(&str, &[Rule]); 6] = [
     ("s3_bodies", &[bodies::was_written, bodies::is_answered]),
     ("s3_writes", &[writes::is_current, writes::meets_condition, writes::listing_fits, writes::versions_stay]),
@@ -33,10 +34,11 @@ const CHECKERS: [(&str, &[Rule]); 6] = [
     ("s3_access", &[access::keys_work, access::policies_work, access::quotas_work]),
 ];
 
-/// If a recovery has changed something, all rules hold until then, and the first one for the whole run.
+/// If a recovery or an undo has changed something, all rules hold until then, and the first one for the whole run.
 pub(crate) fn verdicts(log: &Log) -> Vec<Verdict> {
     let Some(changed_at) = log.changed_at else { return judge(log) };
     let (mut before, mut whole) = (log.clone(), Log { is_set_back: true, ..log.clone() });
+    before.of_views.clear();
     before.calls.retain(|call| call.began.at <= changed_at);
     for call in before.calls.iter_mut().filter(|call| call.ended.at >= changed_at) {
         (call.ended, call.told) = (Moment::NEVER, Told::Unknown(String::new()));
@@ -52,7 +54,7 @@ fn judge(log: &Log) -> Vec<Verdict> {
     let facts = Facts::of(log);
     let judge = |(name, rules): &(&'static str, &[Rule])| {
         let mut verdict = Verdict::of(name);
-        for call in &log.calls {
+        for call in log.calls.iter().chain(log.of_views.iter().filter(|_| *name == CHECKERS[0].0)) {
             for judgement in rules.iter().filter_map(|rule| rule(&facts, call)) {
                 verdict.judged += 1;
                 if let Err(fault) = judgement {

@@ -51,7 +51,7 @@ fn kill_a_writer(plan: &mut Plan, source: &mut impl Source) {
 }
 
 /// Adds a fault, unless it collides with another one or ends too late.
-fn add(plan: &mut Plan, kind: FaultKind, from_us: u64, lasts_us: u64) {
+pub(super) fn add(plan: &mut Plan, kind: FaultKind, from_us: u64, lasts_us: u64) {
     let at = plan.faults.partition_point(|fault| fault.from_us <= from_us);
     plan.faults.insert(at, Fault { from_us, until_us: from_us + lasts_us, kind });
     if plan.faults.len() as u64 > MOST_FAULTS || validate(plan).is_err() {

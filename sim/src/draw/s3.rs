@@ -9,7 +9,7 @@ use crate::plan::{
 };
 
 /// The number of the first S3 client. Other clients have lower numbers.
-const FIRST_CLIENT: u64 = 100;
+pub(super) const FIRST_CLIENT: u64 = 100;
 
 /// How many operations there are at most, besides those of other clients.
 pub(super) const MOST_OPERATIONS: u64 = 32;
@@ -29,7 +29,7 @@ const ENDS: [UploadEnd; 10] = [
 
 /// A group of actions that a run has or lacks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Theme {
+pub(super) enum Theme {
     Puts,
     Reads,
     Uploads,
@@ -103,11 +103,11 @@ pub(super) fn draw<S: Streams>(
     (0..operations).map(draw_one).collect()
 }
 
-fn small(number: u64) -> u16 {
+pub(super) fn small(number: u64) -> u16 {
     u16::try_from(number).unwrap_or(1)
 }
 
-fn draw_action(source: &mut impl Source, theme: Theme, keys: &[u16], pause_us: u64) -> S3Action {
+pub(super) fn draw_action(source: &mut impl Source, theme: Theme, keys: &[u16], pause_us: u64) -> S3Action {
     let (flag, from) = (source.chance(500), source.among(keys).unwrap_or(1));
     let (parts, part_bytes) = (small(source.between(1, 4)), source.spread(16, COPIED_BYTES / 2));
     let end = source.among(&ENDS).unwrap_or(UploadEnd::Complete);
@@ -171,7 +171,7 @@ fn draw_action(source: &mut impl Source, theme: Theme, keys: &[u16], pause_us: u
 }
 
 /// Enables locks, lifecycle rules, or else versioning.
-fn draw_setting(source: &mut impl Source, theme: Theme, keys: &[u16]) -> S3Action {
+pub(super) fn draw_setting(source: &mut impl Source, theme: Theme, keys: &[u16]) -> S3Action {
     if theme == Theme::Locks {
         let default_is_compliance = source.odds(None, &[(150, Some(false)), (150, Some(true))]);
         return S3Action::Configure(BucketChange::Locks { default_is_compliance });

@@ -23,6 +23,8 @@ pub(crate) const DAY: Duration = Duration::from_secs(3);
 pub(crate) struct Log {
     /// In the order in which they began.
     pub(crate) calls: Vec<Call>,
+    /// The calls to views of a bucket.
+    pub(crate) of_views: Vec<Call>,
     /// When an API server got no answer from the catalog. It may then go on with what it knows from before.
     pub(crate) unanswered: Vec<(Node, Instant)>,
     /// How far the clock of the catalog may be wrong.
@@ -33,7 +35,7 @@ pub(crate) struct Log {
     pub(crate) has_lost_blobs: bool,
     /// Whether the catalog was restored from a backup.
     pub(crate) is_set_back: bool,
-    /// When a recovery first changed what S3 shows, by what it could not know.
+    /// When a recovery first changed what S3 shows, by what it could not know, or an undo did.
     pub(crate) changed_at: Option<Instant>,
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Condition;
+use super::{Condition, HistoryAction};
 
 /// The first object of the second bucket.
 pub(crate) const SECOND_BUCKET_FROM: u16 = 500;
@@ -145,6 +145,8 @@ pub enum BucketChange {
     PublicAccess {
         blocks: Option<bool>,
     },
+    /// Something about the undo window or the events of the first bucket.
+    History(HistoryAction),
 }
 
 /// The only lifecycle rule of a bucket. A day has 3 s. Rules are carried out in clusters with upkeep.
@@ -203,6 +205,10 @@ impl S3Action {
             | Self::UseKey
             | Self::RevokeKey { .. }
             | Self::Configure(BucketChange::Policy(_)) => 2 * COPIED_BYTES,
+            // An undo may copy each object.
+            Self::Configure(BucketChange::History(HistoryAction::Undo { .. } | HistoryAction::DeleteAndUndo)) => {
+                6 * COPIED_BYTES
+            }
             Self::Upload { parts, part_bytes, .. } => (parts as u64 + 2) * part_bytes + 4 * COPIED_BYTES,
             // A copy may be stored once more when the upload is completed.
             Self::UploadCopies { parts, part_bytes, .. } => 2 * (parts as u64 + 2) * part_bytes + 4 * COPIED_BYTES,
@@ -296,6 +302,7 @@ impl std::fmt::Display for S3Action {
             Self::SetAcl { .. } => f.write_str("changes the ACL of"),
             Self::Retain { .. } => f.write_str("changes the retention of"),
             Self::Hold { .. } => f.write_str("changes the legal hold of"),
+            Self::Configure(BucketChange::History(action)) => action.fmt(f),
             Self::Configure(_) => f.write_str("changes a setting of the bucket of"),
             Self::RecreateBucket { .. } => f.write_str("deletes and creates the bucket of"),
             Self::UseKey => f.write_str("uses a new access key to store"),

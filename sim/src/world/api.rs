@@ -112,6 +112,7 @@ impl World<'_> {
             *api = ApiNode { machine, ..ApiNode::default() };
         }
         self.begin_logging(node);
+        self.begin_history(node);
     }
 
     pub(crate) fn api_ends(&mut self, node: Node) {

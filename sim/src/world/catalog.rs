@@ -25,7 +25,7 @@ use lode_core::base::id::{Incarnation, OperationId};
 use lode_core::base::name::ObjectName;
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::model::Catalog;
-use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob};
+use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest, HeldBlob, history};
 use lode_core::object::{BlobId, Bucket, Description};
 use lode_core::redundancy::erasure::Settings;
 
@@ -305,6 +305,8 @@ impl World<'_> {
         }
         let before = matches!(what, CatalogRequest::ExpireTombstones { .. }).then(|| self.kept_blobs());
         let answer = self.look_into_catalog(what)?;
+        let (what, _) = history::unwrapped(what);
+        self.follow_history(what, &answer);
         self.note_transaction(what, &answer);
         if matches!(what, CatalogRequest::SetBucketSetting { .. } | CatalogRequest::DeleteBucket { .. }) {
             self.note_settings();
@@ -335,6 +337,7 @@ impl World<'_> {
         catalog.model = backup.clone();
         catalog.claims.values_mut().for_each(|claim| claim.released = true);
         self.note_settings();
+        self.forget_history();
         let after: BTreeSet<BlobId> = self.kept_blobs().iter().map(|held| held.record.blob).collect();
         let lost = before.difference(&after).count();
         if let Some(catalog) = &mut self.catalog {

@@ -18,10 +18,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::changes::{Subject, Watched};
 use lode_core::catalog::model::Catalog;
+use lode_core::catalog::profile::Effect;
 use lode_core::catalog::rebuild::FoundCopy;
 use lode_core::catalog::stale::CatalogId;
 use lode_core::catalog::upkeep::LeaseRequest;
-use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, LockRequest, State, VersionRecord};
+use lode_core::catalog::{CatalogAnswer, CatalogRequest, HeldBlob, LockRequest, State, VersionRecord, query};
 use lode_core::object::{BlobId, Bucket, ObjectPath, VersionLabel};
 
 use self::content::Content;
@@ -33,6 +34,7 @@ use crate::base::chance::Purpose;
 use crate::base::coverage::InnerPoint;
 use crate::base::node::Node;
 use crate::base::trace::MarkKind;
+use crate::history::s3_log::BUCKETS;
 use crate::history::survival::is_readable;
 use crate::history::{Committed, Gone, NameId, Recovered};
 use crate::plan::CatalogLoss;
@@ -98,6 +100,12 @@ impl Recoveries {
     }
 }
 
+/// Whether an undo window keeps the version with this blob.
+fn keeps(catalog: &mut Catalog, blob: BlobId) -> bool {
+    let (request, answer) = query::history::find_kept(vec![blob]).split();
+    matches!(answer.of(catalog.answer(WallTime::EPOCH, &request)), Ok(Ok(kept)) if !kept.is_empty())
+}
+
 impl World<'_> {
     pub(super) fn can_recover(&self) -> bool {
         let sets_clock = self.plan.faults.iter().any(|fault| fault.kind.kind() == Kind::WallClockStep);
@@ -155,8 +163,15 @@ impl World<'_> {
         let (Some(HeldBlob { path, record, .. }), Some(catalog)) = (&self.recoveries.damaged, &self.catalog) else {
             return false;
         };
+        if what.profile().effect == Effect::Reads {
+            return false;
+        }
         let (mut trial, now) = (catalog.model.clone(), self.catalog_wall());
+        let was_kept = keeps(&mut trial, record.blob);
         trial.answer(now, what);
+        if was_kept {
+            return !keeps(&mut trial, record.blob);
+        }
         let read = trial.answer(now, &CatalogRequest::Read { path: path.clone(), version: Some(record.version) });
         !matches!(read, CatalogAnswer::Found(Some(found)) if found.record == *record)
     }
@@ -195,7 +210,7 @@ impl World<'_> {
         stopped.iter().for_each(|node| self.ends(*node, End::Killed));
         let (mut disks, mut truth) = self.truth();
         // A removal of garbage that has begun ends before the disk is read, too.
-        let versions: BTreeSet<_> = truth.real.versions.values().flatten().map(|record| record.blob).collect();
+        let versions: BTreeSet<_> = truth.real.all().map(|(_, record)| record.blob).collect();
         disks.copies.retain(|copy| versions.contains(&copy.blob.split_shard().0) || !self.is_being_removed(copy));
         if backup.is_some() {
             truth.leave_out(self.recoveries.blurred.clone());
@@ -281,6 +296,9 @@ impl World<'_> {
         for path in paths.cloned().collect::<BTreeSet<_>>() {
             self.note_change(&path, real.of_key(&path), back.of_key(&path));
         }
+        let knows_bucket = !doubts.lacks_hidden && real.has_logged(&super::s3::parsed(BUCKETS[0]));
+        let knows_targets = !doubts.lacks_hidden && !real.has_unlogged_target(&back);
+        self.history_is_recovered(&|path| doubts.times(real, path), knows_bucket, knows_targets);
     }
 
     fn note_change(&mut self, path: &ObjectPath, real: &[VersionRecord], back: &[VersionRecord]) {
@@ -338,9 +356,13 @@ impl World<'_> {
     }
 
     pub(super) fn truth(&mut self) -> (Disks, Truth) {
-        let model = self.catalog.as_ref().map(|catalog| catalog.model.clone()).unwrap_or_default();
+        let mut model = self.catalog.as_ref().map(|catalog| catalog.model.clone()).unwrap_or_default();
+        let mut damaged = self.recoveries.damaged.clone();
+        let kept = damaged.take_if(|held| keeps(&mut model, held.record.blob)).map(|held| (held.path, held.record));
         let mut real = Content::of(model, self.catalog_wall());
-        if let Some(HeldBlob { path, record, .. }) = self.recoveries.damaged.clone() {
+        real.kept.extend(kept.filter(|kept| !real.kept.contains(kept)));
+        real.marked.retain(|subject| !self.is_told_by_successor(subject));
+        if let Some(HeldBlob { path, record, .. }) = damaged {
             let versions = real.versions.entry(path).or_default();
             if let Err(at) = versions.binary_search_by_key(&record.version, |other| other.version) {
                 versions.insert(at, record);
@@ -362,11 +384,12 @@ impl World<'_> {
         Truth { real, doubts }: &Truth,
     ) -> Option<Catalog> {
         let unlogged_backup = batches.is_empty().then(|| Content::of(catalog.clone(), self.catalog_wall()));
-        let recovered = self.recover(catalog, copies, batches);
-        let text = match &recovered {
+        let mut recovered = self.recover(catalog, copies, batches);
+        let text = match &mut recovered {
             Ok(_) if doubts.lacks_hidden => None,
             Ok(recovered) => {
                 let mut back = Content::of(recovered.clone(), self.catalog_wall());
+                self.check_views(case, recovered, Some(&|path| doubts.times(real, path)));
                 self.check_numbers(case, &back, doubts);
                 unlogged_backup.iter().for_each(|backup| back.drop_spared(backup, real, copies));
                 real.difference(&back, doubts, !batches.is_empty(), checker == "recovery_is_whole")

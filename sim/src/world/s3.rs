@@ -15,12 +15,13 @@ mod requests;
 mod responses;
 mod state;
 mod tasks;
+mod undo;
 mod users;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lode_core::api_server::messages::ApiResponse;
@@ -38,7 +39,7 @@ use lode_core::s3_service::{Host as _, Service};
 use self::client::{Client, Records};
 use self::ending::Ending;
 use self::host::Server;
-use self::http::Received;
+use self::http::{HttpResponse, Received};
 pub(crate) use self::http::{Sent, access_key as unsealed, parsed};
 use self::operator::Command;
 pub(in crate::world) use self::tasks::locked;
@@ -54,7 +55,7 @@ use crate::history::NameId;
 use crate::history::s3_log::is_user;
 use crate::history::s3_log::{Bytes, Call, DAY, Log, Signer, Told};
 use crate::plan::kind::Kind;
-use crate::plan::{Action, BodyFlaw, BucketChange, FaultKind, Operation, Plan, S3Action, Scope};
+use crate::plan::{Action, BodyFlaw, BucketChange, FaultKind, HistoryAction, Operation, Plan, S3Action, Scope};
 
 /// Everything about S3 in a world.
 #[derive(Default)]
@@ -67,6 +68,8 @@ pub(crate) struct S3World {
     handlers: BTreeMap<(Node, RequestId), u64>,
     open: BTreeMap<u64, OpenStep>,
     loggers: BTreeMap<Node, change_log::Logger>,
+    follower: undo::Follower,
+    targets: Arc<Mutex<undo::targets::Targets>>,
     ending: Ending,
 }
 
@@ -91,7 +94,10 @@ pub(super) fn with_short_days(plan: &Plan, mut config: ApiConfig) -> ApiConfig {
     let needs_passes = |operation: &Operation| {
         matches!(
             operation.action,
-            Action::S3(S3Action::Configure(BucketChange::Lifecycle(_)) | S3Action::RecreateBucket { .. })
+            Action::S3(
+                S3Action::Configure(BucketChange::Lifecycle(_) | BucketChange::History(HistoryAction::DeleteAndUndo))
+                    | S3Action::RecreateBucket { .. }
+            )
         )
     };
     if let Some(upkeep) = config.upkeep.as_mut().filter(|_| plan.operations.iter().any(needs_passes)) {
@@ -103,6 +109,16 @@ pub(super) fn with_short_days(plan: &Plan, mut config: ApiConfig) -> ApiConfig {
 impl World<'_> {
     /// A client begins what the plan wants it to do through S3.
     pub(crate) fn s3_client_acts(&mut self, operation: &Operation, action: S3Action) {
+        if let S3Action::Configure(BucketChange::History(action)) = action {
+            match action {
+                HistoryAction::Outage { seconds, how } => {
+                    locked(&self.s3.targets).outage = Some((how, self.now + Duration::from_secs(seconds.into())));
+                    return;
+                }
+                HistoryAction::View { .. } | HistoryAction::Undo { .. } => self.check_all_views(),
+                HistoryAction::Window { .. } | HistoryAction::DeleteAndUndo | HistoryAction::Notify => {}
+            }
+        }
         let client = self.s3_client(operation.server, operation.name, &operation.at_us.to_string());
         self.s3.tasks.spawn(operation.client, client.act(action));
         self.s3_goes_on();
@@ -127,6 +143,7 @@ impl World<'_> {
             signer: Signer::Root,
             chance: Rc::new(RefCell::new(stream(self.plan.seed, &format!("s3/{key}/{name}")))),
             is_last: false,
+            view: None,
         }
     }
 
@@ -139,7 +156,8 @@ impl World<'_> {
     pub(crate) fn take_s3_log(&self) -> Log {
         let has = |kind| self.plan.faults.iter().any(|fault| fault.kind.kind() == kind);
         let slowness = (!has(Kind::ClockPause)).then(|| 1 + u32::from(has(Kind::ClockDrift)));
-        let (is_set_back, changed_at) = (self.is_set_back(), self.recoveries.changed_s3);
+        let changed_at = self.recoveries.changed_s3.into_iter().chain(self.s3.follower.undone_at).min();
+        let is_set_back = self.is_set_back();
         Log { clock_error: self.clock_error(), slowness, is_set_back, changed_at, ..self.s3.records.log.take() }
     }
 
@@ -154,11 +172,13 @@ impl World<'_> {
         let is_answered = log.calls.iter().all(|call| !matches!(call.told, Told::Unknown(_)));
         let sets = |call: &Call| call.is_acknowledged() && matches!(call.asked, Asked::Set { .. });
         is_answered
+            && !self.is_marked_for_history(subject)
             && match subject {
                 Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } => {
                     *bucket != Bucket::objects() && log.calls.iter().any(sets)
                 }
                 Subject::Removal { path, .. } => path.bucket != Bucket::objects() && !sets_rules,
+                Subject::Kept { .. } => !sets_rules,
                 // Nor for the mark of a commit that a change of these settings has overtaken.
                 Subject::Version { .. } => !log.calls.iter().any(changes_commits),
                 Subject::VersionField { .. } | Subject::Deletion { .. } | Subject::Key(_) | Subject::Identity(_) => {
@@ -190,8 +210,16 @@ impl World<'_> {
     fn s3_server(&mut self, node: Node) -> (Arc<Server>, Rc<Service>) {
         let (seed, run, desk) = (self.plan.seed, self.process(node).run, &self.s3.tasks.desk);
         let start = || {
-            let server = Arc::new(Server::new(desk.clone(), stream(seed, &format!("s3/{node}/{run}"))));
-            let service = Service::new(Arc::<Server>::clone(&server), host::settings(seed));
+            let mut settings = host::settings(seed);
+            if self.plan.has_targets() {
+                settings.targets = undo::targets::all(seed);
+            }
+            let server = Arc::new(Server::new(
+                desk.clone(),
+                stream(seed, &format!("s3/{node}/{run}")),
+                Arc::clone(&self.s3.targets),
+            ));
+            let service = Service::new(Arc::<Server>::clone(&server), settings);
             (server, Rc::new(service))
         };
         self.s3.servers.entry(node).or_insert_with(start).clone()
@@ -205,6 +233,11 @@ impl World<'_> {
         let task = self.s3.tasks.spawn(node, async move {
             let response = match &*sent {
                 Sent::S3(request) => server.serve(&service, request, is_cut).await.map(Received::S3),
+                Sent::Admin(method, target) => {
+                    let (status, answer) = server.administer(&service, method, target, &[]).await;
+                    let (headers, body) = (Vec::new(), answer.to_string().into_bytes());
+                    Some(Received::S3(HttpResponse { status, headers, body, is_late: false }))
+                }
                 Sent::Operator(Command::Key(number, value)) if is_user(*number) => {
                     Some(Received::Operator(users::change(&server, &service, *number, value.as_ref()).await))
                 }
@@ -346,8 +379,8 @@ impl World<'_> {
         for point in self.s3.records.points.take() {
             self.hit(point);
         }
-        for (node, text) in self.s3.records.leaks.take() {
-            self.violated("s3_encryption", node, text);
+        for (checker, node, text) in self.s3.records.findings.take() {
+            self.violated(checker, node, text);
         }
         while let Some((node, step, order)) = self.s3.tasks.desk.next_order() {
             self.carry_out_s3(Party { node, run: self.run_of(node).unwrap_or(0) }, step, order);

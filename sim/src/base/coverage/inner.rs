@@ -43,4 +43,21 @@ inner_points! {
         CheckedS3GoingOn = "all rules of S3 hold across a recovery",
         CheckedDamage = "a server told of damage in the catalog",
     }
+    "undo": {
+        UndoViewCompared = "an earlier state found in a view",
+        UndoViewRecovered = "an earlier state found in a recovered catalog",
+        UndoViewRead = "an earlier object read through S3",
+        UndoRestored = "an undo gave a key its earlier state",
+        UndoAdded = "an undo added a version or a marker",
+        UndoAcrossRecovery = "an undo went back to before a recovery",
+        UndoRevived = "a deleted bucket came back",
+        UndoBeyondClock = "a change after the clock was set back",
+        UndoWindowPassed = "a kept version went after its window",
+    }
+    "events": {
+        EventDelivered = "an event delivered",
+        EventRepeated = "an event delivered again",
+        EventGivenUp = "an event missed in the gap of a full queue",
+        EventLostWithCatalog = "an event missed in a gap, with a recovery",
+    }
 }

@@ -203,6 +203,9 @@ impl World<'_> {
     }
 
     fn note_gone(&mut self, garbage: &Garbage) {
+        if self.is_kept_for_undo(garbage.blob) {
+            return;
+        }
         let (at, blob) = (self.now, self.blob_id(garbage.blob));
         self.mark(Node::Catalog, MarkKind::Version, || format!("blob {} is garbage", garbage.blob));
         if let Some(catalogued) = &mut self.history.catalog {

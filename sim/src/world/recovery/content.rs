@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use lode_core::auth::identity::{Identity, Name};
 use lode_core::base::time::WallTime;
 use lode_core::catalog::changes::{ChangeRequest, Subject};
+use lode_core::catalog::history::BucketId;
 use lode_core::catalog::model::Catalog;
 use lode_core::catalog::query;
 use lode_core::catalog::rebuild::FoundCopy;
@@ -21,6 +22,8 @@ use super::doubts::Doubts;
 #[derive(Debug, Default)]
 pub(in crate::world) struct Content {
     pub(super) versions: BTreeMap<ObjectPath, Vec<VersionRecord>>,
+    /// The versions that an undo window keeps.
+    pub(super) kept: Vec<(ObjectPath, VersionRecord)>,
     buckets: BTreeMap<Bucket, BucketSettings>,
     keys: BTreeMap<String, bool>,
     identities: BTreeMap<Name, Identity>,
@@ -33,6 +36,12 @@ impl Content {
         catalog.answer(now, &CatalogRequest::Clear { limit: usize::MAX });
         let (mut content, mut ask) = (Self::default(), |request| catalog.answer(now, &request));
         if let CatalogAnswer::Blobs(mut all) = ask(CatalogRequest::Blobs { on: None, after: None, limit: usize::MAX }) {
+            let (request, answer) =
+                query::history::find_kept(all.iter().map(|held| held.record.blob).collect()).split();
+            for kept in answer.of(ask(request)).into_iter().flatten().flatten() {
+                all.retain(|held| held.record.blob != kept.row.held.record.blob);
+                content.kept.push((kept.row.held.path, kept.row.held.record));
+            }
             all.sort_by_key(|held| held.record.version);
             all.into_iter().for_each(|held| content.versions.entry(held.path).or_default().push(held.record));
         }
@@ -80,6 +89,8 @@ impl Content {
                 Subject::Bucket(bucket) | Subject::BucketField { bucket, .. } | Subject::Deletion { bucket, .. } => {
                     _ = buckets.insert(bucket)
                 }
+                Subject::DeletedBucket(id) => _ = buckets.insert(id.bucket),
+                Subject::Kept { id, key, .. } => _ = paths.insert(id.path(key)),
                 Subject::Upload(id) => _ = uploads.insert(id),
                 Subject::Version { path, .. }
                 | Subject::VersionField { path, .. }
@@ -149,6 +160,28 @@ impl Content {
         }
     }
 
+    /// The live versions, and the kept ones.
+    pub(super) fn all(&self) -> impl Iterator<Item = (&ObjectPath, &VersionRecord)> {
+        let live = self.versions.iter().flat_map(|(path, all)| all.iter().map(move |record| (path, record)));
+        live.chain(self.kept.iter().map(|(path, record)| (path, record)))
+    }
+
+    /// Whether the log has all about the buckets of this name.
+    pub(super) fn has_logged(&self, name: &Bucket) -> bool {
+        !self.marked.iter().any(|subject| {
+            matches!(subject, Subject::Bucket(bucket)
+                | Subject::BucketField { bucket, .. }
+                | Subject::Deletion { bucket, .. }
+                | Subject::DeletedBucket(BucketId { bucket, .. }) if bucket == name)
+        })
+    }
+
+    /// Whether the log has never heard of a target of events.
+    pub(super) fn has_unlogged_target(&self, recovered: &Self) -> bool {
+        let is_lost = |name: &Name| name.as_target().is_some() && !recovered.identities.contains_key(name);
+        self.marked.iter().any(|subject| matches!(subject, Subject::Identity(name) if is_lost(name)))
+    }
+
     pub(super) fn of_key(&self, path: &ObjectPath) -> &[VersionRecord] {
         self.versions.get(path).map(Vec::as_slice).unwrap_or_default()
     }
@@ -170,7 +203,7 @@ impl Content {
 
     /// A part that an object needs, and that the recovered catalog lacks.
     fn missing_piece(&self, recovered: &Self) -> Option<String> {
-        let objects = recovered.versions.iter().filter(|(path, _)| !path.bucket.is_hidden()).flat_map(|(_, all)| all);
+        let objects = recovered.all().filter(|(path, _)| !path.bucket.is_hidden()).map(|(_, record)| record);
         let pieces = objects.filter_map(|record| match &record.state {
             State::Object(stored) => stored.metadata.properties().pieces(),
             State::Tombstone => None,

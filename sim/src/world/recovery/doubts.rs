@@ -1,6 +1,7 @@
 //! What a recovery cannot know. This follows from the disks and the faults, and not from what the log says about void blobs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use lode_core::base::time::WallTime;
@@ -38,6 +39,30 @@ impl Doubts {
     pub(super) fn may_swap(&self, earlier: BlobId, later: BlobId) -> bool {
         let times = self.stored.get(&earlier).zip(self.stored.get(&later));
         self.numbers.contains(&earlier) && times.is_some_and(|(earlier, later)| earlier.1 >= later.0)
+    }
+
+    /// The times at which a recovery cannot know the object of this key. It dates a version without a label by its copies.
+    pub(super) fn times(&self, real: &Content, of: &ObjectPath) -> Vec<RangeInclusive<WallTime>> {
+        let is_about = |subject: &Subject| {
+            matches!(subject, Subject::Kept { id, key, .. } if id.path(key.clone()) == *of)
+                || matches!(subject, Subject::Version { path, .. }
+                    | Subject::Removal { path, .. }
+                    | Subject::Sharing { path, .. } if path == of)
+        };
+        let own = || real.all().filter(|(path, _)| *path == of).map(|(_, record)| record);
+        let may_swap =
+            |one: &VersionRecord| own().any(|later| one.version < later.version && self.may_swap(one.blob, later.blob));
+        if self.lacks_hidden
+            || self.keys.iter().chain(self.blobs.values()).any(|path| path == of)
+            || !real.has_logged(&of.bucket)
+            || real.marked.iter().any(is_about)
+            || own().any(may_swap)
+        {
+            return vec![WallTime::EPOCH..=WallTime::from_millis(u64::MAX)];
+        }
+        let dated = own().filter(|record| self.numbers.contains(&record.blob));
+        let dated = dated.filter_map(|record| Some((record.written, self.stored.get(&record.blob)?)));
+        dated.map(|(written, (first, last))| written.min(*first)..=written.max(*last)).collect()
     }
 
     /// Whether a blob without a label fits a free number below a version with a label, which another has had. The disks do not
@@ -79,8 +104,7 @@ impl World<'_> {
             doubts.stored.extend(times.clone().min().zip(times.max()).map(|times| (*blob, times)));
         }
         let has_label = |copies: &[&FoundCopy]| copies.iter().any(|copy| copy.label.is_some());
-        for (path, record) in real.versions.iter().flat_map(|(path, all)| all.iter().map(move |record| (path, record)))
-        {
+        for (path, record) in real.all() {
             let copies = found.remove(&record.blob).unwrap_or_default();
             // A run that is settled through a damaged index calls this version void. Only a label outweighs that.
             let is_damaged = self.recoveries.ever_damaged.contains(&record.blob);

@@ -2,18 +2,23 @@
 //! failed for the moment, and then asks the next API server.
 
 mod actions;
+mod undo;
 mod uploads;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, RefCell, RefMut};
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
 use fastrand::Rng;
+use lode_core::base::time::{Instant, WallTime};
+use lode_core::object::Bucket;
 
 use super::encryption::Protection;
 use super::http::{Received, Sent};
 use super::tasks::{Desk, Order, Outcome};
+use super::undo::past::Past;
 use super::{requests, responses};
 use crate::base::coverage::InnerPoint;
 use crate::base::node::Node;
@@ -36,8 +41,15 @@ const LONGEST_PAUSE_US: u64 = 2_000_000;
 pub(super) struct Records {
     pub(super) log: RefCell<Log>,
     pub(super) points: RefCell<Vec<InnerPoint>>,
-    /// The servers that have sent an object for a wrong key.
-    pub(super) leaks: RefCell<Vec<(Node, String)>>,
+    /// The rules that clients have seen broken: the checker, the server, and a description.
+    pub(super) findings: RefCell<Vec<(&'static str, Node, String)>>,
+    pub(super) past: RefCell<Past>,
+    /// The time to which each undo goes, and until when it may change something.
+    undos: RefCell<BTreeMap<u64, (WallTime, Instant)>>,
+    /// Whether a call that is not in the log has got no answer.
+    pub(super) has_unanswered_calls: Cell<bool>,
+    /// Whether the catalog's clock is set, so that a server may refuse the time of a change as one in the future.
+    pub(super) may_be_future: Cell<bool>,
     counter: Cell<u64>,
 }
 
@@ -55,6 +67,8 @@ pub(super) struct Client {
     pub(super) chance: Rc<RefCell<Rng>>,
     /// Whether all faults are over.
     pub(super) is_last: bool,
+    /// The view that it reads instead of the bucket.
+    pub(super) view: Option<Bucket>,
 }
 
 impl Client {
@@ -105,7 +119,7 @@ impl Client {
         let Some(Received::S3(response)) = self.send(request).await else { return };
         if response.status < 300 {
             let text = format!("{asked:?} of k{} is answered for the key {wrong:?}", self.key);
-            self.records.leaks.borrow_mut().push((self.servers[0], text));
+            self.records.findings.borrow_mut().push(("s3_encryption", self.servers[0], text));
         } else if response.status == 403 {
             self.hit(InnerPoint::S3WrongKey);
         }
@@ -149,7 +163,10 @@ impl Client {
         if let Told::Entries(entries) = self.call(Asked::List { what, page }).await { Some(entries) } else { None }
     }
 
-    async fn send(&self, request: Sent) -> Option<Received> {
+    async fn send(&self, mut request: Sent) -> Option<Received> {
+        if let (Sent::S3(request), Some(view)) = (&mut request, &self.view) {
+            request.path = request.path.replacen(bucket_of(self.key), view.as_str(), 1);
+        }
         let patience = if self.is_last { LAST_PATIENCE } else { self.time(LONGEST_PATIENCE_US) };
         let outcome = self.desk.order(Order::Send { server: self.servers[0], request, patience }).await;
         if let Outcome::Http(received) = outcome { Some(received) } else { None }
@@ -158,14 +175,21 @@ impl Client {
     fn begin(&self, key: u16, asked: Asked) -> usize {
         let (server, signer, is_last) = (self.servers[0], self.signer, self.is_last);
         let (began, ended, told) = (self.moment(), Moment::NEVER, unanswered());
-        let calls = &mut self.records.log.borrow_mut().calls;
+        let mut calls = self.calls();
         calls.push(Call { server, signer, key, asked, began, ended, told, is_last });
         calls.len() - 1
     }
 
     fn end(&self, index: usize, told: Told) {
-        let call = &mut self.records.log.borrow_mut().calls[index];
+        let call = &mut self.calls()[index];
         (call.ended, call.told) = (self.moment(), told);
+    }
+
+    fn calls(&self) -> RefMut<'_, Vec<Call>> {
+        RefMut::map(
+            self.records.log.borrow_mut(),
+            |log| if self.view.is_some() { &mut log.of_views } else { &mut log.calls },
+        )
     }
 
     fn moment(&self) -> Moment {

@@ -72,6 +72,9 @@ impl World<'_> {
         let states = Rc::new(RefCell::new(Vec::new()));
         let read = Rc::clone(&states);
         self.s3.tasks.spawn(self.last_reader, async move {
+            for back in [2, 5] {
+                first.read_view(back).await;
+            }
             for client in [first].into_iter().chain(second) {
                 let state = read_state(&client, &keys).await;
                 read.borrow_mut().extend(state);
@@ -113,9 +116,11 @@ impl World<'_> {
                 self.violated("s3_same_everywhere", Node::Api(2), format!("it shows {other:?}, but api-1 {one:?}"));
             }
         }
-        // Dead parts stay for a while by the catalog's clock.
-        let is_cleared =
-            self.kept_up_since.is_some() && self.clock_error().is_zero() && self.recoveries.changed_s3.is_none();
+        // Dead parts stay for a while by the catalog's clock. A window may keep any of them.
+        let is_cleared = self.kept_up_since.is_some()
+            && self.clock_error().is_zero()
+            && self.recoveries.changed_s3.is_none()
+            && self.kept_for_undo().is_empty();
         match states.first().filter(|_| is_cleared) {
             Some(state) => {
                 let dead = dead_bodies(&log.calls, state).map(|body| self.s3.tasks.desk.number_of(body));

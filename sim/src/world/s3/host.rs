@@ -11,6 +11,7 @@ use fastrand::Rng;
 use lode_core::api_server::messages::ApiResponse;
 use lode_core::api_server::messages::versions::{NewVersion, VersionOperation};
 use lode_core::auth::access_key::AccessKey;
+use lode_core::auth::target::Target;
 use lode_core::base::checksum::Checksum;
 use lode_core::base::time::{Instant, WallTime};
 use lode_core::catalog::{CatalogAnswer, CatalogFailure, CatalogRequest};
@@ -30,6 +31,7 @@ use lode_core::s3_service::{
 use super::encryption;
 use super::http::{HttpRequest, HttpResponse, ROOT, access_key, parsed};
 use super::tasks::{Desk, Order, Outcome, locked};
+use super::undo::targets::Targets;
 use crate::history::s3_log::{Bytes, DAY};
 use crate::plan::COPIED_BYTES;
 use crate::world::checksum_of;
@@ -40,6 +42,7 @@ pub(super) struct Server {
     desk: Desk,
     state: Mutex<State>,
     chance: Mutex<Rng>,
+    targets: Arc<Mutex<Targets>>,
 }
 
 /// The settings of all API servers of a run. The sizes are so small that runs reach them.
@@ -59,8 +62,8 @@ pub(super) fn settings(seed: u64) -> Settings {
 }
 
 impl Server {
-    pub(super) fn new(desk: Desk, chance: Rng) -> Self {
-        Self { desk, state: Mutex::default(), chance: Mutex::new(chance) }
+    pub(super) fn new(desk: Desk, chance: Rng, targets: Arc<Mutex<Targets>>) -> Self {
+        Self { desk, state: Mutex::default(), chance: Mutex::new(chance), targets }
     }
 
     /// Handles a request, whose body may break off. `None` if the response breaks off.
@@ -213,6 +216,17 @@ impl Host for Server {
 
     fn seal_text(&self, text: String) -> BoxFuture<'_, Option<String>> {
         Box::pin(std::future::ready(Some(text)))
+    }
+
+    fn send_event<'a>(&'a self, target: &'a Target, body: String) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            // Events that are sent at the same time overtake each other.
+            self.sleep(Duration::from_millis(1 + self.random() % 20)).await;
+            let (takes, is_taken) =
+                locked(&self.targets).receive(self.desk.clocks().world, target.id.to_string(), &body, self.random());
+            self.sleep(takes).await;
+            if is_taken { Ok(()) } else { Err("it fails".to_owned()) }
+        })
     }
 
     fn blob_checksum(&self, content: &[u8]) -> Checksum {

@@ -23,6 +23,8 @@ const SECRET: &str = "the-secret-of-all-keys";
 pub(crate) enum Sent {
     S3(HttpRequest),
     Operator(Command),
+    /// The method and the target of a call of administration.
+    Admin(&'static str, String),
 }
 
 pub(super) enum Received {
@@ -93,6 +95,7 @@ impl fmt::Display for Sent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::S3(request) => write!(f, "{} {}", request.method, request.target()),
+            Self::Admin(method, target) => write!(f, "{method} {target}"),
             Self::Operator(command) => write!(f, "{command:?}"),
         }
     }
@@ -137,14 +140,24 @@ pub(super) fn date_of(time: WallTime) -> String {
     format!("{year}-{month:02}-{:02}T{hour:02}:{minute:02}:{second:02}Z", day + 1)
 }
 
+/// The same with milliseconds.
+pub(super) fn exact_date_of(time: WallTime) -> String {
+    date_of(time).replace('Z', &format!(".{:03}Z", time.as_millis() % 1000))
+}
+
 /// How long after the beginning of the run this date is, in whole seconds.
 pub(super) fn since_start(date: &str) -> Option<Duration> {
+    Some(Duration::from_secs(time_of(date)?.as_millis().saturating_sub(wall_time(0).as_millis()) / 1000))
+}
+
+/// Reads a date with or without milliseconds.
+pub(super) fn time_of(date: &str) -> Option<WallTime> {
     let mut numbers = date.split(|sign: char| !sign.is_ascii_digit()).map(|number| number.parse::<u64>().ok());
     let mut next = || numbers.next().flatten();
     let month = (next()?, next()?);
     let before: u64 = months().take_while(|(_, year, number)| (*year, *number) < month).map(|(days, ..)| days).sum();
     let seconds = (before + next()?.checked_sub(1)?) * 86_400 + next()? * 3600 + next()? * 60 + next()?;
-    Some(Duration::from_secs(seconds.saturating_sub(wall_time(0).as_millis() / 1000)))
+    Some(WallTime::from_millis(seconds * 1000 + next().unwrap_or(0)))
 }
 
 #[cfg(test)]

@@ -95,6 +95,13 @@ pub(super) fn delete_objects(key: u16, objects: &[(u16, Option<String>)], bypass
     Sent::S3(request.bypassing(bypasses).text(element("Delete", objects.collect::<String>())))
 }
 
+/// Sets the rules for the events of the first bucket.
+pub(super) fn notify(rules: String) -> Sent {
+    Sent::S3(
+        HttpRequest::new("PUT", format!("/{}", bucket_of(0)), Signer::Root, 0).query("notification", "").text(rules),
+    )
+}
+
 fn path_of(key: u16) -> String {
     format!("/{}/{}", bucket_of(key), name_of(key))
 }

@@ -1,7 +1,7 @@
 //! A deterministic executor. A task gives the world an [`Order`], and goes on when the world has its [`Outcome`]. Tasks
 //! run in the order in which they were woken.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
@@ -197,6 +197,7 @@ struct Task {
 pub(super) struct Tasks {
     pub(super) desk: Desk,
     running: BTreeMap<u64, Task>,
+    endless: BTreeSet<u64>,
     next: u64,
 }
 
@@ -208,6 +209,16 @@ impl Tasks {
         waker.wake_by_ref();
         self.running.insert(self.next, Task { node, waker, future: Box::pin(future) });
         self.next
+    }
+
+    /// For a task that runs as long as its server.
+    pub(super) fn spawn_endless(&mut self, node: Node, future: impl Future<Output = ()> + 'static) {
+        let number = self.spawn(node, future);
+        self.endless.insert(number);
+    }
+
+    pub(super) fn cancel_endless(&mut self) {
+        self.running.retain(|number, _| !self.endless.contains(number));
     }
 
     /// The next task that can go on, and its node.
@@ -233,8 +244,9 @@ impl Tasks {
         self.running.contains_key(&number)
     }
 
+    /// Endless tasks do not count.
     pub(super) fn is_empty(&self) -> bool {
-        self.running.is_empty()
+        self.running.keys().all(|number| self.endless.contains(number))
     }
 }
 

@@ -150,6 +150,7 @@ impl Client {
                 self.set(Facet::Ownership, Value::Off).await;
                 (Facet::BucketAcl, if is_public { Value::On } else { Value::Unset })
             }
+            BucketChange::History(action) => return self.act_on_history(action).await,
             BucketChange::Lifecycle(rule) => (Facet::Lifecycle, rule.map_or(Value::Unset, Value::Rule)),
             BucketChange::Policy(policy) => (Facet::Policy, policy.map_or(Value::Unset, Value::Policy)),
             BucketChange::Quota { bytes } => (Facet::Quota, bytes.map_or(Value::Unset, Value::Number)),
@@ -170,13 +171,17 @@ impl Client {
     async fn recreate_bucket(&self, has_locks: bool) {
         // Sometimes the bucket is not emptied, and must stay.
         if self.number(0..=3) > 0 {
-            let listed = self.list(Listing::Versions).await.unwrap_or_default();
-            let all: Vec<_> = listed.into_iter().map(|entry| (entry.key, Some(entry.id))).collect();
-            self.delete_objects(&all, true).await;
+            self.empty_bucket().await;
         }
         self.change(Point::S3BucketDeleted, || Asked::DeleteBucket).await;
         self.pause(super::LONGEST_PAUSE_US / 10).await;
         self.insist(|| Asked::CreateBucket { has_locks }).await;
+    }
+
+    pub(super) async fn empty_bucket(&self) {
+        let listed = self.list(Listing::Versions).await.unwrap_or_default();
+        let all: Vec<_> = listed.into_iter().map(|entry| (entry.key, Some(entry.id))).collect();
+        self.delete_objects(&all, true).await;
     }
 
     async fn use_key(&self) {
