@@ -20,7 +20,7 @@ use futures::future::BoxFuture;
 pub use embedded::EmbeddedBus;
 pub use limits::{MAX_BODY_BYTES, MAX_HEADERS_BYTES, MAX_PRIVATE_ROUTES};
 pub use link::{BusLink, DroppedMessages, EventSink};
-pub(crate) use rabbit::EventChannel;
+pub(crate) use rabbit::EventPublisher;
 pub use rabbit::{BusUrl, BusUrlError, RabbitBus};
 
 /// The exchange for heartbeats.

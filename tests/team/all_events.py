@@ -160,6 +160,7 @@ class Events(unittest.TestCase):
     def test_rabbitmq_gets_all_events_through_its_restart(self) -> None:
         broker = Broker(self)
         settings = {"ENABLE": "on", "URL": broker.url, "EXCHANGE": "e", "EXCHANGE_TYPE": "direct", "ROUTING_KEY": "k", "DURABLE": "on"}
+        settings["AUTO_DELETED"] = "on"
         store = self.start(variables={f"MINIO_NOTIFY_AMQP_{name}": value for name, value in settings.items()})
         store.lode("target", "add", "wrong", broker.url.replace(":guest", ":s3cret"), "--exchange", "e")
         self.assertIn("correct the user and the password", store.lode("target", "test", "wrong", status=1))
@@ -167,6 +168,7 @@ class Events(unittest.TestCase):
         write(store, KEYS, 0)
         self.assertIn("no queue is bound", until("it fails", lambda: report(store, "_")["error"]))
         with pika.BlockingConnection(pika.URLParameters(broker.url)) as connection:
+            connection.channel().exchange_declare("e", "direct", durable=True, auto_delete=True)
             connection.channel().queue_declare("q", durable=True)
             connection.channel().queue_bind("q", "e", "k")
         await_delivery(store, "_")
@@ -185,9 +187,9 @@ class Events(unittest.TestCase):
     def test_several_servers_deliver_each_event_once_and_take_over(self) -> None:
         hook, shared = Webhook(), [f"--bus={Broker(self).url}", f"--catalog={database(self)}"]
         key = {"LODE_CLUSTER_KEY": subprocess.run([LODE, "cluster-key"], capture_output=True, text=True, check=True).stdout.strip()}
-        # One machine alone takes no writes.
-        with ThreadPoolExecutor() as pool:
-            stores = list(pool.map(lambda _: self.start(*shared, f"--cluster-address=127.0.0.1:{free_port()}", variables=key), range(2)))
+        # One machine alone takes no writes. A server ends with the thread that has started it.
+        pool = self.enterContext(ThreadPoolExecutor())
+        stores = list(pool.map(lambda _: self.start(*shared, f"--cluster-address=127.0.0.1:{free_port()}", variables=key), range(2)))
         self.overflow(stores[0])
         stores[0].lode("target", "add", "a", hook.url)
         set_rules(stores[1].s3, [rule("a:webhook")])

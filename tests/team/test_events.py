@@ -19,11 +19,11 @@ class Events(unittest.TestCase):
         late.status = 307
         added = store.lode("target", "add", "late", f"{late.url}?s3cret", "--token-file", "-", stdin="Token s3cret\n")
         self.assertEqual(added, "arn:minio:sqs::late:webhook\n")
-        rules = [rule("env:webhook", prefix="a", suffix=".jpg"), rule("late:webhook", "ObjectRemoved:Delete")]
+        rules = [rule("env:webhook", prefix="a+b%2F", suffix=".jpg"), rule("late:webhook", "ObjectRemoved:Delete")]
         set_rules(s3, rules)
         self.assertEqual(s3.get_bucket_notification_configuration(Bucket="data")["QueueConfigurations"], rules)
         name = 'a b/ü+".jpg'
-        for size, key in enumerate(["a.txt", "b.jpg", name, name]):
+        for size, key in enumerate(["a b/.txt", "b.jpg", name, name]):
             s3.put_object(Bucket="data", Key=key, Body=bytes(size))
         self.assertEqual(code_of(s3.put_object, Bucket="data", Key=name, IfNoneMatch="*"), "PreconditionFailed")
         s3.delete_object(Bucket="data", Key=name)
@@ -44,6 +44,10 @@ class Events(unittest.TestCase):
         self.assertEqual([one["EventName"] for one in late.messages], ["s3:ObjectRemoved:Delete", "s3:TestEvent"])
         self.assertEqual({(path, headers["Authorization"]) for path, headers in late.requests}, {("/hook?s3cret", "Token s3cret")})
         self.assertEqual(store.call("DELETE", "remove-target", name="late")[1]["Code"], "TargetInUse")
+        store.lode("catalog", "export-settings", "export", "--catalog", "sqlite:disk/lode.sys/catalog/catalog.db")
+        set_rules(s3, [])
+        store.lode("apply", "export")
+        self.assertEqual(s3.get_bucket_notification_configuration(Bucket="data")["QueueConfigurations"], rules)
         set_rules(s3, [])
         store.lode("target", "remove", "late")
         self.assertNotIn("late", store.lode("target", "list"))

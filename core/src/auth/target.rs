@@ -22,8 +22,18 @@ pub const DEFAULT_QUEUE_LIMIT: u64 = 100_000;
 const MAX_QUEUE_LIMIT: u64 = 1_000_000;
 
 /// What follows `MINIO_NOTIFY_WEBHOOK_` or `MINIO_NOTIFY_AMQP_`. A name that begins like another one comes before it.
-const SETTINGS: [&str; 9] =
-    ["ENABLE", "ENDPOINT", "URL", "AUTH_TOKEN", "EXCHANGE_TYPE", "EXCHANGE", "ROUTING_KEY", "DURABLE", "QUEUE_LIMIT"];
+const SETTINGS: [&str; 10] = [
+    "ENABLE",
+    "ENDPOINT",
+    "URL",
+    "AUTH_TOKEN",
+    "EXCHANGE_TYPE",
+    "EXCHANGE",
+    "ROUTING_KEY",
+    "DURABLE",
+    "AUTO_DELETED",
+    "QUEUE_LIMIT",
+];
 
 const KINDS: [&str; 2] = ["webhook", "amqp"];
 
@@ -56,9 +66,10 @@ pub struct Exchange {
     pub url: String,
     pub name: String,
     pub routing_key: String,
-    /// These two count if the exchange has to be declared.
+    /// These three count if the exchange has to be declared.
     pub kind: String,
     pub is_durable: bool,
+    pub is_auto_deleted: bool,
 }
 
 /// How far a target has come. The change log has it, so it outlives the outbox.
@@ -121,7 +132,7 @@ impl fmt::Debug for Target {
 
 impl Target {
     /// `settings` has a `url`, and may have `queue_limit`. For HTTP it may have `auth_token`, for AMQP `exchange`,
-    /// `exchange_type`, `routing_key` and `durable`.
+    /// `exchange_type`, `routing_key`, `durable` and `auto_deleted`.
     ///
     /// # Errors
     /// What is wrong, without any value.
@@ -159,6 +170,7 @@ impl Target {
                 routing_key: routing_key.into(),
                 kind: if kind.is_empty() { "fanout" } else { kind }.into(),
                 is_durable: settings["durable"] != false,
+                is_auto_deleted: settings["auto_deleted"] == true,
             };
             (format!("{name}:amqp"), Endpoint::Amqp(exchange))
         };
@@ -189,7 +201,9 @@ impl Target {
             // The consumers of MinIO's exchanges declare them with its default.
             let settings = all.entry((kind, name)).or_insert_with(|| json!({ "durable": false }));
             settings[setting.to_ascii_lowercase().replace("endpoint", "url")] = match setting {
-                "ENABLE" | "DURABLE" => ["on", "true", "1", "enabled"].contains(&&*value.to_ascii_lowercase()).into(),
+                "ENABLE" | "DURABLE" | "AUTO_DELETED" => {
+                    ["on", "true", "1", "enabled"].contains(&&*value.to_ascii_lowercase()).into()
+                }
                 "QUEUE_LIMIT" => value.parse().map_or(value.into(), |limit: u64| limit.min(MAX_QUEUE_LIMIT).into()),
                 _ => value.into(),
             };

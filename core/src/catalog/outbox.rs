@@ -20,7 +20,7 @@ pub use self::notice::{Content, Notice};
 pub use self::rules::{Filter, Rule, SETTING};
 use super::profile::Effect;
 use super::upkeep::{LeaseRequest, UpkeepAnswer};
-use super::{BucketSettings, CatalogAnswer, CatalogRequest, State, VersionRecord, history};
+use super::{BucketSettings, CatalogAnswer, CatalogRequest, State, history};
 use crate::auth::target::{Gap, Progress, Target, TargetId};
 use crate::base::time::WallTime;
 use crate::object::event::{Cause, Event, EventKind, Source};
@@ -264,20 +264,11 @@ async fn announce<T: history::Tables>(
     for key in keys {
         let mut rows = tables.live(&ObjectPath { bucket: bucket.clone(), key: key.clone() }, None).await?;
         rows.retain(|row| row.held.record.written >= since);
-        for history::Row { held, is_null_marker } in rows {
-            let VersionRecord { version, state, written: time, .. } = held.record;
-            let (kind, has_id, content) = match &state {
-                State::Object(stored) => {
-                    let is_null = versioning.is_null(stored.metadata.properties().versioning(), time);
-                    (EventKind::Written, !is_null, Some((stored.size_bytes, stored.s3_tag())))
-                }
-                State::Tombstone if versioning.is_delete_marker(time) => (EventKind::Marked, !is_null_marker, None),
-                State::Tombstone => (EventKind::Deleted, false, None),
-            };
-            let (path, sequence, cause) = (held.path, tables.next_sequence().await?, Cause::of(Source::Recovery));
-            let event =
-                Event { path, time, sequence, kind, version, has_id, content, cause, old_value: None, gone: None };
-            audience.tell(tables, &event, &state).await?;
+        for row in rows {
+            let (record, cause) = (&row.held.record, Cause::of(Source::Recovery));
+            let mut event = row.event(versioning, EventKind::of_write(record, versioning), record.written, &cause);
+            event.sequence = tables.next_sequence().await?;
+            audience.tell(tables, &event, &record.state).await?;
         }
     }
     Ok(())

@@ -20,7 +20,7 @@ use super::call::BucketSetting;
 use crate::auth::access_key::{Access, AccessKey, AccessKeyError, AnyKeyId, KeyId, SecretKey};
 use crate::auth::identity::{Claims, Label, MAX_ATTACHED};
 use crate::base::time::WallTime;
-use crate::catalog::{BucketLock, SettingName, SettingValue, Versioning};
+use crate::catalog::{BucketLock, SettingName, SettingValue, Versioning, outbox};
 use crate::http::conditions::date;
 use crate::object::{Bucket, Retention};
 
@@ -165,6 +165,7 @@ fn read_bucket(node: Node<'_>) -> Result<DeclaredBucket, Mistake> {
     let mut settings = Vec::new();
     let members = bucket.optional("settings", Node::members)?.unwrap_or_default();
     for (setting, value) in members.into_iter().chain(bucket.get("quota").map(|quota| ("quota".to_owned(), quota))) {
+        let setting = if setting == BucketSetting::Notification.name() { outbox::SETTING.to_owned() } else { setting };
         let stored = read_setting(&name, &setting, value)?;
         stored.as_deref().map(str::parse::<SettingValue>).transpose().map_err(|error| value.mistake(error))?;
         settings.push((value.line(), setting.parse().map_err(|error| value.mistake(error))?, stored));
@@ -197,6 +198,7 @@ fn read_setting(bucket: &Bucket, name: &str, node: Node<'_>) -> Result<Option<St
     let text = node.document()?;
     let read = match setting {
         Some(BucketSetting::Acl) => Ok(Some(text)),
+        None if name == outbox::SETTING => super::notification::declared(&text),
         None if name != "quota" => Ok(Some(text)),
         None if text == "none" => Ok(None),
         None => {

@@ -43,6 +43,13 @@ pub fn read(body: &[u8]) -> Result<Vec<Rule>, S3Error> {
     })
 }
 
+/// The setting for a declared state, which has a document, or the rules as an export writes them.
+pub(super) fn declared(text: &str) -> Result<Option<String>, S3Error> {
+    let exported = Rule::all_in(text).map(|rules| to_xml(&rules));
+    let rules = read(exported.as_deref().unwrap_or(text).as_bytes())?;
+    Ok((!rules.is_empty()).then(|| Rule::text_of(&rules)))
+}
+
 fn read_rule(rule: Received<'_, '_>) -> Result<Rule, S3Error> {
     if rule.name() == "EventBridgeConfiguration" {
         return Err(not_implemented("Lode sends events to webhooks and AMQP exchanges, and not to EventBridge."));

@@ -33,7 +33,7 @@ use crate::catalog::query::{self, outbox};
 use crate::object::Bucket;
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::notification;
-use crate::s3::time::XmlTime;
+use crate::s3::timestamp::Timestamp;
 
 const SURVEY_PERIOD: Duration = Duration::from_secs(2);
 
@@ -230,7 +230,7 @@ impl TargetReport {
     /// As the calls of administration and `GET /cluster` show it. It has no secret.
     #[must_use]
     pub fn to_json(&self) -> Value {
-        let ((name, kind), time) = (self.id.name_and_kind(), |time| XmlTime(time).to_string());
+        let ((name, kind), time) = (self.id.name_and_kind(), |time| Timestamp(time).to_string());
         let source = if self.is_stored { "stored" } else { self.target.as_ref().map_or("missing", |_| "variables") };
         json!({
             "id": self.id.to_string(), "name": name, "kind": kind, "arn": self.id.arn(), "source": source,

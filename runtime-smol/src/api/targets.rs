@@ -11,7 +11,7 @@ use lode_core::auth::target::{Endpoint, Exchange, Target, TargetId};
 use lode_core::base::address::ServerAddress;
 use smol::lock::OnceCell;
 
-use crate::bus::EventChannel;
+use crate::bus::EventPublisher;
 use crate::http::client::{ClientLimits, HttpClient, Request};
 use crate::tls::Trust;
 
@@ -29,7 +29,7 @@ pub(super) struct Links(Mutex<BTreeMap<TargetId, (Arc<Link>, bool)>>);
 struct Link {
     endpoint: Endpoint,
     web: OnceCell<Result<(HttpClient, ServerAddress), String>>,
-    amqp: OnceCell<Result<EventChannel, String>>,
+    amqp: OnceCell<Result<EventPublisher, String>>,
 }
 
 impl Links {
@@ -54,7 +54,7 @@ impl Links {
         if let Some((link, is_used)) = links.get_mut(&target.id)
             && link.endpoint == target.endpoint
             && link.web.get().is_none_or(Result::is_ok)
-            && link.amqp.get().is_none_or(|channel| channel.as_ref().is_ok_and(EventChannel::is_open))
+            && link.amqp.get().is_none_or(|opened| opened.as_ref().is_ok_and(EventPublisher::is_open))
         {
             *is_used = true;
             return Arc::clone(link);
@@ -91,7 +91,7 @@ impl Link {
     }
 
     async fn publish(&self, exchange: &Exchange, body: &str) -> Result<(), String> {
-        self.amqp.get_or_init(|| EventChannel::open(exchange)).await.as_ref()?.publish(exchange, body).await
+        self.amqp.get_or_init(|| EventPublisher::open(exchange)).await.as_ref()?.publish(exchange, body).await
     }
 }
 

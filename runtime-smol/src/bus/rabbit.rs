@@ -39,7 +39,7 @@ use lode_core::cluster::bus::BusEvent;
 use smol::future::or;
 
 use self::amqp::SessionError;
-pub(crate) use self::events::EventChannel;
+pub(crate) use self::events::EventPublisher;
 use self::session::{End, Session};
 use super::backoff::Backoff;
 use super::link::{LinkEnd, link_to};

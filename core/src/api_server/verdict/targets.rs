@@ -3,7 +3,7 @@
 use alloc::format;
 
 use super::{Cause, Judge, Severity, counted};
-use crate::s3::time::XmlTime;
+use crate::s3::timestamp::Timestamp;
 
 impl Judge<'_> {
     pub(super) fn targets(&mut self) {
@@ -22,8 +22,8 @@ impl Judge<'_> {
                 let summary = format!(
                     "The target {id} may have missed events from {} to {}, because its queue was full or the catalog was \
                      recovered. The versions written since then {} announced again, but removals and other changes may be missing.",
-                    XmlTime(gap.since),
-                    XmlTime(gap.until),
+                    Timestamp(gap.since),
+                    Timestamp(gap.until),
                     if report.is_resending() { "are being" } else { "were" },
                 );
                 let remedy = format!(

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use super::Notice;
 use crate::auth::target::TargetId;
+use crate::base::name::escape::unescape;
 use crate::catalog::BucketSettings;
 use crate::object::event::{EventKind, Source};
 
@@ -77,6 +78,13 @@ fn includes(wanted: &str, name: &str) -> bool {
     wanted == name || wanted.strip_suffix('*').is_some_and(|group| group.ends_with(':') && name.starts_with(group))
 }
 
+/// MinIO takes a prefix or a suffix as it is. Amazon wants it escaped as in a form.
+fn in_either_form(text: &str, fits: impl Fn(&str) -> bool) -> bool {
+    let fits_unescaped =
+        || unescape(text.replace('+', " ").as_bytes()).is_ok_and(|plain| str::from_utf8(&plain).is_ok_and(&fits));
+    fits(text) || (text.contains(['+', '%']) && fits_unescaped())
+}
+
 impl Filter {
     /// Whether Lode sends any event of this name.
     #[must_use]
@@ -99,9 +107,15 @@ impl Filter {
     }
 
     pub(super) fn name_of(&self, kind: EventKind, source: Source, key: &str) -> Option<&'static str> {
-        let (start, behind) = self.prefix.split_once('*').unwrap_or((&self.prefix, ""));
-        let (before, end) = self.suffix.split_once('*').unwrap_or(("", &self.suffix));
-        if !key.strip_prefix(start)?.contains(behind) || !key.strip_suffix(end)?.contains(before) {
+        let begins = |prefix: &str| {
+            let (start, behind) = prefix.split_once('*').unwrap_or((prefix, ""));
+            key.strip_prefix(start).is_some_and(|rest| rest.contains(behind))
+        };
+        let ends = |suffix: &str| {
+            let (before, end) = suffix.split_once('*').unwrap_or(("", suffix));
+            key.strip_suffix(end).is_some_and(|rest| rest.contains(before))
+        };
+        if !in_either_form(&self.prefix, begins) || !in_either_form(&self.suffix, ends) {
             return None;
         }
         names_of(kind, source).iter().copied().find(|name| self.events.iter().any(|wanted| includes(wanted, name)))

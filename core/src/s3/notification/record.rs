@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::base::name::escape::escape_except;
 use crate::catalog::outbox::{Content, Notice};
-use crate::s3::time::XmlTime;
+use crate::s3::timestamp::Timestamp;
 use crate::s3::upload::DEFAULT_CONTENT_TYPE;
 
 /// The body of a message to a target. Its record has the key as a form would escape it.
@@ -40,7 +40,7 @@ fn write_with_key(into: &mut String, notice: &Notice, name: &str, region: &str, 
     let bucket = notice.path.bucket.as_str();
     into.extend([r#"{"eventVersion":"2.0","eventSource":"minio:s3","awsRegion":""#, region]);
     // Writing to a string does not fail.
-    _ = write!(into, r#"","eventTime":"{}"#, XmlTime(notice.time));
+    _ = write!(into, r#"","eventTime":"{}"#, Timestamp(notice.time));
     into.extend([r#"","eventName":""#, name, r#"","userIdentity":{"principalId":""#, who]);
     into.extend([r#""},"requestParameters":{"principalId":""#, who, r#"","region":""#, region]);
     into.extend([r#"","sourceIPAddress":""#, address]);

@@ -179,7 +179,7 @@ impl Courier<'_> {
         keys.rotate_left(first);
         let width = match target.endpoint {
             Endpoint::Webhook { .. } => 8,
-            Endpoint::Amqp(_) => 128,
+            Endpoint::Amqp(_) => 32,
         };
         let (mut outcomes, next) = (alloc::vec![Outcome::default(); keys.len().min(width)], AtomicUsize::new(0));
         let lanes = FuturesUnordered::new();

@@ -5,6 +5,7 @@ use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Confirmation, Connection, ExchangeKind};
 use lode_core::auth::target::Exchange;
 use serde::Deserialize;
+use smol::lock::Mutex;
 
 use super::dial::{Socket, dial};
 use super::url::BusUrl;
@@ -12,9 +13,11 @@ use super::url::BusUrl;
 const PERSISTENT: u8 = 2;
 
 /// A connection for one target. Dropping it hangs up.
-pub(crate) struct EventChannel {
-    channel: Channel,
-    _connection: (Connection, Socket),
+pub(crate) struct EventPublisher {
+    connection: Connection,
+    /// A channel carries one message at a time. With more, lapin cannot tell which of them the broker has returned.
+    idle: Mutex<Vec<Channel>>,
+    _socket: Socket,
 }
 
 /// The members of a message that are also its headers, as from MinIO.
@@ -25,20 +28,26 @@ struct Subject {
     key: String,
 }
 
-impl EventChannel {
+impl EventPublisher {
     pub(crate) async fn open(exchange: &Exchange) -> Result<Self, String> {
         let url = exchange.url.parse::<BusUrl>().map_err(|error| error.to_string())?;
-        let connection = dial(&url, fastrand::usize(..)).await.map_err(|error| error.to_string())?;
+        let (connection, _socket) = dial(&url, fastrand::usize(..)).await.map_err(|error| error.to_string())?;
+        Ok(Self { connection, idle: Mutex::default(), _socket })
+    }
+
+    async fn channel(&self, exchange: &Exchange) -> Result<Channel, lapin::Error> {
+        if let Some(channel) = self.idle.lock().await.pop().filter(|channel| channel.status().connected()) {
+            return Ok(channel);
+        }
         // An exchange that exists is used as it is. A refusal closes the channel, so each attempt has its own.
-        let channel = match channel_to(&connection.0, exchange, true).await {
-            Ok(channel) => channel,
-            Err(_) => channel_to(&connection.0, exchange, false).await.map_err(|error| error.to_string())?,
-        };
-        Ok(Self { channel, _connection: connection })
+        match channel_to(&self.connection, exchange, true).await {
+            Ok(channel) => Ok(channel),
+            Err(_) => channel_to(&self.connection, exchange, false).await,
+        }
     }
 
     pub(crate) fn is_open(&self) -> bool {
-        self.channel.status().connected()
+        self.connection.status().connected()
     }
 
     pub(crate) async fn publish(&self, exchange: &Exchange, body: &str) -> Result<(), String> {
@@ -54,8 +63,12 @@ impl EventChannel {
         // Otherwise the broker would confirm a message that no queue gets, and drop it.
         let options = BasicPublishOptions { mandatory: true, immediate: false };
         let (name, key) = (exchange.name.as_str().into(), exchange.routing_key.as_str().into());
-        let confirmed =
-            async { self.channel.basic_publish(name, key, options, body.as_bytes(), properties).await?.await };
+        let confirmed = async {
+            let channel = self.channel(exchange).await?;
+            let confirmation = channel.basic_publish(name, key, options, body.as_bytes(), properties).await?.await?;
+            self.idle.lock().await.push(channel);
+            Ok::<_, lapin::Error>(confirmation)
+        };
         match confirmed.await.map_err(|error| error.to_string())? {
             Confirmation::Ack(None) => Ok(()),
             Confirmation::Ack(Some(_)) => Err("no queue is bound to the exchange with this routing key".into()),
@@ -69,8 +82,12 @@ impl EventChannel {
 async fn channel_to(connection: &Connection, exchange: &Exchange, passive: bool) -> Result<Channel, lapin::Error> {
     let channel = connection.create_channel().await?;
     if !exchange.name.is_empty() {
-        let options =
-            ExchangeDeclareOptions { passive, durable: exchange.is_durable, ..ExchangeDeclareOptions::default() };
+        let options = ExchangeDeclareOptions {
+            passive,
+            durable: exchange.is_durable,
+            auto_delete: exchange.is_auto_deleted,
+            ..ExchangeDeclareOptions::default()
+        };
         let kind = ExchangeKind::Custom(exchange.kind.clone());
         channel.exchange_declare(exchange.name.as_str().into(), kind, options, FieldTable::default()).await?;
     }

@@ -11,7 +11,9 @@ use super::{Admin, Failure, Plan, Step, at_line};
 use crate::auth::identity::{Identity, Name};
 use crate::catalog::history::{self, HistoryRequest, MAX_WINDOW, Window};
 
-use crate::catalog::{BucketLock, BucketRecord, BucketSettings, CatalogRequest, QUOTA, SettingName, Versioning, query};
+use crate::catalog::{
+    BucketLock, BucketRecord, BucketSettings, CatalogRequest, QUOTA, SettingName, Versioning, outbox, query,
+};
 use crate::object::{Bucket, Retention};
 use crate::s3::access::{BucketPolicy, is_public, settings_for_public};
 use crate::s3::call::BucketSetting;
@@ -190,8 +192,10 @@ impl Admin<'_> {
 
     fn want(&self, wanted: &mut BucketSettings, name: &str, text: Option<&str>) -> Result<(), Failure> {
         let setting = BucketSetting::ALL.iter().copied().find(|setting| setting.name() == name);
-        let is_settable =
-            setting.map_or(name == QUOTA || name == unused_bucket::CREATED.0, |setting| setting != BucketSetting::Acl);
+        let is_settable = setting
+            .map_or([QUOTA, outbox::SETTING, unused_bucket::CREATED.0].contains(&name), |setting| {
+                setting != BucketSetting::Acl
+            });
         // The others have checks of their own, such as those of `lode redundancy set`. An export may still have them.
         if !is_settable && wanted.get(name) != text {
             return Err(Failure::invalid(format!(
