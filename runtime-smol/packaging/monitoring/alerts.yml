@@ -106,7 +106,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: An undo window is going to be shorter, or to end
-          description: If none of you has asked for that, a key is stolen. `lode status` tells how to cancel it.
+          description: All that is outside the new window is then dropped at once. If none of you has asked for that, a key is stolen. `lode status` tells how to cancel it.
 
       - alert: LodeTargetDown
         expr: max by (job, target) (lode_target_failing) == 1

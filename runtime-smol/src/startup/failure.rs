@@ -109,6 +109,8 @@ pub(crate) enum Failure {
     /// Another user or command has stopped the operation that this command waited for.
     #[error("{0}")]
     Cancelled(String),
+    #[error("not all can be undone: some versions are purged, or others are in their way")]
+    NotAllUndone,
     /// The answer of `lode access check`, which has said why.
     #[error("this is denied")]
     Denied,
@@ -153,6 +155,7 @@ impl Failure {
             | Self::Recovery(_) => "catalog_failed",
             Self::Cancelled(_) => "cancelled",
             Self::Start(_) => "start",
+            Self::NotAllUndone => "not_all_undone",
             Self::Denied => "denied",
             Self::ReaderGone => "reader_gone",
         }
@@ -181,6 +184,7 @@ impl Failure {
             | Self::WouldLose(_)
             | Self::Cancelled(_)
             | Self::Unhealthy(_)
+            | Self::NotAllUndone
             | Self::Denied
             | Self::DamageFound { .. }
             | Self::PutBack(PutBackError::NotNew { .. } | PutBackError::Nonsense(_))

@@ -50,7 +50,9 @@ impl Output {
 
     pub(crate) fn failure(self, failure: &Failure) {
         // The JSON result already contains these.
-        let is_said = matches!(failure, Failure::DamageFound { .. } | Failure::RequestsFailed { .. }) && self.json;
+        let is_said =
+            matches!(failure, Failure::DamageFound { .. } | Failure::RequestsFailed { .. } | Failure::NotAllUndone)
+                && self.json;
         if matches!(failure, Failure::ReaderGone | Failure::Denied) || is_said {
             return;
         }

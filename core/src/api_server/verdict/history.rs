@@ -25,7 +25,9 @@ impl Judge<'_> {
                 }
                 (None, Some((length, asked))) => {
                     let (from, to, at) = (Length(window.length), Length(length), Timestamp(asked.time + window.length));
-                    let summary = format!("The undo window of {bucket} changes from {from} to {to} at {at}.");
+                    let summary = format!(
+                        "The undo window of {bucket} changes from {from} to {to} at {at}. All that is outside the new one is then dropped at once."
+                    );
                     let remedy = format!(
                         "If none of you has asked for that, a key is stolen. `lode bucket set {bucket} --undo {from}` cancels it."
                     );

@@ -53,10 +53,11 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
     let (told, mut json) = (plan.as_plan(args), json!({ "to": plan.head["to"], "bucket": plan.head["bucket"] }));
     (json["plan"], json["notes"], json["done"]) = (plan.to_json(), json!(plan.notes), Value::Null);
     if plan.sum(&ACTIONS[..3]) == 0 && plan.head["bucket"]["revives"] != true {
-        return output.done(&(told + "There is nothing to undo.\n"), &json);
+        let end = if plan.sum(&ACTIONS) == 0 && plan.outcome().is_ok() { "There is nothing to undo.\n" } else { "" };
+        return output.done(&(told + end), &json).and(plan.outcome());
     }
     match (args.dry_run, args.yes) {
-        (true, _) => return output.answer(&told, &json),
+        (true, _) => return output.answer(&told, &json).and(plan.outcome()),
         (false, true) if output.is_json() => {}
         (false, true) => output.done(&told, &json)?,
         (false, false) => {
@@ -82,7 +83,8 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
     drop(bar);
     (json["done"], json["undo_to"]) = (done.to_json(), done.head["now"].clone());
     let back = format!("lode undo {} --to {}", as_typed(&args.which), text(&json["undo_to"]));
-    output.done(&format!("Done:\n{}To undo this undo: {back}\n", done.lines(&ACTIONS[3..])), &json)
+    output.done(&format!("Done:\n{}To undo this undo: {back}\n", done.lines(&ACTIONS[3..])), &json)?;
+    plan.outcome().and(done.outcome())
 }
 
 impl Tally {
@@ -112,6 +114,13 @@ impl Tally {
         actions.iter().map(|(name, _)| self.count(name)).sum()
     }
 
+    /// A later change of somebody else is meant to win, so that is no failure.
+    fn outcome(&self) -> Result<(), Failure> {
+        let is_whole =
+            self.count("blocked") + self.count("purged") == 0 && self.head["bucket"]["purged_prefixes"][0].is_null();
+        if is_whole { Ok(()) } else { Err(Failure::NotAllUndone) }
+    }
+
     fn to_json(&self) -> Value {
         json!({ "counts": self.counts, "examples": self.examples })
     }
@@ -137,6 +146,9 @@ impl Tally {
                 told.extend(keys.iter().map(|key| format!("      {}\n", text(key))));
                 told.extend((count > keys.len() as u64).then_some("      … (--dry-run lists all)\n"));
             }
+        }
+        if self.count("versions") > self.count("restore") {
+            told += &format!("  versions that return under their ids: {}\n", self.count("versions"));
         }
         told
     }
