@@ -111,9 +111,15 @@ class Views(unittest.TestCase):
             ([everywhere, ("Allow", HISTORY), ("Deny", HISTORY, "photos/secret")], denied),
             ([everywhere, ("Allow", HISTORY, "photos")], None),
         ]):
-            user = client(self.store.url, self.store.user(f"user{number}", policy(*statements)))
+            key = self.store.user(f"user{number}", policy(*statements))
+            user = client(self.store.url, key)
             self.assertEqual(code_of(user.list_objects_v2, Bucket=view), expected, statements)
             self.assertEqual(code_of(user.copy_object, **bucket, Key="open", CopySource=f"{view}/open"), expected, statements)
+        for name, is_allowed in [("photos", True), ("files", False)]:
+            self.assertEqual(self.store.admin("GET", "check-access", who="user5", action=HISTORY, bucket=name)["allowed"], is_allowed)
+        self.assertIn(HISTORY, self.store.admin("GET", "whoami", key=key)["actions"])
+        made = json.loads(self.store.lode("key", "create", "old", "--bucket", "photos", "--bucket", view, "--json"))
+        self.assertEqual(signed("GET", f"{self.store.url}/{view}", (made["id"], made["secret"])).status, 403)
         self.assertEqual(code_of(s3.copy_object, **bucket, Key="open", CopySource=f"{view}/secret"), denied)
         s3.delete_objects(**bucket, Delete={"Objects": [{"Key": "open"}, {"Key": "secret"}]})
         s3.delete_bucket(**bucket)

@@ -16,6 +16,11 @@ impl Properties {
         self.get(Self::ENCRYPTION).is_some()
     }
 
+    /// Whether only a client has the key. Without it, nobody is shown the metadata of the object.
+    pub(crate) fn needs_client_key(&self) -> bool {
+        self.get(Self::ENCRYPTION).is_some_and(|text| text.starts_with("client:"))
+    }
+
     /// Whether the blob of the object is its encrypted content, and not a manifest.
     #[must_use]
     pub fn has_encrypted_blob(&self) -> bool {

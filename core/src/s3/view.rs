@@ -80,6 +80,14 @@ mod tests {
 
     proptest! {
         #[test]
+        fn a_name_that_is_read_has_that_time(text in "abc--[12][09][0-9]{2}[01][0-9][0-3][0-9]t[0-9][0-9][0-6][0-9][0-5][0-9]z") {
+            let name: Bucket = text.parse().unwrap();
+            if let Some(read) = ViewName::read(&name) {
+                prop_assert_eq!(&view_name(&"abc".parse().unwrap(), read.time), &name);
+            }
+        }
+
+        #[test]
         fn a_name_tells_its_bucket_and_its_time(
             start in "[a-z0-9]([a-z0-9-]{1,61}|([a-z-]\\.){1,30})",
             seconds in 0..253_402_300_799_u64,

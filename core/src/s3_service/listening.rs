@@ -167,7 +167,7 @@ impl Listener<'_> {
     async fn lines_about(&mut self, notices: &[Arc<Notice>]) -> Result<String, S3Error> {
         self.check_rights().await?;
         let mut lines = self.lines_about_buckets(notices.is_empty()).await?;
-        for notice in notices {
+        for notice in notices.iter().filter(|notice| notice.path.key.as_str().starts_with(self.call.prefix())) {
             let Some(name) = self.call.filter.name_for(notice) else { continue };
             // A policy can take a while to decide.
             self.service.host.yield_now().await;

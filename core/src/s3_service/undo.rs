@@ -1,6 +1,7 @@
 //! Carries out an undo. The [catalog](crate::catalog::history) decides, and moves versions. This writes what needs a new blob.
 
 use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -122,10 +123,20 @@ impl Service {
         bucket: &Bucket,
         action: &'static str,
     ) -> Result<(), S3Error> {
+        self.decide_on(request, client, bucket, action).map(drop).map_err(denied)
+    }
+
+    /// Like [`check_right_on`](Self::check_right_on). Both results are sentences that say why.
+    pub(super) fn decide_on(
+        &self,
+        request: &Request<'_>,
+        client: Client<'_>,
+        bucket: &Bucket,
+        action: &'static str,
+    ) -> Result<String, String> {
         let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
         let (need, context) = (Need::named(&call, bucket, action), self.policy_context(request, &request.head, client));
-        let grants = client.as_grants().ok_or(ErrorCode::AccessDenied)?;
-        grants.decide(&need, &context, |access| *access == Access::FULL).map(drop).map_err(denied)
+        client.as_grants().ok_or("This needs a key.")?.decide(&need, &context, |access| *access == Access::FULL)
     }
 
     /// The window for the bucket that this request creates.

@@ -14,13 +14,12 @@ use super::buckets::no_such_bucket;
 use super::policy::Details;
 use super::settings::KnownSettings;
 use super::{Permit, Request, Service};
-use crate::auth::access_key::Access;
 use crate::base::time::{Instant, WallTime};
 use crate::catalog::history::History;
 use crate::catalog::query;
 use crate::object::Bucket;
-use crate::s3::access::{Need, READ_HISTORY, denied};
-use crate::s3::call::{BucketCall, ObjectCall, S3Call};
+use crate::s3::access::{READ_HISTORY, denied};
+use crate::s3::call::{ObjectCall, S3Call};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3::view::{ViewName, view_name};
 
@@ -85,17 +84,8 @@ impl Service {
     }
 
     /// Checks the right to read what a bucket has held before. Neither the bucket's policy nor an ACL gives it.
-    pub(super) fn check_history_right(
-        &self,
-        request: &Request<'_>,
-        client: Client<'_>,
-        bucket: &Bucket,
-    ) -> Result<(), S3Error> {
-        let call = S3Call::Bucket { bucket: bucket.clone(), call: BucketCall::Head };
-        let need = Need::named(&call, bucket, READ_HISTORY);
-        let context = self.policy_context(request, &request.head, client);
-        let grants = client.as_grants().ok_or(ErrorCode::AccessDenied)?;
-        let decided = grants.decide(&need, &context, |access| *access == Access::FULL);
+    fn check_history_right(&self, request: &Request<'_>, client: Client<'_>, bucket: &Bucket) -> Result<(), S3Error> {
+        let decided = self.decide_on(request, client, bucket, READ_HISTORY);
         decided.map(drop).map_err(|why| denied(format!("The past of a bucket needs the right {READ_HISTORY}. {why}")))
     }
 

@@ -47,8 +47,10 @@ pub(super) fn entry(event: &Event, state: &State, name: &str, rule: &str) -> Ent
     let (kind, cause) = (kind_of(event), &event.cause);
     let content = match (state, event.content) {
         (State::Object(stored), Some((size, tag))) if !matches!(kind, EventKind::Deleted | EventKind::Removed) => {
-            let content_type = stored.content_type.as_ref().map(ContentType::as_str);
-            Some((size, tag.bare().to_string(), content_type, stored.metadata.iter().collect::<Vec<_>>()))
+            let is_shown = !stored.metadata.properties().needs_client_key();
+            let content_type = stored.content_type.as_ref().filter(|_| is_shown).map(ContentType::as_str);
+            let metadata: Vec<_> = stored.metadata.iter().filter(|_| is_shown).collect();
+            Some((size, tag.bare().to_string(), content_type, metadata))
         }
         (_, _) => None,
     };

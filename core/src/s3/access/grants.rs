@@ -174,6 +174,15 @@ impl Grants {
         })
     }
 
+    /// Whether a statement allows this action for some bucket, and no limit rules that out. Denials do not count.
+    pub(crate) fn allows_somewhere(&self, action: &str) -> bool {
+        let allow = |policies: &[Attached]| {
+            rules(policies).any(|Place(_, rule)| !rule.denies() && rule.has_one_of(Actions::of(action)))
+        };
+        self.limits.iter().all(|limit| allow(limit))
+            && self.access.as_ref().map_or_else(|| allow(&self.policies), |access| *access == Access::FULL)
+    }
+
     /// The sentence for an action that nothing allows.
     pub(crate) fn lack(&self, action: &'static str) -> String {
         format!("No policy of the user {} allows {} here.", self.principal, Spelled(action))

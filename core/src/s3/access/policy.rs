@@ -48,7 +48,7 @@ pub(crate) use self::fault::line_of;
 #[doc(hidden)]
 pub use self::identity::IdentityPolicy;
 pub(crate) use self::identity::{
-    ADMIN_ACTIONS, Actions, BUILT_IN, EVERYTHING, LISTENING, READ_HISTORY, Rule, action_named,
+    ADMIN_ACTIONS, Actions, BUILT_IN, EVERYTHING, LISTENING, ON_BUCKETS, READ_HISTORY, Rule, action_named,
 };
 use self::key::ConditionKey;
 pub use self::public::{is_public, settings_for_public};

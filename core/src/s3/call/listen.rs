@@ -29,7 +29,8 @@ pub(crate) fn is_listening(head: &RequestHead<'_>, domains: &[&str]) -> bool {
 }
 
 impl Listen {
-    /// With what all keys begin that the filter lets through. Its own prefix may have a wildcard.
+    /// The prefix that the client must be allowed to list, and that all its keys must have. The filter is wider: it knows
+    /// wildcards and escapes.
     pub(crate) fn prefix(&self) -> &str {
         self.filter.prefix.split('*').next().unwrap_or_default()
     }

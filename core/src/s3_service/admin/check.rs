@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{Admin, Failure};
 use crate::object::Key;
-use crate::s3::access::{action_named, call_needing};
+use crate::s3::access::{ON_BUCKETS, action_named, call_needing};
 use crate::s3::error::ErrorCode;
 use crate::s3::request::RequestHead;
 use crate::s3_service::Request;
@@ -44,6 +44,8 @@ impl Admin<'_> {
             &Request { head: RequestHead { method: "GET", target: b"/?prefix", headers: &[] }, ..*self.request };
         let decided = if login.as_ref().is_some_and(|login| !login.key.is_enabled) {
             Err(format!("{who} is disabled or has expired, or belongs to a user who is disabled."))
+        } else if ON_BUCKETS.contains(&action) {
+            service.decide_on(request, client, &self.bucket()?, action)
         } else if action.starts_with("admin:") || action == "ListAllMyBuckets" {
             service.decide_globally(request, client, action)
         } else if action == "CreateBucket" {

@@ -12,7 +12,7 @@ use crate::base::time::{Instant, WallTime};
 use crate::catalog::{QUOTA, query};
 use crate::cluster::wire::SoftwareVersion;
 use crate::object::{Bucket, BucketSize};
-use crate::s3::access::ADMIN_ACTIONS;
+use crate::s3::access::{ADMIN_ACTIONS, ON_BUCKETS};
 use crate::s3::error::{ErrorCode, S3Error};
 use crate::s3_service::members::Kind;
 use crate::s3_service::{DiskFacts, StoreFacts, is_reserved};
@@ -154,8 +154,15 @@ impl Admin<'_> {
             "principal": self.principal().as_str(),
             "name": key.holder.as_ref().map_or(key.id.as_str(), |holder| &holder.name),
             "may_everything": self.may_everything(),
-            "actions": ADMIN_ACTIONS.into_iter().filter(|action| self.require(action).is_ok()).collect::<Vec<_>>(),
+            "actions": ADMIN_ACTIONS.into_iter().filter(|action| self.may_use(action)).collect::<Vec<_>>(),
         }))
+    }
+
+    /// Whether the console offers what needs this action.
+    fn may_use(&self, action: &'static str) -> bool {
+        self.require(action).is_ok()
+            || (ON_BUCKETS.contains(&action)
+                && self.client().grants().is_some_and(|grants| grants.allows_somewhere(action)))
     }
 }
 

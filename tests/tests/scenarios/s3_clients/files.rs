@@ -110,7 +110,6 @@ fn mc_tells_its_user_what_is_not_implemented() {
     store.run(of_conda("mc").arg("cp").arg(&file).arg("one/photos/"));
     for (arguments, expected) in [
         (&["admin", "config", "get", "one", "region"][..], "Lode does not implement GET get-config-kv"),
-        (&["watch", "one/photos"], "not supported"),
         (&["sql", "--query", "select * from S3Object", "one/photos/a.csv"], "does not implement S3 Select"),
         (&["rm", "--purge", "--force", "one/photos/a.csv"], "x-minio-force-delete"),
     ] {

@@ -61,7 +61,7 @@ pub(crate) const BUILT_IN: [(&str, &str); 5] = [
 pub(crate) const READ_HISTORY: &str = "admin:ReadHistory";
 
 /// Unlike other actions of administration, these heed the buckets that a statement names.
-const ON_BUCKETS: [&str; 3] = [READ_HISTORY, "admin:SetUndoWindow", "admin:Undo"];
+pub(crate) const ON_BUCKETS: [&str; 3] = [READ_HISTORY, "admin:SetUndoWindow", "admin:Undo"];
 
 /// The actions of administration that a call or a route needs here. Policies may name others of MinIO.
 pub(crate) const ADMIN_ACTIONS: [&str; 28] = [
