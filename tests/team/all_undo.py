@@ -86,7 +86,7 @@ class Disasters(Accidents):
         back = [self.undo(name, then)["undo_to"] for name in names]
         self.assertEqual([self.objects(name) for name in names], before)
         self.assertLess(self.stored_bytes() - stored, 1 << 20)
-        self.assertLess(locked.items(), self.versions("locked").items())
+        self.assertLess(set(locked), set(self.versions("locked")))
         self.assertNotIn("ObjectLockMode", self.s3.head_object(Bucket="locked", Key="held"))
         for name, time in zip(names, back, strict=True):
             self.assertIsNone(self.undo(name, then)["done"])
@@ -171,6 +171,8 @@ class Disasters(Accidents):
         self.put(self.bucket("photos", ObjectOwnership="ObjectWriter"), "old", ACL="public-read")
         then = self.moment()
         self.wipe("photos")
+        denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/private/*"}
+        self.s3.put_bucket_policy(Bucket="photos", Policy=json.dumps({"Version": "2012-10-17", "Statement": denial}))
         self.lode("bucket", "set", "photos", "--public", "read")
         self.s3.delete_bucket(Bucket="photos")
         self.put(self.bucket("photos"), "new")
@@ -180,7 +182,7 @@ class Disasters(Accidents):
         self.s3.delete_bucket(Bucket="photos")
         self.assertEqual(self.undo("photos", then)["plan"]["examples"]["public"], ["old"])
         self.assertEqual(self.keys("photos"), ["old"])
-        self.assertEqual(code_of(self.s3.get_bucket_policy, Bucket="photos"), "NoSuchBucketPolicy")
+        self.assertEqual(json.loads(self.s3.get_bucket_policy(Bucket="photos")["Policy"])["Statement"], [denial])
 
     def test_a_window_takes_a_hundred_purged_prefixes(self) -> None:
         self.start("disk")
@@ -196,11 +198,20 @@ class Disasters(Accidents):
         self.addCleanup(subprocess.run, ["umount", "--lazy", disk], check=True)
         self.start(str(disk))
         (self.store.folder / "disk").symlink_to(disk)
-        self.bucket("photos")
+        self.put(self.bucket("photos"), "a")
+        self.put(self.bucket("versions", "Enabled"), "a")
+        before, then = {name: self.objects(name) for name in ["photos", "versions"]}, self.moment()
+        self.put("versions", "a", "new")
         with self.assertRaisesRegex(ClientError, "kept for undo.*lode catalog purge"):
             self.put("photos", *["a"] * 200, size=500_000)
+        with self.assertRaisesRegex(ClientError, "InsufficientStorage"):
+            self.put("photos", *["a"] * 2000, size=2000)
+        self.undo("photos", then)
+        self.assertIn("no room for their records", self.lode("undo", "s3://versions", "--to", then, "--yes", status=1))
         with suppress(OSError):
             (disk / "other").write_bytes(bytes(64 << 20))
         until("the status names the way out", lambda: "lode catalog purge s3://photos" in " ".join(self.lode("status").split()))
         self.on_machine("purge", "s3://photos", "--until", "now", "--yes")
         until("there is room", lambda: not code_of(self.s3.put_object, Bucket="photos", Key="b", Body=os.urandom(500_000)), 120)
+        self.undo("versions", then)
+        self.assertEqual({name: {"a": self.content(name, "a")} for name in before}, before)

@@ -90,7 +90,11 @@ class Commands(Accidents):
 
         self.on_machine("purge", "s3://first", "--until", "now", status=2)
         self.assertIn("purged versions: 1,", self.on_machine("purge", "s3://first/sec", "--until", "now", "--yes"))
-        self.undo("first", then)
+        for _ in range(2):
+            told = self.lode("undo", "s3://first", "--to", then, "--yes", status=1)
+            self.assertIn('begin with "sec" stay', told)
+            self.assertNotIn("nothing to undo", told)
+        self.undo("first/a", then)
         self.assertEqual(self.keys("first"), ["a"])
         self.on_machine("set-undo", "first", "off", "--yes")
         self.assertNotRegex(self.lode("bucket", "list"), "first .* undo")

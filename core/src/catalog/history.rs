@@ -102,7 +102,7 @@ pub async fn answer<T: Tables>(
         HistoryRequest::SetWindow { bucket, length, at_once } => {
             window::set(tables, now, bucket, *length, *at_once).await?
         }
-        HistoryRequest::Revive { id, without } => window::revive(tables, id, without).await?,
+        HistoryRequest::Revive { id, instead } => window::revive(tables, id, instead).await?,
         HistoryRequest::Events { id, query } => HistoryAnswer::Events(tables.events(id, query).await?),
         HistoryRequest::Timeline { id, prefix, after, step, columns } => {
             HistoryAnswer::Timeline(view::timeline(tables, id, prefix, *after, *step, *columns).await?)

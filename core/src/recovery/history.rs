@@ -68,7 +68,12 @@ impl Moves {
         }
         // A catalog that was set back has given a number again, so it knows nothing about the other version that has it.
         let numbers: BTreeSet<_> = moves.by_blob.values().map(|one| one.to.record.version).collect();
-        labelled.retain(|(version, _), blob| !numbers.contains(version) && !moves.by_blob.contains_key(blob));
+        // But a recovered one may do so with the number of a tombstone that has gone with its bucket.
+        let tombstones: BTreeSet<_> =
+            blobs.iter().filter(|finding| finding.properties().is_none()).filter_map(Finding::blob).collect();
+        labelled.retain(|(version, _), blob| {
+            (!numbers.contains(version) || tombstones.contains(blob)) && !moves.by_blob.contains_key(blob)
+        });
         for one in moves.by_blob.values() {
             let Neighbours { below, above, last } = one.to.neighbours;
             let later = labelled
@@ -80,7 +85,7 @@ impl Moves {
                 between.filter(|((_, written), _)| *written < one.time()).map(|(label, _)| *label).collect();
             moves.passed_over.extend(passed.iter().filter_map(|label| labelled.remove(label)));
         }
-        // An undo may have withdrawn a tombstone before that got its label.
+        // A tombstone may have gone with its bucket before it got its label.
         let returned = moves
             .by_blob
             .values()
@@ -139,7 +144,9 @@ impl HistoryPlan {
         let mut plan = Self::default();
         let (cause, mut removals) = (Cause::of(Source::Recovery), Vec::new());
         plan.second.extend(removed.into_iter().filter(|blob| moves.by_blob.contains_key(blob)).map(Recovered::Dropped));
+        let writes = changes.clone();
         changes.extend(moves.by_blob.values().map(Move::time));
+        changes.extend(moves.by_blob.values().flat_map(|one| &one.to.absences).map(|(_, back)| *back));
         let present = bucket.wanted.as_ref().map(|wanted| BucketId::of(&wanted.record));
         for (is_live, (finding, record)) in
             live.into_iter().map(|one| (true, one)).chain(others.into_iter().map(|one| (false, one)))
@@ -162,14 +169,15 @@ impl HistoryPlan {
             if !is_live {
                 let (arrived, logged) =
                     (moved.map_or(record.written, Move::time), moved.and_then(|moved| moved.to.gone));
-                let next = changes
-                    .range((Excluded(arrived), Unbounded))
-                    .next()
-                    .copied()
+                let next_in = |times: &BTreeSet<WallTime>| times.range((Excluded(arrived), Unbounded)).next().copied();
+                // Without a label it is dated before its commit, so the next move may be that of its predecessor.
+                let next = next_in(&writes)
+                    .filter(|_| finding.label().is_none())
+                    .or_else(|| next_in(&changes))
                     .or(window.deleted.map(|deleted| deleted.time));
                 let gone = logged.or(next).unwrap_or(arrived + Duration::from_millis(1));
 
-                if gone <= since || (logged.is_none() && !row.matters(*rules)) {
+                if gone <= since || (logged.is_none() && EventKind::of_write(record, *rules) == EventKind::Deleted) {
                     continue;
                 }
                 let kept = Recovered::Kept(Kept { id: id.clone(), row: row.clone(), gone }, logged.is_none());

@@ -40,7 +40,8 @@ impl Survey<'_> {
                 | Fact::Bucket(_)
                 | Fact::Key(_)
                 | Fact::Version(_)
-                | Fact::NullMarker(_) | Fact::Kept(_)
+                | Fact::NullMarker(_)
+                | Fact::Kept(_)
                 | Fact::Upload(_)
                 | Fact::Completion(_) => None,
             };

@@ -118,7 +118,10 @@ impl Log {
             if let Fact::Bucket(settings) = &entry.fact
                 && let Some(deleted) = Window::of(settings).and_then(|window| window.deleted)
             {
-                self.deletions.entry(id.bucket.clone()).or_default().insert((settings.record.created, deleted.time));
+                self.deletions
+                    .entry(id.bucket.clone())
+                    .or_default()
+                    .insert((settings.record.created, deleted.time.min(WallTime::from_millis(entry.change.revision))));
             }
         }
         for (name, (entry, _)) in &self.buckets {

@@ -88,8 +88,10 @@ impl Store {
 
     fn put_if(&self, path: ObjectPath, content: String, properties: &str, conditions: Conditions) -> Version {
         let record = self.settings(path.bucket.clone()).record;
-        let properties: crate::object::Properties =
-            format!("bucket-created={}{properties}", record.created.unwrap().as_millis()).parse().unwrap();
+        // The hidden buckets of a recovered catalog have no creation time.
+        let created =
+            record.created.map(|created| format!("bucket-created={}", created.as_millis())).unwrap_or_default();
+        let properties: crate::object::Properties = (created + properties).trim().parse().unwrap();
         let metadata = Metadata::default().with_properties(properties.with_versioning(record.rules().mark()));
         let stored = Stored::of_blob(content.len() as u64, Checksum::new([1; 32]), None, metadata);
         self.commit(path, State::Object(stored), content, conditions)

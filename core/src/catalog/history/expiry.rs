@@ -10,9 +10,9 @@ use super::request::{HistoryAnswer, Refused};
 use super::tables::{BucketId, EventQuery, KeptQuery, Keys, Row, Tables, Usage};
 use super::window::{self, Moment, Window};
 use crate::base::time::WallTime;
-use crate::catalog::changes::Subject;
+use crate::catalog::changes::{Change, ChangeRequest, MIGRATED, Subject};
 use crate::catalog::tombstones::cutoff;
-use crate::catalog::{BucketSettings, HeldBlob};
+use crate::catalog::{BucketSettings, CatalogRequest, HeldBlob};
 
 /// How often a server tells the catalog that it runs.
 pub const TICK: Duration = Duration::from_secs(2);
@@ -75,10 +75,13 @@ async fn due<T: Tables>(
     if window.deleted.as_mut().is_some_and(has_passed) || window.length.is_zero() {
         return Ok((Some((settings, Window { length: Duration::ZERO, ..window })), END_OF_TIME));
     }
-    if let Some((by_clock, by_running)) = cutoff(now, window.length).zip(ran.checked_sub(window.length + MAX_TICK)) {
+    let oldest = tables.first_event(id, END_OF_TIME, Duration::ZERO).await?.filter(|oldest| *oldest > window.since);
+    // The search for the first young event passes all old ones, so it waits until the last step is dropped and the next is due.
+    if let Some((by_clock, by_running)) = cutoff(now, window.length).zip(ran.checked_sub(window.length + MAX_TICK))
+        && let Some(step) = oldest.map(|oldest| oldest + window.length / STEPS).filter(|step| *step < by_clock)
+    {
         let end = tables.first_event(id, by_clock, by_running).await?.unwrap_or(by_clock);
-        let oldest = tables.first_event(id, end, Duration::ZERO).await?;
-        if oldest.is_some_and(|oldest| oldest > window.since && oldest + window.length / STEPS < end) {
+        if step < end {
             window.since = last_before(tables, id, "", end).await?.unwrap_or(window.since);
         }
     }
@@ -116,6 +119,9 @@ pub(super) async fn purge<T: Tables>(
         *since = last;
         window::store(tables, &settings, &window).await?;
     }
+    // The log has the metadata of these versions until its next checkpoint.
+    let checkpoint = Change { subject: Subject::All, revision: MIGRATED };
+    tables.ask(&CatalogRequest::Changes(ChangeRequest::Adopt(alloc::vec![checkpoint]))).await?;
     drop_some(tables, id, prefix, until).await
 }
 
@@ -133,8 +139,7 @@ async fn drop_some<T: Tables>(
         // A copy that is left somewhere must not come back in a recovery. Without old versions, a later object sees to that.
         let live = if bucket.retention.keeps(1) { Vec::new() } else { tables.live(path, None).await? };
         if !live.last().is_some_and(|row: &Row| row.is_object() && row.held.record.version > record.version) {
-            let (path, written) = (path.clone(), Some(record.written));
-            tables.mark(Subject::Removal { path, version: record.version, blob: record.blob, written }).await?;
+            tables.mark(kept.row.removal()).await?;
         }
     }
     let has_more =

@@ -12,7 +12,7 @@ use crate::object::{Key, Properties, VersionLabel};
 
 impl Row {
     /// Whether it is an object, or may have hidden one. Other tombstones only serve a recovery.
-    pub(crate) fn matters(&self, rules: VersionRules) -> bool {
+    pub(super) fn matters(&self, rules: VersionRules) -> bool {
         self.is_object() || rules.versioning.is_some() || rules.is_delete_marker(self.held.record.written)
     }
 
@@ -27,6 +27,17 @@ impl Row {
 
     pub(crate) fn event(&self, rules: VersionRules, kind: EventKind, time: WallTime, cause: &Arc<Cause>) -> Event {
         Event::about(&self.held.path, (&self.held.record, !self.is_null(rules)), kind, time, cause)
+    }
+
+    /// The subject which says that it is gone for good.
+    pub(super) fn removal(&self) -> Subject {
+        let HeldBlob { path, record, .. } = &self.held;
+        Subject::Removal {
+            path: path.clone(),
+            version: record.version,
+            blob: record.blob,
+            written: Some(record.written),
+        }
     }
 
     /// Its subject in the change log, as a version of this bucket.

@@ -9,7 +9,7 @@ use core::time::Duration;
 use super::tables::{BucketId, EventQuery, Kept, Keys, Neighbours, Usage};
 use super::window::Window;
 use crate::base::time::WallTime;
-use crate::catalog::{BucketSettings, CatalogRequest, SettingName, VersionRecord};
+use crate::catalog::{BucketSettings, CatalogRequest, SettingName, SettingValue, VersionRecord};
 use crate::object::event::{Cause, Event};
 use crate::object::{BlobId, Bucket, Key, ObjectPath, Version, VersionLabel};
 
@@ -31,10 +31,10 @@ pub enum HistoryRequest {
         length: Duration,
         at_once: bool,
     },
-    /// Brings a deleted bucket back, empty, with all settings but these.
+    /// Brings a deleted bucket back, empty, with its settings. These get another value, or none.
     Revive {
         id: BucketId,
-        without: Vec<SettingName>,
+        instead: Vec<(SettingName, Option<SettingValue>)>,
     },
     Events {
         id: BucketId,

@@ -122,7 +122,7 @@ pub enum KeptQuery<'a> {
 #[allow(async_fn_in_trait, reason = "the futures of the procedures are `Send` if those of their tables are")]
 pub trait Tables: outbox::Tables {
     /// Carries out an ordinary request, without marks and history: `Restore`, `NoteHolders`, `ChangeProperty`,
-    /// `RestoreBucket`, `RestoreVersioning`, `SetRetention`, `SetBucketSetting` or `SkipNumbers`.
+    /// `RestoreBucket`, `RestoreVersioning`, `SetRetention`, `SetBucketSetting`, `Adopt` or `SkipNumbers`.
     async fn ask(&mut self, request: &CatalogRequest) -> Result<CatalogAnswer, Self::Error>;
 
     /// Marks a subject for the change log.

@@ -2,6 +2,7 @@
 
 mod plan;
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -86,6 +87,8 @@ struct Reach {
     is_overtaken: bool,
     /// The versions that were removed before somebody else's change, and when.
     removed: Vec<(Version, WallTime)>,
+    /// The old versions that others have removed since. They stay away.
+    spared: BTreeSet<Version>,
     anonymous: Option<WallTime>,
 }
 
@@ -93,6 +96,7 @@ struct Reach {
 async fn reach<T: Tables>(tables: &mut T, undo: &Undo, key: &Key) -> Result<Reach, T::Error> {
     let mut reach = Reach { to: undo.by.is_none().then_some(undo.to), ..Reach::default() };
     let planned = undo.apply.as_ref().map_or(u64::MAX, |(_, sequence)| *sequence);
+    let mut removed_by_client = None;
     let mut query = EventQuery { keys: Keys::One(key.clone()), after: undo.to, before: None, limit: EVENTS };
     let (mut has_other, mut has_more) = (false, undo.by.is_some() || undo.apply.is_some());
     while has_more {
@@ -106,8 +110,13 @@ async fn reach<T: Tables>(tables: &mut T, undo: &Undo, key: &Key) -> Result<Reac
                 None => return Ok(Reach { is_overtaken: sequence > planned, ..reach }),
                 Some(_) if cause.source == Source::Recovery => return Ok(Reach { anonymous: Some(time), ..reach }),
                 Some(_) if sequence > planned && cause.source != Source::Undo => has_other = true,
+                Some(false) if kind == EventKind::Removed => {
+                    reach.spared.insert(version);
+                    removed_by_client = removed_by_client.max((cause.source != Source::Lifecycle).then_some(version));
+                }
                 Some(false) => has_other = true,
-                Some(true) if has_other => {
+                Some(true) if has_other || removed_by_client >= Some(version) => {
+                    has_other = true;
                     reach.is_overtaken |= reach.to.is_none();
                     reach.removed.extend((kind == EventKind::Removed).then_some((version, time)));
                 }
@@ -145,6 +154,11 @@ async fn plan_key<T: Tables>(
         if live.iter().any(|row| row.held.record.written <= to) {
             past.live = tables.present(id, false, &view::only(key), to).await?.pop().map(|(_, record)| record.version);
         }
+        // But the object of that time returns: it became an old version only through what is undone.
+        let current = past.kept.iter().map(|kept| kept.row.held.record.version).max().max(past.live);
+        past.kept.retain(|Kept { row, .. }| {
+            Some(row.held.record.version) == current || !reach.spared.contains(&row.held.record.version)
+        });
         (past.to, past.amendments) = (Some(to), tables.amendments(id, key, to).await?);
     }
     for (version, time) in reach.removed {
@@ -165,7 +179,10 @@ async fn apply<T: Tables>(
     let has_null = plan.returned.iter().any(|kept| kept.row.is_null(rules));
     for row in &plan.withdrawn {
         tables.remove(&row.held.path, row.held.record.version).await?;
-        if row.matters(rules) {
+        if !row.matters(rules) {
+            // A copy of this tombstone that is left somewhere must not hide what returns.
+            tables.mark(row.removal()).await?;
+        } else {
             moves::keep(tables, &Kept { id: readers.id.clone(), row: row.clone(), gone: time }).await?;
             // As with a write, clients do not hear of a version `null` that another one replaces.
             if !(has_null && row.is_null(rules)) {
@@ -177,6 +194,9 @@ async fn apply<T: Tables>(
         moves::bring_back(tables, kept).await?;
         let event = Event { gone: Some(kept.gone), ..kept.row.event(rules, EventKind::Returned, time, cause) };
         readers.tell(tables, event, &kept.row.held.record.state).await?;
+    }
+    if let Some(row) = &plan.uncovered {
+        readers.announce(tables, row.event(rules, EventKind::Returned, time, cause), &row.held.record.state).await?;
     }
     for (row, name, value) in &plan.amended {
         let (path, record) = (&row.held.path, &row.held.record);

@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound;
 use core::time::Duration;
@@ -46,6 +47,8 @@ pub(super) fn bucket_read_by(request: &CatalogRequest) -> Option<&Bucket> {
 struct View {
     id: Option<BucketId>,
     at: WallTime,
+    /// Under these prefixes it shows nothing, because it could show what a purged version has hidden.
+    purged: Vec<String>,
 }
 
 pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) -> Result<CatalogAnswer, T::Error> {
@@ -55,7 +58,18 @@ pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) 
     let mut all = window::all_named(tables, &bucket).await?;
     all.retain(|(_, window)| window.since <= at && window.deleted.is_none_or(|deleted| at < deleted.time));
     // A bucket that was brought back is older than those that had its name meanwhile.
-    let view = View { id: all.iter().map(|(settings, _)| BucketId::of(&settings.record)).max(), at };
+    let (id, window) = all
+        .into_iter()
+        .map(|(settings, window)| (BucketId::of(&settings.record), window))
+        .max_by_key(|(id, _)| id.created)
+        .unzip();
+    let purged = window
+        .into_iter()
+        .flat_map(|window| window.purged)
+        .filter(|(_, until)| at < *until)
+        .map(|(prefix, _)| prefix)
+        .collect();
+    let view = View { id, at, purged };
     let record = view.id.as_ref().map(|id| BucketRecord::new(name.clone(), Retention::Old(0), Some(id.created)));
     Ok(if let CatalogRequest::Read { path, version } = request {
         let found = view.read(tables, &path.key).await?;
@@ -88,8 +102,12 @@ pub(super) async fn answer<T: Tables>(tables: &mut T, request: &CatalogRequest) 
 }
 
 impl View {
+    fn knows(&self, key: &Key) -> bool {
+        !self.purged.iter().any(|prefix| key.as_str().starts_with(prefix))
+    }
+
     async fn read<T: Tables>(&self, tables: &mut T, key: &Key) -> Result<Option<Found>, T::Error> {
-        let Some(id) = &self.id else { return Ok(None) };
+        let Some(id) = self.id.as_ref().filter(|_| self.knows(key)) else { return Ok(None) };
         let scan = only(key);
         let live = tables.present(id, false, &scan, self.at).await?.pop().map(|(_, record)| record.version);
         let row =
@@ -143,7 +161,9 @@ impl View {
             all.sort_by(|(one, first), (other, second)| one.cmp(other).then(second.version.cmp(&first.version)));
             all.dedup_by(|(one, _), (other, _)| one == other);
         }
-        rows.extend(all.iter().filter_map(|(key, record)| TaggedRow::of(key, record)));
+        rows.extend(
+            all.iter().filter(|(key, _)| self.knows(key)).filter_map(|(key, record)| TaggedRow::of(key, record)),
+        );
         Ok(last.map(|last| Scan {
             from: Bound::Excluded(last.as_str().into()),
             most: (whole.most * 2).min(MAX_PAGE),

@@ -70,6 +70,17 @@ impl Readers {
         }
         self.audience.tell(tables, &event, state).await
     }
+
+    /// Like [`tell`](Self::tell), for what is no change of a version and so does not belong in the history.
+    pub(super) async fn announce<T: Tables>(
+        &self,
+        tables: &mut T,
+        mut event: Event,
+        state: &State,
+    ) -> Result<(), T::Error> {
+        event.sequence = tables.next_sequence().await?;
+        self.audience.tell(tables, &event, state).await
+    }
 }
 
 impl Event {
@@ -198,7 +209,12 @@ impl<'a> Watch<'a> {
         };
         let time = match path {
             Some(path) => readers.next_time(tables, now, &path.key, &rows).await?,
-            None => now,
+            None => {
+                // A bucket ends after all that has happened in it, even if the clock was set back.
+                let latest =
+                    window::latest(tables, &readers.id).await?.max(readers.window.as_ref().map(|window| window.since));
+                latest.map_or(now, |latest| now.max(latest + Duration::from_millis(1)))
+            }
         };
         let source = if matches!(request, CatalogRequest::Lifecycle(_)) { Source::Lifecycle } else { Source::Unknown };
         Ok(Self { readers, change, cause: cause.map_or_else(|| Cause::of(source), Arc::clone), time, rows })

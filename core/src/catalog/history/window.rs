@@ -19,7 +19,7 @@ use super::tables::{BucketId, EventQuery, Keys, Tables, Usage};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{BucketField, Subject, bucket_of, bucket_to_json};
 use crate::catalog::runs::RunRequest;
-use crate::catalog::{BucketRecord, BucketSettings, CatalogRequest, SettingName};
+use crate::catalog::{BucketRecord, BucketSettings, CatalogRequest, SettingName, SettingValue};
 use crate::object::{Bucket, Key, Retention};
 
 /// The name of the setting.
@@ -179,7 +179,7 @@ pub(super) async fn set<T: Tables>(
 pub(super) async fn revive<T: Tables>(
     tables: &mut T,
     id: &BucketId,
-    without: &[SettingName],
+    instead: &[(SettingName, Option<SettingValue>)],
 ) -> Result<HistoryAnswer, T::Error> {
     tables.hold(&id.bucket).await?;
     if let Some(live) = tables.settings(&id.bucket).await? {
@@ -196,7 +196,9 @@ pub(super) async fn revive<T: Tables>(
     requests.push(CatalogRequest::SetRetention { bucket: bucket(), retention: record.retention });
     requests
         .extend(tables.highest_kept(id).await?.map(|last| RunRequest::SkipNumbers { bucket: bucket(), last }.into()));
-    for (name, value) in settings.values.iter().filter(|(name, _)| !without.contains(name)) {
+    for (name, value) in &settings.values {
+        let other = instead.iter().find(|(other, _)| other == name);
+        let Some(value) = other.map_or(Some(value), |(_, value)| value.as_ref()) else { continue };
         requests.push(CatalogRequest::SetBucketSetting {
             bucket: bucket(),
             name: name.clone(),
@@ -212,6 +214,12 @@ pub(super) async fn revive<T: Tables>(
     Ok(HistoryAnswer::Done)
 }
 
+/// The time of the latest event.
+pub(super) async fn latest<T: Tables>(tables: &mut T, id: &BucketId) -> Result<Option<WallTime>, T::Error> {
+    let last = EventQuery { keys: Keys::Prefix(String::new()), after: WallTime::EPOCH, before: None, limit: 1 };
+    Ok(tables.events(id, &last).await?.pop().map(|event| event.time))
+}
+
 pub(super) async fn describe<T: Tables>(tables: &mut T) -> Result<Vec<History>, T::Error> {
     let mut windows = BTreeMap::new();
     for (id, text) in tables.deleted_buckets(None).await? {
@@ -223,10 +231,9 @@ pub(super) async fn describe<T: Tables>(tables: &mut T) -> Result<Vec<History>, 
     }
     let mut usage: BTreeMap<_, _> = windows.keys().map(|id| (id.clone(), Usage::default())).collect();
     usage.extend(tables.usage().await?);
-    let last = EventQuery { keys: Keys::Prefix(String::new()), after: WallTime::EPOCH, before: None, limit: 1 };
     let mut all = Vec::new();
     for (id, kept) in usage {
-        let latest = tables.events(&id, &last).await?.pop().map(|event| event.time);
+        let latest = latest(tables, &id).await?;
         let (settings, window) = windows.remove(&id).unzip();
         all.push(History { id, window, settings, kept, latest });
     }

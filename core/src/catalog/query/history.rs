@@ -11,7 +11,7 @@ use crate::catalog::history::{
     Whereabouts,
 };
 use crate::catalog::upkeep::UpkeepAnswer;
-use crate::catalog::{BucketSettings, CatalogAnswer, CatalogFailure, SettingName};
+use crate::catalog::{BucketSettings, CatalogAnswer, CatalogFailure, SettingName, SettingValue};
 use crate::object::event::Event;
 use crate::object::{BlobId, Bucket, Key, VersionLabel};
 
@@ -36,8 +36,8 @@ pub fn set_window(bucket: Bucket, length: Duration, at_once: bool) -> Refusable<
     refusable!(HistoryRequest::SetWindow { bucket, length, at_once }, HistoryAnswer::Done => ())
 }
 
-pub fn revive(id: BucketId, without: Vec<SettingName>) -> Refusable<()> {
-    refusable!(HistoryRequest::Revive { id, without }, HistoryAnswer::Done => ())
+pub fn revive(id: BucketId, instead: Vec<(SettingName, Option<SettingValue>)>) -> Refusable<()> {
+    refusable!(HistoryRequest::Revive { id, instead }, HistoryAnswer::Done => ())
 }
 
 pub fn events(id: BucketId, query: EventQuery) -> Refusable<Vec<Event>> {

@@ -150,7 +150,9 @@ proptest! {
                 }
                 Step::DeleteBucket => {
                     for name in 'a'..='c' {
-                        while let Some(version) = version_of(name, 0) {
+                        let has_versions = store.settings(bucket()).record.rules().mode().is_some();
+store.delete(key(name));
+while let Some(version) = version_of(name, 0).filter(|_| has_versions) {
                             store.answer(CatalogRequest::RemoveVersion { path: key(name), version });
                         }
                     }
@@ -160,7 +162,7 @@ proptest! {
                     let (now, mut all) = store.histories();
                     recovered = now;
                     prop_assert_eq!(store.fetch(query::bucket_records(Some(bucket()))), []);
-                    store.logged(HistoryRequest::Revive { id: all.remove(0).id, without: Vec::new() }.into());
+                    store.logged(HistoryRequest::Revive { id: all.remove(0).id, instead: Vec::new() }.into());
                 }
                 Step::Log => {
                     store.logged(CatalogRequest::Buckets);
@@ -226,5 +228,47 @@ fn an_undo_does_not_delete_an_object_whose_past_was_purged() {
     store.put(key('a'), "latest".into());
     store.lose_catalog();
     store.recover();
+    assert_eq!(Vec::from_iter(store.objects_in(&bucket().at(to)).into_keys()), ["b"]);
     assert_eq!(store.undo(to, None), [Action::Purged, Action::Restore(3)]);
+}
+
+#[test]
+fn a_bucket_that_is_deleted_while_the_clock_is_behind_can_be_seen() {
+    let store = Store::with_window(DAY);
+    let version = store.put(path(), "old".into());
+    let written = store.found(path()).record.written;
+    store.catalog.lock().unwrap().1 = 0;
+    store.answer(CatalogRequest::RemoveVersion { path: path(), version });
+    store.answer(CatalogRequest::DeleteBucket { bucket: bucket() });
+    assert_eq!(store.objects_in(&bucket().at(written)).len(), 1);
+}
+
+#[test]
+fn a_lock_on_the_overwrite_does_not_keep_the_original_away() {
+    let store = Store::with_window(DAY);
+    store.put(path(), "old".into());
+    let to = store.histories().0;
+    let version = store.put(path(), "ransom".into());
+    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    store.logged(CatalogRequest::Lock(LockRequest::Change {
+        path: path(),
+        version,
+        change: LockChange::LegalHold(true),
+        bypasses: false,
+    }));
+    store.undo(to, None);
+    store.lose_catalog();
+    store.recover();
+    assert_eq!((store.object().size_bytes, store.versions_of(path()).len()), (3, 3));
+}
+
+#[test]
+fn the_removal_of_an_old_version_by_another_neither_stops_an_undo_nor_is_undone() {
+    let store = Store::with_window(DAY);
+    store.logged(CatalogRequest::SetVersioning { bucket: bucket(), versioning: Versioning::Enabled });
+    let [version, _] = ["1", "22"].map(|content| store.put(path(), content.into()));
+    let (to, cause) = (store.histories().0, Cause { user: "eve".into(), ..Cause::default() });
+    store.commit(path(), State::Tombstone, String::new(), Conditions::default().caused_by(cause.into()));
+    store.logged(CatalogRequest::RemoveVersion { path: path(), version });
+    assert_eq!((store.undo(to, Some("eve")), store.versions_of(path()).len()), (vec![Action::Restore(2)], 1));
 }

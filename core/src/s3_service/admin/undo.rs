@@ -16,7 +16,7 @@ use crate::catalog::query::{self, history};
 use crate::catalog::{SettingName, State};
 use crate::object::event::Source;
 use crate::object::{Bucket, Key};
-use crate::s3::access::is_public;
+use crate::s3::access::{BucketPolicy, is_public};
 use crate::s3::call::BucketSetting;
 use crate::s3::lifecycle::Lifecycle;
 use crate::s3::view::view_name;
@@ -32,12 +32,19 @@ const STRETCH: Duration = Duration::from_secs(1);
 /// In how many keys a request looks for signs of a recovery.
 const SAMPLE: usize = 32;
 
+/// A key that changes several times in a millisecond runs a little ahead of the clock.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
+
 /// A bucket has fewer settings than this.
 const MOST_SETTINGS: usize = 100;
 
-/// A deleted bucket returns without these. Whoever has deleted it may have set them, and they delete or publish objects.
+/// A deleted bucket returns without these. Whoever has deleted it may have set them, and they delete or publish objects. Only
+/// what the policy denies stays.
 const LEFT_OUT: [BucketSetting; 4] =
     [BucketSetting::Lifecycle, BucketSetting::Policy, BucketSetting::Acl, BucketSetting::Website];
+
+const NO_ROOM: &str = "With versioning, an undo adds versions, and the disks have no room for their records. Add a disk, start \
+    the server with a smaller --reserve, or run `lode catalog purge`, but not beyond the time that you go back to.";
 
 const RECOVERED: &str =
     "The catalog was recovered since then, so older tags and ACLs are unknown: objects keep their last ones.";
@@ -79,8 +86,10 @@ impl Admin<'_> {
         if window.deleted.is_none() {
             return Ok(());
         }
-        let without = settings.values.keys().filter(|name| is_left_out(name)).cloned().collect();
-        let revived = self.ask_history(history::revive(id.clone(), without)).await;
+        let rest = |name: &str| rest_of(name, settings.get(name)?)?.parse().ok();
+        let left_out = settings.values.keys().filter(|name| is_left_out(name));
+        let instead = left_out.map(|name| (name.clone(), rest(name.as_str()))).collect();
+        let revived = self.ask_history(history::revive(id.clone(), instead)).await;
         self.service.forget_settings(&id.bucket);
         revived
     }
@@ -91,7 +100,10 @@ impl Admin<'_> {
         for _ in 0..MOST_PAGES {
             let mut page = self.ask_history(history::undo(undo.clone())).await?;
             if let Some((cause, _)) = &undo.apply {
-                self.service.finish_undo(&undo.id, &mut page.keys, cause).await?;
+                self.service
+                    .finish_undo(&undo.id, &mut page.keys, cause)
+                    .await
+                    .map_err(|error| if error.status() == 507 { error.with_message(NO_ROOM) } else { error })?;
             }
             keys.append(&mut page.keys);
             (undo.after, sequence) = (page.next, sequence.min(page.sequence));
@@ -124,7 +136,8 @@ impl Admin<'_> {
             notes.push(format!("The bucket was deleted at {}, and returns.", exact(deleted.time)));
             for name in LEFT_OUT.map(BucketSetting::name) {
                 let Some(text) = settings.get(name) else { continue };
-                notes.push(format!("It returns without its {name}, which was: {text}"));
+                let how = if rest_of(name, text).is_some() { "with only the Deny statements of" } else { "without" };
+                notes.push(format!("It returns {how} its {name}, which was: {text}"));
                 left_out.push(json!({ "name": name, "text": text }));
             }
             settings.values.retain(|name, _| !is_left_out(name));
@@ -152,6 +165,7 @@ impl Admin<'_> {
             "view": view_name(bucket, to).as_str(),
             "revives": meant.window.deleted.is_some(),
             "left_out": left_out,
+            "purged_prefixes": note_gaps(meant, &self.keys()?, to, notes),
             "changed_settings": changed.iter().map(|(name, time)| json!({ "name": name, "time": time })).collect::<Value>(),
             "lifecycle_rules": rules,
             "is_public": is_public(&settings),
@@ -176,6 +190,35 @@ impl Admin<'_> {
 
 fn is_left_out(name: &SettingName) -> bool {
     LEFT_OUT.map(BucketSetting::name).contains(&name.as_str())
+}
+
+/// What stays of a setting that is left out.
+fn rest_of(name: &str, text: &str) -> Option<String> {
+    (name == BucketSetting::Policy.name()).then(|| BucketPolicy::only_denials(text)).flatten()
+}
+
+/// Tells where the history is not whole or not exact, and returns the purged prefixes. No plan can list their keys, whose events
+/// are gone.
+fn note_gaps<'a>(meant: &'a Meant, keys: &Keys, to: WallTime, notes: &mut Vec<String>) -> Vec<&'a str> {
+    if meant.clock + CLOCK_TOLERANCE < meant.now {
+        notes.push(format!(
+            "The clock was set back: the latest change has the time {}. Changes may count as later than they were.",
+            exact(meant.now)
+        ));
+    }
+    let overlaps = |purged: &str| match keys {
+        Keys::Prefix(prefix) => prefix.starts_with(purged) || purged.starts_with(prefix),
+        Keys::One(key) => key.as_str().starts_with(purged),
+    };
+    let mut purged = Vec::new();
+    for (prefix, until) in meant.window.purged.iter().filter(|(prefix, until)| **until > to && overlaps(prefix)) {
+        notes.push(format!(
+            "Keys that begin with {prefix:?} stay as they are: their history is purged until {}.",
+            exact(*until)
+        ));
+        purged.push(prefix.as_str());
+    }
+    purged
 }
 
 fn key_to_json(key: &KeyUndo) -> Result<Value, Failure> {
@@ -211,4 +254,25 @@ fn counts(keys: &[Value]) -> Value {
         counts[action] = keys.iter().filter(|key| key["action"] == action).count().into();
     }
     counts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::catalog::history::{BucketId, Window};
+    use crate::catalog::{BucketRecord, BucketSettings};
+    use crate::object::Retention;
+
+    #[test]
+    fn a_plan_warns_if_the_clock_was_set_back() {
+        for (ahead_ms, warnings) in [(3, 0), (60_000, 1)] {
+            let record = BucketRecord::new(Bucket::objects(), Retention::Unlimited, None);
+            let settings = BucketSettings::new(record, [(SETTING.parse().unwrap(), "{}".parse().unwrap())].into());
+            let (id, window) = (BucketId::of(&settings.record), Window::of(&settings).unwrap());
+            let meant = Meant { id, window, settings, clock: WallTime::EPOCH, now: WallTime::from_millis(ahead_ms) };
+            let mut notes = Vec::new();
+            note_gaps(&meant, &Keys::Prefix(String::new()), WallTime::EPOCH, &mut notes);
+            assert_eq!(notes.len(), warnings);
+        }
+    }
 }

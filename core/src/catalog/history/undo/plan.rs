@@ -18,7 +18,7 @@ use crate::catalog::history::request::{Action, KeyUndo};
 use crate::catalog::history::tables::{Kept, Row};
 use crate::catalog::history::view::before;
 use crate::catalog::removal::Remover;
-use crate::catalog::{VersionRecord, VersionRules};
+use crate::catalog::{VersionRecord, VersionRules, Versioning};
 use crate::object::event::Event;
 use crate::object::s3_properties::{ACL, TAGGING};
 use crate::object::{Key, Version};
@@ -39,6 +39,8 @@ pub(super) struct Past {
 pub(super) struct Plan {
     pub(super) withdrawn: Vec<Row>,
     pub(super) returned: Vec<Kept>,
+    /// An object that was live all the time, and is the current one again.
+    pub(super) uncovered: Option<Row>,
     /// With a property and its new value.
     pub(super) amended: Vec<(Row, &'static str, Option<String>)>,
     action: Action,
@@ -51,7 +53,14 @@ const fn number(row: &Row) -> Version {
 
 impl Plan {
     pub(super) const fn only(action: Action) -> Self {
-        Self { withdrawn: Vec::new(), returned: Vec::new(), amended: Vec::new(), action, becomes_public: false }
+        Self {
+            withdrawn: Vec::new(),
+            returned: Vec::new(),
+            uncovered: None,
+            amended: Vec::new(),
+            action,
+            becomes_public: false,
+        }
     }
 
     /// The current object stays.
@@ -82,7 +91,14 @@ impl Plan {
 
         let mut plan = Self::only(Action::Amend);
         let has_versions = rules.retention.keeps(1);
-        if has_versions && past.kept.iter().any(|kept| kept.row.is_null(rules)) {
+        let is_locked = |row: &Row| Remover::Client.is_locked_out(&row.held.path, &row.held.record, now);
+        if rows.values().any(|row| row.is_null(rules) && is_locked(row)) {
+            // A lock must not keep the original away. That gets its number as its id.
+            past.kept.retain(|kept| kept.row.is_object() || !kept.row.is_null(rules));
+            for Kept { row, .. } in past.kept.iter_mut().filter(|kept| kept.row.is_null(rules)) {
+                row.held.record.state = row.held.record.state.marked(Some(Versioning::Enabled)).into_owned();
+            }
+        } else if has_versions && past.kept.iter().any(|kept| kept.row.is_null(rules)) {
             plan.withdraw(&mut rows, |row| row.is_null(rules) && !is_wanted(row));
         } else if !has_versions && current != wanted.as_ref().map(|wanted| wanted.blob) {
             plan.withdraw(&mut rows, |row| !is_wanted(row));
@@ -95,17 +111,25 @@ impl Plan {
             plan.returned.push(kept);
         }
         if let Some(wanted) = &wanted
-            && rows.range(wanted.version..).skip(1).all(|(_, row)| !row.is_object() || row.is_null(rules))
+            && rows
+                .range(wanted.version..)
+                .skip(1)
+                .all(|(_, row)| !row.is_object() || (row.is_null(rules) && !is_locked(row)))
         {
             plan.withdraw(&mut rows, |row| number(row) > wanted.version);
         }
-        if plan.withdrawn.iter().any(|row| Remover::Client.is_locked_out(&row.held.path, &row.held.record, now)) {
+        if plan.withdrawn.iter().any(is_locked) {
             return Some(Self::only(Action::Blocked));
         }
         plan.return_below(rows.keys().copied().collect(), past.older, rules);
         plan.amend(&rows, &past.amendments, past.to);
 
-        let top = rows.pop_last().map(|(_, row)| row.held.record);
+        let top = rows.pop_last().map(|(_, row)| row);
+        plan.uncovered = top
+            .as_ref()
+            .filter(|top| is_wanted(top) && past.live == Some(number(top)) && current != Some(top.held.record.blob))
+            .cloned();
+        let top = top.map(|row| row.held.record);
         let shows_public = wanted.as_ref().is_some_and(|wanted| is_public(wanted.property(ACL)));
         plan.action = match (wanted, top) {
             (Some(wanted), Some(top)) if wanted.blob != top.blob && !looks_same(&wanted, &top) => {

@@ -64,6 +64,18 @@ fn policy(old: Option<&str>, bucket: &Bucket, is_public: bool) -> Result<Option<
     Ok(Some(text))
 }
 
+impl BucketPolicy {
+    /// The policy without what it allows. `None` if nothing is left. One that this release cannot read stays as it is.
+    pub(crate) fn only_denials(text: &str) -> Option<String> {
+        let Ok((_, mut policy)) = document::parse(text.as_bytes()) else { return Some(text.into()) };
+        let mut kept = document::statements(&policy).to_vec();
+        kept.retain(|statement| statement["Effect"] != "Allow");
+        let kept = Some(kept).filter(|kept| !kept.is_empty())?;
+        *policy.get_mut("Statement")? = kept.into();
+        serde_json::to_string(&policy).ok()
+    }
+}
+
 fn statements(policy: Option<&str>) -> Result<Vec<Value>, S3Error> {
     let (_, parsed) = document::parse(policy.unwrap_or("{}").as_bytes())?;
     Ok(document::statements(&parsed).to_vec())
