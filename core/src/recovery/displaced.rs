@@ -1,14 +1,14 @@
 //! Finds versions that a write has displaced from below later ones. The log has no entry about that, nor does the
 //! [gap](crate::catalog::changes::Fact::GoneAfter) below a removal reach them.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use super::finding::Finding;
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Entry, Subject};
 use crate::catalog::{VersionRules, Versioning};
-use crate::object::Version;
+use crate::object::{BlobId, Version};
 
 /// The writes to one key that can have displaced earlier versions.
 #[derive(Default)]
@@ -55,6 +55,14 @@ impl Writes {
         let unseen = self.unseen.len() - self.unseen.partition_point(|version| *version <= label.version);
         unseen > 0 && (is_null(finding, rules) || !rules.retention.keeps(later + unseen))
     }
+}
+
+/// The objects from before the versioning that one of these has replaced, which was written while it was suspended.
+pub(super) fn early_nulls(living: &BTreeMap<BlobId, &Finding>, rules: VersionRules) -> Vec<BlobId> {
+    let suspended = living.values().filter(|one| mark(one) == Some(Versioning::Suspended) && one.is_readable());
+    let last = suspended.map(|one| one.time()).max();
+    let is_early = |one: &Finding| one.properties().is_some() && mark(one).is_none() && is_null(one, rules);
+    living.iter().filter(|(_, one)| Some(one.time()) < last && is_early(one)).map(|(blob, _)| *blob).collect()
 }
 
 fn place(finding: &Finding) -> Option<(WallTime, Version)> {

@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::buckets::{BucketPlan, Certainty};
-use super::displaced::Writes;
+use super::displaced::{Writes, early_nulls};
 use super::finding::{Finding, SEPARATOR};
 use super::history::{HistoryPlan, Move, Moves, Outcome};
 use super::{Choices, Survey};
@@ -229,6 +229,15 @@ impl Survey<'_> {
                 (Some(held), true) => plan.removed.push((held.record.version, is_gone)),
                 (None, true) => plan.left_out.push(blob),
                 (_, false) => _ = living.insert(blob, finding),
+            }
+        }
+        // A window keeps their copies, and the log may not have told of that yet.
+        if !bucket.windows.is_empty() && bucket.certainty == Certainty::Logged {
+            for blob in early_nulls(&living, rules).into_iter().filter(|blob| !findings.moves.has_entry(*blob)) {
+                match living.remove(&blob).and_then(|finding| finding.held.as_ref()) {
+                    Some(held) => plan.removed.push((held.record.version, false)),
+                    None => plan.left_out.push(blob),
+                }
             }
         }
         let Some(wanted) = &bucket.wanted else { return plan };
