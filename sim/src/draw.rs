@@ -54,6 +54,10 @@ pub const UNDO_SEEDS: Range<u64> = 2_000_000_000_000..3_000_000_000_000;
 
 #[must_use]
 pub fn from_seed(seed: u64) -> Plan {
+    // A run with undo takes five times as long as the average one.
+    if seed.is_multiple_of(2) && !UNDO_SEEDS.contains(&seed) {
+        return without_undo(seed);
+    }
     let mut streams_seed = seed;
     loop {
         let mut plan = Plan { seed, ..without_undo(streams_seed) };

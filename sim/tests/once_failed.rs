@@ -83,11 +83,20 @@ const RECOVERED_SEEDS: [u64; 25] = [
     1_000_000_001_236,
 ];
 
+/// Seeds with an undo window, counted from the first such seed. They revealed:
+/// - A recovery ended a displaced version without a label when its predecessor went.
+/// - A tombstone that an undo had withdrawn came back from an old disk, because a recovery gave its number again.
+/// - The simulator woke a task in the past while its clock stood still.
+const UNDO_SEEDS: [u64; 4] = [1, 76, 162, 270];
+
 #[test]
 fn seeds_that_once_failed_hold() {
     let uncoded = SEEDS.into_iter().chain(LASTING_SEEDS.map(|seed| 1_000_000_000_000 + seed));
-    for plan in
-        uncoded.map(draw::without_codes).chain(CODED_SEEDS.into_iter().chain(RECOVERED_SEEDS).map(draw::without_undo))
+    let with_undo = UNDO_SEEDS.map(|seed| draw::from_seed(draw::UNDO_SEEDS.start + seed));
+    for plan in uncoded
+        .map(draw::without_codes)
+        .chain(CODED_SEEDS.into_iter().chain(RECOVERED_SEEDS).map(draw::without_undo))
+        .chain(with_undo)
     {
         let violations = run::run(&plan, Keep::Nothing).violations;
         assert!(violations.is_empty(), "seed {}: {violations:?}", plan.seed);

@@ -305,8 +305,9 @@ impl World<'_> {
                 follower.facts.iter_mut().for_each(|fact| fact.is_announced &= fact.key != *key);
             }
             for record in &versions {
-                let (stamp, span) = (Look::of(record).and_then(|look| look.stamp), record.written..=record.written);
-                follower.facts.push(Fact { key: *key, stamp, span, is_owed: false, is_announced: false });
+                let (size_bytes, span) =
+                    (Look::of(record).map(|look| look.size_bytes), record.written..=record.written);
+                follower.facts.push(Fact { key: *key, size_bytes, span, is_owed: false, is_announced: false });
                 past.horizon = past.horizon.max(record.written);
             }
             of_key.steps.push(Step { span: wall..=past.horizon, versions });
@@ -336,14 +337,15 @@ impl Follower {
     fn note_moves(&mut self, key: u16, (before, after): (&Step, &Step), until: Option<Instant>, is_write: bool) {
         let has = |name| self.settings.as_ref().is_some_and(|settings| settings.get(name).is_some());
         let (has_rules, has_window) = (has(outbox::SETTING), has(history::SETTING));
-        let fact = |stamp, is_owed| Fact { key, stamp, span: after.span.clone(), is_owed, is_announced: false };
-        let stamp_of = |record| Look::of(record).and_then(|look| look.stamp);
+        let fact =
+            |size_bytes, is_owed| Fact { key, size_bytes, span: after.span.clone(), is_owed, is_announced: false };
+        let length_of = |record| Look::of(record).map(|look| look.size_bytes);
         let new: Vec<_> = after.versions.iter().rev().filter(|record| !is_among(record, &before.versions)).collect();
         for old in before.versions.iter().filter(|record| !is_among(record, &after.versions)) {
-            let (is_object, stamp) = (old.state != State::Tombstone, stamp_of(old));
+            let (is_object, size_bytes) = (old.state != State::Tombstone, length_of(old));
             self.left.extend(has_window.then_some(old.blob));
             self.kept.extend(until.filter(|_| is_object).map(|until| (old.blob, (key, until))));
-            self.facts.iter_mut().for_each(|fact| fact.is_announced &= fact.stamp != stamp);
+            self.facts.iter_mut().for_each(|fact| fact.is_announced &= fact.size_bytes != size_bytes);
             if is_write {
                 self.moved.entry((path_of(key), old.written)).and_modify(|is_last| *is_last = false);
             } else {
@@ -354,16 +356,16 @@ impl Follower {
         // An undo that takes a marker away tells of the object below it.
         let top =
             after.versions.first().filter(|top| !is_write && !new.contains(top) && after.current() != before.current());
-        self.facts.extend(top.and_then(stamp_of).map(|stamp| fact(Some(stamp), false)));
+        self.facts.extend(top.and_then(length_of).map(|size_bytes| fact(Some(size_bytes), false)));
         for record in new {
-            let stamp = stamp_of(record);
+            let size_bytes = length_of(record);
             self.kept.remove(&record.blob);
             if !is_write {
                 self.moved.insert((path_of(key), record.written), true);
                 // It is announced with its own time, which a recovery may have guessed.
-                self.facts.push(Fact { span: record.written..=record.written, ..fact(stamp, false) });
+                self.facts.push(Fact { span: record.written..=record.written, ..fact(size_bytes, false) });
             }
-            self.facts.push(Fact { is_announced: is_write && stamp.is_some(), ..fact(stamp, has_rules) });
+            self.facts.push(Fact { is_announced: is_write && size_bytes.is_some(), ..fact(size_bytes, has_rules) });
         }
     }
 }

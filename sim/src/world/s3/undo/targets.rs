@@ -42,7 +42,7 @@ pub(in crate::world::s3) fn rules() -> String {
 pub(super) struct Fact {
     pub(super) key: u16,
     /// That of the new object. `None` for a removal.
-    pub(super) stamp: Option<u64>,
+    pub(super) size_bytes: Option<u64>,
     pub(super) span: Span,
     /// Whether the targets must hear of it, and whether they must even after a gap.
     pub(super) is_owed: bool,
@@ -52,7 +52,7 @@ pub(super) struct Fact {
 #[derive(Debug, PartialEq, Eq)]
 struct Message {
     key: u16,
-    stamp: Option<u64>,
+    size_bytes: Option<u64>,
     time: WallTime,
     sequencer: u64,
 }
@@ -63,14 +63,14 @@ impl Message {
         let (object, is_new) = (&record["s3"]["object"], record["eventName"].as_str()?.contains("ObjectCreated"));
         Some(Self {
             key: object["key"].as_str()?.strip_prefix('k')?.parse().ok()?,
-            stamp: if is_new { Some(object["userMetadata"]["X-Amz-Meta-Stamp"].as_str()?.parse().ok()?) } else { None },
+            size_bytes: if is_new { Some(object["size"].as_u64()?) } else { None },
             time: time_of(record["eventTime"].as_str()?)?,
             sequencer: u64::from_str_radix(object["sequencer"].as_str()?, 16).ok()?,
         })
     }
 
     fn tells(&self, fact: &Fact) -> bool {
-        (self.key, self.stamp) == (fact.key, fact.stamp) && fact.span.contains(&self.time)
+        (self.key, self.size_bytes) == (fact.key, fact.size_bytes) && fact.span.contains(&self.time)
     }
 }
 
@@ -131,7 +131,9 @@ impl Targets {
             let has_arrived = inbox.iter().any(|message| message.tells(fact));
             if is_in_gap(&fact.span) {
                 missed += usize::from(!has_arrived);
-                if fact.is_announced && inbox.iter().all(|message| message.stamp != fact.stamp) {
+                if fact.is_announced
+                    && inbox.iter().all(|message| (message.key, message.size_bytes) != (fact.key, fact.size_bytes))
+                {
                     return Err(("events_arrive", format!("{fact:?} is not announced to {id} after {gap:?}")));
                 }
             } else if !rests.entry(fact.key).or_insert_with(|| inbox.iter()).any(|message| message.tells(fact)) {
@@ -147,13 +149,22 @@ impl Targets {
 mod tests {
     use super::*;
 
-    /// Objects 1 and 2 are written at these times. The target gets these stamps and sequencers.
+    /// Objects of 1 and 2 bytes are written at these times. The target gets these sizes and sequencers.
     fn judged(got: &[(u64, u64)], gap: Option<u64>, is_announced: bool) -> Result<usize, &'static str> {
         let at = WallTime::from_millis;
-        let fact =
-            |stamp| Fact { key: 1, stamp: Some(stamp), span: at(stamp)..=at(stamp), is_owed: true, is_announced };
-        let inbox =
-            got.iter().map(|&(stamp, sequencer)| Message { key: 1, stamp: Some(stamp), time: at(stamp), sequencer });
+        let fact = |size_bytes| Fact {
+            key: 1,
+            size_bytes: Some(size_bytes),
+            span: at(size_bytes)..=at(size_bytes),
+            is_owed: true,
+            is_announced,
+        };
+        let inbox = got.iter().map(|&(size_bytes, sequencer)| Message {
+            key: 1,
+            size_bytes: Some(size_bytes),
+            time: at(size_bytes),
+            sequencer,
+        });
         let targets = Targets { inboxes: [(FLAKY.to_owned(), inbox.collect())].into(), ..Targets::default() };
         let gap = gap.map(|time| Gap { since: at(time), until: at(time) });
         targets.judge(FLAKY, &[1, 2].map(fact), gap).map_err(|(checker, _)| checker)
