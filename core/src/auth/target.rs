@@ -201,6 +201,13 @@ impl Target {
             // The consumers of MinIO's exchanges declare them with its default.
             let settings = all.entry((kind, name)).or_insert_with(|| json!({ "durable": false }));
             settings[setting.to_ascii_lowercase().replace("endpoint", "url")] = match setting {
+                // Any other word is a slip, and is reported.
+                "ENABLE"
+                    if !["on", "true", "1", "enabled", "off", "false", "0", "disabled", ""]
+                        .contains(&&*value.to_ascii_lowercase()) =>
+                {
+                    value.into()
+                }
                 "ENABLE" | "DURABLE" | "AUTO_DELETED" => {
                     ["on", "true", "1", "enabled"].contains(&&*value.to_ascii_lowercase()).into()
                 }

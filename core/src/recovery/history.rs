@@ -20,7 +20,7 @@ use super::{Outside, PAGE, RecoveryError};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, Entry, Fact, Subject};
 use crate::catalog::history::{BucketId, HistoryRequest, Kept, Neighbours, Recovered, Row, Whereabouts};
-use crate::catalog::{HeldBlob, VersionRecord, query};
+use crate::catalog::{HeldBlob, VersionRecord, VersionRules, query};
 use crate::object::event::{Cause, Event, EventKind, Source};
 use crate::object::{BlobId, ObjectPath, Version};
 
@@ -107,6 +107,20 @@ impl Moves {
         self.by_blob.contains_key(&blob)
     }
 
+    /// Whether this is a tombstone that clients do not see, above a version that came after it. It has gone with a bucket that was
+    /// brought back, and nothing else remembers its number.
+    pub(super) fn outlive(&self, finding: &Finding, rules: VersionRules) -> bool {
+        let is_later = |one: &Move| {
+            let arrived = one.to.absences.last().map_or(one.to.record.written, |(_, back)| *back);
+            let arrived = if one.to.gone.is_none() { one.time() } else { arrived };
+            arrived > finding.time() && finding.label().is_some_and(|label| one.to.record.version <= label.version)
+        };
+        !self.is_empty()
+            && finding.properties().is_none()
+            && !rules.is_delete_marker(finding.time())
+            && self.by_blob.values().any(is_later)
+    }
+
     /// Whether the version was live when the log last told of it. `None` if it does not tell.
     pub(super) fn is_live(&self, blob: BlobId) -> Option<bool> {
         self.by_blob.get(&blob).map(|one| one.to.gone.is_none()).or(self.passed_over.contains(&blob).then_some(false))
@@ -145,6 +159,7 @@ impl HistoryPlan {
         let (cause, mut removals) = (Cause::of(Source::Recovery), Vec::new());
         plan.second.extend(removed.into_iter().filter(|blob| moves.by_blob.contains_key(blob)).map(Recovered::Dropped));
         let writes = changes.clone();
+        let last_move = moves.by_blob.values().map(Move::time).max();
         changes.extend(moves.by_blob.values().map(Move::time));
         changes.extend(moves.by_blob.values().flat_map(|one| &one.to.absences).map(|(_, back)| *back));
         let present = bucket.wanted.as_ref().map(|wanted| BucketId::of(&wanted.record));
@@ -175,6 +190,10 @@ impl HistoryPlan {
                     .filter(|_| finding.label().is_none())
                     .or_else(|| next_in(&changes))
                     .or(window.deleted.map(|deleted| deleted.time));
+                // Beside old versions it may have outlived other changes. It went after those that the log has.
+                let unlogged =
+                    last_move.filter(|last| rules.retention.keeps(1) && next > Some(since) && next <= Some(*last));
+                let next = unlogged.and_then(|last| writes.range((Excluded(last), Unbounded)).next().copied()).or(next);
                 let gone = logged.or(next).unwrap_or(arrived + Duration::from_millis(1));
 
                 if gone <= since || (logged.is_none() && EventKind::of_write(record, *rules) == EventKind::Deleted) {

@@ -218,7 +218,8 @@ impl Survey<'_> {
         let mut living = BTreeMap::new();
         let rules = bucket.wanted.as_ref().map(|wanted| wanted.record.rules()).unwrap_or_default();
         for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
-            let is_live = findings.moves.is_live(blob);
+            let is_live =
+                findings.moves.is_live(blob).or_else(|| findings.moves.outlive(finding, rules).then_some(false));
             let is_gone = finding.is_gone
                 || is_live.map_or_else(|| findings.was_displaced(finding), |is_live| !is_live)
                 || self.log.is_of_deleted_bucket(&path.bucket, finding);

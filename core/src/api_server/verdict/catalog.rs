@@ -84,7 +84,7 @@ impl Judge<'_> {
 
     fn incomplete_catalog(&mut self) {
         let summary = "The last recovery has left out disks. So no version is removed from buckets with locks, and the parts of \
-                       deleted objects stay.";
+                       deleted objects stay. Undo windows do not pass, and garbage from before may keep its space.";
         let recover = if self.server.own_disks.is_some() {
             "restart the server, without the folders of forgotten ones"
         } else {

@@ -40,8 +40,9 @@ impl Judge<'_> {
             return;
         };
         let advice = format!(
-            " Versions that are kept for undo take {} MiB, and deleting adds to them. To free the most, run `lode catalog purge \
-             s3://{} --until TIME --catalog URL` on the server.",
+            " Versions that are kept for undo take up to {} MiB, and deleting adds to them. To free the most, run `lode catalog purge \
+             s3://{} --until TIME --catalog URL` on the server. The space of a purge returns only some minutes later: wait \
+             for it before you purge more.",
             all.iter().map(|one| one.kept.bytes).fold(0, u64::saturating_add).div_ceil(1 << 20),
             most.id.bucket
         );

@@ -53,7 +53,13 @@ pub(in crate::cli) async fn run(args: &UndoArgs, output: Output) -> Result<(), F
     let (told, mut json) = (plan.as_plan(args), json!({ "to": plan.head["to"], "bucket": plan.head["bucket"] }));
     (json["plan"], json["notes"], json["done"]) = (plan.to_json(), json!(plan.notes), Value::Null);
     if plan.sum(&ACTIONS[..3]) == 0 && plan.head["bucket"]["revives"] != true {
-        let end = if plan.sum(&ACTIONS) == 0 && plan.outcome().is_ok() { "There is nothing to undo.\n" } else { "" };
+        let end = match (plan.sum(&ACTIONS) == 0 && plan.outcome().is_ok(), &args.which.by) {
+            (true, None) => "There is nothing to undo.\n",
+            (true, Some(_)) => {
+                "There is nothing to undo. Check the name after --by: `lode history` shows who has made changes.\n"
+            }
+            (false, _) => "",
+        };
         return output.done(&(told + end), &json).and(plan.outcome());
     }
     match (args.dry_run, args.yes) {

@@ -1,8 +1,11 @@
 //! `lode catalog purge` and `set-undo`. They drop kept versions before their time, which no request from the network can.
 
+use std::time::Duration;
+
 use lode_core::base::time::WallTime;
+use lode_core::catalog::changes::{Change, Subject};
 use lode_core::catalog::history::{History, Refused};
-use lode_core::catalog::query::{Query, history};
+use lode_core::catalog::query::{Query, changes, history};
 use lode_core::object::Bucket;
 use lode_core::s3::timestamp::{Length, Timestamp};
 use lode_smol::catalog::Catalog;
@@ -13,7 +16,7 @@ use crate::startup::args::{PurgeArgs, SetUndoArgs};
 use crate::startup::failure::Failure;
 use crate::startup::local_time;
 use crate::startup::name::for_people;
-use crate::startup::output::Output;
+use crate::startup::output::{Output, remark};
 use crate::startup::progress::{Counting, size};
 
 /// A window remembers each purged prefix in one setting, whose length is limited.
@@ -48,8 +51,10 @@ pub(super) fn purge(catalog: &dyn Catalog, args: &PurgeArgs, output: Output) -> 
         }
     }
     drop(bar);
+    warn_unless_logged(catalog);
     catalog.close();
-    let told = format!("purged versions: {versions}, with {}. Servers free the space in the background\n", size(bytes));
+    let rest = if versions > 0 { "Servers free the space in the background" } else { "Check the prefix and the time" };
+    let told = format!("purged versions: {versions}, with {}. {rest}\n", size(bytes));
     output.done(&told, &json!({ "versions": versions, "bytes": bytes, "until": Timestamp(until).to_string() }))
 }
 
@@ -63,9 +68,26 @@ pub(super) fn set_undo(catalog: &dyn Catalog, args: &SetUndoArgs, output: Output
         ))?;
     }
     ask(catalog, history::set_window(bucket.clone(), args.length, true))?;
+    warn_unless_logged(catalog);
     catalog.close();
     let told = format!("the undo window of {bucket} is {length}. Servers free the space in the background\n");
     output.done(&told, &json!({ "name": bucket.as_str(), "seconds": args.length.as_secs() }))
+}
+
+/// Only a server writes the change log. It looks for changes every second.
+fn warn_unless_logged(catalog: &dyn Catalog) {
+    let is_window = |change: &Change| matches!(change.subject, Subject::BucketField { .. } | Subject::DeletedBucket(_));
+    for _ in 0..30 {
+        if smol::block_on(catalog.query(changes(true, None, 100)))
+            .is_ok_and(|marked| !marked.changes.iter().any(is_window))
+        {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    remark(
+        "This is not in the change log yet: no server runs, or the disks are full. If the catalog is lost before, repeat it.",
+    );
 }
 
 fn histories(catalog: &dyn Catalog, bucket: &Bucket) -> Result<(WallTime, Vec<History>), Failure> {

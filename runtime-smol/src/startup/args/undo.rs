@@ -96,7 +96,8 @@ pub(crate) struct DefaultUndoArgs {
 /// The length of a window. Zero is off.
 pub(super) fn window(text: &str) -> Result<Duration, String> {
     let length = if text == "off" { Some(Duration::ZERO) } else { humantime::parse_duration(text).ok() };
-    let length = length.filter(|length| length.subsec_nanos() == 0 && *length <= MAX_WINDOW);
+    // `1M` would be a month, and a slip for `1m` could not be taken back for that long.
+    let length = length.filter(|length| length.subsec_nanos() == 0 && !text.contains('M') && *length <= MAX_WINDOW);
     length.ok_or_else(|| format!("write a length from 1s to {}, such as 7d or 12h, or off", Length(MAX_WINDOW)))
 }
 
