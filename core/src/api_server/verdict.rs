@@ -19,8 +19,8 @@ use core::fmt;
 use super::{ApiServer, Unhealthy};
 use crate::base::address::ServerAddress;
 use crate::base::time::Instant;
-use crate::catalog::outbox::TargetReport;
 use crate::catalog::history::History;
+use crate::catalog::outbox::TargetReport;
 use crate::http::refusal::Refusal;
 use crate::s3::health::HealthCheck;
 

@@ -35,9 +35,7 @@ use super::stale::{CatalogId, CatalogStatus};
 use super::uploads::table::Progress;
 use super::uploads::{NeededUpload, query_of_uploads};
 use super::write::{self, Before};
-use super::{
-    CatalogAnswer, CatalogRequest, Commit, Found, Garbage, State, Upload, VersionRecord, Written, lock,
-};
+use super::{CatalogAnswer, CatalogRequest, Commit, Found, Garbage, State, Upload, VersionRecord, Written, lock};
 use crate::base::address::ServerAddress;
 use crate::base::id::Incarnation;
 use crate::base::time::WallTime;
