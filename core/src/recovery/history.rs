@@ -107,9 +107,9 @@ impl Moves {
         self.by_blob.contains_key(&blob)
     }
 
-    /// Whether this is a tombstone that clients do not see, above a version that came after it. It has gone with a bucket that was
-    /// brought back, and nothing else remembers its number.
-    pub(super) fn outlive(&self, finding: &Finding, rules: VersionRules) -> bool {
+    /// Whether this is a tombstone that clients do not see, and that has gone with a bucket which was then `revived`. If the log has
+    /// forgotten that time, a version below it that came later shows the same.
+    pub(super) fn outlive(&self, finding: &Finding, rules: VersionRules, revived: Option<WallTime>) -> bool {
         let is_later = |one: &Move| {
             let arrived = one.to.absences.last().map_or(one.to.record.written, |(_, back)| *back);
             let arrived = if one.to.gone.is_none() { one.time() } else { arrived };
@@ -118,7 +118,7 @@ impl Moves {
         !self.is_empty()
             && finding.properties().is_none()
             && !rules.is_delete_marker(finding.time())
-            && self.by_blob.values().any(is_later)
+            && (Some(finding.time()) < revived || self.by_blob.values().any(is_later))
     }
 
     /// Whether the version was live when the log last told of it. `None` if it does not tell.

@@ -27,6 +27,7 @@ use super::history::{HistoryPlan, Move, Moves, Outcome};
 use super::{Choices, Survey};
 use crate::base::time::WallTime;
 use crate::catalog::changes::{Change, Entry, Fact, Subject};
+use crate::catalog::history::BucketId;
 use crate::catalog::rebuild::{Guesses, LATE, Rebuild};
 use crate::catalog::settings_copy::Series;
 use crate::catalog::{HeldBlob, Lock, State, VersionRecord, Versioning, lock, settings_copy, tombstones, uploads};
@@ -216,10 +217,15 @@ impl Survey<'_> {
         plan.logged.sort_by(|one, other| one.subject.cmp(&other.subject));
         plan.logged.dedup_by(|one, other| one.subject == other.subject);
         let mut living = BTreeMap::new();
+        let former =
+            bucket.wanted.as_ref().and_then(|wanted| self.log.deleted_buckets.get(&BucketId::of(&wanted.record)));
+        let revived = former.map(|(entry, _)| WallTime::from_millis(entry.change.revision));
         let rules = bucket.wanted.as_ref().map(|wanted| wanted.record.rules()).unwrap_or_default();
         for (blob, finding) in findings.blobs.iter().filter_map(|finding| Some((finding.blob()?, finding))) {
-            let is_live =
-                findings.moves.is_live(blob).or_else(|| findings.moves.outlive(finding, rules).then_some(false));
+            let is_live = findings
+                .moves
+                .is_live(blob)
+                .or_else(|| findings.moves.outlive(finding, rules, revived).then_some(false));
             let is_gone = finding.is_gone
                 || is_live.map_or_else(|| findings.was_displaced(finding), |is_live| !is_live)
                 || self.log.is_of_deleted_bucket(&path.bucket, finding);

@@ -70,7 +70,8 @@ impl Plan {
         plan
     }
 
-    fn return_below(&mut self, mut taken: BTreeSet<Version>, older: Vec<Kept>, rules: VersionRules) {
+    fn return_below(&mut self, mut taken: BTreeSet<Version>, mut older: Vec<Kept>, rules: VersionRules) {
+        older.sort_by_key(|kept| number(&kept.row));
         for kept in older.into_iter().filter(|kept| rules.retention.keeps(1) && !kept.row.is_null(rules)) {
             if Some(&number(&kept.row)) < taken.last() && taken.insert(number(&kept.row)) {
                 self.becomes_public |= is_public(kept.row.held.record.property(ACL));

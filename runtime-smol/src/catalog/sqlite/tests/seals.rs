@@ -37,6 +37,12 @@ const OTHER_ROWS: &str = "
     INSERT INTO uploads (id, bucket, key, record, bytes, ended) VALUES ('aa', 'b', 'k', '', 1, NULL), ('bb', 'b', 'k', '', 1, 5);
     INSERT OR IGNORE INTO uploads_to_clear VALUES ('aa');
     INSERT INTO unfinished_uploads VALUES ('aa');
+    INSERT INTO deleted_buckets VALUES ('former', 1, '');
+    INSERT INTO histories (id, bucket, created) VALUES (1, 'former', 1);
+    INSERT INTO events VALUES (1, 5, 1, 'k', 'tagged', 1, 0, NULL, NULL, 'request', '', '', '', NULL, 4, 0);
+    INSERT INTO kept VALUES (1, 'k', 1, x'00000000000000000000000000000003', 1, 5, NULL, NULL, NULL, NULL, NULL, '', '', 0);
+    INSERT INTO outbox VALUES ('queue', 1, 5, '');
+    INSERT INTO listeners VALUES ('former', 'queue', 5);
     INSERT INTO dead_uploads VALUES ('cc', 5);
     INSERT INTO records VALUES ('long', 'one', hex(zeroblob(10000))), ('removed', 'one', hex(zeroblob(5000)));
     DELETE FROM records WHERE kind = 'removed'";
@@ -136,7 +142,7 @@ fn each_of_500_flipped_bits_is_found_and_none_changes_an_answer() {
         (name.as_str(), random.choice(pages).unwrap() * PAGE_BYTES - from_end, random.usize(..8))
     });
     let in_header = (0..24).chain(28..40).chain(44..92).map(|offset| ("header", offset, offset % 8));
-    let disguises = [("no room", 20, 4), ("schema 15", 63, 2), ("schema 9", 63, 1), ("no page size", 16, 4)];
+    let disguises = [("no room", 20, 4), ("schema 8", 63, 2), ("schema 14", 63, 1), ("no page size", 16, 4)];
     for (name, offset, bit) in in_trees.chain(in_header).chain(disguises) {
         flip(&file, offset, bit);
         let place = format!("{name}: bit {bit} at {offset}");
