@@ -38,7 +38,7 @@ const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
 /// A bucket has fewer settings than this.
 const MOST_SETTINGS: usize = 100;
 
-/// A deleted bucket returns without these. Whoever has deleted it may have set them, and they delete or publish objects. Only
+/// A deleted bucket returns without these. They can delete or publish objects, and an attacker may have set them. Only
 /// what the policy denies stays.
 const LEFT_OUT: [BucketSetting; 4] =
     [BucketSetting::Lifecycle, BucketSetting::Policy, BucketSetting::Acl, BucketSetting::Website];

@@ -1,6 +1,6 @@
 //! Runs the procedures of [history] in transactions.
 //!
-//! A request about a key shares its bucket and locks the key before it looks for readers. Whoever changes a window or the rules
+//! A request about a key shares its bucket and locks the key before it looks for readers. A change of a window or of the rules
 //! for events holds the bucket. So a request never misses these, and the events of a key are numbered in the order of their commits.
 
 mod statements;
